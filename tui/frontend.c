@@ -1,5 +1,6 @@
 #include "tui/frontend.h"
 
+#include "base/cstring.h"
 #include "fs/output_file.h"
 #include "shell/repl/repl_session.h"
 #include "tui/rewind.h"
@@ -93,12 +94,6 @@ static void edge_picture(void *context, const char *path)
 
 /* ---- Opening and closing ---- */
 
-static bool is_set(const char *variable)
-{
-    const char *value = getenv(variable);
-    return value != NULL && value[0] != 0;
-}
-
 struct error *frontend_open(struct frontend *frontend, struct options *options, struct loop *loop,
                             const struct model *model, const struct app_edges *edges,
                             void (*draw)(void *context), void (*on_job_end)(void *context, int status))
@@ -124,7 +119,7 @@ struct error *frontend_open(struct frontend *frontend, struct options *options, 
     all.copy = screen_copy;
     all.redraw = screen_redraw;
     all.set_theme = screen_set_theme;
-    all.has_editor = is_set("VISUAL") || is_set("EDITOR");
+    all.has_editor = string_is_set(getenv("VISUAL")) || string_is_set(getenv("EDITOR"));
 
     bool read_only = options_forbid_changes(options) || edges->terminal == NULL;
     *frontend = (struct frontend){.options = options, .loop = loop};

@@ -1,6 +1,7 @@
 #include "tui/replay.h"
 
 #include "base/container.h"
+#include "base/number.h"
 #include "tools/incident/incident.h"
 #include "tools/playback/recorder_data.h"
 #include "tools/triage/units.h"
@@ -63,12 +64,8 @@ static void play_on(struct replay *replay)
 
 static void go(struct replay *replay, long refreshes)
 {
-    size_t last = recording_refreshes(replay->recording) - 1,
-           by = (size_t)(refreshes < 0 ? -refreshes : refreshes);
-    if (refreshes < 0)
-        replay->at = replay->at > by ? replay->at - by : 0;
-    else
-        replay->at = last - replay->at > by ? replay->at + by : last;
+    int64_t last = (int64_t)recording_refreshes(replay->recording) - 1;
+    replay->at = (size_t)clamp_int64((int64_t)replay->at + refreshes, 0, last);
     recording_go(replay->recording, replay->at);
     show(replay);
     play_on(replay);

@@ -2,6 +2,7 @@
 
 #include "base/memory.h"
 #include "base/moment.h"
+#include "base/number.h"
 #include "net/loop.h"
 #include "tools/playback/fetch.h"
 #include "tools/playback/playback.h"
@@ -141,9 +142,8 @@ static bool ensure_fetched(struct rewind *rewind, struct span span, int64_t marg
 
     /* Fetch only the new part, unless a member failed to answer last time: then fetch the whole span again. */
     bool goes_on = old.begin <= span.begin && span.begin <= old.end && rewind->lacks.size == 0;
-    int64_t now = clock_wall(), until = span.end + margin < now ? span.end + margin : now;
-    rewind->fetching =
-        (struct span){goes_on ? old.end - MINUTE : span.begin - margin, until > span.end ? until : span.end};
+    int64_t until = clamp_int64(clock_wall(), span.end, span.end + margin);
+    rewind->fetching = (struct span){goes_on ? old.end - MINUTE : span.begin - margin, until};
     if (!goes_on) rewind->fetched = (struct span){0};
     buf_clear(&rewind->lacks);
     rewind->history.lacks = "";
@@ -210,9 +210,8 @@ void rewind_fill_charts(struct rewind *rewind)
 
 const struct app_history *rewind_history(struct rewind *rewind, int64_t since)
 {
-    bool is_early = rewind->client != NULL && rewind->charts == CHARTS_EMPTY &&
-                    rewind->present->generation < LEARNING_REFRESHES;
     if (rewind->client == NULL) return &rewind->history;
+    bool is_early = rewind->charts == CHARTS_EMPTY && rewind->present->generation < LEARNING_REFRESHES;
 
     if (since != rewind->timeline_span.begin) {
         timeline_job_free(rewind->job);

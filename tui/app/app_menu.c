@@ -132,8 +132,7 @@ void app_menu_match(struct app *app)
     clear(menu);
     const char *line = arena_string(menu->arena, buf_bytes(&app->prompt.text));
     line += strspn(line, " ");
-    size_t size = strlen(line), count;
-    while (size > 0 && line[size - 1] == ' ') size--;
+    size_t size = bytes_trim_end(bytes_from_string(line), " ").size, count;
     const char *typed = arena_string(menu->arena, bytes_of(line, size));
     menu->has_selection = size > 0;
     if (size > 0) add_line(app, line, typed);

@@ -1,6 +1,7 @@
 #include "tui/app/sheet.h"
 
 #include "base/memory.h"
+#include "base/number.h"
 #include "base/wrap.h"
 #include "tools/triage/units.h"
 #include "tui/app/settings.h"
@@ -279,11 +280,7 @@ void sheet_move(struct view *view, long by)
     size_t last = rows                           ? sheet->row_count - 1
                   : sheet->lines > sheet->height ? sheet->lines - sheet->height
                                                  : 0;
-    size_t distance = (size_t)(by < 0 ? -by : by);
-    if (by < 0)
-        *at = *at > distance ? *at - distance : 0;
-    else
-        *at = last - (*at < last ? *at : last) > distance ? *at + distance : last;
+    *at = (size_t)clamp_int64((int64_t)*at + by, 0, (int64_t)last);
 }
 
 void sheet_click(struct view *view, struct app *app, int x, int y)

@@ -2,6 +2,7 @@
 
 #include "base/buf.h"
 #include "base/memory.h"
+#include "base/number.h"
 #include "tui/app/sheet.h"
 #include "tui/data/fetched.h"
 #include "tui/screen/bar.h"
@@ -175,11 +176,7 @@ void selection_fit(struct selection *selection, size_t count, size_t height)
 
 void selection_move(struct selection *selection, long rows)
 {
-    size_t by = (size_t)(rows < 0 ? -rows : rows);
-    if (rows < 0)
-        selection->selected = selection->selected > by ? selection->selected - by : 0;
-    else
-        selection->selected += by;
+    selection->selected = (size_t)max_int64((int64_t)selection->selected + rows, 0);
     selection_fit(selection, selection->count, selection->height);
 }
 

@@ -1,10 +1,10 @@
 #include "tui/data/deleted_keys.h"
 
+#include "api/keys.h"
 #include "api/message.h"
 #include "base/container.h"
 #include "tools/triage/units.h"
 #include "tui/data/filter.h"
-#include "tui/data/key_request.h"
 
 #include <stdlib.h>
 
@@ -92,11 +92,10 @@ static struct deleted_scan *scan_new(struct deleted_keys *keys, int64_t revision
     scan->filter = filters ? filter_new(buf_string(&keys->filter_text)) : NULL;
     scan->filter_number = keys->filter_number;
 
-    struct buf end = {0};
+    struct bytes end = key_prefix_end(buf_bytes(&keys->prefix), scan->arena);
     struct access_range range;
-    key_request_prefix_end(buf_bytes(&keys->prefix), &end);
-    for (bool has = access_first_readable(keys->access, buf_bytes(&keys->prefix), buf_bytes(&end), &range);
-         has; has = access_next_readable(keys->access, buf_bytes(&end), &range)) {
+    for (bool has = access_first_readable(keys->access, buf_bytes(&keys->prefix), end, &range); has;
+         has = access_next_readable(keys->access, end, &range)) {
         struct part *part = arena_alloc(scan->arena, sizeof(*part));
         *part = (struct part){.feed = {.key = arena_copy(scan->arena, range.key),
                                        .range_end = arena_copy(scan->arena, range.end),
@@ -107,7 +106,6 @@ static struct deleted_scan *scan_new(struct deleted_keys *keys, int64_t revision
         scan->parts = part;
         watch_feed_start(&part->feed, (struct position){scan->from, 0});
     }
-    buf_deinit(&end);
     return scan;
 }
 

@@ -12,12 +12,6 @@ void fetched_take(struct model_fetch *fetch, const struct key_answer *answer)
                                                  answer->error});
 }
 
-struct completeness fetched_refusal(const struct model *model, const char *what)
-{
-    if (access_needs_login(&model->access)) return completeness_of_prefix(&model->access, BYTES_EMPTY);
-    return completeness_refused("only a user with the root role may see %s", what);
-}
-
 static bool is_refused(const struct model_fetch *fetch)
 {
     return fetch->asked && !fetch->good && failure_is_refusal(fetch->trouble);
@@ -39,7 +33,9 @@ struct completeness fetched_completeness(const struct model *model, const struct
         return completeness_complete();
     for (size_t i = 0; is_alone && i < model->member_count; i++)
         is_denied |= is_refused(&model->members[i]->status);
-    if (is_denied) return fetched_refusal(model, what);
+    if (is_denied && access_needs_login(&model->access))
+        return completeness_of_prefix(&model->access, BYTES_EMPTY);
+    if (is_denied) return completeness_refused("only a user with the root role may see %s", what);
 
     if (!fetch->asked && model->is_replayed)
         return completeness_stopped(NULL, "the recording lacks %s", what);

@@ -14,8 +14,6 @@ void fetched_take(struct model_fetch *fetch, const struct key_answer *answer);
 
 struct completeness fetched_completeness(const struct model *model, const struct model_fetch *fetch,
                                          const char *what);
-/* The state of a list that the user has no permission to read. */
-struct completeness fetched_refusal(const struct model *model, const char *what);
 /* Downgrades the state of a list of replicated data if there is no quorum, because the answering member may lag. */
 struct completeness fetched_replicated(const struct model *model, struct completeness list);
 struct completeness fetched_leases(const struct model *model);

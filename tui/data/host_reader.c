@@ -67,8 +67,7 @@ static void read_log(struct host_reader *reader)
     }
     reader->log = (struct local_log){.members = count};
     if (count == 0) return;
-    reader->log.which = reader->wanted % count;
-    const struct host_member *member = members[reader->log.which];
+    const struct host_member *member = members[reader->wanted % count];
     snprintf(reader->log.name, sizeof(reader->log.name), "%s", member->settings[HOST_NAME]);
     member_log_read(&reader->log.log, &reader->host, member);
 }

@@ -14,8 +14,8 @@ struct host_reader;
 
 /* The log of one of the cluster's members on this host. */
 struct local_log {
-    /* The number of members on this host, and the index of this one. With no members, nothing else is set. */
-    size_t members, which;
+    /* The number of members on this host. With no members, nothing else is set. */
+    size_t members;
     char name[64];
     struct member_log log;
 };

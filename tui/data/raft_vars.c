@@ -31,7 +31,6 @@ static void read_progress(struct raft_vars *vars, const json_t *progress)
         size_t at = vars->member_count++;
         vars->members[at].id = strtoull(id, NULL, 16);
         vars->members[at].match = number(member, "match");
-        vars->members[at].next = number(member, "next");
         copy_state(vars->members[at].state, sizeof(vars->members[at].state),
                    json_string_value(json_object_get(member, "state")));
     }
@@ -62,7 +61,6 @@ static void read_log(struct raft_vars *vars, const json_t *log)
         size_t at = vars->entry_count++;
         vars->entries[at].index = number(entry, "index");
         vars->entries[at].term = number(entry, "term");
-        vars->entries[at].size = number(entry, "size");
         snprintf(vars->entries[at].kind, sizeof(vars->entries[at].kind), "%s", short_kind(kind));
     }
 }
@@ -74,7 +72,6 @@ void raft_vars_read(struct raft_vars *vars, struct bytes page)
     const json_t *status = json_object_get(root, "raft.status");
     vars->is_known = json_is_object(status);
     vars->commit = number(status, "commit");
-    vars->applied = number(status, "applied");
     read_progress(vars, json_object_get(status, "progress"));
     read_log(vars, json_object_get(root, "raft.log"));
     json_decref(root);

@@ -9,14 +9,14 @@ enum { RAFT_VARS_MEMBERS_MAX = 64, RAFT_VARS_ENTRIES_MAX = 64 };
 
 struct raft_vars {
     bool is_known;
-    uint64_t commit, applied;
+    uint64_t commit;
     struct {
-        uint64_t id, match, next;
+        uint64_t id, match;
         char state[16];               /* raft's progress state, such as "replicate" */
     } members[RAFT_VARS_MEMBERS_MAX]; /* each member's progress, which only a leader reports */
     size_t member_count;
     struct {
-        uint64_t index, term, size;
+        uint64_t index, term;
         char kind[24]; /* the type of request, such as "put" */
     } entries[RAFT_VARS_ENTRIES_MAX];
     size_t entry_count;

@@ -1,10 +1,10 @@
 #include "tui/data/stream.h"
 
+#include "api/keys.h"
 #include "api/message.h"
 #include "base/container.h"
 #include "base/memory.h"
 #include "tools/triage/units.h"
-#include "tui/data/key_request.h"
 
 #include <stdlib.h>
 
@@ -36,12 +36,9 @@ void stream_free(struct stream *stream)
 
 void stream_name(const struct stream *stream, struct buf *out)
 {
-    struct buf prefix_end = {0};
     struct bytes key = buf_bytes(&stream->key), end = buf_bytes(&stream->range_end);
-    key_request_prefix_end(key, &prefix_end);
-    bool is_prefix = bytes_equal(buf_bytes(&prefix_end), end);
-    buf_deinit(&prefix_end);
-    if (key.size == 0 || (key.size == 1 && key.data[0] == 0)) {
+    bool is_prefix = key_is_prefix_range(key, end);
+    if (key.size == 0 || bytes_equal(key, KEY_OPEN_END)) {
         buf_append_string(out, "all keys");
         return;
     }
@@ -49,8 +46,8 @@ void stream_name(const struct stream *stream, struct buf *out)
     if (is_prefix) buf_append_string(out, "...");
     bool is_one_key = end.size == key.size + 1 && end.data[key.size] == 0 && bytes_starts_with(end, key);
     if (is_prefix || is_one_key || end.size == 0) return;
-    buf_append_string(out, end.size == 1 && end.data[0] == 0 ? " and behind" : " to ");
-    if (end.size > 1 || end.data[0] != 0) buf_append_bytes(out, end);
+    buf_append_string(out, key_is_open_end(end) ? " and behind" : " to ");
+    if (!key_is_open_end(end)) buf_append_bytes(out, end);
 }
 
 /* ---- Saving ---- */

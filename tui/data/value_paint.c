@@ -45,14 +45,12 @@ static void paint_changed_line(struct coloured *out, const struct difference_lin
     enum colour colour = line->sign == '+' ? COLOUR_GOOD : COLOUR_BAD;
     coloured_printf(out, colour, "%c ", line->sign);
 
-    size_t at = partner != NULL ? bytes_common_prefix(text, partner->text) : 0, trailing = text.size;
+    size_t at = partner != NULL ? bytes_common_prefix(text, partner->text) : 0;
     at = is_brief && at > HEAD_SHOWN && (int)at + HEAD_SHOWN > look->columns ? at - HEAD_SHOWN : 0;
     while (at > 0 && (text.data[at] & 0xc0) == 0x80) at--;
     if (at > 0) coloured_printf(out, COLOUR_DIM, "%s", look->glyphs->ellipsis);
-    while (trailing > 0 && bytes_find_byte(BYTES_LITERAL(" \t\r"), text.data[trailing - 1]) != NULL)
-        trailing--;
 
-    size_t change_end = text.size - same.tail;
+    size_t change_end = text.size - same.tail, trailing = bytes_trim_end(text, " \t\r").size;
     while (at < text.size) {
         bool differs = same.head + same.tail > 0 && at >= same.head && at < change_end;
         const char *sign = text.data[at] == '\t'   ? look->glyphs->arrow

@@ -3,7 +3,6 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "base/visible.h"
-#include "base/wrap.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -191,11 +190,6 @@ size_t canvas_fitting_size(const struct glyphs *glyphs, struct bytes text, int c
         at += character.size;
     }
     return at;
-}
-
-size_t canvas_line_size(const char *text, size_t columns)
-{
-    return wrap_next(&text, (struct wrap){.columns = (int)columns}).size;
 }
 
 int canvas_text(struct canvas *canvas, int x, int y, enum style style, const char *text)

@@ -83,9 +83,7 @@ void canvas_live(struct canvas *canvas, int x, int y, int columns);
 void canvas_mark_changes(struct canvas *canvas, const struct canvas *before);
 void canvas_copy(struct canvas *to, const struct canvas *from);
 
-/* The size of the beginning of a text that fits into so many columns. It ends at a blank if there is one. */
-size_t canvas_line_size(const char *text, size_t columns);
-/* The same for any bytes and without regard to blanks. It takes at least one character. */
+/* The size of the beginning of a text that fits into so many columns. It takes at least one character. */
 size_t canvas_fitting_size(const struct glyphs *glyphs, struct bytes text, int columns);
 /* The number of columns that a text takes. */
 int canvas_text_width(const struct canvas *canvas, struct bytes text);

@@ -201,12 +201,7 @@ enum prompt_outcome prompt_key(struct prompt *prompt, uint32_t key)
 /* The number of bytes that fill one row, up to a blank if there is one; at least those of one character. */
 static size_t row_size(const struct canvas *canvas, struct bytes text)
 {
-    size_t fits = 0;
-    for (size_t size = 1; size <= text.size; size++) {
-        if (size < text.size && (text.data[size] & 0xc0) == 0x80) continue;
-        if (fits > 0 && canvas_text_width(canvas, bytes_of(text.data, size)) > canvas->width) break;
-        fits = size;
-    }
+    size_t fits = canvas_fitting_size(canvas->glyphs, text, canvas->width);
     const uint8_t *blank = fits < text.size ? memrchr(text.data, ' ', fits) : NULL;
     return blank == NULL ? fits : (size_t)(blank + 1 - text.data);
 }

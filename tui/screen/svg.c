@@ -21,21 +21,11 @@ static unsigned rgb(int colour, unsigned otherwise)
 
 static void append_escaped(struct buf *out, struct bytes text)
 {
+    /* The > needs an entity because XML forbids ]]> in a text. */
+    static const char *const entities[UINT8_MAX + 1] = {['<'] = "&lt;", ['>'] = "&gt;", ['&'] = "&amp;"};
     for (size_t i = 0; i < text.size; i++) {
-        switch (text.data[i]) {
-        case '<':
-            buf_append_string(out, "&lt;");
-            break;
-        case '>': /* XML forbids ]]> in a text */
-            buf_append_string(out, "&gt;");
-            break;
-        case '&':
-            buf_append_string(out, "&amp;");
-            break;
-        default:
-            buf_append_byte(out, text.data[i]);
-            break;
-        }
+        const char *entity = entities[text.data[i]];
+        buf_append_bytes(out, entity != NULL ? bytes_from_string(entity) : bytes_of(&text.data[i], 1));
     }
 }
 
@@ -63,9 +53,7 @@ static int write_run(const struct canvas *canvas, int x, int y, struct buf *out)
         buf_printf(out, "<rect x=\"%d\" y=\"%d\" width=\"%d\" height=\"%d\" fill=\"#%06x\"/>\n", left, top,
                    width, CELL_HEIGHT, back);
 
-    size_t blanks = 0;
-    while (blanks < text.size && text.data[blanks] == ' ') blanks++;
-    if (blanks < text.size) {
+    if (bytes_trim(buf_bytes(&text), " ").size > 0) {
         buf_printf(out, "<text x=\"%d\" y=\"%d\" textLength=\"%d\" fill=\"#%06x\"%s>", left, top + BASELINE,
                    width, front,
                    (look.attributes & THEME_BOLD) != 0 || first->bold ? " font-weight=\"bold\"" : "");

@@ -285,14 +285,12 @@ static void write_entry(struct page *page, const struct entry *entry)
 {
     struct bytes text = entry->fetch.asked ? buf_bytes(&entry->text) : BYTES_LITERAL("?");
     int y = page_row(page, NULL);
-    const uint8_t *end = bytes_find_byte(text, '\n');
-    size_t size = end == NULL ? text.size : (size_t)(end - text.data);
+    struct bytes first = bytes_split(&text, '\n');
     if (y >= 0) {
         canvas_middle(page->canvas, 2, y, SHEET_LABEL - 1, STYLE_ACCENT, bytes_from_string(entry->name));
-        canvas_put(page->canvas, 2 + SHEET_LABEL, y, page->width - SHEET_LABEL - 2, STYLE_NORMAL,
-                   bytes_of(text.data, size));
+        canvas_put(page->canvas, 2 + SHEET_LABEL, y, page->width - SHEET_LABEL - 2, STYLE_NORMAL, first);
     }
-    if (size < text.size) page_lines(page, SHEET_LABEL, bytes_of(text.data + size + 1, text.size - size - 1));
+    page_lines(page, SHEET_LABEL, text);
 }
 
 static void write_page(const struct sheet *sheet, struct page *page, const struct model *model)

@@ -3,6 +3,7 @@
 #include "base/duration.h"
 #include "shell/present/value_text.h"
 #include "tools/triage/units.h"
+#include "tui/app/sheet.h"
 #include "tui/data/fetched.h"
 #include "tui/views/deleted.h"
 #include "tui/views/field.h"
@@ -635,12 +636,7 @@ static const struct binding bindings[] = {
     {{'Y'}, "Y", "copy key", "copy the key itself", 0, run_copy_key},
     {{INPUT_RIGHT}, "Right", "open", "open a prefix, or go into it", 0, run_right},
     {{INPUT_LEFT}, "Left", "close", "close a prefix, go to its parent, or leave the value", 0, run_left},
-    {{INPUT_UP, 'k', INPUT_CONTROL('P')}, "Up k", "up", "a row up", 0, view_up},
-    {{INPUT_DOWN, 'j', INPUT_CONTROL('N')}, "Down j", "down", "a row down", 0, view_down},
-    {{INPUT_PAGE_UP, INPUT_CONTROL('B')}, "PgUp ^B", "page up", "a page up", 0, view_page_up},
-    {{INPUT_PAGE_DOWN, INPUT_CONTROL('F')}, "PgDn ^F", "page down", "a page down", 0, view_page_down},
-    {{INPUT_HOME, 'g'}, "Home g", "first", "the first row", 0, view_first},
-    {{INPUT_END, 'G'}, "End G", "last", "the last row loaded so far; this loads more", 0, view_last},
+    SHEET_MOVES,
 };
 
 void view_keys_press(struct view *view, struct app *app, struct bytes key, uint32_t pressed)

@@ -124,12 +124,8 @@ static void draw_value_header(const struct keys_view *keys, struct canvas *canva
     canvas_middle(canvas, x, y++, width, STYLE_ACCENT, buf_bytes(&keys->detail.key));
     canvas_live(canvas, x, y, width);
     enum style style = keys->detail.failure != NULL ? STYLE_BAD : STYLE_DIM;
-    for (size_t at = 0, start = 0; at < keys->facts.size; at++) {
-        if (keys->facts.data[at] != '\n') continue;
-        canvas_put(canvas, x, y++, width, style, bytes_of(keys->facts.data + start, at - start));
-        start = at + 1;
-        style = STYLE_DIM;
-    }
+    for (struct bytes rest = buf_bytes(&keys->facts); rest.size > 0; style = STYLE_DIM)
+        canvas_put(canvas, x, y++, width, style, bytes_split(&rest, '\n'));
     canvas_fill(canvas, x, y, width, STYLE_BORDER, canvas->glyphs->horizontal);
     canvas_left(canvas, x + 1, y, width - 1, STYLE_DIM, " Enter opens ");
     if (keys->lines.box.count > keys->lines.box.height) {

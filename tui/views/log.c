@@ -2,6 +2,7 @@
  * full. */
 #include "base/duration.h"
 #include "base/memory.h"
+#include "base/wrap.h"
 #include "tui/app/sheet.h"
 #include "tui/data/host_reader.h"
 
@@ -130,10 +131,10 @@ static void draw_line(struct canvas *canvas, int y, const struct model *model,
 /* Draws wrapped text on the rows from y up to `end`, and returns the next free row. Excess text is cut off. */
 static int draw_wrapped(struct canvas *canvas, int y, int end, enum style style, const char *text)
 {
+    const struct wrap wrap = {.columns = canvas->width - 3};
     for (; text[0] != 0 && y < end && canvas->width > 4; y++) {
-        size_t size = y + 1 == end ? strlen(text) : canvas_line_size(text, (size_t)canvas->width - 3);
-        canvas_put(canvas, 2, y, canvas->width - 2, style, bytes_of(text, size));
-        text += size + strspn(text + size, " ");
+        struct bytes line = y + 1 == end ? bytes_from_string(text) : wrap_next(&text, wrap);
+        canvas_put(canvas, 2, y, canvas->width - 2, style, line);
     }
     return y;
 }

@@ -1,4 +1,5 @@
 /* The cluster at a glance: its members and leader, load, space, findings and recent events. */
+#include "base/wrap.h"
 #include "tools/triage/units.h"
 #include "tui/app/sheet.h"
 #include "tui/screen/bar.h"
@@ -34,8 +35,6 @@ enum {
 struct overview {
     struct sheet sheet;
     struct selection members;
-    uint64_t shown[MODEL_MEMBERS_MAX]; /* serials of the rows that match the filter */
-    size_t shown_count;
     uint64_t selected;  /* serial of the selected member */
     const char *origin; /* or NULL */
     struct panel table, findings, links, charts[CHARTS_OF_OVERVIEW], events, writers, space, busiest;
@@ -126,8 +125,9 @@ static void draw_table(const struct overview *overview, const struct model *mode
         member_table_layout(&layout, model, canvas, overview->sheet.hidden, TABLE_X, end - TABLE_X);
     sheet_draw_header(&overview->sheet, &layout, canvas, y++);
     for (size_t at = overview->members.top;
-         at < overview->shown_count && at < overview->members.top + overview->members.height; at++, y++) {
-        const struct model_member *member = model_member_by_serial(model, overview->shown[at]);
+         at < overview->sheet.serial_count && at < overview->members.top + overview->members.height;
+         at++, y++) {
+        const struct model_member *member = model_member_by_serial(model, overview->sheet.serials[at]);
         if (member == NULL) continue;
         member_table_draw(model, member, &layout, canvas, y, is_report);
         if (is_report || at != overview->members.selected) continue;
@@ -139,12 +139,12 @@ static void draw_table(const struct overview *overview, const struct model *mode
 static void draw_origin(struct canvas *canvas, struct panel table, int x, const char *origin)
 {
     int room = table.width - 3 - x;
-    size_t size = room > 0 ? canvas_line_size(origin, (size_t)room) : 0;
+    struct bytes first = room > 0 ? wrap_next(&origin, (struct wrap){.columns = room}) : BYTES_LITERAL("");
     char part[CANVAS_SIZE_MAX];
-    snprintf(part, sizeof(part), "%.*s", (int)size, origin);
+    snprintf(part, sizeof(part), "%.*s", (int)first.size, first.data);
     panel_remark(canvas, table, x, STYLE_DIM, part);
     table.y += table.height - 1;
-    int left = snprintf(part, sizeof(part), "%s", origin + size + strspn(origin + size, " "));
+    int left = snprintf(part, sizeof(part), "%s", origin);
     char *aside = strrchr(part, '('); /* it is left out rather than cut */
     if (left > table.width - 4 && aside != NULL && aside > part) aside[-1] = 0;
     panel_remark(canvas, table, 1, STYLE_DIM, part);
@@ -157,10 +157,10 @@ static void draw_members(const struct overview *overview, const struct model *mo
     char text[MODEL_TEXT] = "";
     if (overview->sheet.view.filter[0] != 0)
         snprintf(text, sizeof(text), "/%.100s: %zu of %zu", overview->sheet.view.filter,
-                 overview->shown_count, model->member_count);
-    else if (overview->shown_count > rows->height)
+                 overview->sheet.serial_count, model->member_count);
+    else if (overview->sheet.serial_count > rows->height)
         snprintf(text, sizeof(text), "%zu-%zu of %zu", rows->top + 1, rows->top + rows->height,
-                 overview->shown_count);
+                 overview->sheet.serial_count);
     x = panel_remark(canvas, overview->table, x, STYLE_WARNING, text);
     if (overview->origin != NULL) draw_origin(canvas, overview->table, x, overview->origin);
     draw_table(overview, model, canvas, overview->table.y + 1, canvas->width - 1, false);
@@ -196,20 +196,10 @@ static struct overview *overview_of(struct view *view)
 
 static void choose_members(struct overview *overview, const struct model *model)
 {
-    overview->shown_count = 0;
-    bool is_there = false;
-    size_t order[MODEL_MEMBERS_MAX];
-    sheet_order(&overview->sheet, order, model->member_count, member_table_value, model);
-    for (size_t i = 0; i < model->member_count; i++) {
-        const struct model_member *member = model->members[order[i]];
-        if (!sheet_passes_member(&overview->sheet, member)) continue;
-        if (member->serial == overview->selected) {
-            overview->members.selected = overview->shown_count;
-            is_there = true;
-        }
-        overview->shown[overview->shown_count++] = member->serial;
-    }
-    if (!is_there) overview->members.selected = 0;
+    sheet_order_members(&overview->sheet, model, member_table_value, model);
+    overview->members.selected = 0;
+    for (size_t i = 0; i < overview->sheet.serial_count; i++)
+        if (overview->sheet.serials[i] == overview->selected) overview->members.selected = i;
 }
 
 static int least(int a, int b)
@@ -254,10 +244,10 @@ static void arrange_lists(struct overview *overview, struct panel line)
  * the lists, and the charts get what is left. */
 static void arrange(struct overview *overview, const struct model *model, struct panel rest)
 {
-    int frame = 1 + PANEL_FRAME, member_rows = most((int)overview->shown_count, 1);
+    int frame = 1 + PANEL_FRAME, member_rows = most((int)overview->sheet.serial_count, 1);
     member_rows = least(member_rows, most((rest.height - frame) / 2, 1));
     overview->table = panel_take_rows(&rest, member_rows + frame);
-    selection_fit(&overview->members, overview->shown_count, (size_t)member_rows);
+    selection_fit(&overview->members, overview->sheet.serial_count, (size_t)member_rows);
 
     struct panel links = panel_links_size(model);
     if (rest.width < links.width + FINDINGS_WIDTH || rest.height < links.height + LIST_LEAST)
@@ -293,7 +283,8 @@ static void overview_layout(struct view *view, const struct model *model, int wi
     struct overview *overview = overview_of(view);
     choose_members(overview, model);
     arrange(overview, model, (struct panel){0, HEADER_ROWS, width, most(height - HEADER_ROWS, 0)});
-    if (overview->shown_count > 0) overview->selected = overview->shown[overview->members.selected];
+    if (overview->sheet.serial_count > 0)
+        overview->selected = overview->sheet.serials[overview->members.selected];
 }
 
 void view_overview_set_origin(struct view *view, const char *origin)
@@ -402,7 +393,7 @@ void view_overview_print(const struct model *model, struct canvas *canvas, int w
     enum { OTHER_ROWS = 24 };
     struct overview overview = {.sheet.view = {.type = &view_overview, .filter = (char[]){""}}};
     choose_members(&overview, model);
-    selection_fit(&overview.members, overview.shown_count, overview.shown_count);
+    selection_fit(&overview.members, overview.sheet.serial_count, overview.sheet.serial_count);
     int members = (int)model->member_count, events = least((int)model->event_count, EVENTS_PRINTED);
     canvas_resize(canvas, width, 3 * members + (int)model->finding_count + events + OTHER_ROWS, glyphs);
     draw_title(model, canvas, true);
@@ -429,23 +420,21 @@ static void move_by(struct view *view, long rows)
 {
     struct overview *overview = overview_of(view);
     selection_move(&overview->members, rows);
-    if (overview->shown_count > 0) overview->selected = overview->shown[overview->members.selected];
+    if (overview->sheet.serial_count > 0)
+        overview->selected = overview->sheet.serials[overview->members.selected];
 }
 
 static void run_member(struct view *view, struct app *app)
 {
-    if (overview_of(view)->shown_count == 0) return;
+    if (overview_of(view)->sheet.serial_count == 0) return;
     view_member_set(app_view(app, &view_member), overview_of(view)->selected);
     app_open(app, &view_member);
 }
 
 static void run_copy(struct view *view, struct app *app)
 {
-    const struct model *model = app_model(app);
-    for (size_t i = 0; i < model->member_count; i++) {
-        if (model->members[i]->serial != overview_of(view)->selected) continue;
-        app_copy(app, bytes_from_string(model->members[i]->endpoint), "%s", model->members[i]->endpoint);
-    }
+    const struct model_member *member = model_member_by_serial(app_model(app), overview_of(view)->selected);
+    if (member != NULL) app_copy(app, bytes_from_string(member->endpoint), "%s", member->endpoint);
 }
 
 static const struct binding bindings[] = {
@@ -472,10 +461,10 @@ static void overview_click(struct view *view, struct app *app, int x, int y)
     int row = y - overview->table.y - 2;
     if (row < 0 || row >= (int)overview->members.height) return;
     size_t at = overview->members.top + (size_t)row;
-    if (at >= overview->shown_count) return;
-    if (overview->selected == overview->shown[at]) run_member(view, app);
+    if (at >= overview->sheet.serial_count) return;
+    if (overview->selected == overview->sheet.serials[at]) run_member(view, app);
     overview->members.selected = at;
-    overview->selected = overview->shown[at];
+    overview->selected = overview->sheet.serials[at];
 }
 
 const struct view_type view_overview = {

@@ -1,6 +1,7 @@
 /* Text that is longer than the screen: help pages and the output of commands. */
 #include "base/array.h"
 #include "base/memory.h"
+#include "base/number.h"
 #include "tui/app/app.h"
 
 #include <stdio.h>
@@ -169,13 +170,8 @@ static void pager_draw(const struct view *view, const struct model *model, struc
 static void scroll(struct view *view, long rows)
 {
     struct pager *pager = pager_of(view);
-    size_t by = (size_t)(rows < 0 ? -rows : rows);
-    if (rows < 0)
-        pager->top = pager->top > by ? pager->top - by : 0;
-    else
-        pager->top += by;
-    pager->follow = pager->follow && rows > 0 && pager->top >= last_top(pager);
-    if (pager->top > last_top(pager)) pager->top = last_top(pager);
+    pager->top = (size_t)clamp_int64((int64_t)pager->top + rows, 0, (int64_t)last_top(pager));
+    pager->follow = pager->follow && rows > 0 && pager->top == last_top(pager);
 }
 
 static void run_left(struct view *view, struct app *app)

@@ -3,6 +3,7 @@
 
 #include "accounting/caller.h"
 #include "accounting/summary.h"
+#include "base/wrap.h"
 #include "tools/triage/load_text.h"
 #include "tools/triage/report/report.h"
 #include "tui/app/view.h"
@@ -25,10 +26,10 @@ static void write_wrapped(struct canvas *canvas, struct panel *area, const char 
     int width = area->width - LABEL;
     for (; text[0] != 0 && width >= LABEL && area->height > 0; label = "") {
         struct panel row = panel_take_rows(area, 1);
-        size_t size = area->height == 0 ? strlen(text) : canvas_line_size(text, (size_t)width);
+        struct bytes line =
+            area->height == 0 ? bytes_from_string(text) : wrap_next(&text, (struct wrap){.columns = width});
         if (canvas != NULL) canvas_text(canvas, row.x, row.y, STYLE_DIM, label);
-        if (canvas != NULL) canvas_put(canvas, row.x + LABEL, row.y, width, style, bytes_of(text, size));
-        text += size + strspn(text + size, " ");
+        if (canvas != NULL) canvas_put(canvas, row.x + LABEL, row.y, width, style, line);
     }
 }
 
@@ -57,7 +58,8 @@ static int advice_height(const struct model *model, int width)
 static size_t first_row_size(const struct model_finding *finding, int width)
 {
     int room = width - 3 - CLOCK;
-    return room < LABEL ? strlen(finding->text) : canvas_line_size(finding->text, (size_t)room);
+    const char *text = finding->text;
+    return room < LABEL ? strlen(text) : wrap_next(&text, (struct wrap){.columns = room}).size;
 }
 
 static bool has_second_row(const struct model *model, int width)
@@ -176,14 +178,12 @@ void panel_draw_lines(struct canvas *canvas, struct panel panel, const char *tit
 {
     struct panel area = panel_inside(panel);
     int x = panel_draw(canvas, panel, STYLE_TITLE, title);
-    for (const uint8_t *end; (end = bytes_find_byte(text, '\n')) != NULL;) {
-        size_t size = (size_t)(end - text.data);
+    while (text.size > 0) {
+        struct bytes line = bytes_split(&text, '\n');
         if (area.height > 0)
-            canvas_middle(canvas, area.x, panel_take_rows(&area, 1).y, area.width, STYLE_NORMAL,
-                          bytes_of(text.data, size));
+            canvas_middle(canvas, area.x, panel_take_rows(&area, 1).y, area.width, STYLE_NORMAL, line);
         else
             more++;
-        text = bytes_of(end + 1, text.size - size - 1);
     }
     char remark[48];
     snprintf(remark, sizeof(remark), "and %zu more", more);

@@ -6,6 +6,7 @@
 #include "client/times.h"
 #include "tools/triage/units.h"
 #include "tui/app/app.h"
+#include "tui/app/sheet.h"
 #include "tui/data/diff.h"
 #include "tui/data/fetched.h"
 #include "tui/data/poll.h"
@@ -573,20 +574,6 @@ static const struct binding bindings[] = {
      run_reveal},
     LIST_COPY("copy the event's value", run_copy),
     {{INPUT_LEFT}, "Left", "back", "back to the previous view", 0, view_leave},
-    {{INPUT_UP, 'k', INPUT_CONTROL('P')},
-     "Up k",
-     "up",
-     "an event up; above the first, fetch older ones",
-     0,
-     view_up},
-    {{INPUT_DOWN, 'j', INPUT_CONTROL('N')},
-     "Down j",
-     "down",
-     "an event down; at the newest, follow new events",
-     0,
-     view_down},
-    {{INPUT_PAGE_UP, INPUT_CONTROL('B')}, "PgUp ^B", "page up", "a page up", 0, view_page_up},
-    {{INPUT_PAGE_DOWN, INPUT_CONTROL('F')}, "PgDn ^F", "page down", "a page down", 0, view_page_down},
     {{INPUT_HOME, 'g'},
      "Home g",
      "start",
@@ -595,6 +582,7 @@ static const struct binding bindings[] = {
      run_start},
     {{INPUT_END, 'G'}, "End G", "end", "the newest event, and follow", 0, run_follow},
     {{INPUT_F(5), INPUT_CONTROL('R')}, "F5 ^R", "reload", "continue a stream that has failed", 0, run_retry},
+    SHEET_MOVES, /* Home and End above take precedence */
 };
 
 static void click(struct view *view, struct app *app, int x, int y)

@@ -21,11 +21,6 @@ struct triage_view {
     uint64_t subject;
 };
 
-static struct triage_view *triage_view_of(struct view *view)
-{
-    return (struct triage_view *)view;
-}
-
 /* ---- Findings ---- */
 
 static void write_finding(struct page *page, const struct model *model, const struct model_finding *finding)
@@ -108,16 +103,6 @@ void view_triage_print(const struct model *model, struct canvas *canvas, int wid
 
 /* ---- Who reaches whom ---- */
 
-static void say_from_here(const struct model *model, const struct model_member *member, struct buf *out)
-{
-    if (member->is_foreign)
-        buf_append_string(out, "other cluster");
-    else if (member->is_up)
-        buf_printf(out, "ok %s", units_seconds((double)member->round_trip / 1e9).text);
-    else
-        buf_append_string(out, model_member_state(model, member));
-}
-
 /* Appends the state of the member's link to each peer, as that member sees it. Returns whether a link is lost. */
 static bool say_peers(const struct model *model, const struct model_member *member, struct buf *out)
 {
@@ -147,8 +132,13 @@ static void write_reachability(struct page *page, const struct model *model)
     for (size_t i = 0; i < model->member_count; i++) {
         const struct model_member *member = model->members[i];
         struct buf here = {0}, peers = {0};
-        say_from_here(model, member, &here);
+        if (member->is_up && !member->is_foreign)
+            buf_printf(&here, "ok %s", units_seconds((double)member->round_trip / 1e9).text);
+        else
+            buf_append_string(&here,
+                              member->is_foreign ? "other cluster" : model_member_state(model, member));
         bool any_is_lost = say_peers(model, member, &peers);
+
         int y = page_line(page);
         if (y >= 0) {
             int x = page->x + 2;
@@ -220,21 +210,25 @@ static void write_events(struct page *page, const struct model *model)
 /* ---- The page ---- */
 
 /* Keeps the selection on its finding when others appear or disappear. */
-static void follow(struct triage_view *view, const struct model *model)
+static void tick(struct view *view, struct app *app)
 {
-    struct sheet *sheet = &view->sheet;
-    for (size_t i = 0; view->id[0] != 0 && i < model->finding_count; i++)
-        if (strcmp(model->findings[i].id, view->id) == 0 && model->findings[i].subject == view->subject)
-            sheet->selected = i;
+    struct triage_view *own = (struct triage_view *)view;
+    const struct model *model = app_model(app);
+    for (size_t i = 0; own->id[0] != 0 && i < model->finding_count; i++)
+        if (strcmp(model->findings[i].id, own->id) == 0 && model->findings[i].subject == own->subject)
+            own->sheet.selected = i;
 }
 
-static void remember(struct triage_view *view, const struct model *model)
+/* Lays out the sheet, and notes which finding is selected. */
+static void layout(struct view *view, const struct model *model, int width, int height)
 {
-    const struct sheet *sheet = &view->sheet;
-    view->id[0] = 0;
-    if (sheet->selected >= model->finding_count) return;
-    memcpy(view->id, model->findings[sheet->selected].id, sizeof(view->id));
-    view->subject = model->findings[sheet->selected].subject;
+    struct triage_view *own = (struct triage_view *)view;
+    sheet_layout(view, model, width, height);
+
+    own->id[0] = 0;
+    if (own->sheet.selected >= model->finding_count) return;
+    memcpy(own->id, model->findings[own->sheet.selected].id, sizeof(own->id));
+    own->subject = model->findings[own->sheet.selected].subject;
 }
 
 /* A member that does not answer is itself a finding, so it does not make this list incomplete. */
@@ -282,17 +276,6 @@ static void headline(const struct sheet *sheet, const struct model *model, struc
 }
 
 /* ---- Key bindings ---- */
-
-static void tick(struct view *view, struct app *app)
-{
-    follow(triage_view_of(view), app_model(app));
-}
-
-static void layout(struct view *view, const struct model *model, int width, int height)
-{
-    sheet_layout(view, model, width, height);
-    remember(triage_view_of(view), model);
-}
 
 static void run_next(struct view *view, struct app *app)
 {
