@@ -166,8 +166,8 @@ void app_tell_file_errors(struct app *app)
 
 void app_save_stream(struct app *app, struct stream *stream)
 {
-    if (stream->sink != NULL) {
-        app_message(app, MODEL_NOTE, "%s is complete", stream->sink->name);
+    if (stream->file != NULL) {
+        app_message(app, MODEL_NOTE, "%s is complete", stream->file_name);
         app->edges.save(app->edges.context, stream, NULL);
         return;
     }

@@ -5,6 +5,7 @@
 #include "base/container.h"
 #include "base/memory.h"
 #include "tools/triage/units.h"
+#include "tui/data/stream_file.h"
 
 #include <stdlib.h>
 
@@ -27,7 +28,7 @@ static void stop(struct stream *stream)
 void stream_free(struct stream *stream)
 {
     if (stream == NULL) return;
-    stream_save(stream, NULL);
+    stream_file_close(stream);
     stop(stream);
     buf_deinit(&stream->key);
     buf_deinit(&stream->range_end);
@@ -50,35 +51,6 @@ void stream_name(const struct stream *stream, struct buf *out)
     if (!key_is_open_end(end)) buf_append_bytes(out, end);
 }
 
-/* ---- Saving ---- */
-
-static int close_sink(struct stream *stream)
-{
-    int reason = stream->sink != NULL ? stream->sink->close(stream->sink) : 0;
-    stream->sink = NULL;
-    return reason;
-}
-
-static int flush_sink(struct stream *stream)
-{
-    int reason = stream->sink->flush(stream->sink);
-    if (reason != 0) close_sink(stream);
-    return reason;
-}
-
-int stream_save(struct stream *stream, struct stream_sink *sink)
-{
-    int reason = close_sink(stream);
-    if (sink == NULL) return reason;
-    stream->sink = sink;
-    stream->file_error = 0;
-    for (size_t i = 0; i < stream->recent.count; i++) {
-        const struct stream_event *event = event_queue_at(&stream->recent, i);
-        sink->write(sink, event, buf_bytes(&event->after.value));
-    }
-    return flush_sink(stream);
-}
-
 /* ---- Incoming events ---- */
 
 /* Whether the cluster has not reached the stream's start revision yet. The window stays empty until it has. */
@@ -96,15 +68,15 @@ static void on_progress(struct feed *feed)
     stream->recent.end = feed->next;
     stream_window_update(&stream->window);
 
-    if (stream->sink == NULL) return;
-    stream->file_error = flush_sink(stream);
+    if (stream->file == NULL) return;
+    stream->file_error = stream_file_flush(stream);
     stream->file_error_is_reported = false;
 }
 
 static void add(struct stream *stream, struct stream_event *event, const Mvccpb__Event *from)
 {
-    if (stream->sink != NULL)
-        stream->sink->write(stream->sink, event, from != NULL ? message_bytes(from->kv->value) : BYTES_EMPTY);
+    if (stream->file != NULL)
+        stream_file_write(stream, event, from != NULL ? message_bytes(from->kv->value) : BYTES_EMPTY);
     stream_window_apply_filter(&stream->window, event, from);
     while (event_queue_is_full(&stream->recent)) event_queue_drop_first(&stream->recent);
     event_queue_append(&stream->recent, event);

@@ -1,23 +1,15 @@
 /* stream: a watch that the user has opened in etcdtop.
  *
  * A feed (watch_feed.h) delivers the events. The stream stores the newest ones, measures their rate, and can save them to a
- * file. Its window (stream_window.h) holds the events on the screen, which may be older. There is no I/O here. */
+ * file. Its window (stream_window.h) holds the events on the screen, which may be older. The only I/O is in
+ * stream_file.h. */
 #ifndef TUI_DATA_STREAM_H
 #define TUI_DATA_STREAM_H
 
 #include "tools/triage/ring.h"
 #include "tui/data/stream_window.h"
 
-/* Where a stream is saved to; see stream_file.h. */
-struct stream_sink {
-    char *name;
-    /* Writes one event. `value` is its uncut value, if that is still available. */
-    void (*write)(struct stream_sink *sink, const struct stream_event *event, struct bytes value);
-    /* Returns an errno, or 0. */
-    int (*flush)(struct stream_sink *sink);
-    /* Returns an errno, or 0. */
-    int (*close)(struct stream_sink *sink);
-};
+#include <stdio.h>
 
 struct stream {
     /* The stream's creator sets these fields before stream_start. */
@@ -33,8 +25,9 @@ struct stream {
     uint64_t paused_count;   /* `count` when the window was paused */
     struct ring rates;       /* events per second */
 
-    struct stream_sink *sink; /* NULL unless the stream is being saved */
-    int file_error;           /* the errno with which saving has stopped, or 0 */
+    FILE *file; /* NULL unless the stream is being saved */
+    char *file_name;
+    int file_error; /* the errno with which saving has stopped, or 0 */
     bool file_error_is_reported;
 };
 
@@ -60,10 +53,6 @@ void stream_tick(struct stream *stream, double seconds);
 void stream_pause(struct stream *stream, bool paused);
 /* How complete the stream's window is, and which revisions it covers. */
 struct completeness stream_completeness(const struct stream *stream);
-
-/* Takes ownership of the sink, and writes the recent events and all future ones to it. A NULL sink stops saving.
- * Returns an errno, or 0. */
-int stream_save(struct stream *stream, struct stream_sink *sink);
 
 /* Returns the lease of a deleted key, or 0 if none needs checking. The caller asks the cluster whether the lease
  * has ended, and passes the answer to stream_take_lease_state. */

@@ -1,6 +1,5 @@
 #include "tui/data/stream_file.h"
 
-#include "base/container.h"
 #include "base/iso_time.h"
 #include "base/json_writer.h"
 #include "base/memory.h"
@@ -9,12 +8,6 @@
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
-
-struct stream_file {
-    struct stream_sink sink;
-    FILE *file;
-    bool shows_secrets;
-};
 
 static void write_masked(struct buf *out, struct bytes key, struct bytes stored, int64_t revision)
 {
@@ -39,52 +32,55 @@ static void write_change(struct buf *line, const struct stream_event *event, str
     if (is_cut) json_add_uint(line, "value_size", event->after_size);
 }
 
-static void write_event(struct stream_sink *sink, const struct stream_event *event, struct bytes value)
+void stream_file_write(struct stream *stream, const struct stream_event *event, struct bytes value)
 {
-    const struct stream_file *own = CONTAINER(sink, struct stream_file, sink);
     const char *type = event->kind == STREAM_GAP ? "GAP" : stream_event_is_put(event) ? "PUT" : "DELETE";
     struct buf line = {0};
     json_open(&line, NULL, '{');
     json_add_int(&line, "revision", event->after.mod_revision);
     json_add_string(&line, "type", type);
-    if (event->kind != STREAM_GAP) write_change(&line, event, value, own->shows_secrets);
+    if (event->kind != STREAM_GAP) write_change(&line, event, value, stream->values.shows_secrets);
     json_close_line(&line, '}');
 
     /* Stop writing after the first error, so that no events are missing from the middle of the file. */
-    if (!ferror(own->file)) fwrite(line.data, 1, line.size, own->file);
+    if (!ferror(stream->file)) fwrite(line.data, 1, line.size, stream->file);
     buf_deinit(&line);
 }
 
-static int flush(struct stream_sink *sink)
+int stream_file_flush(struct stream *stream)
 {
-    FILE *file = CONTAINER(sink, struct stream_file, sink)->file;
-    if (fflush(file) == 0 && !ferror(file)) return 0;
-    return errno != 0 ? errno : EIO;
+    if (fflush(stream->file) == 0 && !ferror(stream->file)) return 0;
+    int reason = errno != 0 ? errno : EIO;
+    stream_file_close(stream);
+    return reason;
 }
 
-static int close_file(struct stream_sink *sink)
+int stream_file_close(struct stream *stream)
 {
-    struct stream_file *own = CONTAINER(sink, struct stream_file, sink);
-    struct error *error = output_file_sync_and_close(own->file, sink->name);
+    if (stream->file == NULL) return 0;
+    struct error *error = output_file_sync_and_close(stream->file, stream->file_name);
     int reason = error == NULL ? 0 : error->system != 0 ? error->system : EIO;
     error_free(error);
-    free(sink->name);
-    free(own);
+    free(stream->file_name);
+    stream->file_name = NULL;
+    stream->file = NULL;
     return reason;
 }
 
 struct error *stream_file_save(struct stream *stream, const char *path)
 {
-    int reason = stream_save(stream, NULL);
+    int reason = stream_file_close(stream);
     if (reason != 0) return error_system(reason, "the file is incomplete");
     if (path == NULL) return NULL;
 
-    FILE *file;
-    TRY(output_file_open_growing(path, true, &file));
-    struct stream_file *own = mem_alloc(sizeof(*own));
-    *own = (struct stream_file){{mem_strdup(path), write_event, flush, close_file},
-                                file,
-                                stream->values.shows_secrets};
-    reason = stream_save(stream, &own->sink);
+    TRY(output_file_open_growing(path, true, &stream->file));
+    stream->file_name = mem_strdup(path);
+    stream->file_error = 0;
+
+    for (size_t i = 0; i < stream->recent.count; i++) {
+        const struct stream_event *event = event_queue_at(&stream->recent, i);
+        stream_file_write(stream, event, buf_bytes(&event->after.value));
+    }
+    reason = stream_file_flush(stream);
     return reason == 0 ? NULL : error_new(ERROR_IO, "%s cannot be written: %s", path, strerror(reason));
 }

@@ -304,7 +304,7 @@ static void draw_pane_header(const struct stream_view *own, const struct pane *p
                    units_whole((double)(stream->count - stream->paused_count)).text);
     else
         buf_printf(&state, "%s/s", units_whole(ring_at(&stream->rates, 0)).text);
-    if (stream->sink != NULL) buf_printf(&state, ", saved to %s", stream->sink->name);
+    if (stream->file != NULL) buf_printf(&state, ", saved to %s", stream->file_name);
     if (stream->file_error != 0) buf_append_string(&state, ", SAVING FAILED");
     if (own->view.filter[0] != 0) buf_printf(&state, "  /%s", own->view.filter);
 
@@ -543,7 +543,7 @@ static const char *hint(const struct view *view, const struct model *model, cons
         selected_event(pane) == NULL)
         return NULL;
     if (binding->run == run_pause && pane->stream->window.is_paused) return "resume";
-    if (binding->run == run_save && pane->stream->sink != NULL) return "stop saving";
+    if (binding->run == run_save && pane->stream->file != NULL) return "stop saving";
     return binding->label;
 }
 

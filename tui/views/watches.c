@@ -249,7 +249,7 @@ static const char *hint(const struct view *view, const struct model *model, cons
 {
     (void)model;
     const struct stream *stream = selected_stream((const struct watches *)view);
-    if (binding->run == run_save && stream != NULL && stream->sink != NULL) return "stop saving";
+    if (binding->run == run_save && stream != NULL && stream->file != NULL) return "stop saving";
     bool needs_stream = binding->flags != 0 && binding->run != run_add && binding->run != sheet_choose;
     return stream == NULL && needs_stream ? NULL : binding->label;
 }
