@@ -56,7 +56,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     text_box_split(&box, look.glyphs, size % 2 == 0 ? WIDTH : 0);
     search_and_draw(&box, typed, &canvas);
 
-    struct names names = {.count = 0};
+    struct short_names names = {.count = 0};
     short_names_add(&names, before);
     short_names_add(&names, after);
     short_names_draw(&names, 0, &canvas, 0, 0, (int)(size % WIDTH), STYLE_NORMAL);

@@ -572,7 +572,7 @@ static void the_progress_of_members_is_read_from_the_leader(void **state)
 static void terms_and_leaders_are_drawn_over_time(void **state)
 {
     (void)state;
-    struct term_line line = {.count = 0};
+    struct leader_timeline line = {.count = 0};
     struct canvas canvas = {.width = 0};
     struct buf row = {0};
     leader_timeline_note(&line, 0, 4, "m1");
@@ -591,7 +591,7 @@ static void terms_and_leaders_are_drawn_over_time(void **state)
         assert_string_equal(buf_string(&row), rows[y]);
     }
     for (int64_t i = 0; i < 1000; i++) leader_timeline_note(&line, 50 + i, (uint64_t)i + 6, "m2");
-    assert_int_equal(line.count, TERM_LINE_MAX);
+    assert_int_equal(line.count, LEADER_TIMELINE_MAX);
     for (int width = 0; width < 60; width++) leader_timeline_draw(&line, &canvas, 0, 0, width);
     buf_deinit(&row);
     canvas_deinit(&canvas);

@@ -109,7 +109,7 @@ static void shortened_names_still_differ(void **state)
     for (int round = 0; round < 300; round++) {
         /* The rows have all combinations of three digits, each at the end of some segment. */
         uint64_t places[] = {rng_below(&rng, SEGMENTS), rng_below(&rng, SEGMENTS), rng_below(&rng, SEGMENTS)};
-        struct names names = {.count = 0};
+        struct short_names names = {.count = 0};
         struct buf rows[ROWS] = {{0}};
         for (int row = 0; row < ROWS; row++) {
             for (uint64_t segment = 0; segment < SEGMENTS; segment++) {

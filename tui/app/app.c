@@ -321,7 +321,7 @@ void app_tick(struct app *app)
     for (size_t i = 0; i < app->streams.count && app->ticked != 0; i++)
         stream_tick(app->streams.items[i], seconds);
     app->ticked = app->present->now;
-    app_tell_file_errors(app);
+    app_report_file_errors(app);
     for (size_t i = 0; i < VIEW_COUNT; i++)
         if (view_types[i]->note != NULL) view_types[i]->note(app->views[i], app->present);
     if (app_current(app)->type->tick != NULL) app_current(app)->type->tick(app_current(app), app);

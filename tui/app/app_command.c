@@ -131,30 +131,30 @@ static void enter_contexts(struct app *app, const char *name)
 }
 
 /* The commands of the `:` prompt that etcdtop handles itself, because etcdctl's shell does not have them. */
-static const struct own_command {
+static const struct builtin_command {
     const char *name;
     void (*enter)(struct app *app, const char *rest);
     const char *in_shell; /* the shell command that runs instead if arguments follow; or NULL */
-} own_commands[] = {
+} builtin_commands[] = {
     {"theme", app_change_theme, NULL},
     {"picture", enter_picture, NULL},
     {"login", enter_login, "\\login"},
     {"ctx", enter_contexts, "\\connect"},
 };
 
-static const struct own_command *find_own(const char *line, const char **rest)
+static const struct builtin_command *find_builtin(const char *line, const char **rest)
 {
     struct bytes name = bytes_of(line, strcspn(line, " "));
     *rest = line + name.size + strspn(line + name.size, " ");
-    for (size_t i = 0; i < sizeof(own_commands) / sizeof(own_commands[0]); i++)
-        if (bytes_equal(name, bytes_from_string(own_commands[i].name))) return &own_commands[i];
+    for (size_t i = 0; i < sizeof(builtin_commands) / sizeof(builtin_commands[0]); i++)
+        if (bytes_equal(name, bytes_from_string(builtin_commands[i].name))) return &builtin_commands[i];
     return NULL;
 }
 
-bool app_is_own_line(const char *line)
+bool app_is_builtin_command(const char *line)
 {
     const char *rest;
-    const struct own_command *own = find_own(line, &rest);
+    const struct builtin_command *own = find_builtin(line, &rest);
     /* "theme NAME" counts as incomplete, so that the menu offers the matching themes first. */
     return own != NULL && (own->in_shell != NULL || rest[0] == 0);
 }
@@ -190,7 +190,7 @@ void app_enter_line(struct app *app, const char *line)
 {
     struct script script;
     const char *rest;
-    const struct own_command *own = find_own(line, &rest);
+    const struct builtin_command *own = find_builtin(line, &rest);
     enum app_place place = runner_place(line);
 
     if (own != NULL && own->in_shell != NULL && rest[0] != 0)

@@ -7,7 +7,7 @@
 #include "shell/base/command.h"
 #include "shell/base/completions.h"
 #include "shell/repl/repl_session.h"
-#include "tui/data/fetched.h"
+#include "tui/data/fetch_status.h"
 #include "tui/screen/candidates.h"
 
 #include <inttypes.h>
@@ -99,7 +99,7 @@ static void offer_kind(struct app *app, struct candidates *candidates, enum word
     for (size_t i = 0; kind == WORD_LEASE && i < model->lease_id_count; i++)
         candidates_offer(candidates, app_format(app, "%016" PRIx64, (uint64_t)model->lease_ids[i]));
     if (kind == WORD_MEMBER) app->completion.completeness = view_members_completeness(NULL, model);
-    if (kind == WORD_LEASE) app->completion.completeness = fetched_leases(model);
+    if (kind == WORD_LEASE) app->completion.completeness = fetch_status_of_leases(model);
     if (kind != WORD_KEY && kind != WORD_USER && kind != WORD_ROLE) return;
 
     struct completion *completion = &app->completion;

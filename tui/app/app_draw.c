@@ -107,7 +107,7 @@ static void add_button(struct app *app, const struct binding *binding, const cha
 
 static void add_key(struct app *app, const struct binding *binding, int *room)
 {
-    if (binding == NULL || (binding->flags & BINDING_BOTTOM) == 0 || app_is_off(app, binding)) return;
+    if (binding == NULL || (binding->flags & BINDING_BOTTOM) == 0 || app_is_disabled(app, binding)) return;
     for (size_t i = 0; i < app->button_count; i++)
         if (app->buttons[i].binding == binding) return;
     add_button(app, binding, app_label(app, binding), room);

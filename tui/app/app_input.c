@@ -248,14 +248,14 @@ void app_run_binding(struct app *app, const struct binding *binding)
         app_message(app, MODEL_NOTE, "%s needs a user with the root role", binding->label);
         return;
     }
-    if (app_is_off(app, binding) && app_refuses_in_past(app, binding->label)) return;
-    if (app_is_off(app, binding) && app->stored != NULL) {
+    if (app_is_disabled(app, binding) && app_refuses_in_past(app, binding->label)) return;
+    if (app_is_disabled(app, binding) && app->stored != NULL) {
         app_message(
             app, MODEL_WARNING,
             "stored data cannot be changed; etcdctl revert KEY --from PATH copies a key to a cluster");
         return;
     }
-    if (app_is_off(app, binding)) {
+    if (app_is_disabled(app, binding)) {
         app_message(app, MODEL_WARNING, "%s is disabled by --read-only", binding->label);
         return;
     }

@@ -151,7 +151,7 @@ const struct binding *app_find_binding(const struct binding *bindings, size_t co
 /* The visible view's binding of the key, or else the common one, or NULL. */
 const struct binding *app_binding_of(const struct app *app, uint32_t key);
 /* Whether the binding is disabled: by --read-only, while the past is shown, or because it needs the root role. */
-bool app_is_off(const struct app *app, const struct binding *binding);
+bool app_is_disabled(const struct app *app, const struct binding *binding);
 bool app_lacks_root_for(const struct app *app, const struct binding *binding);
 /* The label of a binding in the visible view's current state, or NULL if its key would do nothing. */
 const char *app_label(const struct app *app, const struct binding *binding);
@@ -161,7 +161,7 @@ void app_run_binding(struct app *app, const struct binding *binding);
 void app_change_theme(struct app *app, const char *name);
 
 /* Whether the line is a complete command of etcdtop itself, such as "login", and not one of etcdctl. */
-bool app_is_own_line(const char *line);
+bool app_is_builtin_command(const char *line);
 /* A hint on how to log in if the cluster refuses the user, or NULL. */
 const char *app_login_advice(const struct app *app);
 /* Runs what the user has typed after the colon. */
@@ -187,7 +187,7 @@ void app_menu_choose(struct app *app);
 void app_menu_draw(const struct app *app, struct canvas *canvas, int y);
 
 /* Reports each write error that has stopped the saving of a stream, once. */
-void app_tell_file_errors(struct app *app);
+void app_report_file_errors(struct app *app);
 
 void app_start_prompt(struct app *app, enum prompt_use use, const char *label, struct bytes initial);
 /* Updates the menu or the view's filter after the prompt's text has changed. */

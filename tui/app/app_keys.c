@@ -338,7 +338,7 @@ bool app_lacks_root_for(const struct app *app, const struct binding *binding)
     return app->model->access.is_limited && (binding->flags & BINDING_ROOT) != 0;
 }
 
-bool app_is_off(const struct app *app, const struct binding *binding)
+bool app_is_disabled(const struct app *app, const struct binding *binding)
 {
     return app_lacks_root_for(app, binding) ||
            ((app->read_only || app_is_past(app)) && (binding->flags & BINDING_CHANGES) != 0);
@@ -363,7 +363,7 @@ static void append_bindings(const struct app *app, const struct binding *binding
         else
             buf_printf(out, "  :%-*s", HELP_INDENT - 3, bindings[i].label);
         wrap_append(out, bindings[i].help, HELP_INDENT, (struct wrap){.columns = HELP_WIDTH});
-        if (app_is_off(app, &bindings[i]))
+        if (app_is_disabled(app, &bindings[i]))
             buf_append_string(out, app_lacks_root_for(app, &bindings[i]) ? " (off: needs root)"
                                    : app_is_past(app)                    ? " (off: in the past)"
                                                                          : " (off: --read-only)");

@@ -85,7 +85,7 @@ static void add_action(struct app *app, const struct view_type *type, const stru
 {
     struct menu *menu = &app->menu;
     bool is_here = type == NULL || type == app_current(app)->type;
-    if (binding->help == NULL || app_only_moves(binding) || app_is_off(app, binding)) return;
+    if (binding->help == NULL || app_only_moves(binding) || app_is_disabled(app, binding)) return;
     if (is_here && app_label(app, binding) == NULL) return;
     /* Leave out the navigation keys of other views. */
     if (!is_here && (binding->flags == 0 || (binding->keys[0] != INPUT_NONE &&
@@ -100,7 +100,7 @@ static void add_action(struct app *app, const struct view_type *type, const stru
                                  (int)rank + (rank != RANK_NONE && !is_here)});
 }
 
-static void add_own_lines(struct menu *menu, const char *typed)
+static void add_builtin_commands(struct menu *menu, const char *typed)
 {
     for (const struct theme *theme = themes; theme->name != NULL; theme++) {
         const char *line = arena_printf(menu->arena, "theme %s", theme->name);
@@ -119,7 +119,7 @@ static void add_own_lines(struct menu *menu, const char *typed)
 
 static void add_line(struct app *app, const char *line, const char *typed)
 {
-    bool is_complete = runner_is_complete(line) || app_is_own_line(typed);
+    bool is_complete = runner_is_complete(line) || app_is_builtin_command(typed);
     add(&app->menu, (struct menu_item){.line = line,
                                        .name = "run",
                                        .help = line,
@@ -145,7 +145,7 @@ void app_menu_match(struct app *app)
     }
     const struct binding *common = app_common_bindings(&count);
     for (size_t i = 0; i < count; i++) add_action(app, NULL, &common[i], typed);
-    add_own_lines(menu, typed);
+    add_builtin_commands(menu, typed);
 }
 
 void app_offer_edits(struct view *view, struct app *app)

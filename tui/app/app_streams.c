@@ -153,7 +153,7 @@ static void take_path(struct view *view, struct app *app, const char *const *ans
         app_message(app, MODEL_NOTE, "saving to %s: f stops saving", answers[0]);
 }
 
-void app_tell_file_errors(struct app *app)
+void app_report_file_errors(struct app *app)
 {
     for (size_t i = 0; i < app->streams.count && app->mode == MODE_VIEW; i++) {
         struct stream *stream = app->streams.items[i];

@@ -4,7 +4,7 @@
 #include "base/memory.h"
 #include "base/number.h"
 #include "tui/app/sheet.h"
-#include "tui/data/fetched.h"
+#include "tui/data/fetch_status.h"
 #include "tui/screen/bar.h"
 
 #include <assert.h>
@@ -72,7 +72,7 @@ struct completeness view_always_complete(const struct view *view, const struct m
 struct completeness view_members_completeness(const struct view *view, const struct model *model)
 {
     (void)view;
-    struct completeness list = fetched_completeness(model, &model->member_list, "the members");
+    struct completeness list = fetch_status_of(model, &model->member_list, "the members");
     if (model->endpoints_dropped == 0) return list;
     return completeness_worse(list,
                               completeness_stopped(NULL, "only the first %d members", MODEL_MEMBERS_MAX));

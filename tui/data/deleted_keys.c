@@ -12,15 +12,15 @@
 enum { DEPTH_FIRST = 1000, DEPTH_GROWTH = 16 };
 
 /* A scan has one feed for each range of the prefix that the user may read. */
-struct part {
+struct range_feed {
     struct feed feed;
     struct deleted_scan *scan;
-    struct part *next;
+    struct range_feed *next;
 };
 
 struct deleted_scan {
     struct arena *arena;
-    struct part *parts;
+    struct range_feed *parts;
     uint64_t access_generation;
     int64_t from, depth, compacted;
     /* Normally NULL. After the list overflows, the scan is repeated and stores only the keys that pass this filter. */
@@ -49,7 +49,7 @@ static void forget(struct deleted_scan *scan, struct deleted_key *key)
 
 static void on_event(struct feed *feed, struct position at, const Mvccpb__Event *event, int64_t wall)
 {
-    struct deleted_scan *scan = CONTAINER(feed, struct part, feed)->scan;
+    struct deleted_scan *scan = CONTAINER(feed, struct range_feed, feed)->scan;
     struct bytes name = message_bytes(event->kv->key);
     struct deleted_key *key;
     (void)wall;
@@ -75,7 +75,7 @@ static void on_event(struct feed *feed, struct position at, const Mvccpb__Event 
 
 static void on_gap(struct feed *feed, struct position from)
 {
-    struct deleted_scan *scan = CONTAINER(feed, struct part, feed)->scan;
+    struct deleted_scan *scan = CONTAINER(feed, struct range_feed, feed)->scan;
     scan->has_hole |= position_is_before((struct position){scan->from, 0}, from);
     scan->compacted = feed->compacted;
 }
@@ -96,13 +96,13 @@ static struct deleted_scan *scan_new(struct deleted_keys *keys, int64_t revision
     struct access_range range;
     for (bool has = access_first_readable(keys->access, buf_bytes(&keys->prefix), end, &range); has;
          has = access_next_readable(keys->access, end, &range)) {
-        struct part *part = arena_alloc(scan->arena, sizeof(*part));
-        *part = (struct part){.feed = {.key = arena_copy(scan->arena, range.key),
-                                       .range_end = arena_copy(scan->arena, range.end),
-                                       .reader = &reader,
-                                       .source = keys->source},
-                              .scan = scan,
-                              .next = scan->parts};
+        struct range_feed *part = arena_alloc(scan->arena, sizeof(*part));
+        *part = (struct range_feed){.feed = {.key = arena_copy(scan->arena, range.key),
+                                             .range_end = arena_copy(scan->arena, range.end),
+                                             .reader = &reader,
+                                             .source = keys->source},
+                                    .scan = scan,
+                                    .next = scan->parts};
         scan->parts = part;
         watch_feed_start(&part->feed, (struct position){scan->from, 0});
     }
@@ -113,7 +113,7 @@ static void scan_end(struct deleted_scan **place)
 {
     struct deleted_scan *scan = *place;
     if (scan == NULL) return;
-    for (struct part *part = scan->parts; part != NULL; part = part->next) watch_feed_stop(&part->feed);
+    for (struct range_feed *part = scan->parts; part != NULL; part = part->next) watch_feed_stop(&part->feed);
     struct deleted_key *key, *next;
     HASH_ITER (hh, scan->oldest, key, next) forget(scan, key);
     filter_free(scan->filter);
@@ -125,7 +125,7 @@ static void scan_end(struct deleted_scan **place)
 static struct completeness scan_completeness(const struct deleted_scan *scan)
 {
     struct completeness all = completeness_complete();
-    for (const struct part *part = scan->parts; part != NULL; part = part->next)
+    for (const struct range_feed *part = scan->parts; part != NULL; part = part->next)
         all = completeness_worse(all, watch_feed_completeness(&part->feed));
     return all;
 }
@@ -166,7 +166,7 @@ static void advance(struct deleted_keys *keys, bool has_filter, int64_t revision
     if (is_invalid(keys, keys->shown)) scan_end(&keys->shown);
     if (is_invalid(keys, keys->running) || has_other_filter(keys, keys->running)) scan_end(&keys->running);
     if (keys->running != NULL) {
-        for (const struct part *part = keys->running->parts; part != NULL; part = part->next)
+        for (const struct range_feed *part = keys->running->parts; part != NULL; part = part->next)
             if (part->feed.state != FEED_LIVE && part->feed.state != FEED_UNCONFIRMED) return;
         scan_end(&keys->shown);
         keys->shown = keys->running;

@@ -34,9 +34,9 @@ struct host_reader {
     size_t count, wanted;
     struct buf survey;
     bool wants_survey;
-    uint64_t occasion; /* what survey_fingerprint last returned; a change triggers a survey */
+    uint64_t fingerprint; /* what survey_fingerprint last returned; a change triggers a survey */
     int64_t surveyed;
-    struct survey_options terms;
+    struct survey_options survey_options;
     struct local_log log;
 
     pthread_mutex_t mutex; /* protects the fields below */
@@ -88,7 +88,8 @@ static void *read_host(void *context)
     if (reader->wanted != SIZE_MAX) read_log(reader);
     if (reader->wants_survey) {
         buf_clear(&reader->survey);
-        survey_write(&reader->host, reader->subjects, reader->count, &reader->terms, &reader->survey);
+        survey_write(&reader->host, reader->subjects, reader->count, &reader->survey_options,
+                     &reader->survey);
         reader->surveyed = clock_monotonic();
     }
 
@@ -167,11 +168,11 @@ void host_reader_poll(struct host_reader *reader, const struct model *model, siz
     int64_t period = log != SIZE_MAX ? LOG_PERIOD : down != 0 ? DOWN_PERIOD : SCAN_PERIOD;
     bool has_changed =
         reader->ended == 0 || down != reader->down || (log != SIZE_MAX && log != reader->wanted);
-    uint64_t occasion = survey_fingerprint(model);
+    uint64_t fingerprint = survey_fingerprint(model);
     bool is_old = reader->survey.size > 0 && clock_monotonic() - reader->surveyed >= SURVEY_PERIOD;
-    reader->wants_survey = occasion != 0 && (occasion != reader->occasion || is_old);
-    reader->occasion = occasion;
-    reader->terms = survey_options_of(model);
+    reader->wants_survey = fingerprint != 0 && (fingerprint != reader->fingerprint || is_old);
+    reader->fingerprint = fingerprint;
+    reader->survey_options = survey_options_of(model);
     if (!has_changed && !reader->wants_survey && clock_monotonic() - reader->ended < period) return;
 
     reader->down = down;

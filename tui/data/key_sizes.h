@@ -27,8 +27,8 @@ struct key_sizes {
     int64_t answered, took;  /* when the result came and how long it took, in nanoseconds */
     char *failure;           /* why the last attempt failed, or NULL */
     bool is_refused;         /* the failure was a missing permission or login */
-    bool is_upstream;
-    struct access access; /* the user's permissions at the last refresh */
+    bool is_upstream;        /* the member is upstream etcd, which lacks the Usage call */
+    struct access access;    /* the user's permissions at the last refresh */
 
     /* The state of the request in progress. */
     struct buf prefix;

@@ -80,7 +80,9 @@ bool event_queue_is_full(const struct event_queue *queue);
 struct stream_event *event_queue_at(const struct event_queue *queue, size_t index);
 /* The number of events before the position. */
 size_t event_queue_find(const struct event_queue *queue, struct position at);
-/* These add or drop an event at one end, and move `begin` or `end` with it. The queue has its own references. */
+
+/* Adding or dropping an event moves the queue's `begin` or `end` with it. The queue holds its own references. */
+
 void event_queue_append(struct event_queue *queue, struct stream_event *event);
 void event_queue_prepend(struct event_queue *queue, struct stream_event *event);
 void event_queue_drop_first(struct event_queue *queue);

@@ -31,10 +31,10 @@ struct stream_window {
 
     struct feed newer, older;
     struct event_queue span; /* buffers the events of the `older` feed until they reach the window */
-    int64_t span_revisions;
-    size_t rows_wanted;   /* how many older rows are still to be fetched */
-    size_t rows_to_climb; /* how far the selection moves up as those rows arrive */
-    bool may_pass_origin;
+    int64_t span_revisions;  /* how many revisions the next span covers */
+    size_t rows_wanted;      /* how many older rows are still to be fetched */
+    size_t rows_to_climb;    /* how far the selection moves up as those rows arrive */
+    bool may_pass_origin;    /* the user has scrolled above the first row, so older revisions are read */
 };
 
 /* Initialises a window with the key range and the source of `feed`. All arguments are borrowed. */

@@ -99,7 +99,7 @@ struct completeness version_cursor_completeness(const struct version_cursor *cur
 
 /* ---- Requests ---- */
 
-static void choose_question(struct version_cursor *cursor)
+static void choose_request(struct version_cursor *cursor)
 {
     cursor->asked_revision = cursor->shown.mod_revision;
     if (cursor->shown_state == VERSION_WANTED) {
@@ -123,7 +123,7 @@ bool version_cursor_next(struct version_cursor *cursor, struct key_request *requ
     /* A version's timestamp is optional, so a step does not wait for it. */
     if (cursor->asks == ASKS_TIME && cursor->steps != 0) cursor->asks = ASKS_NOTHING;
     if (cursor->key.size == 0 || cursor->has_failed || cursor->asks != ASKS_NOTHING) return false;
-    choose_question(cursor);
+    choose_request(cursor);
     if (cursor->asks == ASKS_NOTHING) return false;
 
     *request =

@@ -70,8 +70,8 @@ struct feed {
     /* How far the current watch has got. A watch can only start at the beginning of a revision, so this may be
      * before `next`. */
     struct position sent;
-    uint64_t stops;
-    void *watch; /* the source's own state for this feed */
+    uint64_t stops; /* counts calls of watch_feed_stop, to notice when a callback stops the feed */
+    void *watch;    /* the source's own state for this feed */
 };
 
 /* ---- For the reader ---- */

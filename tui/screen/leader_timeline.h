@@ -9,22 +9,22 @@
 
 #include "tui/screen/canvas.h"
 
-enum { TERM_LINE_MAX = 256, TERM_LINE_ROWS = 3 };
+enum { LEADER_TIMELINE_MAX = 256, LEADER_TIMELINE_ROWS = 3 };
 
 /* Zero-initialised is empty. */
-struct term_line {
+struct leader_timeline {
     struct {
         int64_t since; /* when the span began, in nanoseconds since 1970 */
         uint64_t term;
         char leader[32]; /* "": no leader */
-    } spans[TERM_LINE_MAX];
+    } spans[LEADER_TIMELINE_MAX];
     size_t count;
     int64_t until;
 };
 
 /* Records the present state. A new span begins when term or leader have changed. If the line is full, the
  * oldest span is dropped. */
-void leader_timeline_note(struct term_line *line, int64_t wall, uint64_t term, const char *leader);
-void leader_timeline_draw(const struct term_line *line, struct canvas *canvas, int x, int y, int width);
+void leader_timeline_note(struct leader_timeline *line, int64_t wall, uint64_t term, const char *leader);
+void leader_timeline_draw(const struct leader_timeline *line, struct canvas *canvas, int x, int y, int width);
 
 #endif

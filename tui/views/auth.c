@@ -6,7 +6,7 @@
 #include "base/text.h"
 #include "tools/triage/units.h"
 #include "tui/app/sheet.h"
-#include "tui/data/fetched.h"
+#include "tui/data/fetch_status.h"
 #include "tui/views/field.h"
 #include "tui/views/panels.h"
 
@@ -191,7 +191,7 @@ static void take_users(struct auth *auth, const struct key_answer *answer)
 {
     const Etcdserverpb__AuthUserListResponse *users = (const void *)answer->message;
     const struct access *access = auth->access;
-    fetched_take(&auth->lists[LIST_USERS], answer);
+    fetch_status_record(&auth->lists[LIST_USERS], answer);
     if (users == NULL && !answer->is_refused) return;
 
     bool only_own = users == NULL && access != NULL && access->user != NULL && !access_needs_login(access);
@@ -204,7 +204,7 @@ static void take_users(struct auth *auth, const struct key_answer *answer)
 
     if (only_own) {
         char *name = (char *)(uintptr_t)access->user;
-        fetched_take(&auth->lists[LIST_USERS], &(struct key_answer){.now = answer->now});
+        fetch_status_record(&auth->lists[LIST_USERS], &(struct key_answer){.now = answer->now});
         take_names(auth, LIST_USERS, &name, 1);
     } else {
         take_names(auth, LIST_USERS, users != NULL ? users->users : NULL, users != NULL ? users->n_users : 0);
@@ -216,7 +216,7 @@ static void take_roles(struct auth *auth, const struct key_answer *answer)
 {
     const Etcdserverpb__AuthRoleListResponse *all = (const void *)answer->message;
     const Etcdserverpb__AuthUserGetResponse *own = (const void *)answer->message;
-    fetched_take(&auth->lists[LIST_ROLES], answer);
+    fetch_status_record(&auth->lists[LIST_ROLES], answer);
     if (answer->is_refused) take_names(auth, LIST_ROLES, NULL, 0);
     if (answer->error != NULL) return;
     take_names(auth, LIST_ROLES, auth->only_own ? own->roles : all->roles,
@@ -227,7 +227,7 @@ static void take_entry(struct auth *auth, enum list list, const struct key_answe
 {
     struct entry *entry = emptied(auth, list, answer->name);
     if (entry == NULL) return;
-    fetched_take(&entry->fetch, answer);
+    fetch_status_record(&entry->fetch, answer);
     if (answer->error != NULL)
         buf_printf(&entry->text, "? %s\n", answer->error);
     else if (list == LIST_USERS)
@@ -259,7 +259,7 @@ static struct completeness completeness_of_names(const struct auth *auth, const 
     static const char *const names[LISTS] = {"the users", "the roles"};
     static const char *const commands[LISTS] = {":user list shows all", ":role list shows all"};
     struct completeness fetched =
-        fetched_replicated(model, fetched_completeness(model, &auth->lists[list], names[list]));
+        fetch_status_replicated(model, fetch_status_of(model, &auth->lists[list], names[list]));
     if (fetched.state != COMPLETENESS_COMPLETE) return fetched;
     if (auth->totals[list] > NAMES_MAX)
         return completeness_stopped(commands[list], "only the first %d of %s", NAMES_MAX, names[list]);
@@ -275,8 +275,8 @@ static struct completeness completeness(const struct view *view, const struct mo
                                                  completeness_of_names(auth, model, LIST_ROLES));
     for (size_t list = 0; list < LISTS; list++)
         for (size_t i = 0; i < auth->counts[list] && all.state == COMPLETENESS_COMPLETE; i++)
-            all = completeness_worse(all, fetched_completeness(model, &auth->entries[list][i].fetch,
-                                                               "the permissions"));
+            all = completeness_worse(all, fetch_status_of(model, &auth->entries[list][i].fetch,
+                                                          "the permissions"));
     return all;
 }
 

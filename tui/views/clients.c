@@ -5,8 +5,8 @@
 #include "base/duration.h"
 #include "tools/triage/load_text.h"
 #include "tui/app/sheet.h"
-#include "tui/data/fetched.h"
-#include "tui/data/poll.h"
+#include "tui/data/fetch_status.h"
+#include "tui/data/member_poll.h"
 #include "tui/views/field.h"
 #include "tui/views/panels.h"
 
@@ -31,7 +31,7 @@ struct row {
 /* The state of one view. All four views of this file use this struct. */
 struct clients {
     struct sheet sheet;
-    struct poll poll;
+    struct member_poll poll;
     Cetcdpb__ClientListRequest list_request;
     Cetcdpb__SlowLogRequest slow_request;
     char id[NAME_SIZE]; /* the client that view_client shows */
@@ -56,12 +56,12 @@ static struct clients *clients_of(struct view *view)
 
 static void tick(struct view *view, struct app *app)
 {
-    poll_refresh(&clients_of(view)->poll, app_model(app));
+    member_poll_refresh(&clients_of(view)->poll, app_model(app));
 }
 
 static void enter(struct view *view, struct app *app)
 {
-    poll_clear(&clients_of(view)->poll);
+    member_poll_clear(&clients_of(view)->poll);
     tick(view, app);
 }
 
@@ -71,22 +71,22 @@ static bool next_request(struct view *view, struct key_request *request)
     if (view->type == &view_slow_log) {
         cetcdpb__slow_log_request__init(&own->slow_request);
         own->slow_request.limit = LISTED_MAX;
-        return poll_next(&own->poll, API_METHOD_SLOW_LOG, &own->slow_request.base, request);
+        return member_poll_next(&own->poll, API_METHOD_SLOW_LOG, &own->slow_request.base, request);
     }
     cetcdpb__client_list_request__init(&own->list_request);
     own->list_request.limit = view->type == &view_client ? DETAILS_MAX : LISTED_MAX;
     own->list_request.id = own->id;
-    return poll_next(&own->poll, API_METHOD_CLIENT_LIST, &own->list_request.base, request);
+    return member_poll_next(&own->poll, API_METHOD_CLIENT_LIST, &own->list_request.base, request);
 }
 
 static void answer(struct view *view, const struct key_answer *answer)
 {
-    poll_answer(&clients_of(view)->poll, answer);
+    member_poll_answer(&clients_of(view)->poll, answer);
 }
 
 static void deinit(struct view *view)
 {
-    poll_clear(&clients_of(view)->poll);
+    member_poll_clear(&clients_of(view)->poll);
     arena_free(clients_of(view)->arena);
 }
 
@@ -381,7 +381,7 @@ static void layout(struct view *view, const struct model *model, int width, int 
 {
     struct clients *own = clients_of(view);
     void *responses[MODEL_MEMBERS_MAX];
-    size_t count = model->is_replayed ? 0 : poll_responses(&own->poll, responses);
+    size_t count = model->is_replayed ? 0 : member_poll_responses(&own->poll, responses);
     arena_free(own->arena);
     own->arena = arena_new();
     if (view->type == &view_slow_log)
@@ -424,11 +424,11 @@ static struct completeness completeness(const struct view *view, const struct mo
         return completeness_stopped(NULL, "these members do not track their clients: upstream etcd cannot");
 
     struct completeness all =
-        poll_completeness(&own->poll, model, is_slow_log ? "the slow requests" : "the clients");
+        member_poll_completeness(&own->poll, model, is_slow_log ? "the slow requests" : "the clients");
     if (all.state != COMPLETENESS_COMPLETE || view->type == &view_client) return all;
 
     void *responses[MODEL_MEMBERS_MAX];
-    size_t count = poll_responses(&own->poll, responses);
+    size_t count = member_poll_responses(&own->poll, responses);
     for (size_t i = 0; i < count; i++) {
         const Cetcdpb__SlowLogResponse *log = responses[i];
         const Cetcdpb__ClientListResponse *list = responses[i];

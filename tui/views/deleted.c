@@ -3,7 +3,7 @@
 
 #include "tui/app/sheet.h"
 #include "tui/data/deleted_keys.h"
-#include "tui/data/fetched.h"
+#include "tui/data/fetch_status.h"
 #include "tui/views/short_names.h"
 #include "tui/views/value_viewer.h"
 
@@ -53,12 +53,12 @@ static void deleted_layout(struct view *view, const struct model *model, int wid
 
 static struct completeness completeness(const struct view *view, const struct model *model)
 {
-    return fetched_replicated(model, deleted_keys_completeness(&((const struct deleted *)view)->keys));
+    return fetch_status_replicated(model, deleted_keys_completeness(&((const struct deleted *)view)->keys));
 }
 
 static void write_rows(const struct deleted *deleted, struct page *page)
 {
-    struct names names = {.count = 0};
+    struct short_names names = {.count = 0};
     int first = -1;
     for (size_t row = 0; row < deleted->keys.count; row++) {
         int y = page_row(page, NULL);

@@ -4,7 +4,7 @@
 #include "shell/present/value_text.h"
 #include "tools/triage/units.h"
 #include "tui/app/sheet.h"
-#include "tui/data/fetched.h"
+#include "tui/data/fetch_status.h"
 #include "tui/views/deleted.h"
 #include "tui/views/field.h"
 #include "tui/views/keys_internal.h"
@@ -176,7 +176,7 @@ struct completeness keys_completeness(const struct view *view, const struct mode
     const struct keys_view *keys = (const struct keys_view *)view;
     struct completeness tree = keyspace_completeness(keys->keyspace, model->revision, model->now);
     struct completeness history = key_detail_completeness(&keys->detail);
-    return fetched_replicated(model, history.state != COMPLETENESS_COMPLETE ? history : tree);
+    return fetch_status_replicated(model, history.state != COMPLETENESS_COMPLETE ? history : tree);
 }
 
 static bool picks_version(const struct keys_view *keys)
@@ -258,7 +258,7 @@ static void keys_layout(struct view *view, const struct model *model, int width,
     follow_selection(keys);
     ask_for_sizes(keys, model->now);
     const struct value_look look = {keys->value_width, value_options_of(keys), keys->glyphs};
-    value_lines_make(&keys->lines, &keys->detail, &look);
+    value_pane_update(&keys->lines, &keys->detail, &look);
     write_facts(keys, model);
     text_box_fit(&keys->lines.box, rows > keys->pane_header ? (size_t)(rows - keys->pane_header) : 1);
     if (picks_version(keys))
@@ -774,7 +774,7 @@ static void keys_deinit(struct view *view)
     keyspace_free(keys->keyspace);
     deletion_clear(&keys->deletion);
     key_detail_deinit(&keys->detail);
-    value_lines_deinit(&keys->lines);
+    value_pane_deinit(&keys->lines);
     buf_deinit(&keys->facts);
     buf_deinit(&keys->revealed);
     buf_deinit(&keys->prefix);

@@ -39,8 +39,8 @@ static void draw_keys_header(const struct keys_view *keys, const struct model *m
     buf_deinit(&text);
 }
 
-static void draw_node(const struct keys_view *keys, const struct key_node *node, const struct names *names,
-                      struct canvas *canvas, int x, int y)
+static void draw_node(const struct keys_view *keys, const struct key_node *node,
+                      const struct short_names *names, struct canvas *canvas, int x, int y)
 {
     const struct glyphs *glyphs = canvas->glyphs;
     /* Search results have no sizes, because their full paths need the room. */
@@ -67,7 +67,7 @@ static void draw_node(const struct keys_view *keys, const struct key_node *node,
     canvas_live(canvas, width - COUNT_WIDTH - 1, y, COUNT_WIDTH);
 }
 
-static void draw_row(const struct keys_view *keys, const struct key_row *row, const struct names *names,
+static void draw_row(const struct keys_view *keys, const struct key_row *row, const struct short_names *names,
                      struct canvas *canvas, int y)
 {
     int width = keys->tree_width, most = width - 2 * COUNT_WIDTH - 12;
@@ -91,7 +91,7 @@ static void draw_row(const struct keys_view *keys, const struct key_row *row, co
 static void draw_tree(const struct keys_view *keys, struct canvas *canvas)
 {
     size_t count = keyspace_row_count(keys->keyspace);
-    struct names names = {.count = 0};
+    struct short_names names = {.count = 0};
     for (size_t i = 0; i < keys->rows.height && keys->rows.top + i < count; i++) {
         struct bytes name = key_node_name(keyspace_row(keys->keyspace, keys->rows.top + i)->node);
         short_names_add(&names, name.size > 0 ? name : BYTES_LITERAL("(the prefix itself)"));

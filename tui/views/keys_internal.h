@@ -8,7 +8,7 @@
 #include "tui/data/key_detail.h"
 #include "tui/data/key_sizes.h"
 #include "tui/data/keyspace.h"
-#include "tui/views/value_lines.h"
+#include "tui/views/value_pane.h"
 
 enum { KEYS_HEADER = 2, KEYS_MARKED_MAX = DELETION_RANGES_MAX };
 
@@ -17,9 +17,9 @@ struct keys_view {
     struct keyspace *keyspace;
     struct selection rows;
     struct key_detail detail;
-    struct value_lines lines;
+    struct value_pane lines;
     struct buf facts; /* lines of metadata about the selected key */
-    int pane_header;  /* rows above the value */
+    int pane_header;  /* the number of rows above the value */
     bool focus_value, with_history;
     struct value_options values; /* as on the command line, except that managed fields can be toggled */
     const struct glyphs *glyphs;

@@ -5,7 +5,7 @@
 #include "base/text.h"
 #include "tools/triage/units.h"
 #include "tui/app/sheet.h"
-#include "tui/data/fetched.h"
+#include "tui/data/fetch_status.h"
 #include "tui/views/field.h"
 #include "tui/views/panels.h"
 
@@ -222,13 +222,13 @@ static struct completeness completeness_of_keys(const struct lease *lease, const
     if (lease->is_refused) return completeness_refused("this user may not read its keys");
     if (lease->failure != NULL) return completeness_stopped(COMPLETENESS_RETRY, "%s", lease->failure);
     return lease->answered ? completeness_complete()
-                           : fetched_completeness(model, &(struct model_fetch){0}, "the keys");
+                           : fetch_status_of(model, &(struct model_fetch){0}, "the keys");
 }
 
 static struct completeness completeness(const struct view *view, const struct model *model)
 {
     const struct leases *leases = (const struct leases *)view;
-    struct completeness list = fetched_leases(model);
+    struct completeness list = fetch_status_of_leases(model);
     if (list.state == COMPLETENESS_COMPLETE && leases->refused_at != 0 && leases->known_count > 0)
         return completeness_refused("some leases hold the keys of others; select one to try it");
     if (view->matcher == NULL || list.state != COMPLETENESS_COMPLETE || leases->known_count == 0) return list;
@@ -335,7 +335,7 @@ static void leases_layout(struct view *view, const struct model *model, int widt
                 &(struct lease_source){leases, model});
     /* The selection stays on its lease while others come and go. */
     int64_t selected = selected_id(leases);
-    bool is_refused = fetched_leases(model).state == COMPLETENESS_REFUSED;
+    bool is_refused = fetch_status_of_leases(model).state == COMPLETENESS_REFUSED;
     leases->row_count = 0;
     for (size_t i = 0; i < model->lease_id_count; i++) {
         int64_t id = model->lease_ids[order[i]];
@@ -386,7 +386,7 @@ static void draw(const struct view *view, const struct model *model, struct canv
 static void headline(const struct sheet *sheet, const struct model *model, struct buf *out)
 {
     (void)sheet;
-    if (fetched_leases(model).state == COMPLETENESS_REFUSED) return;
+    if (fetch_status_of_leases(model).state == COMPLETENESS_REFUSED) return;
     buf_printf(out, "%s in total", units_count(model->leases).text);
     if (model->lease_list.answered != 0)
         buf_printf(out, ", fetched %s ago", units_age(model_age(model, &model->lease_list)).text);

@@ -2,7 +2,7 @@
 #include "base/moment.h"
 #include "tools/triage/units.h"
 #include "tui/app/sheet.h"
-#include "tui/data/fetched.h"
+#include "tui/data/fetch_status.h"
 #include "tui/data/hash_verdict.h"
 #include "tui/screen/bar.h"
 #include "tui/views/field.h"
@@ -93,8 +93,8 @@ static void write_alarms(const struct sheet *sheet, struct page *page, const str
     }
     if (model->alarm_count > 0) return;
     struct completeness alarms = model->alarms_are_known
-                                     ? fetched_replicated(model, completeness_complete())
-                                     : fetched_completeness(model, &(struct model_fetch){0}, "the alarms");
+                                     ? fetch_status_replicated(model, completeness_complete())
+                                     : fetch_status_of(model, &(struct model_fetch){0}, "the alarms");
     if (alarms.state == COMPLETENESS_COMPLETE)
         page_note(page, STYLE_GOOD, "%s none", page->glyphs->good);
     else

@@ -5,7 +5,7 @@
 #include "tools/triage/collect/metrics_text.h"
 #include "tools/triage/units.h"
 #include "tui/app/sheet.h"
-#include "tui/data/fetched.h"
+#include "tui/data/fetch_status.h"
 #include "tui/screen/chart.h"
 #include "tui/views/panels.h"
 
@@ -98,7 +98,7 @@ static void answer(struct view *view, const struct key_answer *answer)
     struct metrics *metrics = metrics_of(view), before = *metrics;
     if (answer->id <= metrics->outdated_id) return;
     metrics->outdated_id = answer->id;
-    fetched_take(&metrics->fetch, answer);
+    fetch_status_record(&metrics->fetch, answer);
     if (answer->error != NULL) return;
     metrics->samples = NULL;
     metrics->count = 0;
@@ -204,7 +204,7 @@ static struct completeness completeness(const struct view *view, const struct mo
     const struct model_member *member = model_member_by_serial(model, metrics->serial);
     if (member != NULL && member->endpoint[0] == 0)
         return completeness_stopped(NULL, "this member has no address yet");
-    return fetched_completeness(model, &metrics->fetch, "the metrics");
+    return fetch_status_of(model, &metrics->fetch, "the metrics");
 }
 
 static void write_page(const struct sheet *sheet, struct page *page, const struct model *model)

@@ -8,7 +8,7 @@
 #include <math.h>
 #include <stdio.h>
 
-enum { DRAWING_WIDTH = 42, DRAWING_ROWS = 5, NAME_WIDTH = 10, CELL_WIDTH = 9, TABLE_MEMBERS_MAX = 9 };
+enum { DIAGRAM_WIDTH = 42, DIAGRAM_ROWS = 5, NAME_WIDTH = 10, CELL_WIDTH = 9, TABLE_MEMBERS_MAX = 9 };
 
 struct cluster {
     const struct model *model;
@@ -35,7 +35,7 @@ struct panel panel_links_size(const struct model *model)
 {
     int count = cluster_of(model).count;
     if (count < 2 || count > TABLE_MEMBERS_MAX) return (struct panel){0};
-    if (count <= 3) return (struct panel){.width = DRAWING_WIDTH, .height = DRAWING_ROWS + PANEL_FRAME};
+    if (count <= 3) return (struct panel){.width = DIAGRAM_WIDTH, .height = DIAGRAM_ROWS + PANEL_FRAME};
     return (struct panel){.width = NAME_WIDTH + count * CELL_WIDTH + 4, .height = count + 1 + PANEL_FRAME};
 }
 
@@ -114,13 +114,13 @@ static void draw_across(struct canvas *canvas, const struct label *label, int fr
  *     0.5ms                  ✖ cut
  *       │                      ╎
  *       ╰──────── ● m3 ╌╌╌╌╌╌╌╌╯    */
-static void draw_drawing(struct canvas *canvas, struct panel area, const struct cluster *cluster)
+static void draw_diagram(struct canvas *canvas, struct panel area, const struct cluster *cluster)
 {
     enum { MARGIN = 5 };
     const struct glyphs *glyphs = canvas->glyphs;
     const int sides[] = {area.x + MARGIN, area.x + area.width - 1 - MARGIN}, middle = area.x + area.width / 2;
-    int top = area.y + (area.height - (cluster->count == 3 ? DRAWING_ROWS : 1)) / 2,
-        bottom = top + DRAWING_ROWS - 1;
+    int top = area.y + (area.height - (cluster->count == 3 ? DIAGRAM_ROWS : 1)) / 2,
+        bottom = top + DIAGRAM_ROWS - 1;
 
     struct label label = label_between(cluster, 0, 1, glyphs);
     draw_across(canvas, &label, sides[0], sides[1], top);
@@ -173,7 +173,7 @@ void panel_draw_links(struct canvas *canvas, struct panel panel, const struct mo
     panel_draw(canvas, panel, STYLE_TITLE, "who reaches whom");
     if (size.width == 0 || panel.width < size.width || panel.height < size.height) return;
     if (cluster.count <= 3)
-        draw_drawing(canvas, panel_inside(panel), &cluster);
+        draw_diagram(canvas, panel_inside(panel), &cluster);
     else
         draw_table(canvas, panel_inside(panel), &cluster);
 }

@@ -63,7 +63,7 @@ struct panel panel_layout_sheet(struct view *view, const struct model *model, in
 struct panel panel_links_size(const struct model *model);
 void panel_draw_links(struct canvas *canvas, struct panel panel, const struct model *model);
 
-/* ---- panel_texts.c ---- */
+/* ---- panel_lists.c ---- */
 
 /* The height, with the frame, that shows all findings and the advice for the first. */
 int panel_findings_height(const struct model *model, int width);

@@ -51,7 +51,7 @@ struct raft_view {
     struct sheet sheet;
     struct raft_vars vars; /* from the leader */
     uint64_t vars_of;      /* serial of that member */
-    struct term_line terms;
+    struct leader_timeline terms;
     const struct model *noted; /* that the terms belong to; in the past, another is shown */
     bool wanted;
     uint64_t next_id;
@@ -229,9 +229,9 @@ static void write_commit(struct page *page, const struct raft_view *raft, const 
 static void write_terms(struct page *page, const struct raft_view *raft)
 {
     page_heading(page, "terms and their leaders, since etcdtop started");
-    int rows[TERM_LINE_ROWS];
-    for (int i = 0; i < TERM_LINE_ROWS; i++) rows[i] = page_line(page);
-    if (rows[0] >= 0 && rows[TERM_LINE_ROWS - 1] >= 0)
+    int rows[LEADER_TIMELINE_ROWS];
+    for (int i = 0; i < LEADER_TIMELINE_ROWS; i++) rows[i] = page_line(page);
+    if (rows[0] >= 0 && rows[LEADER_TIMELINE_ROWS - 1] >= 0)
         leader_timeline_draw(&raft->terms, page->canvas, 2, rows[0], page->canvas->width - 4);
 }
 

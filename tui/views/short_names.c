@@ -14,12 +14,12 @@ struct parts {
     size_t count;
 };
 
-void short_names_deinit(struct names *names)
+void short_names_deinit(struct short_names *names)
 {
     buf_deinit(&names->text);
 }
 
-void short_names_add(struct names *names, struct bytes key)
+void short_names_add(struct short_names *names, struct bytes key)
 {
     assert(names->count < CANVAS_SIZE_MAX);
     buf_reserve(&names->text, 1);
@@ -27,7 +27,7 @@ void short_names_add(struct names *names, struct bytes key)
     names->ends[names->count++] = names->text.size;
 }
 
-static struct bytes name_at(const struct names *names, size_t index)
+static struct bytes name_at(const struct short_names *names, size_t index)
 {
     size_t start = index == 0 ? 0 : names->ends[index - 1];
     return bytes_of(names->text.data + start, names->ends[index] - start);
@@ -83,7 +83,7 @@ static void grow(struct bytes name, struct parts *parts, const struct canvas *ca
 }
 
 /* The offset of a hidden character that would tell the name from another one, or SIZE_MAX if there is none. */
-static size_t hidden_difference(const struct names *names, struct bytes name, const struct parts *parts)
+static size_t hidden_difference(const struct short_names *names, struct bytes name, const struct parts *parts)
 {
     for (size_t i = 0; i < names->count; i++) {
         struct bytes other = name_at(names, i);
@@ -100,8 +100,8 @@ static size_t hidden_difference(const struct names *names, struct bytes name, co
     return SIZE_MAX;
 }
 
-void short_names_draw(const struct names *names, size_t index, struct canvas *canvas, int x, int y, int width,
-                      enum style style)
+void short_names_draw(const struct short_names *names, size_t index, struct canvas *canvas, int x, int y,
+                      int width, enum style style)
 {
     struct bytes name = name_at(names, index);
     if (width <= 0 || canvas_text_width(canvas, name) <= width) {

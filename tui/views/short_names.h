@@ -11,16 +11,16 @@
 #include "tui/screen/canvas.h"
 
 /* The names that are on the screen together. Zero-initialised is empty. */
-struct names {
+struct short_names {
     struct buf text;
     size_t ends[CANVAS_SIZE_MAX];
     size_t count;
 };
 
-void short_names_deinit(struct names *names);
+void short_names_deinit(struct short_names *names);
 /* Adds a key to the list. A binary key is shown as a Go string literal, so that different keys look different. */
-void short_names_add(struct names *names, struct bytes key);
-void short_names_draw(const struct names *names, size_t index, struct canvas *canvas, int x, int y, int width,
-                      enum style style);
+void short_names_add(struct short_names *names, struct bytes key);
+void short_names_draw(const struct short_names *names, size_t index, struct canvas *canvas, int x, int y,
+                      int width, enum style style);
 
 #endif

@@ -4,7 +4,7 @@
 #include "base/memory.h"
 #include "shell/present/value_text.h"
 #include "tui/app/sheet.h"
-#include "tui/data/fetched.h"
+#include "tui/data/fetch_status.h"
 #include "tui/screen/bar.h"
 
 #include <math.h>
@@ -240,7 +240,7 @@ static struct completeness completeness(const struct view *view, const struct mo
                                     units_grouped((int64_t)sizes->keys_read).text,
                                     units_grouped((int64_t)sizes->keys_in_all).text);
     if (sizes->is_wanted || own->directory == NULL)
-        return fetched_completeness(model, &(struct model_fetch){0}, "the sizes");
+        return fetch_status_of(model, &(struct model_fetch){0}, "the sizes");
     if (view->matcher != NULL && usage_size(&own->rest) > 0)
         return completeness_stopped(NULL, "the smaller ones are not searched");
     return readable;

@@ -8,8 +8,8 @@
 #include "tui/app/app.h"
 #include "tui/app/sheet.h"
 #include "tui/data/diff.h"
-#include "tui/data/fetched.h"
-#include "tui/data/poll.h"
+#include "tui/data/fetch_status.h"
+#include "tui/data/member_poll.h"
 #include "tui/data/value_paint.h"
 #include "tui/screen/table.h"
 #include "tui/views/short_names.h"
@@ -55,9 +55,9 @@ struct stream_view {
     int64_t wall;
     /* The event whose Secret is shown, as long as it stays selected; NULL: none. */
     const struct stream_event *revealed;
-    int64_t revealed_revision; /* guards against a later event reusing the address of `revealed` */
-    size_t detail;             /* the height of the selected event's details */
-    struct poll authors;       /* asks each member which clients made the visible changes */
+    int64_t revealed_revision;  /* guards against a later event reusing the address of `revealed` */
+    size_t detail;              /* the height of the selected event's details */
+    struct member_poll authors; /* asks each member which clients made the visible changes */
     Cetcdpb__AuthorsRequest authors_request;
     int64_t revisions[ASKED_MAX];
     /* Asks a member for the times of events that were read from the history, which have no arrival time. */
@@ -152,7 +152,7 @@ static struct completeness completeness(const struct view *view, const struct mo
 {
     const struct stream_list *streams = ((const struct stream_view *)view)->streams;
     if (streams->selected >= streams->count) return completeness_complete();
-    return fetched_replicated(model, stream_completeness(streams->items[streams->selected]));
+    return fetch_status_replicated(model, stream_completeness(streams->items[streams->selected]));
 }
 
 /* ---- Drawing ---- */
@@ -247,7 +247,7 @@ static void draw_value(struct canvas *canvas, int x, int y, int width, const str
 static bool write_author(const struct stream_view *own, const struct stream_event *event, struct buf *out)
 {
     void *responses[MODEL_MEMBERS_MAX];
-    size_t count = poll_responses(&own->authors, responses);
+    size_t count = member_poll_responses(&own->authors, responses);
     return event->kind != STREAM_GAP &&
            summary_write_author(out, (void *)responses, count, event->after.mod_revision);
 }
@@ -274,7 +274,7 @@ static struct moment_text time_of(const struct stream_event *event, int64_t now)
 }
 
 static void draw_event(const struct stream_view *own, const struct pane *pane, struct canvas *canvas,
-                       const struct table_layout *table, const struct names *names, size_t row)
+                       const struct table_layout *table, const struct short_names *names, size_t row)
 {
     const struct stream_event *event = visible_event(pane, row);
     const struct table_row line = {canvas, table, .y = HEADER + PANE_HEADER + (int)row};
@@ -363,7 +363,7 @@ static void lay_out_columns(const struct stream_view *own, const struct pane *pa
     if (digits > fitted[COLUMN_REVISION].width) fitted[COLUMN_REVISION].width = digits;
     if (pane->width / 4 > fitted[COLUMN_KEY].width_max) fitted[COLUMN_KEY].width_max = pane->width / 4;
     void *responses[MODEL_MEMBERS_MAX];
-    bool has_authors = poll_responses(&own->authors, responses) > 0 && pane->width >= AUTHORS_WIDTH;
+    bool has_authors = member_poll_responses(&own->authors, responses) > 0 && pane->width >= AUTHORS_WIDTH;
     table_layout_without(table, fitted, COLUMNS, has_authors ? 0 : 1U << COLUMN_AUTHOR, pane->x + 1,
                          pane->width - 2);
 }
@@ -372,7 +372,7 @@ static void draw_pane(const struct stream_view *own, const struct pane *pane, co
                       struct canvas *canvas, bool has_focus)
 {
     const struct stream_window *window = pane->window;
-    struct completeness state = fetched_replicated(model, stream_completeness(pane->stream));
+    struct completeness state = fetch_status_replicated(model, stream_completeness(pane->stream));
     struct table_layout table;
     int y = HEADER + PANE_HEADER;
     lay_out_columns(own, pane, &table);
@@ -381,7 +381,7 @@ static void draw_pane(const struct stream_view *own, const struct pane *pane, co
         view_draw_completeness(canvas, pane->x + 1, HEADER + 1, pane->width - 1, &state);
     table_draw_header(canvas, &table, y - 1);
 
-    struct names names = {.count = 0};
+    struct short_names names = {.count = 0};
     while (visible_event(pane, names.count) != NULL)
         short_names_add(&names, buf_bytes(&visible_event(pane, names.count)->key));
     for (size_t row = 0; row < names.count; row++) draw_event(own, pane, canvas, &table, &names, row);
@@ -676,7 +676,7 @@ static bool next_request(struct view *view, struct key_request *request)
     if (ask_for_times(view_of(view), request)) return true;
     const Cetcdpb__AuthorsRequest *asked = &view_of(view)->authors_request;
     return asked->n_revisions > 0 &&
-           poll_next(&view_of(view)->authors, API_METHOD_AUTHORS, &asked->base, request);
+           member_poll_next(&view_of(view)->authors, API_METHOD_AUTHORS, &asked->base, request);
 }
 
 static void answer(struct view *view, const struct key_answer *answer)
@@ -687,7 +687,7 @@ static void answer(struct view *view, const struct key_answer *answer)
     else if (answer->id == TIMES_ID)
         take_times(view_of(view), (const void *)answer->message);
     else
-        poll_answer(&view_of(view)->authors, answer);
+        member_poll_answer(&view_of(view)->authors, answer);
     if (answer->kind != KEY_REQUEST_LEASE || answer->error != NULL) return;
     for (size_t i = 0; i < streams->count; i++)
         stream_take_lease_state(streams->items[i], answer->lease, answer->left < 0);
@@ -701,12 +701,12 @@ static void init(struct view *view, struct app *app)
 
 static void tick(struct view *view, struct app *app)
 {
-    poll_refresh(&view_of(view)->authors, app_model(app));
+    member_poll_refresh(&view_of(view)->authors, app_model(app));
 }
 
 static void deinit(struct view *view)
 {
-    poll_clear(&view_of(view)->authors);
+    member_poll_clear(&view_of(view)->authors);
     take_times(view_of(view), NULL);
 }
 

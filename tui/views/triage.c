@@ -5,7 +5,7 @@
 #include "tools/triage/report/report.h"
 #include "tools/triage/units.h"
 #include "tui/app/sheet.h"
-#include "tui/data/fetched.h"
+#include "tui/data/fetch_status.h"
 #include "tui/views/panels.h"
 
 #include <math.h>

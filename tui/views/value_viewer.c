@@ -30,8 +30,8 @@ struct viewer {
     } built_from;
 
     /* The places that n and N jump to: the matches of the search or, without one, the changes in a diff. */
-    struct filter_match *stops;
-    size_t stop_count, stop;
+    struct filter_match *targets;
+    size_t target_count, target;
     bool is_search_new;
 };
 
@@ -73,10 +73,10 @@ static void mark(struct viewer *viewer, struct filter_match span, uint8_t marks)
     for (size_t i = span.start; i < span.end; i++) colours[i] = (colours[i] & (TEXT_BOX_MATCH - 1)) | marks;
 }
 
-static void add_stop(struct viewer *viewer, struct filter_match stop)
+static void add_target(struct viewer *viewer, struct filter_match target)
 {
-    ARRAY_ADD(viewer->stops, viewer->stop_count, stop);
-    mark(viewer, stop, TEXT_BOX_MATCH);
+    ARRAY_ADD(viewer->targets, viewer->target_count, target);
+    mark(viewer, target, TEXT_BOX_MATCH);
 }
 
 /* Adds a jump target for n and N for each run of - and + lines in a diff, at the first difference in its first line. */
@@ -90,41 +90,42 @@ static void find_changes(struct viewer *viewer)
         const uint8_t *differing =
             bytes_find_byte(bytes_of(text->colours.data + at, end - at), COLOUR_DANGER);
         size_t place = differing != NULL ? (size_t)(differing - text->colours.data) : at;
-        if (is_change && !was_change) add_stop(viewer, (struct filter_match){place, place});
+        if (is_change && !was_change) add_target(viewer, (struct filter_match){place, place});
         was_change = is_change;
     }
 }
 
-static void go_to_stop(struct viewer *viewer, size_t index, bool scrolls)
+static void go_to_target(struct viewer *viewer, size_t index, bool scrolls)
 {
-    mark(viewer, viewer->stops[viewer->stop], TEXT_BOX_MATCH);
-    viewer->stop = index;
-    mark(viewer, viewer->stops[index], TEXT_BOX_CURRENT);
+    mark(viewer, viewer->targets[viewer->target], TEXT_BOX_MATCH);
+    viewer->target = index;
+    mark(viewer, viewer->targets[index], TEXT_BOX_CURRENT);
     if (scrolls)
-        text_box_reveal(&viewer->box, viewer->stops[index].start, viewer->look.glyphs, viewer->look.columns);
+        text_box_reveal(&viewer->box, viewer->targets[index].start, viewer->look.glyphs,
+                        viewer->look.columns);
 }
 
 /* The number of matches or changes above a row. */
-static size_t stops_above(const struct viewer *viewer, size_t row)
+static size_t targets_above(const struct viewer *viewer, size_t row)
 {
     size_t count = 0, offset = text_box_offset(&viewer->box, row);
-    while (count < viewer->stop_count && viewer->stops[count].start < offset) count++;
+    while (count < viewer->target_count && viewer->targets[count].start < offset) count++;
     return count;
 }
 
-static void find_stops(struct viewer *viewer, bool scrolls)
+static void find_targets(struct viewer *viewer, bool scrolls)
 {
     struct bytes text = buf_bytes(&viewer->box.text.text);
     struct filter *sought = filter_new_phrase(viewer->view.filter);
     mark(viewer, (struct filter_match){0, text.size}, 0);
-    viewer->stop_count = viewer->stop = 0;
+    viewer->target_count = viewer->target = 0;
 
     for (struct filter_match match = {0, 0}; filter_find(sought, text, match.end, &match);)
-        add_stop(viewer, match);
+        add_target(viewer, match);
     if (sought == NULL && viewer->built_from.is_diff) find_changes(viewer);
     filter_free(sought);
-    if (viewer->stop_count > 0)
-        go_to_stop(viewer, stops_above(viewer, viewer->box.top) % viewer->stop_count, scrolls);
+    if (viewer->target_count > 0)
+        go_to_target(viewer, targets_above(viewer, viewer->box.top) % viewer->target_count, scrolls);
 }
 
 static void set_search(struct view *view, const char *text)
@@ -135,20 +136,20 @@ static void set_search(struct view *view, const char *text)
 
 /* Jumps to the next or previous match or change. If the user has scrolled away, it starts from what is on the
  * screen. */
-static void step_to_stop(struct viewer *viewer, struct app *app, bool forward)
+static void step_to_target(struct viewer *viewer, struct app *app, bool forward)
 {
-    size_t count = viewer->stop_count;
+    size_t count = viewer->target_count;
     if (count == 0) {
         app_message(app, MODEL_NOTE,
                     viewer->view.filter[0] != 0 ? "nothing here matches" : "/ searches the value");
         return;
     }
-    size_t first = stops_above(viewer, viewer->box.top),
-           end = stops_above(viewer, viewer->box.top + viewer->box.height);
-    bool is_visible = viewer->stop >= first && viewer->stop < end;
+    size_t first = targets_above(viewer, viewer->box.top),
+           end = targets_above(viewer, viewer->box.top + viewer->box.height);
+    bool is_visible = viewer->target >= first && viewer->target < end;
     size_t next =
-        forward ? (is_visible ? viewer->stop + 1 : first) : (is_visible ? viewer->stop : end) + count - 1;
-    go_to_stop(viewer, next % count, true);
+        forward ? (is_visible ? viewer->target + 1 : first) : (is_visible ? viewer->target : end) + count - 1;
+    go_to_target(viewer, next % count, true);
 }
 
 /* ---- Layout ---- */
@@ -207,7 +208,7 @@ static void layout(struct view *view, const struct model *model, int width, int 
     }
     text_box_fit(box, height > TEXT_ROW + 1 ? (size_t)(height - TEXT_ROW - 1) : 1);
     if (is_remade || viewer->is_search_new)
-        find_stops(viewer, is_new || (viewer->is_search_new && view->filter[0] != 0));
+        find_targets(viewer, is_new || (viewer->is_search_new && view->filter[0] != 0));
     viewer->is_search_new = false;
 }
 
@@ -255,9 +256,9 @@ static void draw_footer(const struct viewer *viewer, struct canvas *canvas, int 
     const char *sought = viewer->view.filter;
     buf_clear(&text);
     if (sought[0] != 0) buf_printf(&text, "/%s  ", sought);
-    if (viewer->stop_count > 0)
-        buf_printf(&text, "%s%zu of %zu  ", sought[0] != 0 ? "" : "change ", viewer->stop + 1,
-                   viewer->stop_count);
+    if (viewer->target_count > 0)
+        buf_printf(&text, "%s%zu of %zu  ", sought[0] != 0 ? "" : "change ", viewer->target + 1,
+                   viewer->target_count);
     else if (sought[0] != 0 && viewer->cursor.shown_state == VERSION_KNOWN)
         buf_append_string(&text, "no match  ");
     x += canvas_put(canvas, x, y, end - x, STYLE_WARNING, buf_bytes(&text));
@@ -368,12 +369,12 @@ static void run_wrap(struct view *view, struct app *app)
 
 static void run_next(struct view *view, struct app *app)
 {
-    step_to_stop(viewer_of(view), app, true);
+    step_to_target(viewer_of(view), app, true);
 }
 
 static void run_previous(struct view *view, struct app *app)
 {
-    step_to_stop(viewer_of(view), app, false);
+    step_to_target(viewer_of(view), app, false);
 }
 
 static void run_reveal(struct view *view, struct app *app)
@@ -471,7 +472,7 @@ static const char *hint(const struct view *view, const struct model *model, cons
     if (binding->run == run_older) return is_oldest ? NULL : binding->label;
     if (binding->run == run_newer) return is_newest ? NULL : binding->label;
     if (binding->run == run_diff) return is_oldest ? NULL : viewer->shows_diff ? "value" : binding->label;
-    if (binding->run == run_next) return viewer->stop_count > 1 ? "next" : NULL;
+    if (binding->run == run_next) return viewer->target_count > 1 ? "next" : NULL;
     if (binding->run == run_wrap) return viewer->cuts_lines ? binding->label : "no wrap";
     if (binding->run == run_reveal)
         return viewer->is_revealed ? "mask" : viewer->is_masked ? binding->label : NULL;
@@ -560,7 +561,7 @@ static void deinit(struct view *view)
     version_cursor_deinit(&viewer->cursor);
     text_box_deinit(&viewer->box);
     buf_deinit(&viewer->label);
-    free(viewer->stops);
+    free(viewer->targets);
 }
 
 const struct view_type view_value = {

@@ -7,7 +7,7 @@
 #include "tools/triage/load_text.h"
 #include "tools/triage/report/report.h"
 #include "tui/app/view.h"
-#include "tui/data/fetched.h"
+#include "tui/data/fetch_status.h"
 #include "tui/screen/bar.h"
 
 #include <math.h>
@@ -262,7 +262,7 @@ void panel_draw_clients(struct canvas *canvas, struct panel panel, const struct 
     const Cetcdpb__ClientListResponse *list = model->clients.now;
     struct panel area = panel_inside(panel);
     struct buf name = {0};
-    struct completeness completeness = fetched_from_each(model, clients_of, NULL, "the clients");
+    struct completeness completeness = fetch_status_of_members(model, clients_of, NULL, "the clients");
     if (list == NULL) completeness = completeness_worse(completeness, completeness_reading(0, "the clients"));
     int x = panel_draw(canvas, panel, STYLE_TITLE, "busiest clients");
 

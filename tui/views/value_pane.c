@@ -1,4 +1,4 @@
-#include "tui/views/value_lines.h"
+#include "tui/views/value_pane.h"
 
 #include "base/moment.h"
 #include "shell/present/value_text.h"
@@ -54,7 +54,7 @@ static void append_version(struct coloured *out, const struct key_detail *detail
 
 /* Adds the newly fetched versions to the history text. Also rewrites the version that was last so far, which can
  * now be compared with its predecessor. */
-static void extend_history(struct value_lines *lines, const struct key_detail *detail,
+static void extend_history(struct value_pane *pane, const struct key_detail *detail,
                            const struct value_look *look)
 {
     static const char *const ends[] = {[KEY_HISTORY_READING] = "loading older ones",
@@ -62,64 +62,64 @@ static void extend_history(struct value_lines *lines, const struct key_detail *d
                                        [KEY_HISTORY_COMPACTED] = "older ones have been compacted",
                                        [KEY_HISTORY_FULL] = "older ones are not shown",
                                        [KEY_HISTORY_FAILED] = "older ones cannot be read"};
-    struct coloured *out = &lines->box.text;
-    out->text.size = out->colours.size = lines->version_at[lines->built_from.versions];
-    for (size_t i = lines->built_from.versions; i <= detail->history_count; i++) {
-        lines->version_at[i] = out->text.size;
+    struct coloured *out = &pane->box.text;
+    out->text.size = out->colours.size = pane->version_at[pane->built_from.versions];
+    for (size_t i = pane->built_from.versions; i <= detail->history_count; i++) {
+        pane->version_at[i] = out->text.size;
         append_version(out, detail, key_detail_version(detail, i), key_detail_version(detail, i + 1), look);
     }
     coloured_printf(out, COLOUR_DIM, "(%s)\n", ends[detail->history_state]);
 }
 
-static void make_value(struct value_lines *lines, const struct key_detail *detail,
+static void make_value(struct value_pane *pane, const struct key_detail *detail,
                        const struct value_look *look)
 {
     struct value *value = value_decode(buf_bytes(&detail->key), buf_bytes(&detail->now.value),
                                        detail->now.mod_revision, &look->options);
-    value_write_label(value, &lines->label);
-    lines->is_masked = value_is_masked(value);
-    if (!detail->with_history) value_paint(&lines->box.text, value, look->columns);
+    value_write_label(value, &pane->label);
+    pane->is_masked = value_is_masked(value);
+    if (!detail->with_history) value_paint(&pane->box.text, value, look->columns);
     value_free(value);
 }
 
-void value_lines_make(struct value_lines *lines, const struct key_detail *detail,
-                      const struct value_look *look)
+void value_pane_update(struct value_pane *pane, const struct key_detail *detail,
+                       const struct value_look *look)
 {
-    bool same_page = bytes_equal(buf_bytes(&lines->built_from.key), buf_bytes(&detail->key)) &&
-                     lines->built_from.with_history == detail->with_history;
-    bool same_value = same_page && lines->built_from.state == detail->state &&
-                      value_looks_alike(&lines->built_from.look, look) &&
-                      lines->built_from.revision == detail->now.mod_revision &&
-                      lines->built_from.timed_at == detail->timed_at &&
-                      lines->built_from.versions <= detail->history_count;
-    if (same_value && lines->built_from.versions == detail->history_count &&
-        lines->built_from.history_state == detail->history_state)
+    bool same_page = bytes_equal(buf_bytes(&pane->built_from.key), buf_bytes(&detail->key)) &&
+                     pane->built_from.with_history == detail->with_history;
+    bool same_value = same_page && pane->built_from.state == detail->state &&
+                      value_looks_alike(&pane->built_from.look, look) &&
+                      pane->built_from.revision == detail->now.mod_revision &&
+                      pane->built_from.timed_at == detail->timed_at &&
+                      pane->built_from.versions <= detail->history_count;
+    if (same_value && pane->built_from.versions == detail->history_count &&
+        pane->built_from.history_state == detail->history_state)
         return;
-    if (!same_page) lines->box.top = 0;
+    if (!same_page) pane->box.top = 0;
     if (!same_value) {
-        coloured_clear(&lines->box.text);
-        buf_clear(&lines->label);
-        lines->is_masked = false;
-        lines->built_from.versions = 0;
-        if (detail->state == KEY_DETAIL_THERE) make_value(lines, detail, look);
+        coloured_clear(&pane->box.text);
+        buf_clear(&pane->label);
+        pane->is_masked = false;
+        pane->built_from.versions = 0;
+        if (detail->state == KEY_DETAIL_THERE) make_value(pane, detail, look);
     }
-    if (detail->state == KEY_DETAIL_THERE && detail->with_history) extend_history(lines, detail, look);
-    text_box_split(&lines->box, look->glyphs, detail->with_history ? 0 : look->columns);
+    if (detail->state == KEY_DETAIL_THERE && detail->with_history) extend_history(pane, detail, look);
+    text_box_split(&pane->box, look->glyphs, detail->with_history ? 0 : look->columns);
 
-    lines->built_from.state = detail->state;
-    lines->built_from.revision = detail->now.mod_revision;
-    lines->built_from.timed_at = detail->timed_at;
-    lines->built_from.look = *look;
-    lines->built_from.with_history = detail->with_history;
-    lines->built_from.versions = detail->history_count;
-    lines->built_from.history_state = detail->history_state;
-    buf_clear(&lines->built_from.key);
-    buf_append_bytes(&lines->built_from.key, buf_bytes(&detail->key));
+    pane->built_from.state = detail->state;
+    pane->built_from.revision = detail->now.mod_revision;
+    pane->built_from.timed_at = detail->timed_at;
+    pane->built_from.look = *look;
+    pane->built_from.with_history = detail->with_history;
+    pane->built_from.versions = detail->history_count;
+    pane->built_from.history_state = detail->history_state;
+    buf_clear(&pane->built_from.key);
+    buf_append_bytes(&pane->built_from.key, buf_bytes(&detail->key));
 }
 
-void value_lines_deinit(struct value_lines *lines)
+void value_pane_deinit(struct value_pane *pane)
 {
-    text_box_deinit(&lines->box);
-    buf_deinit(&lines->label);
-    buf_deinit(&lines->built_from.key);
+    text_box_deinit(&pane->box);
+    buf_deinit(&pane->label);
+    buf_deinit(&pane->built_from.key);
 }

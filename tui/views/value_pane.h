@@ -1,14 +1,14 @@
-/* value_lines: the value of a key, or its history, for the pane beside the tree. The lines are rebuilt when their
+/* value_pane: the value of a key, or its history, for the pane beside the tree. The lines are rebuilt when their
  * content has changed. */
-#ifndef TUI_VIEWS_VALUE_LINES_H
-#define TUI_VIEWS_VALUE_LINES_H
+#ifndef TUI_VIEWS_VALUE_PANE_H
+#define TUI_VIEWS_VALUE_PANE_H
 
 #include "tui/data/key_detail.h"
 #include "tui/data/value_paint.h"
 #include "tui/views/text_box.h"
 
 /* Zero-initialised is empty. */
-struct value_lines {
+struct value_pane {
     struct text_box box;
     /* In a history: where the heading of each version is in the text, the newest first. */
     size_t version_at[1 + KEY_DETAIL_HISTORY_MAX];
@@ -26,8 +26,8 @@ struct value_lines {
     } built_from;
 };
 
-void value_lines_deinit(struct value_lines *lines);
-void value_lines_make(struct value_lines *lines, const struct key_detail *detail,
-                      const struct value_look *look);
+void value_pane_deinit(struct value_pane *pane);
+void value_pane_update(struct value_pane *pane, const struct key_detail *detail,
+                       const struct value_look *look);
 
 #endif

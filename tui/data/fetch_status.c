@@ -1,9 +1,9 @@
-#include "tui/data/fetched.h"
+#include "tui/data/fetch_status.h"
 
 #include "tools/triage/collect/failure.h"
 #include "tools/triage/units.h"
 
-void fetched_take(struct model_fetch *fetch, const struct key_answer *answer)
+void fetch_status_record(struct model_fetch *fetch, const struct key_answer *answer)
 {
     if (answer->error == NULL)
         *fetch = (struct model_fetch){.asked = true, .good = true, .answered = answer->now};
@@ -25,8 +25,8 @@ static bool is_cut_off(const struct model *model)
     return !model_waits_for_endpoints(model);
 }
 
-struct completeness fetched_completeness(const struct model *model, const struct model_fetch *fetch,
-                                         const char *what)
+struct completeness fetch_status_of(const struct model *model, const struct model_fetch *fetch,
+                                    const char *what)
 {
     bool is_alone = is_cut_off(model), is_denied = is_refused(fetch);
     if (fetch->good && (!is_alone || fetch->answered >= model->now - model->interval))
@@ -47,7 +47,7 @@ struct completeness fetched_completeness(const struct model *model, const struct
     return completeness_stale(NULL, "%s as of %s ago: %s", what, units_age(age).text, why);
 }
 
-struct completeness fetched_replicated(const struct model *model, struct completeness list)
+struct completeness fetch_status_replicated(const struct model *model, struct completeness list)
 {
     bool is_alone = model->members_up == 0 && model->finding_count > 0;
     const char *why = is_alone                           ? "no connection"
@@ -59,25 +59,25 @@ struct completeness fetched_replicated(const struct model *model, struct complet
     return list;
 }
 
-struct completeness fetched_leases(const struct model *model)
+struct completeness fetch_status_of_leases(const struct model *model)
 {
-    struct completeness list = fetched_completeness(model, &model->lease_list, "the leases");
+    struct completeness list = fetch_status_of(model, &model->lease_list, "the leases");
     if (is_refused(&model->lease_list) && !access_needs_login(&model->access))
         return completeness_refused("some leases hold keys that this user may not read; " COMPLETENESS_RETRY);
     if (model->leases > 0 && model->lease_id_count == 0)
         return completeness_stopped(NULL, "a flight recorder keeps only the number of leases");
     if (list.state == COMPLETENESS_COMPLETE && model->leases > MODEL_LEASE_IDS_MAX)
         return completeness_stopped(":lease list shows all", "only the first %d leases", MODEL_LEASE_IDS_MAX);
-    return fetched_replicated(model, list);
+    return fetch_status_replicated(model, list);
 }
 
-struct completeness fetched_from_each(const struct model *model, fetched_part_fn *fetch_of,
-                                      const void *context, const char *what)
+struct completeness fetch_status_of_members(const struct model *model, member_fetch_fn *fetch_of,
+                                            const void *context, const char *what)
 {
     if (is_cut_off(model) || !model->member_list.asked)
-        return fetched_completeness(model, &(struct model_fetch){0}, what);
+        return fetch_status_of(model, &(struct model_fetch){0}, what);
 
-    struct completeness all = fetched_completeness(model, &model->member_list, "the members");
+    struct completeness all = fetch_status_of(model, &model->member_list, "the members");
     struct buf missing = {0};
     const char *why = NULL;
     for (size_t i = 0; i < model->member_count; i++) {
@@ -87,7 +87,7 @@ struct completeness fetched_from_each(const struct model *model, fetched_part_fn
             member->endpoint[0] == 0 || (member->status.asked && !model_member_is_ours(model, member));
         if (!member->listed) continue;
         if (!is_silent && fetch != NULL && (fetch->good || !fetch->asked || is_refused(fetch))) {
-            all = completeness_worse(all, fetched_completeness(model, fetch, what));
+            all = completeness_worse(all, fetch_status_of(model, fetch, what));
             continue;
         }
 
