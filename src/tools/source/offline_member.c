@@ -29,6 +29,7 @@ struct data_files {
     struct datadir directory; /* all NULL for a snapshot file */
     char *database;
     struct raft_snapshot snapshot;
+    struct wal_options log_options;
     struct wal_content log;
     uint64_t member_id, cluster_id;
 };
@@ -85,15 +86,6 @@ static struct error *find_files(const char *path, struct data_files *found)
     return NULL;
 }
 
-/* Switches to the database that came with the newest snapshot. It is newer than `db` if the member stopped between
- * receiving and installing it. */
-static void prefer_received(struct data_files *found)
-{
-    char *path = snap_database_path(found->directory.snap, found->snapshot.index);
-    free(found->database);
-    found->database = path;
-}
-
 static struct error *check_digest(const char *path)
 {
     struct stat status;
@@ -128,8 +120,9 @@ static struct error *read_ids(struct data_files *found)
     return error;
 }
 
-static struct error *read_log(struct data_files *found, const struct wal_options *options, uint64_t applied)
+static struct error *read_log(struct data_files *found, uint64_t applied)
 {
+    const struct wal_options *options = &found->log_options;
     const struct snap_options snap = {.fs = options->fs, .logger = options->logger};
     struct wal_snapshots valid = {0};
     bool exists = false;
@@ -153,9 +146,8 @@ static struct error *read_log(struct data_files *found, const struct wal_options
  * consistent earlier state. */
 static struct error *open_directory(struct data_files *found, struct offline_member *stored)
 {
-    const struct wal_options options = {.fs = fs_real(), .logger = &log_discard};
     stored->member_folder = mem_strdup(found->directory.member);
-    struct error *error = read_log(found, &options, backend_consistent_index(stored->backend));
+    struct error *error = read_log(found, backend_consistent_index(stored->backend));
     if (error != NULL) {
         buf_printf(
             &stored->warning,
@@ -167,8 +159,12 @@ static struct error *open_directory(struct data_files *found, struct offline_mem
     }
 
     if (backend_consistent_index(stored->backend) >= found->snapshot.index) return NULL;
+
+    /* Switch to the database that came with the newest snapshot. The member stopped between receiving and
+     * installing it. */
     struct backend *received = NULL;
-    prefer_received(found);
+    free(found->database);
+    found->database = snap_database_path(found->directory.snap, found->snapshot.index);
     TRY(open_database(found->database, &received));
     error_free(backend_close(stored->backend));
     stored->backend = received;
@@ -257,11 +253,10 @@ static struct node_config offline_config(const struct data_files *found)
 
 static struct error *correct_members(const struct data_files *found, struct backend *backend)
 {
-    const struct wal_options options = {.fs = fs_real(), .logger = &log_discard};
     const struct membership_sources sources = {
         .snapshot = &found->snapshot,
         .entries = &found->log.entries,
-        .wal = &options,
+        .wal = &found->log_options,
         .wal_directory = found->directory.wal,
         .logger = &log_discard,
     };
@@ -300,7 +295,7 @@ static struct error *open_found(const char *path, struct data_files *found, stru
 
 struct error *offline_member_open(const char *path, struct offline_member *stored)
 {
-    struct data_files found = {0};
+    struct data_files found = {.log_options = {.fs = fs_real(), .logger = &log_discard}};
     *stored = (struct offline_member){0};
     struct error *error = open_found(path, &found, stored);
     if (error_is(error, ERROR_CORRUPT)) {

@@ -2,6 +2,7 @@
 
 #include "api/message.h"
 #include "api/method.h"
+#include "base/array.h"
 #include "base/container.h"
 #include "base/memory.h"
 #include "watch/watch.h"
@@ -169,28 +170,28 @@ static void on_times(struct grpc_call *call, struct bytes message)
 
 /* ---- watches, which show the history ---- */
 
-struct watching {
+struct watch_call {
     struct watch_stream *stream;
     size_t unreported; /* bytes that were sent, but not yet reported to the node as delivered */
 };
 
 static void on_watch_writable(struct grpc_call *call)
 {
-    struct watching *watching = grpc_call_context(call);
-    node_watch_delivered(latest_node(call), watching->stream, watching->unreported);
-    watching->unreported = 0;
+    struct watch_call *watch = grpc_call_context(call);
+    node_watch_delivered(latest_node(call), watch->stream, watch->unreported);
+    watch->unreported = 0;
     run_soon(call);
 }
 
 static void send_events(struct watch_message *message)
 {
     struct grpc_call *call = message->owner;
-    struct watching *watching = grpc_call_context(call);
+    struct watch_call *watch = grpc_call_context(call);
     struct grpc_part *parts = mem_alloc((message->part_count + 1) * sizeof(*parts));
     parts[0] = grpc_part_of_blob(blob_from(bytes_of(message->head, message->head_size)));
     for (size_t i = 0; i < message->part_count; i++)
         parts[i + 1] = grpc_part_of_blob(blob_ref(message->parts[i]));
-    watching->unreported += message->size;
+    watch->unreported += message->size;
     if (grpc_call_send(call, parts, message->part_count + 1) < GRPC_SEND_HIGH) on_watch_writable(call);
     free(parts);
     watch_message_free(message);
@@ -198,20 +199,20 @@ static void send_events(struct watch_message *message)
 
 static void on_watch_open(struct grpc_call *call)
 {
-    struct watching *watching = arena_zalloc(grpc_call_arena(call), sizeof(*watching));
-    watching->stream = node_watch_open(latest_node(call), call);
-    grpc_call_set_context(call, watching);
+    struct watch_call *watch = arena_zalloc(grpc_call_arena(call), sizeof(*watch));
+    watch->stream = node_watch_open(latest_node(call), call);
+    grpc_call_set_context(call, watch);
 }
 
 static void on_watch_request(struct grpc_call *call, struct bytes message)
 {
     static const struct node_identity root = {.kind = NODE_IDENTITY_CERTIFICATE,
                                               .text = BYTES_LITERAL("root")};
-    const struct watching *watching = grpc_call_context(call);
+    const struct watch_call *watch = grpc_call_context(call);
     struct arena *arena = arena_new();
     const void *request = decode(call, &message, arena);
     if (request != NULL) {
-        node_watch_request(latest_node(call), watching->stream, &root, request);
+        node_watch_request(latest_node(call), watch->stream, &root, request);
         run_soon(call);
     }
     arena_free(arena);
@@ -219,8 +220,8 @@ static void on_watch_request(struct grpc_call *call, struct bytes message)
 
 static void on_watch_close(struct grpc_call *call)
 {
-    const struct watching *watching = grpc_call_context(call);
-    node_watch_close(latest_node(call), watching->stream);
+    const struct watch_call *watch = grpc_call_context(call);
+    node_watch_close(latest_node(call), watch->stream);
 }
 
 /* ---- running the node ---- */
@@ -301,7 +302,7 @@ static void make_methods(void)
         methods[id] = &rows[id];
     }
 
-    for (size_t i = 0; i < sizeof(node_methods) / sizeof(node_methods[0]); i++) {
+    for (size_t i = 0; i < ARRAY_COUNT(node_methods); i++) {
         struct grpc_method *row = &rows[node_methods[i].method];
         row->on_open = NULL;
         row->on_message = on_unary;

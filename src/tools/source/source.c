@@ -23,6 +23,7 @@ struct source {
     struct loop_task close;
 };
 
+/* The server's end of a new connection, on its way to the source's thread. */
 struct arrival {
     struct loop_task task;
     struct source *source;

@@ -100,11 +100,10 @@ struct error *state_cache_find(struct state_cache *cache, int64_t revision, stru
 /* Whether the archive has this revision in more than one history. */
 static bool is_ambiguous(const struct state_cache *cache, int64_t revision)
 {
-    const struct archive_place place = cache->place;
     struct arena *arena = arena_new();
     struct archive_restored found;
     struct error *error =
-        archive_locate(&place, (struct archive_target){.revision = revision}, arena, &found);
+        archive_locate(&cache->place, (struct archive_target){.revision = revision}, arena, &found);
     bool has_one = error_is(error, ERROR_INVALID);
     error_free(error);
     arena_free(arena);
@@ -158,18 +157,16 @@ static struct error *check_history(struct state_cache *cache, const struct archi
 static struct error *times_of_archive(struct state_cache *cache, const Cetcdpb__RevisionTimesRequest *request,
                                       struct arena *arena, Cetcdpb__RevisionTimesResponse *response)
 {
-    const struct archive_place place = cache->place;
     struct archive_restored found;
     for (size_t i = 0; i < request->n_revisions && i < LOCATED_MAX; i++) {
-        struct error *error =
-            archive_locate(&place, (struct archive_target){.revision = request->revisions[i]}, arena, &found);
-        if (error == NULL) response->times[i]->earliest = response->times[i]->latest = found.time;
-        error_free(error);
+        const struct archive_target target = {.revision = request->revisions[i]};
+        if (call_succeeds(archive_locate(&cache->place, target, arena, &found)))
+            response->times[i]->earliest = response->times[i]->latest = found.time;
     }
     if (request->n_revisions > 0) return NULL;
 
     int64_t time = request->time != 0 ? request->time : response->now - request->ago;
-    TRY(archive_locate(&place, (struct archive_target){.time = time}, arena, &found));
+    TRY(archive_locate(&cache->place, (struct archive_target){.time = time}, arena, &found));
     const char *doubt = archive_find_note(&found.notes, ARCHIVE_DOUBT_CLOCK);
     if (doubt != NULL)
         return error_new(ERROR_INVALID, "that time is most likely revision %" PRId64 ", but %s. Use --rev",

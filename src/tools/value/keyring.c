@@ -1,5 +1,6 @@
 #include "tools/value/keyring.h"
 
+#include "base/array.h"
 #include "base/text.h"
 #include "tools/value/kubernetes.h"
 
@@ -124,7 +125,7 @@ static struct error *add_key(const struct provider *provider, const json_t *key,
 static struct error *add_providers(const json_t *list, struct arena *arena, const struct keyring **keyring)
 {
     for (size_t i = 0; i < json_array_size(list); i++)
-        for (size_t p = 0; p < sizeof(providers) / sizeof(providers[0]); p++) {
+        for (size_t p = 0; p < ARRAY_COUNT(providers); p++) {
             const json_t *keys =
                 json_object_get(json_object_get(json_array_get(list, i), providers[p].name), "keys");
             for (size_t k = 0; k < json_array_size(keys); k++)
@@ -173,36 +174,33 @@ struct error *keyring_load(const char *path, struct arena *arena, const struct k
 /* Moves the text before the next colon from *rest to *part. Returns false if it is missing or unprintable. */
 static bool take_part(struct bytes *rest, struct bytes *part)
 {
-    const uint8_t *colon = bytes_find_byte(*rest, ':');
-    if (colon == NULL) return false;
-    *part = bytes_of(rest->data, (size_t)(colon - rest->data));
-    *rest = bytes_of(colon + 1, rest->size - part->size - 1);
+    if (!bytes_contains_byte(*rest, ':')) return false;
+    *part = bytes_split(rest, ':');
     return tree_is_printable(*part);
 }
 
-bool sealed_parse(struct bytes value, struct sealed *sealed)
+bool ciphertext_parse(struct bytes value, struct ciphertext *parts)
 {
     const struct bytes magic = BYTES_LITERAL("k8s:enc:");
     if (!bytes_starts_with(value, magic)) return false;
-    sealed->data = bytes_skip(value, magic.size);
-    return take_part(&sealed->data, &sealed->provider) && take_part(&sealed->data, &sealed->version) &&
-           take_part(&sealed->data, &sealed->name);
+    parts->data = bytes_skip(value, magic.size);
+    return take_part(&parts->data, &parts->provider) && take_part(&parts->data, &parts->version) &&
+           take_part(&parts->data, &parts->name);
 }
 
-enum keyring_result keyring_open(const struct keyring *keyring, struct bytes key, const struct sealed *sealed,
-                                 struct buf *plain)
+enum keyring_result keyring_decrypt(const struct keyring *keyring, struct bytes key,
+                                    const struct ciphertext *parts, struct buf *plain)
 {
     enum keyring_result result = KEYRING_NO_KEY;
     /* Try every key whose name is a prefix of "name:data". A name may contain colons, and several resources may have
      * different keys with the same name. */
-    struct bytes rest = bytes_of(sealed->name.data, sealed->name.size + 1 + sealed->data.size);
+    struct bytes rest = bytes_of(parts->name.data, parts->name.size + 1 + parts->data.size);
     for (; keyring->provider != NULL; keyring = keyring->next) {
         size_t size = keyring->name.size;
-        if (!bytes_equal(sealed->provider, bytes_from_string(keyring->provider->name))) continue;
+        if (!bytes_equal(parts->provider, bytes_from_string(keyring->provider->name))) continue;
         if (rest.size <= size || !bytes_starts_with(rest, keyring->name) || rest.data[size] != ':') continue;
-        if (keyring->provider->open(keyring->secret, key,
-                                    bytes_of(rest.data + size + 1, rest.size - size - 1), plain))
-            return KEYRING_OPENED;
+        if (keyring->provider->open(keyring->secret, key, bytes_skip(rest, size + 1), plain))
+            return KEYRING_DECRYPTED;
         result = KEYRING_WRONG_KEY;
     }
     return result;

@@ -26,21 +26,21 @@ struct error *keyring_load(const char *path, struct arena *arena, const struct k
     __attribute__((warn_unused_result));
 
 /* The parts of an encrypted value. They point into the value's bytes. */
-struct sealed {
+struct ciphertext {
     struct bytes provider, version, name, data;
 };
 
 /* Splits an encrypted value into its parts. Returns false if the value is not encrypted. */
-bool sealed_parse(struct bytes value, struct sealed *sealed);
+bool ciphertext_parse(struct bytes value, struct ciphertext *parts);
 
 enum keyring_result {
-    KEYRING_OPENED,
+    KEYRING_DECRYPTED,
     KEYRING_NO_KEY,    /* the keyring has no key with this provider and name */
     KEYRING_WRONG_KEY, /* the key does not fit, or the value is damaged */
 };
 
 /* Decrypts the value that is stored under the etcd key `key`, and appends the plain text on success. */
-enum keyring_result keyring_open(const struct keyring *keyring, struct bytes key, const struct sealed *sealed,
-                                 struct buf *plain);
+enum keyring_result keyring_decrypt(const struct keyring *keyring, struct bytes key,
+                                    const struct ciphertext *parts, struct buf *plain);
 
 #endif

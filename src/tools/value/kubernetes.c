@@ -1,6 +1,8 @@
 /* Recognizes and describes decoded Kubernetes objects, and finds and masks the Secrets in them. */
 #include "tools/value/kubernetes.h"
 
+#include "base/array.h"
+
 #include <ctype.h>
 #include <inttypes.h>
 
@@ -78,7 +80,7 @@ static void convert_definition(json_t *definition)
     json_t *spec = json_object_get(definition, "spec"), *versions = json_object_get(spec, "versions");
     if (json_array_size(versions) == 0 || json_array_size(versions) > VERSIONS_MAX) return;
 
-    for (size_t i = 0; i < sizeof(shared) / sizeof(shared[0]); i++) {
+    for (size_t i = 0; i < ARRAY_COUNT(shared); i++) {
         json_t *member = take(spec, shared[i][0]);
         for (size_t k = 0; member != NULL && k < json_array_size(versions); k++)
             json_object_set(json_array_get(versions, k), shared[i][1], member);
@@ -205,8 +207,7 @@ static json_t *mask_of(const json_t *content, bool is_base64)
 {
     struct bytes text = tree_text(content);
     if (!json_is_string(content)) return json_string("(masked)");
-    while (is_base64 && text.size > 0 && text.data[text.size - 1] == '=') text.size--;
-    size_t size = is_base64 ? text.size * 3 / 4 : text.size;
+    size_t size = is_base64 ? bytes_trim_end(text, "=").size * 3 / 4 : text.size;
     return json_sprintf("(masked, %zu byte%s)", size, size == 1 ? "" : "s");
 }
 

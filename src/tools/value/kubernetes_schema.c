@@ -1,12 +1,10 @@
 #include "tools/value/kubernetes_schema.h"
 
+#include "base/array.h"
+
 enum {
-    TYPE_BOOL = SCHEMA_BOOL,
-    TYPE_INTEGER = SCHEMA_INTEGER,
-    TYPE_DOUBLE = SCHEMA_DOUBLE,
-    TYPE_STRING = SCHEMA_STRING,
-    TYPE_BYTES = SCHEMA_BYTES,
-#define MESSAGE(name, form, fields) TYPE_##name,
+    LAST_SCALAR = SCHEMA_SCALARS - 1, /* the messages are numbered after the scalar types */
+#define MESSAGE(name, form, fields) SCHEMA_##name,
 #define API_VERSION(api_version, kinds)
 #include "tools/value/kubernetes.def"
 #undef MESSAGE
@@ -21,8 +19,9 @@ enum {
 };
 
 static const struct schema_message messages[] = {
-#define F(number, name, type, flags) {name, number, TYPE_##type, flags},
-#define MESSAGE(name, form, fields)  [TYPE_##name] = {SCHEMA_##form, (const struct schema_field[]){fields{0}}},
+#define F(number, name, type, flags) {name, number, SCHEMA_##type, flags},
+#define MESSAGE(name, form, fields)                                                                          \
+    [SCHEMA_##name] = {SCHEMA_##form, (const struct schema_field[]){fields{0}}},
 #include "tools/value/kubernetes.def"
 #undef MESSAGE
 #undef API_VERSION
@@ -38,7 +37,7 @@ static const struct {
     const struct kind *kinds;
 } versions[] = {
 #define MESSAGE(name, form, fields)
-#define K(kind, type)                   {#kind, TYPE_##type},
+#define K(kind, type)                   {#kind, SCHEMA_##type},
 #define API_VERSION(api_version, kinds) {api_version, (const struct kind[]){kinds{0}}},
 #include "tools/value/kubernetes.def"
 };
@@ -52,7 +51,7 @@ const struct schema_message *schema_of_kind(struct bytes api_version, struct byt
 {
     static const struct schema_field metadata[] = {F(1, "metadata", ObjectMeta, 0){0}};
     static const struct schema_message unknown = {SCHEMA_OBJECT, metadata};
-    for (size_t i = 0; i < sizeof(versions) / sizeof(versions[0]); i++) {
+    for (size_t i = 0; i < ARRAY_COUNT(versions); i++) {
         if (!bytes_equal(api_version, bytes_from_string(versions[i].name))) continue;
         for (const struct kind *each = versions[i].kinds; each->name != NULL; each++)
             if (bytes_equal(kind, bytes_from_string(each->name))) return &messages[each->type];

@@ -119,8 +119,7 @@ static int compare_names(const void *first, const void *second)
 {
     struct bytes a = ((const struct tree_member *)first)->name,
                  b = ((const struct tree_member *)second)->name;
-    size_t at = 0;
-    while (at < a.size && at < b.size && a.data[at] == b.data[at]) at++;
+    size_t at = bytes_common_prefix(a, b);
     if (at == a.size || at == b.size) return bytes_compare(a, b);
     if (is_letter(a.data[at]) != is_letter(b.data[at])) return is_letter(a.data[at]) ? 1 : -1;
     if (is_letter(a.data[at])) return bytes_compare(a, b);

@@ -38,8 +38,9 @@ static inline void tree_leave(struct tree_budget *budget)
 
 json_t *tree_string(struct bytes text);
 json_t *tree_base64(struct bytes bytes);
-/* These return a JSON number, or a string for NaN, infinities and integers above INT64_MAX. */
+/* Returns a JSON number, or a string for NaN and the infinities. */
 json_t *tree_real(double number);
+/* Returns a JSON number, or a string above INT64_MAX. */
 json_t *tree_unsigned(uint64_t number);
 /* Returns the bytes of a string node; empty for any other node, and for NULL. */
 struct bytes tree_text(const json_t *tree);

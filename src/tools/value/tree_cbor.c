@@ -24,8 +24,7 @@ struct head {
 static bool take(struct reader *reader, uint64_t size, struct bytes *taken)
 {
     if (size > reader->rest.size) return false;
-    *taken = bytes_of(reader->rest.data, size);
-    reader->rest = bytes_skip(reader->rest, size);
+    *taken = bytes_take(&reader->rest, size);
     return true;
 }
 

@@ -2,6 +2,7 @@
  * alike; only kubectl's choice of quotes is reproduced here. */
 #include "tools/value/tree.h"
 
+#include "base/cstring.h"
 #include "base/text.h"
 
 #include <ctype.h>
@@ -11,16 +12,6 @@
 #include <yaml.h>
 
 /* ---- what a scalar without quotes means ---- */
-
-/* Whether `text` is in the list `words`, in which each word has a space before and after it. */
-static bool is_one_of(const char *text, const char *words)
-{
-    size_t size = strlen(text);
-    if (size == 0 || strchr(text, ' ') != NULL) return false;
-    for (const char *at = words; (at = strstr(at + 1, text)) != NULL;)
-        if (at[-1] == ' ' && at[size] == ' ') return true;
-    return false;
-}
 
 static const char digits[] = "0123456789";
 
@@ -91,17 +82,17 @@ static bool is_number(const char *text)
 /* Whether YAML 1.1 would read the unquoted text as something other than a string. */
 static bool needs_quotes(const char *text)
 {
-    static const char words[] =
-        " ~ null Null NULL y Y yes Yes YES n N no No NO true True TRUE false False FALSE "
-        "on On ON off Off OFF .nan .NaN .NAN .inf .Inf .INF +.inf +.Inf +.INF -.inf "
-        "-.Inf -.INF ";
-    if (text[0] == 0 || is_one_of(text, words)) return true;
+    static const char keywords[] = "~,null,Null,NULL,y,Y,yes,Yes,YES,n,N,no,No,NO,true,True,TRUE,false,False,"
+                                   "FALSE,on,On,ON,off,Off,OFF,.nan,.NaN,.NAN,.inf,.Inf,.INF,+.inf,+.Inf,"
+                                   "+.INF,-.inf,-.Inf,-.INF";
+    bool is_short = strlen(text) <= strlen("false"); /* no keyword is longer */
+    if (text[0] == 0 || (is_short && comma_list_has(keywords, text))) return true;
     if (text[0] == '.') return is_float(text);
     if (strchr("+-0123456789", text[0]) == NULL) return false;
     return is_number(text) || is_sexagesimal(text) || is_timestamp(text);
 }
 
-/* ---- writing ---- */
+/* ---- writing. The result of yaml_emitter_emit is ignored, because only a wrong order of events can fail. ---- */
 
 struct output {
     struct buf *text;
@@ -117,19 +108,13 @@ static int append_output(void *context, unsigned char *data, size_t size)
     return 1;
 }
 
-/* Emits and frees an event. The result is ignored, because only a wrong order of events can fail. */
-static void emit(yaml_emitter_t *emitter, yaml_event_t *event)
-{
-    (void)yaml_emitter_emit(emitter, event);
-}
-
 static void emit_scalar(yaml_emitter_t *emitter, struct buf *text, yaml_scalar_style_t style)
 {
     yaml_event_t event;
     const yaml_char_t *data = (const yaml_char_t *)buf_string(text);
     /* libyaml only reads the text, but 0.2.2 does not declare it const. */
     if (yaml_scalar_event_initialize(&event, NULL, NULL, (yaml_char_t *)data, (int)text->size, 1, 1, style))
-        emit(emitter, &event);
+        (void)yaml_emitter_emit(emitter, &event);
     buf_deinit(text);
 }
 
@@ -156,20 +141,20 @@ static void emit_tree(yaml_emitter_t *emitter, json_t *tree)
     if (json_is_object(tree)) {
         struct tree_member *members = tree_sorted_members(tree);
         yaml_mapping_start_event_initialize(&event, NULL, NULL, 1, YAML_BLOCK_MAPPING_STYLE);
-        emit(emitter, &event);
+        (void)yaml_emitter_emit(emitter, &event);
         for (size_t i = 0; i < json_object_size(tree); i++) {
             emit_string(emitter, members[i].name);
             emit_tree(emitter, members[i].value);
         }
         yaml_mapping_end_event_initialize(&event);
-        emit(emitter, &event);
+        (void)yaml_emitter_emit(emitter, &event);
         free(members);
     } else if (json_is_array(tree)) {
         yaml_sequence_start_event_initialize(&event, NULL, NULL, 1, YAML_BLOCK_SEQUENCE_STYLE);
-        emit(emitter, &event);
+        (void)yaml_emitter_emit(emitter, &event);
         for (size_t i = 0; i < json_array_size(tree); i++) emit_tree(emitter, json_array_get(tree, i));
         yaml_sequence_end_event_initialize(&event);
-        emit(emitter, &event);
+        (void)yaml_emitter_emit(emitter, &event);
     } else if (json_is_string(tree)) {
         emit_string(emitter, tree_text(tree));
     } else {
@@ -189,14 +174,14 @@ void tree_write_yaml(struct buf *out, json_t *tree)
     yaml_emitter_set_output(&emitter, append_output, &output);
     yaml_emitter_set_unicode(&emitter, 1);
     yaml_stream_start_event_initialize(&event, YAML_UTF8_ENCODING);
-    emit(&emitter, &event);
+    (void)yaml_emitter_emit(&emitter, &event);
     yaml_document_start_event_initialize(&event, NULL, NULL, NULL, 1);
-    emit(&emitter, &event);
+    (void)yaml_emitter_emit(&emitter, &event);
 
     emit_tree(&emitter, tree);
     /* The stream is not ended, because that would write "..." after some blocks. */
     yaml_document_end_event_initialize(&event, 1);
-    emit(&emitter, &event);
+    (void)yaml_emitter_emit(&emitter, &event);
     yaml_emitter_delete(&emitter);
     if (output.room == 0) buf_append_string(out, "\n(the rest is too long to be shown)\n");
 }
@@ -248,6 +233,7 @@ static struct error *read_children(struct reader *reader, json_t *parent)
             json_array_append_new(parent, child);
             continue;
         }
+
         if (type != YAML_SCALAR_EVENT) return wrong(reader, "a name must be a scalar");
         json_t *name =
             tree_string(bytes_of(reader->event.data.scalar.value, reader->event.data.scalar.length));

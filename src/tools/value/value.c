@@ -1,5 +1,5 @@
 /* Decodes a value: removes encryption and gzip, detects the format, and masks Secrets. */
-#include "tools/value/value_state.h"
+#include "tools/value/value_internal.h"
 
 #include "api/json_scan.h"
 #include "base/memory.h"
@@ -27,22 +27,22 @@ static void replace_content(struct value *value, struct buf *content)
 }
 
 /* Decrypts the value, and notes the provider and key in its label. Returns false if the value stays encrypted. */
-static bool decrypt(struct value *value, struct bytes key, const struct sealed *sealed,
+static bool decrypt(struct value *value, struct bytes key, const struct ciphertext *parts,
                     const struct keyring *keyring)
 {
     struct buf plain = {0};
-    bool is_kms = bytes_equal(sealed->provider, BYTES_LITERAL("kms"));
+    bool is_kms = bytes_equal(parts->provider, BYTES_LITERAL("kms"));
     enum keyring_result result =
-        keyring != NULL ? keyring_open(keyring, key, sealed, &plain) : KEYRING_NO_KEY;
+        keyring != NULL ? keyring_decrypt(keyring, key, parts, &plain) : KEYRING_NO_KEY;
 
-    buf_printf(&value->layers, "%s with %.*s", result == KEYRING_OPENED ? "decrypted" : "encrypted",
-               (int)sealed->provider.size, (const char *)sealed->provider.data);
+    buf_printf(&value->layers, "%s with %.*s", result == KEYRING_DECRYPTED ? "decrypted" : "encrypted",
+               (int)parts->provider.size, (const char *)parts->provider.data);
     if (is_kms)
-        buf_printf(&value->layers, " %.*s", (int)sealed->version.size, (const char *)sealed->version.data);
-    buf_printf(&value->layers, ", %s %.*s", is_kms ? "provider" : "key", (int)sealed->name.size,
-               (const char *)sealed->name.data);
+        buf_printf(&value->layers, " %.*s", (int)parts->version.size, (const char *)parts->version.data);
+    buf_printf(&value->layers, ", %s %.*s", is_kms ? "provider" : "key", (int)parts->name.size,
+               (const char *)parts->name.data);
 
-    if (result == KEYRING_OPENED) {
+    if (result == KEYRING_DECRYPTED) {
         replace_content(value, &plain);
         return true;
     }
@@ -94,7 +94,7 @@ static void gunzip_layers(struct value *value)
 
 /* ---- text ---- */
 
-static struct bytes without_mark(struct bytes text)
+static struct bytes without_byte_order_mark(struct bytes text)
 {
     const struct bytes mark = BYTES_LITERAL("\xef\xbb\xbf");
     return bytes_starts_with(text, mark) ? bytes_skip(text, mark.size) : text;
@@ -124,7 +124,7 @@ static json_t *yaml_of(struct bytes text, bool *is_whole)
  * text is shown as it was written. */
 static void read_text(struct value *value, struct tree_budget *budget)
 {
-    struct bytes text = without_mark(value->content);
+    struct bytes text = without_byte_order_mark(value->content);
     bool json = is_json(text), is_whole = json;
     json_t *tree = !json                              ? yaml_of(value->content, &is_whole)
                    : kubernetes_names_a_version(text) ? tree_from_json(text, budget)
@@ -240,9 +240,9 @@ struct value *value_decode(struct bytes key, struct bytes stored, int64_t revisi
                            const struct value_options *options)
 {
     struct value *value = mem_zalloc(1, sizeof(*value));
-    struct sealed sealed;
+    struct ciphertext parts;
     value->content = stored;
-    if (sealed_parse(stored, &sealed) && !decrypt(value, key, &sealed, options->keyring)) {
+    if (ciphertext_parse(stored, &parts) && !decrypt(value, key, &parts, options->keyring)) {
         value->form = VALUE_ENCRYPTED;
         return value;
     }

@@ -1,6 +1,7 @@
 /* Compares two values field by field. */
-#include "tools/value/value_state.h"
+#include "tools/value/value_internal.h"
 
+#include "base/array.h"
 #include "base/text.h"
 
 #include <ctype.h>
@@ -156,7 +157,7 @@ static void compare_lists(struct comparison *comparison, json_t *before, json_t 
 {
     static const char *const keys[] = {"name", "type", "ip"};
     size_t count = comparison->count;
-    for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]) && comparison->count == count; i++) {
+    for (size_t i = 0; i < ARRAY_COUNT(keys) && comparison->count == count; i++) {
         json_t *old = by_key(before, keys[i]), *new = by_key(after, keys[i]);
         if (old != NULL && new != NULL) compare_named(comparison, old, new);
         json_decref(old);

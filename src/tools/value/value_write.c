@@ -1,5 +1,5 @@
 /* Prints a decoded value: its label, its content as text or a hex dump, or JSON. */
-#include "tools/value/value_state.h"
+#include "tools/value/value_internal.h"
 
 #include "api/json_scan.h"
 #include "base/text.h"
@@ -66,13 +66,8 @@ void value_write_hex(struct bytes bytes, int columns, struct buf *out)
     for (size_t at = 0; at < bytes.size; at += per_line) {
         size_t count = bytes.size - at < per_line ? bytes.size - at : per_line;
         buf_printf(out, "%0*zx ", digits, at);
-        for (size_t i = 0; i < per_line; i++) {
-            if (i < count)
-                buf_printf(out, " %02x", bytes.data[at + i]);
-            else
-                buf_append_string(out, "   ");
-        }
-        buf_append_string(out, "  ");
+        for (size_t i = 0; i < count; i++) buf_printf(out, " %02x", bytes.data[at + i]);
+        buf_printf(out, "%*s  ", 3 * (int)(per_line - count), "");
         for (size_t i = 0; i < count; i++) {
             uint8_t byte = bytes.data[at + i];
             buf_append_byte(out, byte >= 0x20 && byte < 0x7f ? byte : '.');

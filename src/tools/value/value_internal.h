@@ -1,6 +1,6 @@
-/* value_state: the fields of a decoded value, which value.c fills in for value_write.c and value_compare.c. */
-#ifndef TOOLS_VALUE_VALUE_STATE_H
-#define TOOLS_VALUE_VALUE_STATE_H
+/* value_internal: the fields of a decoded value, which value.c fills in for value_write.c and value_compare.c. */
+#ifndef TOOLS_VALUE_VALUE_INTERNAL_H
+#define TOOLS_VALUE_VALUE_INTERNAL_H
 
 #include "tools/value/tree.h"
 #include "tools/value/value.h"
