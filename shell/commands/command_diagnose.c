@@ -149,10 +149,7 @@ static bool has_log_waiting(int input)
     if (size <= 0) return false;
 
     bool is_log = false;
-    struct log_reader *reader =
-        log_reader_new("", 0, &(struct log_sink){.context = &is_log, .on_line = find_member_line});
-    log_reader_feed(reader, bytes_of(head, (size_t)size));
-    log_reader_finish(reader);
+    log_read_text(bytes_of(head, (size_t)size), 0, find_member_line, &is_log);
     return is_log;
 }
 

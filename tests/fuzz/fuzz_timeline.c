@@ -53,7 +53,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct log_reader *reader =
         log_reader_new("log", 0, &(struct log_sink){.context = history, .on_line = take_line});
     log_reader_feed(reader, bytes_of(data, size));
-    log_reader_finish(reader);
+    log_reader_finish(reader, NULL);
 
     const struct timeline *timeline = timeline_of(history);
     for (const struct episode *episode = timeline->episodes;

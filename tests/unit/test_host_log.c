@@ -51,7 +51,7 @@ static void check(struct host_member member, int64_t since, const char *streamed
     assert_true(copy.size <= limit);
     struct log_reader *reader = log_reader_new("", 0, &sink);
     log_reader_feed(reader, buf_bytes(&copy));
-    log_reader_finish(reader);
+    log_reader_finish(reader, NULL);
     assert_string_equal(buf_string(&told), copied);
 
     buf_deinit(&told);

@@ -98,7 +98,7 @@ static const char *read_all(struct bytes text, int64_t modified)
         size = 1 + rng_below(&rng, 300);
         log_reader_feed(reader, bytes_of(text.data + at, size < text.size - at ? size : text.size - at));
     }
-    log_reader_finish(reader);
+    log_reader_finish(reader, NULL);
     return keep(&told);
 }
 

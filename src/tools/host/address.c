@@ -1,6 +1,7 @@
 /* Parses URLs, and decides which addresses belong to this host. */
 #include "base/cstring.h"
 #include "tools/host/host_internal.h"
+#include "tools/logs/scan.h"
 
 #include <arpa/inet.h>
 #include <ifaddrs.h>
@@ -12,14 +13,12 @@
 
 struct host_url host_url_parse(struct arena *arena, const char *text)
 {
-    const char *sign = strstr(text, "://"), *rest = sign == NULL ? text : sign + 3;
-    struct host_url url = {.scheme =
-                               arena_string(arena, bytes_of(text, sign == NULL ? 0 : (size_t)(sign - text))),
-                           .name = rest,
-                           .port = ""};
+    const char *rest = url_without_scheme(text), *scheme_end = rest == text ? text : rest - strlen("://");
+    struct host_url url = {arena_string(arena, bytes_between(text, scheme_end)), .name = rest, .port = ""};
     url.is_secure = strcasecmp(url.scheme, "https") == 0 || strcasecmp(url.scheme, "unixs") == 0;
     url.is_socket = strncasecmp(url.scheme, "unix", 4) == 0;
     if (url.is_socket) return url;
+
     char *name = arena_string(arena, bytes_of(rest, strcspn(rest, "/"))), *colon = strrchr(name, ':');
     if (colon != NULL && strchr(colon, ']') == NULL) {
         *colon = 0;
@@ -101,10 +100,7 @@ void host_add_own_names(struct arena *arena, struct words *names)
 /* Whether a container runtime made this network interface. On any other, an address may be another machine's. */
 static bool leads_to_containers(const char *link)
 {
-    static const char *const starts[] = {"docker", "br", "cni", "podman", "lxc", "lxd", "veth", "nerdctl"};
-    for (size_t i = 0; i < sizeof(starts) / sizeof(starts[0]); i++)
-        if (string_starts_with(link, starts[i])) return true;
-    return false;
+    return SCAN_OVER_ANY(link, "docker", "br", "cni", "podman", "lxc", "lxd", "veth", "nerdctl") != NULL;
 }
 
 bool host_is_attached(const char *address)
@@ -133,24 +129,25 @@ static bool is_same_name(const char *a, const char *b)
            (has_localhost && (strcmp(other, "127.0.0.1") == 0 || strcmp(other, "::1") == 0));
 }
 
+/* Whether a connection to `wanted` reaches the member at `url`, which it listens at or advertises. */
+static bool reaches(const struct host_member *member, const struct host_url *url, bool is_advertised,
+                    const struct host_url *wanted)
+{
+    bool has_name = is_same_name(url->name, wanted->name);
+    if (strcmp(url->port, wanted->port) != 0) return false;
+    if (url->is_socket) return strcmp(url->name, wanted->name) == 0;
+    if (member->has_own_network) return has_name && host_is_attached(url->name);
+    if (host_is_wildcard(url->name)) return host_is_own(wanted->name);
+    return has_name && (!is_advertised || host_is_own(wanted->name));
+}
+
 static bool listens_at(const struct host_member *member, enum host_setting setting, struct arena *arena,
                        const struct host_url *wanted)
 {
-    struct words urls = host_split(arena, bytes_from_string(member->settings[setting]), ',');
+    struct words urls = host_setting_list(member, setting, arena);
     for (size_t i = 0; i < urls.count; i++) {
         struct host_url url = host_url_parse(arena, word_string(&urls, i));
-        if (strcmp(url.port, wanted->port) != 0) continue;
-        if (url.is_socket) {
-            if (strcmp(url.name, wanted->name) == 0) return true;
-        } else if (member->has_own_network) {
-            if (is_same_name(url.name, wanted->name) && host_is_attached(url.name)) return true;
-        } else if (host_is_wildcard(url.name) || setting == HOST_ADVERTISE_URLS) {
-            if ((host_is_wildcard(url.name) || is_same_name(url.name, wanted->name)) &&
-                host_is_own(wanted->name))
-                return true;
-        } else if (is_same_name(url.name, wanted->name)) {
-            return true;
-        }
+        if (reaches(member, &url, setting == HOST_ADVERTISE_URLS, wanted)) return true;
     }
     return false;
 }
@@ -163,6 +160,7 @@ const struct host_member *host_member_at(const struct host *host, const char *en
     char here[PATH_MAX];
     if (client.is_socket && client.name[0] != '/' && getcwd(here, sizeof(here)) != NULL)
         client.name = arena_printf(arena, "%s/%s", here, client.name);
+
     const struct host_member *found = NULL;
     for (size_t i = 0; i < host->count && found == NULL; i++) {
         const struct host_member *member = &host->members[i];

@@ -5,6 +5,7 @@
  */
 #include "tools/host/host_internal.h"
 
+#include "base/array.h"
 #include "base/text.h"
 
 #include <errno.h>
@@ -50,7 +51,7 @@ static void free_chain(STACK_OF(X509) * chain)
     sk_X509_pop_free(chain, X509_free);
 }
 
-enum host_key host_check_key(int opened, const X509 *certificate)
+enum certificate_state host_check_key(int opened, const X509 *certificate)
 {
     char no_password[] = ""; /* keeps OpenSSL from prompting */
     struct arena *arena = arena_new();
@@ -58,23 +59,22 @@ enum host_key host_check_key(int opened, const X509 *certificate)
     BIO *source = text.data == NULL ? NULL : BIO_new_mem_buf(text.data, (int)text.size);
     EVP_PKEY *key = source == NULL ? NULL : PEM_read_bio_PrivateKey(source, NULL, NULL, no_password);
     bool fits = key != NULL && certificate != NULL && X509_check_private_key(certificate, key) == 1;
-    bool is_encrypted =
-        key == NULL && text.data != NULL && bytes_find(text, BYTES_LITERAL("ENCRYPTED")) != NULL;
+    bool is_encrypted = key == NULL && bytes_contains(text, "ENCRYPTED");
 
     EVP_PKEY_free(key);
     BIO_free(source);
     if (text.data != NULL) OPENSSL_cleanse((void *)(uintptr_t)text.data, text.size);
     arena_free(arena);
     ERR_clear_error();
-    return fits ? HOST_KEY_FITS : is_encrypted ? HOST_KEY_ENCRYPTED : HOST_KEY_WRONG;
+    return fits ? CERTIFICATE_GOOD : is_encrypted ? CERTIFICATE_NOT_CHECKED : CERTIFICATE_WRONG_KEY;
 }
 
 static bool has_key(const struct host_member *member, struct host_pair pair)
 {
     STACK_OF(X509) *chain = read_chain(member, pair.cert);
-    bool fits = host_check_key(open_credential(member, pair.key), sk_X509_value(chain, 0)) == HOST_KEY_FITS;
+    enum certificate_state state = host_check_key(open_credential(member, pair.key), sk_X509_value(chain, 0));
     free_chain(chain);
-    return fits;
+    return state == CERTIFICATE_GOOD;
 }
 
 static bool has_certificate(const struct host_member *member, const char *path)
@@ -104,12 +104,14 @@ static enum fit fit_of(const struct host_member *member, const char *certificate
     STACK_OF(X509) *chain = read_chain(member, certificate), *trusted = read_chain(member, authorities);
     X509_STORE *store = X509_STORE_new();
     for (int i = 0; i < sk_X509_num(trusted); i++) X509_STORE_add_cert(store, sk_X509_value(trusted, i));
-    bool is_for_it =
+
+    bool allows_use =
         sk_X509_num(chain) > 0 && (X509_get_extended_key_usage(sk_X509_value(chain, 0)) & use) != 0;
-    enum fit fit = !is_for_it                                          ? FIT_NOT
+    enum fit fit = !allows_use                                         ? FIT_NOT
                    : verifies(store, chain, 0)                         ? FIT_WELL
                    : verifies(store, chain, X509_V_FLAG_NO_CHECK_TIME) ? FIT_BUT_EXPIRED
                                                                        : FIT_NOT;
+
     X509_STORE_free(store);
     free_chain(chain);
     free_chain(trusted);
@@ -158,7 +160,7 @@ static const char *find_authority(const struct host_member *member, struct arena
                                       host_beside(arena, own, "ca.crt"), host_beside(arena, own, "ca.pem"),
                                       host_beside(arena, own, "server-ca.crt")};
     if (is_denied(own) && is_readable(member, candidates[0])) return candidates[0];
-    for (size_t i = 0; i < sizeof(candidates) / sizeof(candidates[0]); i++)
+    for (size_t i = 0; i < ARRAY_COUNT(candidates); i++)
         if (fit_of(member, own, candidates[i], XKU_SSL_SERVER) != FIT_NOT) return candidates[i];
     if (is_denied(candidates[0]) || is_denied(own)) {
         *denied = is_denied(candidates[0]) ? candidates[0] : own;
@@ -183,7 +185,7 @@ size_t host_list_pairs(const struct host_member *member, struct arena *arena,
     const char *const *settings = member->settings;
     size_t count = 0;
     pairs[count++] = (struct host_pair){member->client_cert, member->client_key};
-    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+    for (size_t i = 0; i < ARRAY_COUNT(names); i++)
         pairs[count++] = (struct host_pair){host_beside(arena, settings[HOST_CERT], names[i].cert),
                                             host_beside(arena, settings[HOST_KEY], names[i].key)};
 
@@ -191,9 +193,7 @@ size_t host_list_pairs(const struct host_member *member, struct arena *arena,
     pairs[count++] = (struct host_pair){settings[HOST_PEER_CERT], settings[HOST_PEER_KEY]};
 
     const char *slash = strrchr(settings[HOST_CERT], '/');
-    const char *folder =
-        arena_string(arena, bytes_of(settings[HOST_CERT],
-                                     slash == NULL ? 0 : (size_t)(slash - settings[HOST_CERT])));
+    const char *folder = slash == NULL ? "" : arena_string(arena, bytes_between(settings[HOST_CERT], slash));
     pairs[count++] = (struct host_pair){host_beside(arena, folder, "apiserver-etcd-client.crt"),
                                         host_beside(arena, folder, "apiserver-etcd-client.key")};
     return count;
@@ -221,15 +221,14 @@ const char *host_find_credentials(const struct host_member *member, struct arena
 
     if (best != FIT_NOT || denied != NULL) return denied;
     if (denied_key != NULL) return denied_key;
-    return is_denied(authority)                     ? authority
-           : is_denied(member->settings[HOST_CERT]) ? member->settings[HOST_CERT]
-                                                    : NULL;
+    if (is_denied(authority)) return authority;
+    return is_denied(member->settings[HOST_CERT]) ? member->settings[HOST_CERT] : NULL;
 }
 
 void host_pin_certificates(struct host_access *access, struct arena *arena)
 {
     const char **paths[] = {&access->ca, &access->cert, &access->key};
     if (access->member == NULL || !access->member->is_untrusted) return;
-    for (size_t i = 0; i < sizeof(paths) / sizeof(paths[0]); i++)
+    for (size_t i = 0; i < ARRAY_COUNT(paths); i++)
         *paths[i] = host_pin(arena, host_member_open(access->member, *paths[i]));
 }

@@ -4,12 +4,13 @@
 #include "base/cstring.h"
 #include "base/duration.h"
 #include "base/memory.h"
+#include "base/shell_word.h"
 #include "net/loop.h"
 
-#include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <glob.h>
+#include <limits.h>
 #include <poll.h>
 #include <signal.h>
 #include <spawn.h>
@@ -26,15 +27,25 @@ enum { FILE_MAX = 1024 * 1024, JOURNAL_MAX = 4 * 1024 * 1024, CHUNK = 16 * 1024,
 struct words host_split(struct arena *arena, struct bytes text, char separator)
 {
     struct words parts = {0};
-    for (size_t at = 0; at < text.size; at++) {
-        size_t start = at;
-        while (at < text.size && text.data[at] != (uint8_t)separator) at++;
-        size_t end = at;
-        while (start < end && isspace(text.data[start])) start++;
-        while (end > start && isspace(text.data[end - 1])) end--;
-        if (end > start) words_add(&parts, arena, bytes_of(text.data + start, end - start));
+    while (text.size > 0) {
+        struct bytes part = bytes_trim(bytes_split(&text, separator), WHITE_SPACE);
+        if (part.size > 0) words_add(&parts, arena, part);
     }
     return parts;
+}
+
+bool host_has_word(const struct words *words, const char *word)
+{
+    for (size_t i = 0; i < words->count; i++)
+        if (strcmp(word_string(words, i), word) == 0) return true;
+    return false;
+}
+
+const char *host_shell_word(struct arena *arena, const char *text)
+{
+    struct buf word = {0};
+    shell_word_append(&word, text);
+    return arena_take_text(arena, &word);
 }
 
 const char *host_path(const struct host *host, struct arena *arena, const char *path)
@@ -50,6 +61,7 @@ struct words host_glob(const struct host *host, struct arena *arena, const char 
     for (const char *at = host->root; *at != 0; at++)
         buf_printf(&whole, "%s%c", strchr("*?[\\", *at) != NULL ? "\\" : "", *at);
     buf_append_string(&whole, pattern);
+
     bool matches = glob(buf_string(&whole), 0, NULL, &found) == 0;
     for (size_t i = 0; matches && i < found.gl_pathc; i++)
         words_add(&paths, arena, bytes_from_string(found.gl_pathv[i]));
@@ -76,8 +88,7 @@ int host_open(const char *path)
     return file;
 }
 
-/* Appends the rest of the file to `out`, stopping after about `most` bytes, and closes it. Returns 0 or an errno. */
-static int read_rest(int file, size_t most, struct buf *out)
+int host_read_rest(int file, size_t most, struct buf *out)
 {
     ssize_t size = 1;
     for (size_t end = out->size + most; size > 0 && out->size < end;) {
@@ -98,7 +109,7 @@ struct bytes host_read_opened(struct arena *arena, int file)
 {
     if (file < 0) return BYTES_EMPTY;
     struct buf text = {0};
-    int failure = read_rest(file, FILE_MAX, &text);
+    int failure = host_read_rest(file, FILE_MAX, &text);
     if (bytes_starts_with(buf_bytes(&text), BYTES_LITERAL("\xef\xbb\xbf"))) buf_consume(&text, 3);
     struct bytes content =
         failure != 0 ? BYTES_EMPTY : bytes_of(arena_string(arena, buf_bytes(&text)), text.size);
@@ -107,20 +118,43 @@ struct bytes host_read_opened(struct arena *arena, int file)
     return content;
 }
 
-int host_read_tail(int file, size_t most, struct buf *out)
+const char *host_read_text(struct arena *arena, const char *path)
+{
+    struct bytes text = host_read(arena, path);
+    return text.data == NULL ? "" : (const char *)text.data;
+}
+
+struct words host_read_lines(struct arena *arena, const char *path)
+{
+    return host_split(arena, host_read(arena, path), '\n');
+}
+
+int host_read_tail(int file, size_t most, struct buf *tail)
 {
     struct stat status;
     if (file < 0) return errno;
     bool is_cut =
         fstat(file, &status) == 0 && status.st_size > (off_t)most && lseek(file, -(off_t)most, SEEK_END) > 0;
-    struct buf tail = {0};
-    int failure = read_rest(file, most, &tail);
-    const uint8_t *end = is_cut ? bytes_find_byte(buf_bytes(&tail), '\n') : NULL;
-    if (end != NULL) buf_consume(&tail, (size_t)(end + 1 - tail.data));
-    if (tail.size > 0 && tail.data[tail.size - 1] != '\n') buf_append_byte(&tail, '\n');
-    buf_append_bytes(out, buf_bytes(&tail));
-    buf_deinit(&tail);
+    int failure = host_read_rest(file, most, tail);
+
+    const uint8_t *end = is_cut ? bytes_find_byte(buf_bytes(tail), '\n') : NULL;
+    if (end != NULL) buf_consume(tail, (size_t)(end + 1 - tail->data));
+    if (tail->size > 0 && tail->data[tail->size - 1] != '\n') buf_append_byte(tail, '\n');
     return failure;
+}
+
+const char *host_read_link(struct arena *arena, const char *path)
+{
+    char target[PATH_MAX];
+    ssize_t size = readlink(path, target, sizeof(target));
+    return size <= 0 ? "" : arena_string(arena, bytes_of(target, (size_t)size));
+}
+
+bool host_is_same_file(const char *path, const struct stat *wanted)
+{
+    struct stat status;
+    return path != NULL && stat(path, &status) == 0 && status.st_dev == wanted->st_dev &&
+           status.st_ino == wanted->st_ino;
 }
 
 void host_note_denied(struct host *host, const char *path)
@@ -135,9 +169,7 @@ const struct document_value *host_read_yaml(struct arena *arena, int file)
     const struct document_value *root;
     struct bytes text = host_read_opened(arena, file);
     if (text.data == NULL) return NULL;
-    struct error *error = document_read(arena, text, &root);
-    if (error == NULL) return root;
-    error_free(error);
+    if (call_succeeds(document_read(arena, text, &root))) return root;
     errno = EINVAL;
     return NULL;
 }
@@ -189,11 +221,13 @@ static pid_t start_journalctl(const struct host *host, const char *const *argume
     buf_printf(&root, "--root=%s", host->root);
     if (host->root[0] != 0) words[count++] = buf_string(&root);
     while (*arguments != NULL && count + 1 < JOURNAL_WORDS_MAX) words[count++] = *arguments++;
+
     posix_spawn_file_actions_t actions;
     posix_spawn_file_actions_init(&actions);
     posix_spawn_file_actions_addopen(&actions, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
     posix_spawn_file_actions_adddup2(&actions, output, STDOUT_FILENO);
     posix_spawn_file_actions_addopen(&actions, STDERR_FILENO, "/dev/null", O_WRONLY, 0);
+
     pid_t child;
     int failure = posix_spawnp(&child, words[0], &actions, NULL, (char *const *)(uintptr_t)words, environ);
     posix_spawn_file_actions_destroy(&actions);

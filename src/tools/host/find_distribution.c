@@ -1,5 +1,6 @@
 /* Finds the members of Kubernetes distributions that start etcd in their own way. A table describes each member as
  * if it had a unit, so that it is found even while it is down. A running process overrides the table. */
+#include "base/array.h"
 #include "base/cstring.h"
 #include "tools/host/host_internal.h"
 
@@ -12,7 +13,7 @@
 
 /* In all strings, ${DIR} is the distribution's data directory. Fields that do not apply are NULL. */
 static const struct distribution {
-    const char *sign;            /* this path or `folder` exists if the distribution is installed */
+    const char *etc_folder;      /* this path or `folder` exists if the distribution is installed */
     const char *program, *role;  /* the name of its process, and its first argument */
     const char *unit;            /* the prefix of its systemd unit */
     const char *variables;       /* the prefix of its environment variables */
@@ -26,7 +27,7 @@ static const struct distribution {
     bool has_shared_log;
     enum host_installer installer;
 } distributions[] = {
-    {.sign = "/etc/rancher",
+    {.etc_folder = "/etc/rancher",
      .program = "k3s",
      .installer = HOST_BY_K3S,
      .role = "server",
@@ -39,7 +40,7 @@ static const struct distribution {
      .log = "/var/log/k3s.log",
      .embedded = "k3s-server",
      .has_shared_log = true},
-    {.sign = "/etc/rancher",
+    {.etc_folder = "/etc/rancher",
      .program = "rke2",
      .installer = HOST_BY_RKE2,
      .role = "server",
@@ -48,7 +49,7 @@ static const struct distribution {
      .settings = "/etc/rancher/rke2/config.yaml",
      .folder = "/var/lib/rancher/rke2",
      .manifests = "${DIR}/agent/pod-manifests"},
-    {.sign = "/etc/k0s",
+    {.etc_folder = "/etc/k0s",
      .program = "k0s",
      .role = "controller",
      .unit = "k0scontroller",
@@ -92,10 +93,10 @@ static const char *flag_of(const struct setup *setup, const char *name)
     const char *value = NULL, *long_form = arena_printf(setup->arena, "--%s", name),
                short_form[] = {'-', name[0], 0};
     for (size_t i = 0; i < words->count; i++) {
-        const char *word = word_string(words, i), *sign = strchr(word, '=');
+        const char *word = word_string(words, i), *equals = strchr(word, '=');
         const char *flag = arena_string(setup->arena, bytes_of(word, strcspn(word, "=")));
         if (strcmp(flag, long_form) != 0 && strcmp(flag, short_form) != 0) continue;
-        value = sign != NULL ? sign + 1 : i + 1 < words->count ? word_string(words, i + 1) : value;
+        value = equals != NULL ? equals + 1 : i + 1 < words->count ? word_string(words, i + 1) : value;
     }
     return value;
 }
@@ -103,9 +104,8 @@ static const char *flag_of(const struct setup *setup, const char *name)
 static const char *variable_of(const struct setup *setup, const char *name)
 {
     const char *start = setup->distribution->variables;
-    return start == NULL
-               ? NULL
-               : host_variable(&setup->service.variables, arena_printf(setup->arena, "%s_%s", start, name));
+    if (start == NULL) return NULL;
+    return host_variable(&setup->service.variables, arena_printf(setup->arena, "%s_%s", start, name));
 }
 
 /* Returns an option from the command line, else from the last configuration file that sets it, else NULL. */
@@ -116,6 +116,7 @@ static const char *option_of(const struct setup *setup, const char *name)
     if (value != NULL || setup->distribution->settings == NULL) return value;
     if (settings == NULL) settings = flag_of(setup, "config");
     if (settings == NULL) settings = setup->distribution->settings;
+
     struct words drop_ins = host_glob(setup->host, arena, arena_printf(arena, "%s.d/*.[yY]*[lL]", settings));
     for (size_t i = 0; i <= drop_ins.count; i++) {
         const char *path = i == 0 ? host_path(setup->host, arena, settings) : word_string(&drop_ins, i - 1);
@@ -130,13 +131,13 @@ static void set_variables(struct setup *setup)
     const char *folder = option_of(setup, "data-dir");
     if (folder == NULL) folder = variable_of(setup, "DATA_DIR");
     if (folder == NULL || folder[0] != '/') folder = setup->distribution->folder;
-    const char *const items[] = {arena_printf(setup->arena, "DIR=%s", folder),
-                                 arena_printf(setup->arena, "SNAP_DATA=%s/current", folder),
-                                 arena_printf(setup->arena, "SNAP_COMMON=%s/common", folder),
-                                 arena_printf(setup->arena, "HOST=%s",
-                                              host_own_name(setup->host, setup->arena))};
-    for (size_t i = 0; i < sizeof(items) / sizeof(items[0]); i++)
-        words_add(&setup->variables, setup->arena, bytes_from_string(items[i]));
+
+    struct arena *arena = setup->arena;
+    char *items[] = {arena_printf(arena, "DIR=%s", folder),
+                     arena_printf(arena, "SNAP_DATA=%s/current", folder),
+                     arena_printf(arena, "SNAP_COMMON=%s/common", folder),
+                     arena_printf(arena, "HOST=%s", host_own_name(setup->host, arena))};
+    setup->variables = words_from(arena, ARRAY_COUNT(items), items);
 }
 
 static const char *expanded(const struct setup *setup, const char *path)
@@ -162,8 +163,8 @@ static bool describe(const struct setup *setup, struct launch *launch, struct ho
     host_split_command(arena, row->command, SYNTAX_SYSTEMD, &setup->variables, &command);
     const char *file =
         row->flags == NULL ? marker : host_path(setup->host, arena, expanded(setup, row->flags));
-    const char *flags = row->flags == NULL ? NULL : (const char *)host_read(arena, file).data;
-    if (flags != NULL) host_split_command(arena, flags, SYNTAX_SYSTEMD, &setup->variables, &command);
+    const char *flags = row->flags == NULL ? "" : host_read_text(arena, file);
+    host_split_command(arena, flags, SYNTAX_SYSTEMD, &setup->variables, &command);
 
     const char *log = row->embedded != NULL ? option_of(setup, "log") : NULL;
     if (log == NULL && member->unit[0] == 0 && exists(setup, row->log)) log = row->log;
@@ -171,7 +172,7 @@ static bool describe(const struct setup *setup, struct launch *launch, struct ho
     if (log == NULL && member->unit[0] == 0 && row->unit != NULL)
         member->unit = arena_printf(member->arena, "%s.service", row->unit);
 
-    member->origin = arena_printf(member->arena, "%s", file);
+    member->origin = arena_strdup(member->arena, file);
     if (row->embedded != NULL) member->program = row->embedded;
     member->has_shared_log = row->has_shared_log;
     return launch_take_command(launch, arena, &command);
@@ -188,9 +189,9 @@ static void claim_members(const struct setup *setup, const char *unit)
     for (struct host_member *member = host->members; member < host->members + host->count; member++) {
         if (!string_starts_with(host_plain_path(host, member->origin), folder)) continue;
         member->distribution = row->installer;
-        member->distribution_unit = arena_printf(member->arena, "%s", unit);
+        member->distribution_unit = arena_strdup(member->arena, unit);
         if (strcmp(folder, row->folder) != 0)
-            member->distribution_folder = arena_printf(member->arena, "%s", folder);
+            member->distribution_folder = arena_strdup(member->arena, folder);
     }
 }
 
@@ -200,23 +201,27 @@ static void find_in(struct host *host, struct arena *arena, const struct distrib
     struct host_member member = launch_new_member("");
     struct launch launch = {.directory = "/"};
     if (row->unit != NULL) host_find_service(host, arena, row->unit, row->role, &setup.service, &member);
-    bool is_installed = member.unit[0] != 0 || exists(&setup, row->sign) || exists(&setup, row->folder);
+    if (member.unit[0] == 0 && !exists(&setup, row->etc_folder) && !exists(&setup, row->folder)) {
+        arena_free(member.arena);
+        return;
+    }
+
     /* Append the process's arguments to the unit's instead of replacing them, because k3s erases its own. */
-    if (is_installed && row->program != NULL)
+    if (row->program != NULL)
         host_find_program(host, arena, row->program, row->role, &setup.service.arguments,
                           row->embedded != NULL ? &member : NULL);
-    if (is_installed) set_variables(&setup);
-    const char *unit = arena_printf(arena, "%s", member.unit);
-    if (is_installed && row->manifests != NULL) host_find_pods(host, arena, expanded(&setup, row->manifests));
-    if (is_installed && row->command != NULL && describe(&setup, &launch, &member))
+    set_variables(&setup);
+
+    const char *unit = arena_strdup(arena, member.unit);
+    if (row->manifests != NULL) host_find_pods(host, arena, expanded(&setup, row->manifests));
+    if (row->command != NULL && describe(&setup, &launch, &member))
         host_add(host, &launch, &member);
     else
         arena_free(member.arena);
-    if (is_installed && row->installer != HOST_BY_HAND) claim_members(&setup, unit);
+    if (row->installer != HOST_BY_HAND) claim_members(&setup, unit);
 }
 
 void host_find_distributions(struct host *host, struct arena *arena)
 {
-    for (size_t i = 0; i < sizeof(distributions) / sizeof(distributions[0]); i++)
-        find_in(host, arena, &distributions[i]);
+    for (size_t i = 0; i < ARRAY_COUNT(distributions); i++) find_in(host, arena, &distributions[i]);
 }

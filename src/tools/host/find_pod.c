@@ -4,7 +4,6 @@
 #include "base/cstring.h"
 #include "base/memory.h"
 
-#include <errno.h>
 #include <unistd.h>
 
 static size_t list_size(const struct document_value *list)
@@ -19,16 +18,13 @@ static struct bytes expand(struct arena *arena, const char *text, const struct w
     struct buf out = {0};
     while (*text != 0 && out.size < EXPANDED_MAX) {
         const char *end = string_starts_with(text, "$(") ? strchr(text, ')') : NULL;
-        const char *name =
-            end == NULL ? NULL : arena_string(arena, bytes_of(text + 2, (size_t)(end - text - 2)));
+        const char *name = end == NULL ? NULL : arena_string(arena, bytes_between(text + 2, end));
         const char *value = name == NULL ? NULL : host_variable(variables, name);
         size_t size = end == NULL ? 1 : (size_t)(end + 1 - text);
         buf_append_bytes(&out, value != NULL ? bytes_from_string(value) : bytes_of(text, size));
         text += size;
     }
-    struct bytes expanded = bytes_of(arena_string(arena, buf_bytes(&out)), out.size);
-    buf_deinit(&out);
-    return expanded;
+    return arena_take_bytes(arena, &out);
 }
 
 static void add_words(struct arena *arena, const struct document_value *list, const struct words *variables,
@@ -83,10 +79,12 @@ static void note_invalid_manifest(struct host *host, struct arena *arena, const 
     const struct document_value *root;
     struct bytes text = host_read(arena, path);
     if (text.data == NULL) host_note_denied(host, path);
-    struct error *error = text.data == NULL ? NULL : document_read(arena, text, &root);
-    if (error != NULL && host->config_error == NULL)
+    if (text.data == NULL || host->config_error != NULL) return;
+
+    struct error *error = document_read(arena, text, &root);
+    if (error != NULL)
         host->config_error = mem_printf("the manifest %s is not valid: %s", path, error->text);
-    if (text.data != NULL && text.size == 0 && host->config_error == NULL)
+    else if (text.size == 0)
         host->config_error = mem_printf("the manifest %s is empty", path);
     error_free(error);
 }
@@ -94,13 +92,13 @@ static void note_invalid_manifest(struct host *host, struct arena *arena, const 
 void host_read_manifest(struct host *host, struct arena *arena, const char *path)
 {
     const struct document_value *pod = host_read_yaml(arena, host_open(path));
-    if (host_yaml_entry(pod, "spec") == NULL && strstr(path_base_name(path), "etcd") != NULL)
+    const struct document_value *spec = host_yaml_entry(pod, "spec");
+    if (spec == NULL && strstr(path_base_name(path), "etcd") != NULL)
         note_invalid_manifest(host, arena, path);
 
-    const struct document_value *spec = host_yaml_entry(pod, "spec"),
-                                *about = host_yaml_entry(pod, "metadata");
+    const struct document_value *metadata = host_yaml_entry(pod, "metadata");
     const struct document_value *containers = host_yaml_entry(spec, "containers");
-    const char *space = host_yaml_text(about, "namespace");
+    const char *space = host_yaml_text(metadata, "namespace");
 
     for (size_t i = 0; i < list_size(containers); i++) {
         struct launch launch;
@@ -111,14 +109,14 @@ void host_read_manifest(struct host *host, struct arena *arena, const char *path
         const char *user =
             host_yaml_text(host_yaml_entry(containers->items[i], "securityContext"), "runAsUser");
         if (user[0] == 0) user = host_yaml_text(host_yaml_entry(spec, "securityContext"), "runAsUser");
-        member.run_as = arena_printf(member.arena, "%s", user);
+        member.run_as = arena_strdup(member.arena, user);
         member.is_pod = true;
         member.has_own_network = strcmp(host_yaml_text(spec, "hostNetwork"), "true") != 0;
 
         /* The first asterisk matches the node's name and the pod's id, which the kubelet appends. */
         member.log_pattern =
             arena_printf(member.arena, "/var/log/pods/%s_%s-*/%s/*.log", space[0] == 0 ? "default" : space,
-                         host_yaml_text(about, "name"), host_yaml_text(containers->items[i], "name"));
+                         host_yaml_text(metadata, "name"), host_yaml_text(containers->items[i], "name"));
         host_add(host, &launch, &member);
     }
 }

@@ -6,7 +6,6 @@
 #include <dirent.h>
 #include <elf.h>
 #include <errno.h>
-#include <limits.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -24,21 +23,6 @@ static const char *file_of(const struct process *process, const char *name)
     return arena_printf(process->arena, "%s/proc/%d/%s", process->host->root, process->pid, name);
 }
 
-/* Returns the path of a /proc/PID file of a process that is in the host's own namespaces. */
-static const char *hosts_file(const struct process *process, const char *name)
-{
-    const char *root = process->host->root;
-    return arena_printf(process->arena, "%s/proc/%s/%s", root, root[0] == 0 ? "self" : "1", name);
-}
-
-/* Returns the target of a symbolic link, or NULL if the path is no link or may not be read. */
-static const char *link_target(struct arena *arena, const char *path)
-{
-    char target[PATH_MAX];
-    ssize_t size = readlink(path, target, sizeof(target));
-    return size <= 0 ? NULL : arena_string(arena, bytes_of(target, (size_t)size));
-}
-
 static struct words read_items(struct arena *arena, const char *path)
 {
     struct words items = {0};
@@ -51,7 +35,7 @@ static struct words read_items(struct arena *arena, const char *path)
 /* ---- Mounts ---- */
 
 struct mount {
-    const char *device, *source, *place; /* source: the folder of the device that is mounted */
+    const char *device, *source, *place; /* the folder `source` of the device is mounted at `place` */
 };
 
 /* Decodes the octal escapes of mountinfo, such as \040 for a blank. */
@@ -69,7 +53,7 @@ static const char *unescape(struct arena *arena, struct bytes field)
 
 static struct mount *read_mounts(struct arena *arena, const char *path, size_t *count)
 {
-    struct words lines = host_split(arena, host_read(arena, path), '\n');
+    struct words lines = host_read_lines(arena, path);
     struct mount *mounts = arena_alloc(arena, (lines.count + 1) * sizeof(*mounts));
     *count = 0;
     for (size_t i = 0; i < lines.count; i++) {
@@ -106,7 +90,10 @@ static void find_mounts(const struct process *process, struct launch *launch)
     struct arena *arena = process->arena;
     size_t count, host_count;
     const struct mount *own = read_mounts(arena, file_of(process, "mountinfo"), &count);
-    const struct mount *hosts = read_mounts(arena, hosts_file(process, "mountinfo"), &host_count);
+    /* If host->root is set, this program runs in a container, so the host's mounts are those of init. */
+    const char *table = process->host->root[0] == 0 ? "/proc/self/mountinfo" : "/proc/1/mountinfo";
+    const struct mount *hosts = read_mounts(arena, host_path(process->host, arena, table), &host_count);
+
     launch->is_contained = count > 0 && host_count > 0;
     for (size_t i = 0; i < count; i++) {
         words_add(&launch->mounts, arena, bytes_from_string(own[i].place));
@@ -115,22 +102,22 @@ static void find_mounts(const struct process *process, struct launch *launch)
     }
 }
 
-/* ---- What else the kernel tells ---- */
+/* ---- The state of a process ---- */
 
 static bool has_own_network(const struct process *process)
 {
-    const char *its = link_target(process->arena, file_of(process, "ns/net"));
-    const char *ours = link_target(process->arena, "/proc/self/ns/net");
-    if (its != NULL && ours != NULL) return strcmp(its, ours) != 0;
+    const char *its = host_read_link(process->arena, file_of(process, "ns/net"));
+    const char *ours = host_read_link(process->arena, "/proc/self/ns/net");
+    if (its[0] != 0 && ours[0] != 0) return strcmp(its, ours) != 0;
     /* Reading ns/net needs privileges. Fall back on net/dev, whose inode differs between namespaces. */
     struct stat a, b;
     return stat(file_of(process, "net/dev"), &a) == 0 && stat("/proc/self/net/dev", &b) == 0 &&
            a.st_ino != b.st_ino;
 }
 
-static unsigned long status_number(struct bytes status, const char *label)
+static unsigned long status_number(const char *status, const char *label)
 {
-    const char *at = status.data == NULL ? NULL : strstr((const char *)status.data, label);
+    const char *at = strstr(status, label);
     return at == NULL ? 0 : strtoul(at + strlen(label), NULL, 10);
 }
 
@@ -147,11 +134,11 @@ static void find_starter(const struct process *process, struct host_user *user)
         *user = (struct host_user){.id = (uid_t)values[AT_UID], .group = (gid_t)values[AT_GID]};
 }
 
-static struct host_user read_user(const struct process *process, struct bytes status)
+static struct host_user read_user(const struct process *process, const char *status)
 {
     struct host_user user = {.id = (uid_t)status_number(status, "\nUid:"),
                              .group = (gid_t)status_number(status, "\nGid:")};
-    const char *at = strstr((const char *)status.data, "\nGroups:");
+    const char *at = strstr(status, "\nGroups:");
     for (at = at == NULL ? "" : at + strlen("\nGroups:"); user.group_count < HOST_GROUPS_MAX;) {
         at += strspn(at, " \t");
         if (!isdigit((unsigned char)*at)) break;
@@ -163,10 +150,9 @@ static struct host_user read_user(const struct process *process, struct bytes st
 }
 
 /* Derives the process's container or systemd unit from its cgroup path. Returns the unit, or NULL. */
-static const char *read_group(const struct process *process, struct host_member *member)
+static const char *read_cgroup(const struct process *process, struct host_member *member)
 {
-    struct words lines =
-        host_split(process->arena, host_read(process->arena, file_of(process, "cgroup")), '\n');
+    struct words lines = host_read_lines(process->arena, file_of(process, "cgroup"));
     for (size_t i = 0; i < lines.count; i++) {
         const char *line = word_string(&lines, i), *name = path_base_name(line), *path = strchr(line, '/');
         /* Ignore user.slice, where users can give their control groups any name. */
@@ -182,10 +168,7 @@ static const char *read_group(const struct process *process, struct host_member 
             return NULL;
         }
 
-        const char *extension = strrchr(name, '.');
-        if (string_starts_with(path, "/system.slice/") && extension != NULL &&
-            strcmp(extension, ".service") == 0)
-            return name;
+        if (string_starts_with(path, "/system.slice/") && string_ends_with(name, ".service")) return name;
     }
     return NULL;
 }
@@ -194,33 +177,32 @@ static const char *read_group(const struct process *process, struct host_member 
 static void find_output_file(const struct process *process, const char *descriptor,
                              struct host_member *member)
 {
-    const char *link = file_of(process, descriptor), *target = link_target(process->arena, link);
-    struct stat linked, named;
-    if (target == NULL || stat(link, &linked) != 0 || !S_ISREG(linked.st_mode)) return;
+    const char *link = file_of(process, descriptor), *target = host_read_link(process->arena, link);
+    struct stat linked;
+    if (target[0] == 0 || stat(link, &linked) != 0 || !S_ISREG(linked.st_mode)) return;
     const char *path = host_path(process->host, member->arena, target);
-    bool is_same = stat(path, &named) == 0 && named.st_dev == linked.st_dev && named.st_ino == linked.st_ino;
-    member->output_file = is_same ? path : arena_strdup(member->arena, link);
+    member->output_file = host_is_same_file(path, &linked) ? path : arena_strdup(member->arena, link);
 }
 
 /* A process frozen by cgroup v2 appears to be sleeping, so cgroup.events is checked, too. */
 static bool is_frozen(const struct process *process)
 {
     struct arena *arena = process->arena;
-    const char *waits_in = (const char *)host_read(arena, file_of(process, "wchan")).data;
-    if (waits_in != NULL && (strstr(waits_in, "refrigerator") != NULL || strstr(waits_in, "freezer") != NULL))
-        return true;
-    struct words lines = host_split(arena, host_read(arena, file_of(process, "cgroup")), '\n');
+    const char *waits_in = host_read_text(arena, file_of(process, "wchan"));
+    if (strstr(waits_in, "refrigerator") != NULL || strstr(waits_in, "freezer") != NULL) return true;
+
+    struct words lines = host_read_lines(arena, file_of(process, "cgroup"));
     const char *last = lines.count == 0 ? "" : word_string(&lines, lines.count - 1);
     if (!string_starts_with(last, "0::/") || strstr(last, "/..") != NULL) return false;
     const char *path =
         arena_printf(arena, "%s/sys/fs/cgroup%s/cgroup.events", process->host->root, last + strlen("0::"));
-    return status_number(host_read(arena, path), "frozen ") == 1;
+    return status_number(host_read_text(arena, path), "frozen ") == 1;
 }
 
-static void read_state(const struct process *process, struct bytes status, struct host_member *member)
+static void read_state(const struct process *process, const char *status, struct host_member *member)
 {
     member->pid = member->last_pid = process->pid;
-    member->is_stopped = strcasestr((const char *)status.data, "\nState:\tT") != NULL;
+    member->is_stopped = strcasestr(status, "\nState:\tT") != NULL;
     member->tracer = member->is_stopped ? (int)status_number(status, "\nTracerPid:") : 0;
     member->is_frozen = is_frozen(process);
     find_output_file(process, "fd/1", member);
@@ -230,30 +212,31 @@ static void read_state(const struct process *process, struct bytes status, struc
 static void take_process(const struct process *process, const struct words *command)
 {
     struct arena *arena = process->arena;
-    struct bytes status = host_read(arena, file_of(process, "status"));
-    if (status.data == NULL) return;
+    const char *status = (const char *)host_read(arena, file_of(process, "status")).data;
+    if (status == NULL) return;
 
     struct host_member member = launch_new_member(arena_printf(arena, "process %d", process->pid));
+    const char *directory = host_read_link(arena, file_of(process, "cwd"));
     struct launch launch = {.arguments = {command->items + 1, command->count - 1},
-                            .directory = link_target(arena, file_of(process, "cwd")),
+                            .directory = directory[0] != 0 ? directory : NULL,
                             .process_root = file_of(process, "root")};
     struct launch of_unit = {0};
-    const char *unit = read_group(process, &member);
-    bool is_units = unit != NULL && host_read_unit(process->host, arena, unit, &of_unit, &member);
+    const char *unit = read_cgroup(process, &member);
+    bool is_service = unit != NULL && host_read_unit(process->host, arena, unit, &of_unit, &member);
 
     const char *environment = file_of(process, "environ");
     launch.variables = read_items(arena, environment);
     if (access(environment, R_OK) != 0 && errno == EACCES) {
         launch.variables = of_unit.variables;
         launch.directory = of_unit.directory;
-        if (!is_units && command->count == 1) member.denied = arena_printf(member.arena, "%s", environment);
+        if (!is_service && command->count == 1) member.denied = arena_strdup(member.arena, environment);
     } else {
         member.denied = ""; /* the environment already has the values from the unit's files */
     }
 
     member.user = read_user(process, status);
     member.is_untrusted =
-        !is_units && member.user.id != 0 && member.user.id != getuid() && member.user.id != host_sudoer();
+        !is_service && member.user.id != 0 && member.user.id != getuid() && member.user.id != host_sudoer();
     read_state(process, status, &member);
     member.program = arena_printf(member.arena, "%.15s", path_base_name(word_string(command, 0)));
     member.has_own_network = has_own_network(process);
@@ -275,9 +258,8 @@ static struct words find_named(const struct host *host, struct arena *arena, con
     if (folder == NULL) return pids;
     for (const struct dirent *entry; (entry = readdir(folder)) != NULL;) {
         if (!isdigit((unsigned char)entry->d_name[0])) continue;
-        struct bytes name =
-            host_read(arena, arena_printf(arena, "%s/proc/%s/comm", host->root, entry->d_name));
-        if (name.data != NULL && strstr((const char *)name.data, text) != NULL)
+        const char *path = arena_printf(arena, "%s/proc/%s/comm", host->root, entry->d_name);
+        if (strstr(host_read_text(arena, path), text) != NULL)
             words_add(&pids, arena, bytes_from_string(entry->d_name));
     }
     closedir(folder);
@@ -318,8 +300,8 @@ void host_find_program(struct host *host, struct arena *arena, const char *name,
     struct words pids = find_named(host, arena, name);
     for (size_t i = 0; i < pids.count; i++) {
         const struct process process = {host, arena, (int)strtol(word_string(&pids, i), NULL, 10)};
-        struct bytes status = host_read(arena, file_of(&process, "status"));
-        if (status.data == NULL || read_user(&process, status).id != 0) continue;
+        const char *status = (const char *)host_read(arena, file_of(&process, "status")).data;
+        if (status == NULL || read_user(&process, status).id != 0) continue;
         struct words command = read_items(arena, file_of(&process, "cmdline"));
         /* A program that sets its process title has its whole command line in argv[0], so split that. */
         if (command.count > 0 && strchr(word_string(&command, 0), ' ') != NULL)

@@ -1,6 +1,7 @@
 /* Finds members in systemd's units, and in the usual files of settings. */
 #include "tools/host/host_internal.h"
 
+#include "base/array.h"
 #include "base/cstring.h"
 
 #include <errno.h>
@@ -14,7 +15,7 @@ static const char *const folders[] = {"/etc/systemd/system", "/run/systemd/syste
                                       "/usr/local/lib/systemd/system", "/usr/lib/systemd/system",
                                       "/lib/systemd/system"};
 
-enum { FOLDERS = sizeof(folders) / sizeof(folders[0]) };
+enum { FOLDERS = ARRAY_COUNT(folders) };
 
 struct unit {
     struct host *host;
@@ -27,10 +28,10 @@ struct unit {
 const char *host_own_name(const struct host *host, struct arena *arena)
 {
     char name[HOST_NAME_MAX + 1] = "";
-    struct words lines = host_split(arena, host_read(arena, host_path(host, arena, "/etc/hostname")), '\n');
+    struct words lines = host_read_lines(arena, host_path(host, arena, "/etc/hostname"));
     if (host->root[0] != 0 && lines.count > 0) return word_string(&lines, 0);
     (void)gethostname(name, sizeof(name) - 1);
-    return arena_printf(arena, "%s", name);
+    return arena_strdup(arena, name);
 }
 
 /* Returns the value of a systemd specifier such as %i, or NULL for an unknown letter. */
@@ -45,7 +46,7 @@ static const char *specifier(const struct unit *unit, char letter)
                                     {"L", "/var/log"},
                                     {"E", "/etc"},
                                     {"t", "/run"}};
-    for (size_t i = 0; i < sizeof(fixed) / sizeof(fixed[0]); i++)
+    for (size_t i = 0; i < ARRAY_COUNT(fixed); i++)
         if (fixed[i][0][0] == letter) return fixed[i][1];
     if (letter == 'd') return arena_printf(unit->arena, "/run/credentials/%s", unit->name);
     if (letter != 'H' && letter != 'l' && letter != 'N') return NULL;
@@ -67,10 +68,11 @@ static const char *replace_specifiers(const struct unit *unit, const char *text)
 /* Applies one line of the [Service] section. An empty value resets the setting. */
 static void take_assignment(struct unit *unit, const char *line)
 {
-    const char *sign = strchr(line, '=');
-    if (sign == NULL) return;
+    const char *equals = strchr(line, '=');
+    if (equals == NULL) return;
     const char *key = arena_string(unit->arena, bytes_of(line, strcspn(line, "= \t")));
-    const char *value = replace_specifiers(unit, sign + 1 + strspn(sign + 1, " \t"));
+    const char *value = replace_specifiers(unit, equals + 1 + strspn(equals + 1, " \t"));
+
     if (strcmp(key, "ExecStart") == 0) unit->command = value + strspn(value, "-+!:");
     if (strcmp(key, "WorkingDirectory") == 0) unit->directory = value + strspn(value, "-");
     if (strcmp(key, "User") == 0) unit->user = value;
@@ -134,6 +136,7 @@ static void read_drop_ins(struct unit *unit, const char *template)
         struct words found = host_glob(unit->host, unit->arena, pattern);
         for (size_t k = 0; k < found.count; k++) words_add(&all, unit->arena, found.items[k]);
     }
+
     for (const char *done = "";;) {
         const char *next = NULL;
         for (size_t i = 0; i < all.count; i++) {
@@ -158,9 +161,8 @@ static const char *read_environment_files(struct unit *unit)
         struct words paths = host_glob(unit->host, unit->arena, pattern);
         if (access(named, R_OK) != 0 && errno == EACCES) denied = named;
         for (size_t k = 0; k < paths.count; k++) {
-            struct bytes text = host_read(unit->arena, word_string(&paths, k));
-            if (text.data != NULL)
-                host_read_variables(unit->arena, (const char *)text.data, &unit->variables);
+            const char *text = host_read_text(unit->arena, word_string(&paths, k));
+            host_read_variables(unit->arena, text, &unit->variables);
         }
     }
     return denied;
@@ -181,17 +183,17 @@ static const char *find_missing_file(const struct unit *unit)
     return NULL;
 }
 
-/* Reads the unit of this name with its drop-ins. Returns its file; NULL: there is none. */
+/* Reads the unit of this name with its drop-ins. Returns the path of its file, or NULL. */
 static const char *load(struct unit *unit, struct host *host, struct arena *arena, const char *name)
 {
-    const char *sign = strchr(name, '@'), *extension = strrchr(name, '.');
-    if (extension == NULL || (sign != NULL && sign + 1 >= extension)) return NULL;
+    const char *at_sign = strchr(name, '@'), *extension = strrchr(name, '.');
+    if (extension == NULL || (at_sign != NULL && at_sign + 1 >= extension)) return NULL;
     *unit = (struct unit){
         .host = host, .arena = arena, .name = name, .command = "", .directory = "/", .output = ""};
-    unit->prefix = arena_string(arena, bytes_of(name, (size_t)((sign != NULL ? sign : extension) - name)));
-    unit->instance =
-        sign == NULL ? "" : arena_string(arena, bytes_of(sign + 1, (size_t)(extension - sign - 1)));
-    const char *template = sign == NULL ? name : arena_printf(arena, "%s@.service", unit->prefix);
+    unit->prefix = arena_string(arena, bytes_between(name, at_sign != NULL ? at_sign : extension));
+    unit->instance = at_sign == NULL ? "" : arena_string(arena, bytes_between(at_sign + 1, extension));
+
+    const char *template = at_sign == NULL ? name : arena_printf(arena, "%s@.service", unit->prefix);
     const char *path = find_unit_file(unit, name);
     if (path == NULL) path = find_unit_file(unit, template);
     if (path == NULL) return NULL;
@@ -207,7 +209,7 @@ static void set_unit_and_log(const struct unit *unit, struct host_member *member
     if (strstr(errors, ":/") != NULL)
         member->output_file = member->unit_output =
             host_path(unit->host, member->arena, strchr(errors, ':') + 1);
-    member->unit = arena_printf(member->arena, "%s", unit->name);
+    member->unit = arena_strdup(member->arena, unit->name);
 }
 
 void host_find_service(struct host *host, struct arena *arena, const char *start, const char *role,
@@ -221,9 +223,8 @@ void host_find_service(struct host *host, struct arena *arena, const char *start
             if (load(&unit, host, arena, path_base_name(word_string(&paths, k))) == NULL) continue;
             (void)read_environment_files(&unit);
             host_split_command(arena, unit.command, SYNTAX_SYSTEMD, &unit.variables, &command);
-            size_t at = 0;
-            while (role != NULL && at < command.count && strcmp(word_string(&command, at), role) != 0) at++;
-            if (at == command.count) continue;
+            if (command.count == 0 || (role != NULL && !host_has_word(&command, role))) continue;
+
             *launch = (struct launch){.arguments = command, .variables = unit.variables};
             set_unit_and_log(&unit, member);
             return;
@@ -257,10 +258,9 @@ bool host_read_unit(struct host *host, struct arena *arena, const char *name, st
     if (!launch_take_command(launch, arena, &command) && !is_named) return false;
 
     set_unit_and_log(&unit, member);
-    member->origin = arena_printf(member->arena, "%s", path);
-    if (unit.user != NULL && !launch->is_contained)
-        member->run_as = arena_printf(member->arena, "%s", unit.user);
-    member->denied = arena_printf(member->arena, "%s", denied);
+    member->origin = arena_strdup(member->arena, path);
+    if (unit.user != NULL && !launch->is_contained) member->run_as = arena_strdup(member->arena, unit.user);
+    member->denied = arena_strdup(member->arena, denied);
     if (missing != NULL)
         member->config_error = arena_printf(member->arena, "the EnvironmentFile %s is missing", missing);
     return true;
@@ -270,13 +270,13 @@ static void take_units(struct host *host, struct arena *arena, const char *patte
 {
     struct words paths = host_glob(host, arena, pattern);
     for (size_t i = 0; i < paths.count; i++) {
-        char target[PATH_MAX] = "";
+        const char *target = host_read_link(arena, word_string(&paths, i));
         const char *name = path_base_name(word_string(&paths, i));
         /* A symbolic link may be an alias, so use the name of its target. */
-        if (readlink(word_string(&paths, i), target, sizeof(target) - 1) > 0 && strchr(name, '@') == NULL)
-            name = path_base_name(target);
-        if (host_variable(seen, name) != NULL) continue;
-        words_add(seen, arena, bytes_from_string(arena_printf(arena, "%s=", name)));
+        if (target[0] != 0 && strchr(name, '@') == NULL) name = path_base_name(target);
+        if (host_has_word(seen, name)) continue;
+        words_add(seen, arena, bytes_from_string(name));
+
         struct launch launch;
         struct host_member member = launch_new_member("");
         if (host_read_unit(host, arena, name, &launch, &member))
@@ -308,24 +308,23 @@ static void take_config_file(struct host *host, struct arena *arena, const char 
     host_add(host, &launch, &member);
 }
 
+/* Adds the member that a YAML or environment file describes, if the file sets a typical option of a server. */
 static void take_file(struct host *host, struct arena *arena, const char *path, bool is_yaml)
 {
-    struct launch launch = {.directory = "/"};
     struct bytes text = host_read(arena, path);
     if (text.data == NULL) {
         host_note_denied(host, path);
-        return;
-    }
-    if (is_yaml) {
+    } else if (is_yaml) {
         const struct document_value *file = host_read_yaml(arena, host_open(path));
         if (host_yaml_entry(file, "listen-client-urls") != NULL || host_yaml_entry(file, "data-dir") != NULL)
             take_config_file(host, arena, path);
-        return;
+    } else {
+        struct launch launch = {.directory = "/"};
+        host_read_variables(arena, (const char *)text.data, &launch.variables);
+        if (host_variable(&launch.variables, "ETCD_LISTEN_CLIENT_URLS") == NULL) return;
+        struct host_member member = launch_new_member(path);
+        host_add(host, &launch, &member);
     }
-    host_read_variables(arena, (const char *)text.data, &launch.variables);
-    if (host_variable(&launch.variables, "ETCD_LISTEN_CLIENT_URLS") == NULL) return;
-    struct host_member member = launch_new_member(path);
-    host_add(host, &launch, &member);
 }
 
 void host_find_files(struct host *host, struct arena *arena)
@@ -334,7 +333,7 @@ void host_find_files(struct host *host, struct arena *arena)
                                            "/etc/default/etcd", "/etc/etcd/etcd.conf", "/etc/etcd.env"};
     const char *folder = host_path(host, arena, "/etc/etcd"), *broken = NULL;
     if (access(folder, R_OK | X_OK) != 0) host_note_denied(host, folder);
-    for (size_t i = 0; i < sizeof(patterns) / sizeof(patterns[0]); i++) {
+    for (size_t i = 0; i < ARRAY_COUNT(patterns); i++) {
         struct words paths = host_glob(host, arena, patterns[i]);
         for (size_t k = 0; k < paths.count; k++) {
             const char *path = word_string(&paths, k);

@@ -81,7 +81,7 @@ static void keep(struct host *host, struct host_member *member)
 static struct host_user owner_of(struct arena *arena, const char *folder)
 {
     struct stat status;
-    char *path = arena_printf(arena, "%s", folder);
+    char *path = arena_strdup(arena, folder);
     while (stat(path, &status) != 0) {
         char *slash = strrchr(path, '/');
         if (errno != EACCES || slash == NULL) return (struct host_user){0};

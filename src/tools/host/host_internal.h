@@ -1,8 +1,8 @@
 /* Internal interfaces of the search for local members (host.h).
  *
- * Each find_*.c searches one kind of place for a command line, and launch.c turns that into a member's settings.
- * access.c then chooses how to connect, using address.c and credentials.c. Files are read through files.c, or
- * through privileges.c if a member has named them.
+ * Each find_*.c searches one kind of place for a command line, and member_settings.c derives a member's settings
+ * from it. choose_endpoint.c then decides how to connect, using address.c and credentials.c. Files are read through
+ * files.c, or through privileges.c if a member has named them.
  */
 #ifndef TOOLS_HOST_HOST_INTERNAL_H
 #define TOOLS_HOST_HOST_INTERNAL_H
@@ -10,8 +10,10 @@
 #include "base/flag.h"
 #include "base/yaml_document.h"
 #include "tools/host/host.h"
+#include "tools/triage/collect/host_report.h"
 
 #include <openssl/x509.h>
+#include <sys/stat.h>
 
 /* ---- files.c ---- */
 
@@ -33,15 +35,26 @@ int host_open(const char *path);
 struct bytes host_read(struct arena *arena, const char *path);
 /* Like host_read, for a result of host_open or host_member_open. Closes the file. */
 struct bytes host_read_opened(struct arena *arena, int file);
-/* Appends the whole lines in the last `most` bytes of a host_open result, and closes it. Returns 0 or an errno. */
-int host_read_tail(int file, size_t most, struct buf *out);
+/* Like host_read, but returns a C string, which is "" on failure. */
+const char *host_read_text(struct arena *arena, const char *path);
+/* Returns the trimmed, non-empty lines of a file; none on failure. */
+struct words host_read_lines(struct arena *arena, const char *path);
+/* Appends the rest of an open file, stopping after about `most` bytes, and closes it. Returns 0 or an errno. */
+int host_read_rest(int file, size_t most, struct buf *out);
+/* Fills the empty buffer `tail` with the whole lines in the last `most` bytes of a host_open result, and closes the
+ * file. Returns 0 or an errno. */
+int host_read_tail(int file, size_t most, struct buf *tail);
+/* Returns the target of a symbolic link, or "" if the path is no link or may not be read. */
+const char *host_read_link(struct arena *arena, const char *path);
+/* Whether `path`, which may be NULL, leads to the file with this status. */
+bool host_is_same_file(const char *path, const struct stat *wanted);
 /* Parses an open YAML file and closes it. Returns NULL with errno set if it is unreadable or invalid. */
 const struct document_value *host_read_yaml(struct arena *arena, int file);
 /* Returns why etcd would reject this file as its --config-file, or "" if it looks valid. */
 const char *host_config_error(struct arena *arena, const char *path, int file);
-/* These look up a key in a YAML mapping, which may be NULL. For a missing key, host_yaml_entry returns NULL and
- * host_yaml_text returns "". */
+/* Looks up a key in a YAML mapping, which may be NULL. Returns NULL if the key is missing. */
 const struct document_value *host_yaml_entry(const struct document_value *block, const char *key);
+/* Like host_yaml_entry, but returns the text of a scalar, or else "". */
 const char *host_yaml_text(const struct document_value *block, const char *key);
 /* Call this after a failed read. If errno is EACCES, it records the path in host->denied. */
 void host_note_denied(struct host *host, const char *path);
@@ -54,6 +67,9 @@ bool host_journal_stream(const struct host *host, const char *const *arguments, 
                          bool (*take)(void *context, struct bytes text), void *context);
 /* Splits the text at the separator, trims each part, and drops the empty ones. */
 struct words host_split(struct arena *arena, struct bytes text, char separator);
+bool host_has_word(const struct words *words, const char *word);
+/* Returns the text as one shell word, quoted if necessary. */
+const char *host_shell_word(struct arena *arena, const char *text);
 
 /* ---- member_log.c ---- */
 
@@ -91,14 +107,13 @@ enum command_syntax {
 
 /* Returns the last value of `name` in a list of "NAME=value" items, or NULL if it is not set. */
 const char *host_variable(const struct words *variables, const char *name);
+/* Splits a command line, and appends its words to `words`. */
 void host_split_command(struct arena *arena, const char *text, enum command_syntax syntax,
                         const struct words *variables, struct words *words);
 /* Adds the assignments of an environment file. */
 void host_read_variables(struct arena *arena, const char *text, struct words *variables);
 
-/* ---- launch.c ---- */
-
-/* How a member is started. */
+/* The arguments, environment and file system view with which a program is started. */
 struct launch {
     struct words arguments, variables;
     struct words variable_files; /* environment files that the command reads; not yet in `variables` */
@@ -114,6 +129,9 @@ bool host_is_server(const char *program);
 /* Finds the etcd server in a command line, even if a shell, a wrapper such as nice, or docker run starts it. Returns
  * false if the command starts no server. */
 bool launch_take_command(struct launch *launch, struct arena *arena, const struct words *command);
+
+/* ---- member_settings.c ---- */
+
 /* Returns an empty member with its own arena. `origin` says where the member was found. */
 struct host_member launch_new_member(const char *origin);
 /* Fills in the member's settings as etcd would read them. Returns false if `launch` does not start a member. */
@@ -127,6 +145,9 @@ struct host_api_server {
 };
 struct host_api_server launch_describe_api_server(const struct launch *launch, const struct host *host,
                                                   const struct host_member *service);
+/* Returns the items of a setting that is a comma-separated list. */
+struct words host_setting_list(const struct host_member *member, enum host_setting setting,
+                               struct arena *arena);
 /* Whether the setting has its default only because a file is missing or invalid. */
 bool host_setting_is_lost(const struct host_member *member, enum host_setting setting);
 
@@ -134,13 +155,17 @@ bool host_setting_is_lost(const struct host_member *member, enum host_setting se
 
 /* Takes ownership of `member`, fills in its settings from `launch`, and adds it or merges it with a known one. */
 void host_add(struct host *host, const struct launch *launch, struct host_member *member);
+
+/* The functions below each search one kind of place, and pass what they find to host_add. */
 void host_find_processes(struct host *host, struct arena *arena);
 void host_read_manifest(struct host *host, struct arena *arena, const char *path);
 void host_find_pods(struct host *host, struct arena *arena, const char *folder);
-struct host_api_server host_find_api_server(struct host *host, struct arena *arena);
 void host_find_distributions(struct host *host, struct arena *arena);
 void host_find_units(struct host *host, struct arena *arena);
 void host_find_files(struct host *host, struct arena *arena);
+
+/* Reads the etcd flags of Kubernetes' API server from its manifest or its unit. */
+struct host_api_server host_find_api_server(struct host *host, struct arena *arena);
 /* Reads a unit with its drop-ins. Returns false if it starts no member. `member` gets the log's location. */
 bool host_read_unit(struct host *host, struct arena *arena, const char *unit, struct launch *launch,
                     struct host_member *member);
@@ -154,6 +179,7 @@ void host_find_service(struct host *host, struct arena *arena, const char *start
  * arguments to `arguments`. Stores the process's state in `member`, which may be NULL. */
 void host_find_program(struct host *host, struct arena *arena, const char *name, const char *role,
                        struct words *arguments, struct host_member *member);
+/* Returns the host name. If host->root is set, /etc/hostname below it takes precedence. */
 const char *host_own_name(const struct host *host, struct arena *arena);
 
 /* ---- stored_peers.c ---- */
@@ -167,8 +193,6 @@ struct host_stored_peers host_read_stored_peers(const struct host *host, const s
                                                 struct arena *arena);
 
 /* ---- address.c ---- */
-
-#define HOST_NO_ADDRESS "listens at no address of this host"
 
 struct host_url {
     /* `name` has no brackets. For a Unix socket it is the path, and `port` is "". */
@@ -187,15 +211,18 @@ void host_add_own_names(struct arena *arena, struct words *names);
 /* Whether the address is in the network of one of this host's bridges or virtual links. */
 bool host_is_attached(const char *address);
 
-/* ---- listener.c ---- */
+/* ---- ports_and_locks.c ---- */
 
 #define HOST_HIDDEN_PROCESS "a process that this user cannot see"
 
+/* Whether the process holds a flock on any file. */
+bool host_holds_lock(const struct host *host, struct arena *arena, int pid);
 /* Describes the process that has locked the file, ignoring the pid `but`. Returns NULL if none is visible. */
 const char *host_find_locker(const struct host *host, struct arena *arena, const char *path, int but);
 /* Whether anything listens at the URL in the network namespace of process `pid`. */
 bool host_is_listened_at(const struct host *host, struct arena *arena, int pid, const struct host_url *url);
-/* Who listens at the TCP port of this URL: "process 77 (nginx)", or HOST_HIDDEN_PROCESS. NULL: nobody. */
+/* Describes the process that listens at the URL's TCP port, as "process 77 (nginx)" or HOST_HIDDEN_PROCESS. Returns
+ * NULL if the port is free. */
 const char *host_find_listener(const struct host *host, struct arena *arena, const struct host_url *url);
 
 /* ---- credentials.c ---- */
@@ -209,14 +236,15 @@ size_t host_list_pairs(const struct host_member *member, struct arena *arena,
                        struct host_pair pairs[HOST_PAIRS_MAX]);
 /* Reads the PEM certificates from a host_open result and closes it. The caller frees the stack, even if empty. */
 STACK_OF(X509) * host_read_chain(int opened);
-enum host_key { HOST_KEY_FITS, HOST_KEY_WRONG, HOST_KEY_ENCRYPTED };
-/* Checks whether the private key in a host_open result matches the certificate. Closes the file. */
-enum host_key host_check_key(int opened, const X509 *certificate);
+/* Checks whether the private key in a host_open result matches the certificate, and closes the file. An encrypted key
+ * gives CERTIFICATE_NOT_CHECKED. */
+enum certificate_state host_check_key(int opened, const X509 *certificate);
 /* Whether a client accepts the member's certificate for this name. True if the certificate cannot be read. */
 bool host_certificate_names(const struct host_member *member, const char *name);
-/* Sets ca, cert and key. Returns a file that is needed but that this user may not read, or NULL. */
+/* Fills in access->ca, cert and key. Returns a file that is needed but that this user may not read, or NULL. */
 const char *host_find_credentials(const struct host_member *member, struct arena *arena,
                                   struct host_access *access);
+/* Whether the member requires a certificate from its clients. */
 bool host_wants_certificate(const struct host_member *member);
 
 #endif

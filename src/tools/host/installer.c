@@ -1,5 +1,6 @@
 #include "tools/host/installer.h"
 
+#include "base/array.h"
 #include "base/cstring.h"
 #include "base/shell_word.h"
 #include "tools/host/host_internal.h"
@@ -73,9 +74,7 @@ enum host_installer installer_of(const struct host_member *member)
 
 const char *installer_path(const struct host *host, const char *path, struct arena *arena)
 {
-    struct buf word = {0};
-    shell_word_append(&word, host_plain_path(host, path));
-    return arena_take_text(arena, &word);
+    return host_shell_word(arena, host_plain_path(host, path));
 }
 
 bool installer_is_parked(const struct host *host, const struct host_member *member)
@@ -90,7 +89,7 @@ const char *installer_set_aside(const struct host *host, const struct host_membe
     const char *const folders[] = {member->settings[HOST_WAL_DIR],
                                    arena_printf(arena, "%s/member", member->settings[HOST_DATA_DIR])};
     const char *command = "";
-    for (size_t i = 0; i < sizeof(folders) / sizeof(folders[0]); i++) {
+    for (size_t i = 0; i < ARRAY_COUNT(folders); i++) {
         if (access(folders[i], F_OK) != 0) continue;
 
         const char *aside = arena_printf(arena, "%s.old", folders[i]);
@@ -105,7 +104,7 @@ const char *installer_set_aside(const struct host *host, const struct host_membe
 /* Quotes a glob pattern for a shell, leaving the asterisks outside the quotes. */
 static void append_pattern(struct buf *out, const char *pattern, struct arena *arena)
 {
-    for (char *rest = arena_printf(arena, "%s", pattern); rest != NULL;) {
+    for (char *rest = arena_strdup(arena, pattern); rest != NULL;) {
         shell_word_append(out, strsep(&rest, "*"));
         if (rest != NULL) buf_append_byte(out, '*');
     }

@@ -1,6 +1,7 @@
 #include "tools/host/member_log.h"
 
 #include "base/array.h"
+#include "base/cstring.h"
 #include "base/duration.h"
 #include "base/secret.h"
 #include "tools/host/host_internal.h"
@@ -26,7 +27,7 @@ static bool is_detail(struct bytes name)
 {
     static const char *const shown_apart[] = {"level",  "ts",         "msg",   "caller",
                                               "logger", "stacktrace", "error", "local-member-id"};
-    for (size_t i = 0; i < sizeof(shown_apart) / sizeof(shown_apart[0]); i++)
+    for (size_t i = 0; i < ARRAY_COUNT(shown_apart); i++)
         if (bytes_equal(name, bytes_from_string(shown_apart[i]))) return false;
     return true;
 }
@@ -34,7 +35,7 @@ static bool is_detail(struct bytes name)
 static void take_fields(struct member_log *log, const struct log_line *read, struct member_log_line *line)
 {
     struct buf text = {0};
-    line->error = arena_printf(log->arena, "%s", log_line_field(read, "error", &text));
+    line->error = arena_strdup(log->arena, log_line_field(read, "error", &text));
 
     buf_clear(&text);
     if (line->error[0] != 0) buf_printf(&text, "error=%s", line->error);
@@ -48,22 +49,22 @@ static void take_fields(struct member_log *log, const struct log_line *read, str
     line->details = arena_take_text(log->arena, &text);
 }
 
-struct filling {
+struct collector {
     struct member_log *log;
     size_t limit;
 };
 
 static void take_line(void *context, const struct log_line *read)
 {
-    const struct filling *filling = context;
-    struct member_log *log = filling->log;
+    const struct collector *collector = context;
+    struct member_log *log = collector->log;
     /* The limit is reached only if some lines of the text hold several records. Drop the oldest then. */
-    if (log->count == filling->limit)
+    if (log->count == collector->limit)
         memmove(log->lines, log->lines + 1, --log->count * sizeof(log->lines[0]));
 
     struct member_log_line line = {.wall = read->wall,
                                    .level = read->level,
-                                   .message = arena_printf(log->arena, "%s", read->message),
+                                   .message = arena_strdup(log->arena, read->message),
                                    .count = 1};
     line.author = read->author == LOG_AUTHOR_SYSTEMD ? MEMBER_LOG_SYSTEMD
                   : read->is_bare                    ? MEMBER_LOG_PRINTED
@@ -90,10 +91,8 @@ void member_log_parse(struct member_log *log, struct bytes text)
             ++lines == MEMBER_LOG_LINES_MAX)
             break;
 
-    struct filling filling = {log, log->count + MEMBER_LOG_LINES_MAX};
-    struct log_reader *reader = log_reader_new("", 0, &(struct log_sink){&filling, .on_line = take_line});
-    if (at < text.size) log_reader_feed(reader, bytes_skip(text, at));
-    log_reader_finish(reader);
+    struct collector collector = {log, log->count + MEMBER_LOG_LINES_MAX};
+    log_read_text(bytes_skip(text, at), 0, take_line, &collector);
 }
 
 /* ---- Folding ---- */
@@ -101,9 +100,8 @@ void member_log_parse(struct member_log *log, struct bytes text)
 /* Returns the length of the number at the start of `text`, or 0. An IPv4 address does not count as a number. */
 static size_t number_size(const char *text)
 {
-    size_t size = isdigit((unsigned char)*text) ? strspn(text, "0123456789.") : 0, dots = 0;
-    for (size_t i = 0; i < size; i++) dots += text[i] == '.';
-    return dots < 3 ? size : 0;
+    size_t size = isdigit((unsigned char)*text) ? strspn(text, "0123456789.") : 0;
+    return bytes_count(bytes_of(text, size), '.') < 3 ? size : 0;
 }
 
 static bool differ_only_in_numbers(const char *a, const char *b)
@@ -158,13 +156,12 @@ void member_log_fold(struct member_log *log)
 static bool add_source(struct member_log *log, const char *name, struct buf *text, int64_t written)
 {
     size_t first = log->count, kept = first;
-    struct buf raw = *text; /* mask passwords: etcd logs its command line and its variables */
-    *text = (struct buf){0};
-    secret_mask_text(text, buf_bytes(&raw));
-    buf_deinit(&raw);
-
-    member_log_parse(log, buf_bytes(text));
+    struct buf masked = {0}; /* etcd logs its command line and its variables, which may hold passwords */
+    secret_mask_text(&masked, buf_bytes(text));
     buf_deinit(text);
+
+    member_log_parse(log, buf_bytes(&masked));
+    buf_deinit(&masked);
     for (size_t i = log->count; written != 0 && i-- > first && log->lines[i].author != MEMBER_LOG_LOGGED;)
         log->lines[i].wall = log->lines[i].first_wall = written;
 
@@ -193,14 +190,12 @@ static int64_t time_of(const char *path)
 /* Filters the shared log of k3s or k0s, in which most lines come from Kubernetes. */
 static void keep_lines_of_etcd(struct arena *arena, struct buf *text)
 {
-    static const char *const signs[] = {"{\"level\"", "etcd", "level=fatal", "systemd[", "panic: "};
+    static const char *const marks[] = {"{\"level\"", "etcd", "level=fatal", "systemd[", "panic: ", NULL};
     struct words lines = host_split(arena, buf_bytes(text), '\n');
     buf_clear(text);
     for (size_t i = 0; i < lines.count; i++) {
-        bool fits = false;
-        for (size_t k = 0; k < sizeof(signs) / sizeof(signs[0]); k++)
-            fits |= strstr(word_string(&lines, i), signs[k]) != NULL;
-        if (fits) buf_printf(text, "%s\n", word_string(&lines, i));
+        const char *line = word_string(&lines, i);
+        if (string_contains_any(line, marks)) buf_printf(text, "%s\n", line);
     }
 }
 
@@ -286,6 +281,7 @@ static void read_journal(struct member_log *log, const struct host *host, const 
                                      has_unit ? NULL : "--boot", NULL};
     log->is_cut = !host_journal(host, arguments, timeout, &text);
     if (member->has_shared_log) keep_lines_of_etcd(log->arena, &text);
+
     const char *name =
         arena_printf(log->arena, "journalctl %s%s", has_unit ? "-u " : "", has_unit ? member->unit : match);
     if (has_unit && log->problem == NULL)
@@ -307,6 +303,7 @@ void member_log_read_within(struct member_log *log, const struct host *host, con
     log->arena = arena_new();
     log->source = "";
     read_own_file(log, member, member->log_file);
+
     /* For a running member, stop at the first source that has lines. */
     bool has_ended = member->pid == 0;
     if ((has_ended || log->count == 0) && strcmp(member->output_file, member->log_file) != 0)
@@ -315,6 +312,7 @@ void member_log_read_within(struct member_log *log, const struct host *host, con
         read_container(log, host, member->log_pattern);
     if (member->unit[0] != 0 ? has_ended || log->count == 0 : member->last_pid != 0 && log->count == 0)
         read_journal(log, host, member, timeout);
+
     if (log->count > 0)
         log->problem = NULL;
     else if (log->problem == NULL)

@@ -4,6 +4,7 @@
 #include "base/array.h"
 #include "base/cstring.h"
 #include "base/duration.h"
+#include "base/number.h"
 #include "base/secret.h"
 #include "net/loop.h"
 #include "tools/host/host_internal.h"
@@ -14,7 +15,6 @@
 
 #include <dirent.h>
 #include <errno.h>
-#include <limits.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -24,6 +24,9 @@ enum { FILES_MAX = 4096, PROBE_SIZE = LOG_LINE_MAX, SEEK_PRECISION = 1024 * 1024
 #define DISORDER            MINUTE /* how far the lines of a file may be out of order */
 #define JOURNAL_TIMEOUT_MIN (5 * SECOND)
 #define JOURNAL_TIMEOUT_MAX (2 * MINUTE)
+
+#define TOO_SLOW                                                                                             \
+    "journalctl is too slow, so the newest lines are missing: save its output, and name that file"
 
 enum source { SOURCE_FILE, SOURCE_OUTPUT, SOURCE_CONTAINER, SOURCE_JOURNAL, SOURCE_KERNEL, SOURCES };
 
@@ -54,9 +57,9 @@ struct search {
         int64_t modified;
         struct buf text; /* only for member_log_copy */
     } sources[SOURCES];
-    const char *absence; /* why the likeliest source has nothing */
+    const char *absence; /* why the first source tried has no lines, for the user */
     bool has_found, is_stopped;
-    uint64_t done;
+    uint64_t done; /* bytes read so far */
 
     /* The state of member_log_stream. */
     const struct log_sink *sink;
@@ -75,30 +78,27 @@ struct search {
 
 /* ---- Which lines count ---- */
 
-static bool is_kernel_trouble(const char *message)
-{
-    static const char *const signs[] = {"Killed process ",
-                                        "oom-kill",
-                                        "I/O error",
-                                        "-fs error",
-                                        "medium error",
-                                        "Remounting filesystem read-only",
-                                        "blocked for more than"};
-    for (size_t i = 0; i < sizeof(signs) / sizeof(signs[0]); i++)
-        if (strstr(message, signs[i]) != NULL) return true;
-    return false;
-}
+/* A line of the kernel counts if it contains one of these texts. */
+static const char *const kernel_troubles[] = {"Killed process ",
+                                              "oom-kill",
+                                              "I/O error",
+                                              "-fs error",
+                                              "medium error",
+                                              "Remounting filesystem read-only",
+                                              "blocked for more than",
+                                              NULL};
 
 static int64_t wall_of(const struct search *search, const struct log_line *line)
 {
     return line->wall != 0 ? line->wall : search->sources[search->source].modified;
 }
 
+/* Whether to keep a line. A record is dropped if an earlier source covers its time, since it is then a copy. */
 static bool admit(struct search *search, const struct log_line *line)
 {
     int64_t wall = wall_of(search, line);
     if (wall < search->since) return false;
-    if (search->source == SOURCE_KERNEL) return is_kernel_trouble(line->message);
+    if (search->source == SOURCE_KERNEL) return string_contains_any(line->message, kernel_troubles);
     if (line->is_bare || line->author != LOG_AUTHOR_MEMBER) return true;
 
     for (size_t earlier = 0; earlier < search->source; earlier++)
@@ -180,7 +180,7 @@ static void end_text(struct search *search, const char *problem)
 {
     struct buf *kept = &search->sources[search->source].text;
     if (kept->size > 0 && kept->data[kept->size - 1] != '\n') buf_append_byte(kept, '\n');
-    if (search->sink != NULL) log_reader_finish_with(search->reader, problem);
+    if (search->sink != NULL) log_reader_finish(search->reader, problem);
 }
 
 static void note_absence(struct search *search, const char *reason)
@@ -203,15 +203,12 @@ static int64_t probe(int file, int64_t modified, off_t *offset)
     struct buf text = {0};
     ssize_t size = pread(file, buf_reserve(&text, PROBE_SIZE), PROBE_SIZE, *offset);
     const uint8_t *first = size > 0 ? memchr(text.data, '\n', (size_t)size) : NULL;
-    int64_t wall =
-        size > 0 && first == NULL && text.data[0] == 0; /* the hole that logrotate's copytruncate may leave */
+    /* Zero bytes are the hole that logrotate's copytruncate may leave. They get the earliest time, 1. */
+    int64_t wall = size > 0 && first == NULL && text.data[0] == 0;
 
     if (first != NULL) {
         const uint8_t *last = memrchr(text.data, '\n', (size_t)size);
-        struct log_reader *reader =
-            log_reader_new("", modified, &(struct log_sink){&wall, .on_line = note_time});
-        log_reader_feed(reader, bytes_of(first, (size_t)(last - first)));
-        log_reader_finish(reader);
+        log_read_text(bytes_between(first, last), modified, note_time, &wall);
         *offset += first + 1 - text.data;
     }
     buf_deinit(&text);
@@ -247,13 +244,14 @@ static off_t find_start(const struct search *search, int file, const struct stor
 static const char *read_opened(struct search *search, int file, const struct stored_file *stored)
 {
     struct log_input *raw = log_input_of_file(file, NULL, NULL);
-    enum log_packing packing = log_input_packing(raw);
-    const char *problem = packing == LOG_PACKING_NONE ? log_files_why_no_log(log_input_peek(raw, 1)) : NULL;
+    enum log_compression compression = log_input_compression(raw);
+    const char *problem =
+        compression == LOG_UNCOMPRESSED ? log_files_why_no_log(log_input_peek(raw, 1)) : NULL;
 
-    struct log_input *input =
-        packing != LOG_PACKING_NONE ? log_input_unpack(raw, packing) : log_input_of_file(file, NULL, NULL);
+    struct log_input *input = compression != LOG_UNCOMPRESSED ? log_input_unpack(raw, compression)
+                                                              : log_input_of_file(file, NULL, NULL);
     search->starts_midway =
-        packing == LOG_PACKING_NONE && lseek(file, find_start(search, file, stored), SEEK_SET) > 0;
+        compression == LOG_UNCOMPRESSED && lseek(file, find_start(search, file, stored), SEEK_SET) > 0;
     for (struct bytes text;
          problem == NULL && (text = log_input_peek(input, 1)).size > 0 && take_text(search, text);)
         (void)log_input_skip(input, text.size);
@@ -367,14 +365,9 @@ static void read_containers(struct search *search)
                                           geteuid() == 0 ? "matches no file" : "needs sudo"));
 
     /* A running container's log is a link into its pod's folder. Follow it to find earlier containers' logs. */
-    char target[PATH_MAX] = "";
-    const char *folder = paths.count == 1 && readlink(word_string(&paths, 0), target, sizeof(target) - 1) > 0
-                             ? strstr(target, "/var/log/pods/")
-                             : NULL;
-    if (folder != NULL)
-        paths = host_glob(host, search->arena,
-                          arena_printf(search->arena, "%.*s*.log", (int)(path_base_name(folder) - folder),
-                                       folder));
+    const char *target = paths.count == 1 ? host_read_link(search->arena, word_string(&paths, 0)) : "";
+    const char *pod_log = strstr(target, "/var/log/pods/");
+    if (pod_log != NULL) paths = host_glob(host, search->arena, host_beside(search->arena, pod_log, "*.log"));
 
     for (size_t i = 0; i < paths.count; i++) add_with_rotated(search, word_string(&paths, i));
     read_files(search);
@@ -383,8 +376,9 @@ static void read_containers(struct search *search)
 /* Reads the journal's lines that `match` selects; `option` may be NULL. Returns whether there were any. */
 static bool read_journal(struct search *search, enum source source, const char *match, const char *option)
 {
-    int64_t now = clock_wall(), since = search->since > SECOND ? search->since : SECOND;
-    int64_t timeout = JOURNAL_TIMEOUT_MIN + (since < now ? (now - since) / HOUR * 2 * SECOND : 0);
+    int64_t now = clock_wall(), since = max_int64(search->since, SECOND);
+    int64_t hours = max_int64(now - since, 0) / HOUR;
+    int64_t timeout = min_int64(JOURNAL_TIMEOUT_MIN + hours * 2 * SECOND, JOURNAL_TIMEOUT_MAX);
     const char *const arguments[] = {
         match, arena_printf(search->arena, "--since=@%lld", (long long)(since / SECOND)), option, NULL};
     uint64_t before = search->done;
@@ -393,14 +387,8 @@ static bool read_journal(struct search *search, enum source source, const char *
     search->source = source;
     search->starts_midway = true;
     begin_text(search, arena_printf(search->arena, "journalctl %s", match), now);
-    bool is_whole =
-        host_journal_stream(search->host, arguments,
-                            timeout < JOURNAL_TIMEOUT_MAX ? timeout : JOURNAL_TIMEOUT_MAX, take_text, search);
-    end_text(
-        search,
-        is_whole || search->is_stopped
-            ? NULL
-            : "journalctl is too slow, so the newest lines are missing: save its output, and name that file");
+    bool is_whole = host_journal_stream(search->host, arguments, timeout, take_text, search);
+    end_text(search, is_whole || search->is_stopped ? NULL : TOO_SLOW);
     return search->done > before || !is_whole;
 }
 
@@ -475,10 +463,7 @@ static void mark_source(struct search *search, enum source source)
     search->number = 1;
     search->is_kept = false;
 
-    struct log_reader *reader =
-        log_reader_new("", modified, &(struct log_sink){search, .on_line = mark_line});
-    log_reader_feed(reader, buf_bytes(&search->sources[source].text));
-    log_reader_finish(reader);
+    log_read_text(buf_bytes(&search->sources[source].text), modified, mark_line, search);
     find_line(search, UINT64_MAX);
 
     /* If no line has a time, as in a file with only a panic, use the file's modification time. */

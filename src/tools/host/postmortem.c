@@ -23,7 +23,6 @@
 
 enum {
     KERNEL_LOG_MAX = 4 * 1024 * 1024,
-    KERNEL_RECORD_MAX = 8192,
     DISK_FULL_BYTES = 64 * 1000 * 1000, /* with less space, the next WAL segment does not fit */
 };
 
@@ -32,8 +31,8 @@ enum {
 
 /* A failure of the previous run is reported only if it is at most this old. */
 #define RESTART_REACH (10 * MINUTE)
-#define STOP_USUAL    (10 * SECOND)
-#define RECENT        (MINUTE / 2)
+#define STOP_USUAL    (10 * SECOND) /* a shutdown that takes longer is reported as hanging */
+#define RECENT        (MINUTE / 2)  /* older lines about peers are ignored */
 
 #define ADD_FACT(name, ...) facts_add(check->facts, (struct fact){.kind = F_##name, __VA_ARGS__})
 #define TEXT(...)           arena_printf(check->arena, __VA_ARGS__)
@@ -52,11 +51,6 @@ static const char *ago(struct arena *arena, int64_t wall)
     return wall == 0 ? "" : arena_printf(arena, " %s ago", units_age(clock_wall() - wall).text);
 }
 
-static const char *quote(const struct check *check, const struct member_log_line *line)
-{
-    return run_end_quote(check->arena, line);
-}
-
 /* ---- The kernel ---- */
 
 /* The most recent OOM kill of the member. */
@@ -72,27 +66,28 @@ static void take_kill(const struct check *check, const char *line, int64_t wall,
     char *end;
     long pid = strtol(at + strlen("Killed process "), &end, 10);
     const struct host_member *member = check->member;
-    if (!string_starts_with(end, arena_printf(check->arena, " (%s)", member->program))) return;
+    if (!string_starts_with(end, TEXT(" (%s)", member->program))) return;
     if (member->last_pid != 0 && pid != member->last_pid && check->host->count > 1) return;
+
     const char *resident = strstr(at, "anon-rss:");
     double bytes = resident == NULL ? -1 : strtod(resident + strlen("anon-rss:"), NULL) * 1024;
     kill->wall = wall;
-    kill->text = arena_printf(check->arena, "the kernel killed process %ld (%s)%s at %s: %s", pid,
-                              member->program, ago(check->arena, wall), units_bytes(bytes).text,
-                              strstr(line, "cgroup") != NULL ? "the memory limit of its container or unit"
-                                                             : "the host had no memory left");
+    kill->text = TEXT("the kernel killed process %ld (%s)%s at %s: %s", pid, member->program,
+                      ago(check->arena, wall), units_bytes(bytes).text,
+                      strstr(line, "cgroup") != NULL ? "the memory limit of its container or unit"
+                                                     : "the host had no memory left");
 }
 
-/* When this host was booted; 0: not known. */
+/* Returns when this host was booted, or 0 if that is not known. */
 static int64_t boot_time(const struct check *check)
 {
-    struct bytes status = host_read(check->arena, host_path(check->host, check->arena, "/proc/stat"));
-    const char *boot = status.data == NULL ? NULL : strstr((const char *)status.data, "btime ");
+    const char *status = host_read_text(check->arena, host_path(check->host, check->arena, "/proc/stat"));
+    const char *boot = strstr(status, "btime ");
     return boot == NULL ? 0 : (uint32_t)strtoul(boot + strlen("btime "), NULL, 10) * SECOND;
 }
 
 /* Searches /dev/kmsg ("LEVEL,NUMBER,MICROSECONDS,FLAGS;TEXT") for kills. Returns false if it cannot be opened. */
-static bool read_ring(const struct check *check, struct kill *kill)
+static bool read_kmsg(const struct check *check, struct kill *kill)
 {
     struct arena *arena = check->arena;
     int64_t boot = boot_time(check);
@@ -101,12 +96,7 @@ static bool read_ring(const struct check *check, struct kill *kill)
     if (device < 0) return false;
 
     struct buf text = {0};
-    for (ssize_t size = 1; size > 0 && text.size < KERNEL_LOG_MAX;) {
-        size = read(device, buf_reserve(&text, KERNEL_RECORD_MAX), KERNEL_RECORD_MAX);
-        if (size > 0) text.size += (size_t)size;
-    }
-    close(device);
-
+    (void)host_read_rest(device, KERNEL_LOG_MAX, &text); /* fails with EAGAIN after the last record */
     struct words lines = host_split(arena, buf_bytes(&text), '\n');
     buf_deinit(&text);
     for (size_t i = 0; i < lines.count; i++) {
@@ -118,11 +108,11 @@ static bool read_ring(const struct check *check, struct kill *kill)
     return true;
 }
 
-/* Finds the OOM kill that ended the last run. Earlier kills are ignored. */
-static struct kill find_kill(const struct check *check)
+/* Describes the OOM kill that ended the last run, or returns NULL. Earlier kills are ignored. */
+static const char *find_kill(const struct check *check)
 {
     struct kill kill = {NULL, 0};
-    if (!read_ring(check, &kill)) {
+    if (!read_kmsg(check, &kill)) {
         struct buf text = {0};
         struct member_log log = {0};
         (void)host_read_tail(host_open(host_path(check->host, check->arena, "/var/log/kern.log")),
@@ -135,11 +125,12 @@ static struct kill find_kill(const struct check *check)
         member_log_deinit(&log);
         buf_deinit(&text);
     }
+
     int64_t alive = 0; /* when the member itself has last written a line */
     for (size_t i = check->run; i < check->log.count; i++)
         if (i == check->run || check->log.lines[i].details[0] != 0) alive = check->log.lines[i].wall;
     if (alive == 0) alive = clock_wall() - HOUR;
-    return kill.wall + CLOCK_SLACK >= alive ? kill : (struct kill){NULL, 0};
+    return kill.wall + CLOCK_SLACK >= alive ? kill.text : NULL;
 }
 
 /* ---- The ports ---- */
@@ -156,35 +147,36 @@ static const char *find_listener(const struct check *check, const char *addresse
     return NULL;
 }
 
-/* The address in "listen tcp 127.0.0.1:2381: bind: ..."; NULL: the error has none. */
+/* Returns the address in an error like "listen tcp 127.0.0.1:2381: bind: ...", or NULL. */
 static const char *refused_address(struct arena *arena, const char *error)
 {
     const char *start = strstr(error, "listen tcp "), *end = start == NULL ? NULL : strstr(start, ": ");
     if (end == NULL) return NULL;
     start += strlen("listen tcp ");
-    return end > start ? arena_string(arena, bytes_of(start, (size_t)(end - start))) : NULL;
+    return end > start ? arena_string(arena, bytes_between(start, end)) : NULL;
 }
 
 /* ---- The disk ---- */
 
 /* Reports the free space on the directory's disk. If the directory does not exist, its nearest ancestor is used. */
-static struct fact look_at_disk(struct arena *arena, const char *directory)
+static struct fact inspect_disk(struct arena *arena, const char *directory)
 {
     struct statvfs disk;
-    char *path = arena_printf(arena, "%s", directory);
+    char *path = arena_strdup(arena, directory);
     while (statvfs(path, &disk) != 0) {
         char *slash = strrchr(path, '/');
         if (slash == NULL || slash == path) return (struct fact){.kind = F_NONE};
         *slash = 0;
     }
+
     double left = (double)disk.f_bavail * (double)disk.f_frsize;
-    bool lacks_inodes = disk.f_files > 0 && disk.f_favail == 0;
-    return (struct fact){.kind = left < DISK_FULL_BYTES || lacks_inodes ? F_HOST_DISK_FULL : F_HOST_DISK,
-                         .text = arena_printf(arena, "disk of %s: %s free of %s%s%s", path,
-                                              units_bytes(left).text,
-                                              units_bytes((double)disk.f_blocks * (double)disk.f_frsize).text,
-                                              lacks_inodes ? ", no inodes left" : "",
-                                              (disk.f_flag & ST_RDONLY) != 0 ? ", read-only" : "")};
+    double total = (double)disk.f_blocks * (double)disk.f_frsize;
+    bool lacks_inodes = disk.f_files > 0 && disk.f_favail == 0, is_read_only = (disk.f_flag & ST_RDONLY) != 0;
+    const char *text = arena_printf(arena, "disk of %s: %s free of %s%s%s", path, units_bytes(left).text,
+                                    units_bytes(total).text, lacks_inodes ? ", no inodes left" : "",
+                                    is_read_only ? ", read-only" : "");
+    bool is_full = left < DISK_FULL_BYTES || lacks_inodes;
+    return (struct fact){.kind = is_full ? F_HOST_DISK_FULL : F_HOST_DISK, .text = text};
 }
 
 /* Counts the WAL segments, and finds when one was last written. */
@@ -194,9 +186,8 @@ static size_t count_segments(struct arena *arena, const char *directory, int64_t
     DIR *folder = opendir(directory);
     if (folder == NULL) return 0;
     for (const struct dirent *entry; (entry = readdir(folder)) != NULL;) {
-        const char *ending = strrchr(entry->d_name, '.');
         struct stat status;
-        if (ending == NULL || strcmp(ending, ".wal") != 0) continue;
+        if (!string_ends_with(entry->d_name, ".wal")) continue;
         count++;
         bool is_there = stat(arena_printf(arena, "%s/%s", directory, entry->d_name), &status) == 0;
         if (is_there && status.st_mtime * SECOND > *written) *written = status.st_mtime * SECOND;
@@ -205,48 +196,47 @@ static size_t count_segments(struct arena *arena, const char *directory, int64_t
     return count;
 }
 
-static struct fact read_data(struct arena *arena, const struct host_member *member)
+/* Reports whether the data directory has a database and WAL segments. */
+static struct fact inspect_data(const struct check *check)
 {
-    const char *directory = member->settings[HOST_DATA_DIR], *log = member->settings[HOST_WAL_DIR];
-    struct stat database;
-    int64_t written = 0;
+    const struct host_member *member = check->member;
+    const char *directory = member->settings[HOST_DATA_DIR], *wal = member->settings[HOST_WAL_DIR];
     /* A path through /proc/PID/root is gone once the process has exited. */
-    if (directory[0] == 0 || (member->pid == 0 && strstr(directory, arena_printf(arena, "/proc/%d/root/",
-                                                                                 member->last_pid)) != NULL))
-        return (struct fact){.kind = F_NONE};
+    bool is_gone = member->pid == 0 && strstr(directory, TEXT("/proc/%d/root/", member->last_pid)) != NULL;
+    if (directory[0] == 0 || is_gone) return (struct fact){.kind = F_NONE};
 
-    bool has_database = stat(arena_printf(arena, "%s/member/snap/db", directory), &database) == 0;
+    struct stat database;
+    bool has_database = stat(TEXT("%s/member/snap/db", directory), &database) == 0;
     if (!has_database && errno == EACCES)
-        return (struct fact){.kind = F_HOST_DATA,
-                             .text = arena_printf(arena, "data directory %s needs sudo", directory)};
+        return (struct fact){.kind = F_HOST_DATA, .text = TEXT("data directory %s needs sudo", directory)};
 
-    size_t segments =
-        count_segments(arena, log[0] != 0 ? log : arena_printf(arena, "%s/member/wal", directory), &written);
-    if (!has_database && segments == 0)
+    int64_t written = 0;
+    if (wal[0] == 0) wal = TEXT("%s/member/wal", directory);
+    size_t segments = count_segments(check->arena, wal, &written);
+    if (!has_database && segments == 0) {
+        const char *state = access(directory, F_OK) == 0 ? "has no data" : "does not exist";
         return (struct fact){.kind = F_HOST_DATA_NONE,
-                             .text = arena_printf(arena, "data directory %s %s", directory,
-                                                  access(directory, F_OK) == 0 ? "has no data"
-                                                                               : "does not exist")};
-    return (
-        struct fact){.kind = has_database && segments > 0 ? F_HOST_DATA : F_HOST_DATA_PART,
-                     .text =
-                         arena_printf(arena, "data directory %s: database file %s, %zu WAL %s%s%s", directory,
-                                      has_database ? units_bytes((double)database.st_size).text : "MISSING",
-                                      segments, segments == 1 ? "file" : "files",
-                                      written != 0 ? ", written" : "", ago(arena, written))};
+                             .text = TEXT("data directory %s %s", directory, state)};
+    }
+
+    const char *text =
+        TEXT("data directory %s: database file %s, %zu WAL %s%s%s", directory,
+             has_database ? units_bytes((double)database.st_size).text : "MISSING", segments,
+             segments == 1 ? "file" : "files", written != 0 ? ", written" : "", ago(check->arena, written));
+    return (struct fact){.kind = has_database && segments > 0 ? F_HOST_DATA : F_HOST_DATA_PART, .text = text};
 }
 
 enum { STORAGE_FACTS = 3 };
 
 /* Checks the WAL's disk, the data disk and the data directory. A fact that cannot be determined is F_NONE. */
-static void look_at_storage(struct arena *arena, const struct host_member *member,
-                            struct fact found[STORAGE_FACTS])
+static void inspect_storage(const struct check *check, struct fact found[STORAGE_FACTS])
 {
-    found[0] = look_at_disk(arena, member->settings[HOST_WAL_DIR]);
-    found[1] = look_at_disk(arena, member->settings[HOST_DATA_DIR]);
+    const struct host_member *member = check->member;
+    found[0] = inspect_disk(check->arena, member->settings[HOST_WAL_DIR]);
+    found[1] = inspect_disk(check->arena, member->settings[HOST_DATA_DIR]);
     struct host_saved_user saved =
         member->is_untrusted ? host_drop_privileges(&member->user) : (struct host_saved_user){0};
-    found[2] = read_data(arena, member);
+    found[2] = inspect_data(check);
     host_restore_privileges(&saved);
 }
 
@@ -266,7 +256,8 @@ void postmortem_describe(const struct host_member *member, struct buf *out)
     for (size_t i = 0; i < HOST_SETTINGS; i++)
         if (member->settings[i][0] != 0)
             add_line(out, host_setting_name((enum host_setting)i), member->settings[i]);
-    look_at_storage(arena, member, storage);
+
+    inspect_storage(&(struct check){.member = member, .arena = arena}, storage);
     for (size_t i = 0; i < STORAGE_FACTS; i++)
         if (storage[i].kind != F_NONE)
             add_line(out, i + 1 < STORAGE_FACTS ? "disk" : "data", storage[i].text);
@@ -288,7 +279,7 @@ static const char *how_to_start(const struct check *check)
 }
 
 /* Detects a member that has not run since the host booted, and whether its unit is disabled. */
-static void look_at_boot(const struct check *check)
+static void inspect_boot(const struct check *check)
 {
     const struct member_log *log = &check->log;
     const char *unit = check->member->unit;
@@ -302,14 +293,14 @@ static void look_at_boot(const struct check *check)
 }
 
 /* Compares a port conflict in the log with who holds the member's ports now. */
-static void look_at_ports(const struct check *check, const struct run_end *ending)
+static void inspect_ports(const struct check *check, const struct run_end *ending)
 {
     const char *const *settings = check->member->settings;
     const char *address =
         ending->sign == SIGN_PORT_TAKEN ? refused_address(check->arena, ending->cause) : NULL;
-    const char *listener = find_listener(check, address != NULL ? address
-                                                                : TEXT("%s,%s", settings[HOST_LISTEN_URLS],
-                                                                       settings[HOST_PEER_URLS]));
+    const char *all = TEXT("%s,%s", settings[HOST_LISTEN_URLS], settings[HOST_PEER_URLS]);
+    const char *listener = find_listener(check, address != NULL ? address : all);
+
     if (ending->sign == SIGN_PORT_TAKEN) ADD_FACT(HOST_PORT_WANTED, .text = ending->cause);
     if (listener != NULL)
         ADD_FACT(HOST_LISTENER, .text = listener);
@@ -319,7 +310,7 @@ static void look_at_ports(const struct check *check, const struct run_end *endin
 
 /* Adds the facts about a member without a process, and returns whether it is really gone. If something listens at
  * its port, that may be the member under another name, unless its log says otherwise. */
-static bool look_at_end(const struct check *check, const struct postmortem_subject *subject)
+static bool inspect_end(const struct check *check, const struct postmortem_subject *subject)
 {
     const struct member_log *log = &check->log;
     const struct run_end ending = run_end_of(log, check->run, log->count, check->arena);
@@ -334,13 +325,11 @@ static bool look_at_end(const struct check *check, const struct postmortem_subje
     else if (log->count > 0)
         ADD_FACT(HOST_END, .text = ending.cause, .sign = ending.sign);
     if (ending.prelude != NULL && ending.prelude != ending.line)
-        ADD_FACT(HOST_PRELUDE, .text = quote(check, ending.prelude));
+        ADD_FACT(HOST_PRELUDE, .text = run_end_quote(check->arena, ending.prelude));
     if ((sign_entry(ending.sign)->effects & NO_START) == 0) ADD_FACT(START_HINT, .text = how_to_start(check));
 
-    const char *kill =
-        ending.kind == RUN_END_UNKNOWN || ending.kind == RUN_END_ABRUPT || ending.sign == SIGN_NO_MEMORY
-            ? find_kill(check).text
-            : NULL;
+    bool is_unexplained = ending.kind == RUN_END_UNKNOWN || ending.kind == RUN_END_ABRUPT;
+    const char *kill = is_unexplained || ending.sign == SIGN_NO_MEMORY ? find_kill(check) : NULL;
     if (kill != NULL) ADD_FACT(HOST_KILL, .text = kill, .sign = SIGN_NO_MEMORY);
 
     if (check->member->config_error[0] != 0) ADD_FACT(HOST_MISTAKE, .text = check->member->config_error);
@@ -352,9 +341,9 @@ static bool look_at_end(const struct check *check, const struct postmortem_subje
         ADD_FACT(HOST_PARKED, .text = host_plain_path(check->host, check->member->origin));
     if (log->count == 0 && geteuid() != 0) ADD_FACT(HOST_DENIED);
 
-    look_at_ports(check, &ending);
-    look_at_boot(check);
-    look_at_storage(check->arena, check->member, storage);
+    inspect_ports(check, &ending);
+    inspect_boot(check);
+    inspect_storage(check, storage);
     for (size_t i = 0; i < STORAGE_FACTS; i++)
         if (storage[i].kind != F_NONE) facts_add(check->facts, storage[i]);
     return true;
@@ -371,14 +360,14 @@ static const struct member_log_line *find_step(const struct check *check, enum s
 }
 
 /* Finds out why a starting member cannot reach its peers. An unreachable peer is the least specific reason. */
-static void look_at_peers(const struct check *check)
+static void inspect_peers(const struct check *check)
 {
     const struct member_log_line *waits = find_step(check, SIGN_RUN_WAITS),
                                  *told = find_step(check, SIGN_RUN_HEARS_END);
     int best = 0;
     if (waits == NULL || clock_wall() - waits->wall >= RECENT) return;
 
-    ADD_FACT(HOST_WAITS, .text = quote(check, waits));
+    ADD_FACT(HOST_WAITS, .text = run_end_quote(check->arena, waits));
     if (told != NULL) ADD_FACT(HOST_PEER_ENDED, .text = told->error);
 
     for (size_t i = check->log.count; i-- > check->run;) {
@@ -396,12 +385,12 @@ static void look_at_peers(const struct check *check)
 
         if (weight <= best) continue;
         best = weight;
-        ADD_FACT(HOST_HINDRANCE, .text = quote(check, line), .sign = sign);
+        ADD_FACT(HOST_HINDRANCE, .text = run_end_quote(check->arena, line), .sign = sign);
     }
 }
 
 /* Detects a database that another process has locked. A logged conflict counts if only retries follow it. */
-static void look_at_locks(const struct check *check)
+static void inspect_locks(const struct check *check)
 {
     const struct member_log *log = &check->log;
     const char *rival = host_find_locker(check->host, check->arena,
@@ -412,10 +401,10 @@ static void look_at_locks(const struct check *check)
     if (rival != NULL)
         ADD_FACT(HOST_LOCKED_OUT, .text = TEXT("%s has locked its database", rival));
     else if (end > 0 && sign_of(AT_LINE, log->lines[end - 1].message) == SIGN_RUN_LOCKED_OUT)
-        ADD_FACT(HOST_LOCKED_OUT, .text = quote(check, &log->lines[end - 1]));
+        ADD_FACT(HOST_LOCKED_OUT, .text = run_end_quote(check->arena, &log->lines[end - 1]));
 }
 
-static void look_at_process(const struct check *check, const struct postmortem_subject *subject)
+static void inspect_process(const struct check *check, const struct postmortem_subject *subject)
 {
     const struct host_member *member = check->member;
     const struct member_log *log = &check->log;
@@ -423,7 +412,8 @@ static void look_at_process(const struct check *check, const struct postmortem_s
     const struct host_url url = host_url_parse(check->arena, subject->endpoint);
 
     ADD_FACT(HOST_PROCESS, .text = TEXT("%d", member->pid));
-    if (log->count > 0) ADD_FACT(HOST_LAST_LINE, .text = quote(check, &log->lines[log->count - 1]));
+    if (log->count > 0)
+        ADD_FACT(HOST_LAST_LINE, .text = run_end_quote(check->arena, &log->lines[log->count - 1]));
     if (member->is_stopped) ADD_FACT(HOST_STOPPED);
     if (member->tracer > 0) ADD_FACT(HOST_TRACED, .text = TEXT("%d", member->tracer));
     if (member->is_frozen) ADD_FACT(HOST_FROZEN);
@@ -435,8 +425,8 @@ static void look_at_process(const struct check *check, const struct postmortem_s
 
     if (run_has_served(log, check->run, log->count) || !(subject->is_late || subject->is_refused)) return;
     if (subject->is_late) {
-        look_at_peers(check);
-        look_at_locks(check);
+        inspect_peers(check);
+        inspect_locks(check);
     }
 
     const struct run_end before = run_end_before(log, check->run, check->arena);
@@ -447,7 +437,7 @@ static void look_at_process(const struct check *check, const struct postmortem_s
 /* ---- Running the checks ---- */
 
 /* Reads the member's log and adds the facts about it. Returns whether the member is gone. */
-static bool look_at_member(struct check *check, const struct postmortem_subject *subject)
+static bool inspect_member(struct check *check, const struct postmortem_subject *subject)
 {
     const struct host_member *member = check->member;
     struct member_log *log = &check->log;
@@ -457,8 +447,8 @@ static bool look_at_member(struct check *check, const struct postmortem_subject 
              .text = host_setting_is_lost(member, HOST_NAME) ? "the member" : member->settings[HOST_NAME]);
     facts_add(check->facts, (struct fact){.kind = log->count > 0 ? F_HOST_LOG : F_HOST_NO_LOG,
                                           .text = log->count > 0 ? log->source : log->problem});
-    if (member->pid == 0) return look_at_end(check, subject);
-    look_at_process(check, subject);
+    if (member->pid == 0) return inspect_end(check, subject);
+    inspect_process(check, subject);
     return false;
 }
 
@@ -475,7 +465,7 @@ static bool has_changed(const struct check *check, const char *endpoint, bool wa
     return true;
 }
 
-static void look_at_obstacle(const struct check *check, const char *obstacle)
+static void inspect_obstacle(const struct check *check, const char *obstacle)
 {
     const struct host *host = check->host;
     bool none_runs = host->count == 0 || host->members[0].pid == 0;
@@ -502,18 +492,21 @@ static void run_checks(struct check *check, const struct postmortem_subject *sub
     if (subject->is_guess && subject->is_found && (member == NULL || member->pid != 0) &&
         has_changed(check, subject->endpoint, obstacle == NULL))
         return;
+
     /* If no usable endpoint was found, examine the first member if it is stopped. A missing address may be the very
      * reason why it is down. */
     if (obstacle != NULL && host->count > 0 && host->members[0].pid == 0) member = &host->members[0];
+
     /* Do not blame a stopped member if another one runs or may be hidden in an unreadable file. The stopped one may
      * be just an unused unit from a package. */
     bool has_others =
         host->denied != NULL || host->config_error != NULL || (host->count > 0 && host->members[0].pid != 0);
     bool is_known = member != NULL && member->denied[0] == 0 && (member->pid != 0 || !has_others);
     check->member = member;
-    if (member != NULL && (is_known || obstacle == NULL) && look_at_member(check, subject)) return;
+    if (member != NULL && (is_known || obstacle == NULL) && inspect_member(check, subject)) return;
+
     if (obstacle != NULL)
-        look_at_obstacle(check, obstacle);
+        inspect_obstacle(check, obstacle);
     else if (subject->is_guess && subject->is_mute && (member == NULL || member->pid == 0))
         find_other_listener(check, subject->endpoint);
 }
@@ -566,7 +559,7 @@ struct postmortem_subject postmortem_subject_of(const struct model *model, const
 static void update_survey(struct postmortem *postmortem, struct model *model)
 {
     struct postmortem_subject subjects[MODEL_MEMBERS_MAX];
-    struct buf account = {0};
+    struct buf report = {0};
     uint64_t fingerprint = survey_fingerprint(model);
     if (fingerprint == 0 || fingerprint == postmortem->fingerprint) return;
 
@@ -576,12 +569,12 @@ static void update_survey(struct postmortem *postmortem, struct model *model)
     struct survey_options options = survey_options_of(model);
     if (postmortem->log_budget > 0) options.log_budget = postmortem->log_budget - postmortem->log_spent;
     int64_t granted = options.log_budget;
-    survey_write(&postmortem->host, subjects, model->member_count, &options, &account);
+    survey_write(&postmortem->host, subjects, model->member_count, &options, &report);
     postmortem->log_spent += granted - options.log_budget;
 
-    model_apply_local(model, 0, buf_string(&account));
+    model_apply_local(model, 0, buf_string(&report));
     postmortem->fingerprint = survey_fingerprint(model);
-    buf_deinit(&account);
+    buf_deinit(&report);
 }
 
 int64_t postmortem_explain(void *context, struct model *model)
@@ -596,11 +589,11 @@ int64_t postmortem_explain(void *context, struct model *model)
     for (size_t i = 0; i < model->member_count; i++) {
         struct postmortem_subject subject = postmortem_subject_of(model, model->members[i]);
         if (!subject.is_silent) continue;
-        struct buf account = {0};
+        struct buf report = {0};
         if (model->members[i]->local[0] == 0)
-            postmortem_write(&postmortem->host, &subject, postmortem->obstacle, &account);
-        if (account.size > 0) model_apply_local(model, subject.serial, buf_string(&account));
-        buf_deinit(&account);
+            postmortem_write(&postmortem->host, &subject, postmortem->obstacle, &report);
+        if (report.size > 0) model_apply_local(model, subject.serial, buf_string(&report));
+        buf_deinit(&report);
     }
     return clock_monotonic() - begun;
 }

@@ -33,6 +33,7 @@ struct host_saved_user host_drop_privileges(const struct host_user *user)
     struct host_saved_user saved = {.own.group = getegid(), .was_dumpable = prctl(PR_GET_DUMPABLE) == 1};
     int count = getgroups(HOST_GROUPS_MAX, saved.own.groups);
     if (geteuid() != 0 || user->id == 0 || count < 0) return saved;
+
     saved.own.group_count = (size_t)count;
     saved.is_switched = syscall(SYS_setgroups, user->group_count, user->groups) == 0;
     if (saved.is_switched && (syscall(SYS_setresgid, UNCHANGED, (long)user->group, UNCHANGED) != 0 ||
@@ -76,6 +77,7 @@ static int open_as_user(const struct host_member *member, const char *path)
     int file = host_open(path);
     host_restore_privileges(&saved);
     if (file < 0) return -1;
+
     struct stat status;
     struct statfs system;
     /* Refuse /proc: /proc/self would expose this program, whichever user it acts as. */
@@ -145,6 +147,7 @@ const char *host_pin(struct arena *arena, int file)
         close(file);
         return arena_printf(arena, DESCRIPTOR_PATH, pins[i]);
     }
+
     if (count == PINS_MAX) {
         close(file);
         return "";
@@ -155,8 +158,6 @@ const char *host_pin(struct arena *arena, int file)
 
 const char *host_unpinned(struct arena *arena, const char *path)
 {
-    char target[PATH_MAX] = "";
-    bool is_pin =
-        string_starts_with(path, "/proc/self/fd/") && readlink(path, target, sizeof(target) - 1) > 0;
-    return is_pin && target[0] == '/' ? arena_printf(arena, "%s", target) : path;
+    const char *target = string_starts_with(path, "/proc/self/fd/") ? host_read_link(arena, path) : "";
+    return target[0] == '/' ? target : path;
 }

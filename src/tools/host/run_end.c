@@ -2,7 +2,6 @@
 
 #include "base/cstring.h"
 #include "base/duration.h"
-#include "tools/host/host_internal.h"
 
 /* Lines that are further apart than this are not about the same event. */
 #define SAME_EVENT (2 * SECOND)
@@ -129,6 +128,7 @@ static const struct member_log_line *find_stop(const struct run *run)
     return NULL;
 }
 
+/* Returns a warning shortly before `last` whose error `last` does not repeat, or NULL. */
 static const struct member_log_line *find_prelude(const struct run *run, const struct member_log_line *last)
 {
     for (const struct member_log_line *line = last;
@@ -155,11 +155,13 @@ struct run_end run_end_of(const struct member_log *log, size_t start, size_t end
     const struct run run = {start < end ? log->lines + start : NULL, end - start, arena};
     struct run_end imposed = ask_systemd(&run, AT_UNIT), seen = ask_systemd(&run, AT_EXIT);
     if (imposed.line != NULL) return imposed;
+
     const struct member_log_line *error = find_error(&run), *last = find_last(&run), *stop = find_stop(&run);
     bool is_printed = last != NULL && last->author == MEMBER_LOG_PRINTED;
     /* Output that follows an error at once is only its stack trace or the usage text. */
     if (error != NULL && (!is_printed || last->wall - error->wall <= SAME_EVENT))
         return classify_line(&run, error, SIGN_FAILED);
+
     bool has_failed = seen.sign == SIGN_EXIT_FAILURE || seen.sign == SIGN_CONTROL_FAILED;
     /* A last warning explains the exit only if the member never served; after that, warnings are common. */
     bool is_refusal = last != NULL && last->level >= LOG_WARN && !run_has_served(log, start, end);
@@ -167,6 +169,7 @@ struct run_end run_end_of(const struct member_log *log, size_t start, size_t end
     if (is_printed && seen.line == NULL) return classify_line(&run, last, SIGN_PRINTED);
     if (stop != NULL && seen.kind != RUN_END_ERROR)
         return end_from_line(&run, RUN_END_STOP, SIGN_STOPPED, stop);
+
     seen.prelude = last;
     if (seen.line != NULL) return seen;
     return (struct run_end){.sign = SIGN_SILENT_END, .cause = "", .prelude = last};

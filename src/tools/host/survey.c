@@ -1,8 +1,8 @@
 #include "tools/host/survey_internal.h"
 
+#include "base/array.h"
 #include "base/cstring.h"
 #include "base/duration.h"
-#include "base/shell_word.h"
 #include "net/loop.h"
 #include "tools/host/run_end.h"
 #include "tools/triage/collect/collect.h"
@@ -10,7 +10,7 @@
 #include <sys/param.h>
 #include <sys/stat.h>
 
-enum { REPEATED = 3 };
+enum { REPEATED = 3 }; /* a logged problem is reported if it occurs this often in a minute */
 
 bool survey_is_alone(const struct survey *survey)
 {
@@ -71,7 +71,7 @@ static void survey_log(const struct survey *survey)
         facts_add(seen, fact);
     }
 
-    for (size_t i = 0; i < sizeof(troubles) / sizeof(troubles[0]); i++) {
+    for (size_t i = 0; i < ARRAY_COUNT(troubles); i++) {
         const struct fact *last = facts_own(seen, 0, troubles[i].kind);
         if (last != NULL && last->value >= REPEATED && last->age < (double)troubles[i].pause / 1e9)
             facts_add(survey->facts, *last);
@@ -125,11 +125,9 @@ static void survey_replacement(const struct survey *survey)
     const struct host_member *member = survey->member;
     if (member->distribution != HOST_BY_HAND || host_setting_is_lost(member, HOST_NAME)) return;
 
-    struct buf name = {0};
-    shell_word_append(&name, member->settings[HOST_NAME]);
+    const char *name = host_shell_word(survey->arena, member->settings[HOST_NAME]);
     ADD_FACT(HOST_NAME, .text = member->settings[HOST_NAME]);
-    ADD_FACT(HOST_REPLACE, .text = TEXT("etcdctl --local member replace %s", buf_string(&name)));
-    buf_deinit(&name);
+    ADD_FACT(HOST_REPLACE, .text = TEXT("etcdctl --local member replace %s", name));
 
     /* Name a pod's manifest by its path in HOST_PARKED_MANIFESTS, because it is edited while the pod is stopped. */
     struct host_member stopped = *member;

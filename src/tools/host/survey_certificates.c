@@ -1,6 +1,7 @@
 /* Checks every certificate of an installation as the other side of its connections would, and says how to renew them. */
 #include "tools/host/survey_internal.h"
 
+#include "base/array.h"
 #include "base/cstring.h"
 #include "base/duration.h"
 
@@ -20,7 +21,7 @@ struct file {
     enum certificate_state state; /* ignores the validity dates */
     STACK_OF(X509) * chain;
     int64_t written;
-    bool is_leftover; /* no setting names it, and the installer does not use it */
+    bool is_leftover; /* neither a setting nor the installer uses this file */
 };
 
 struct inventory {
@@ -108,10 +109,7 @@ static enum certificate_state check_key(const struct survey *survey, const struc
     int opened = path == survey->api_server.key ? host_open(path) : host_member_open(survey->member, path);
     if (opened < 0) return errno == ENOENT ? CERTIFICATE_WRONG_KEY : CERTIFICATE_NOT_CHECKED;
 
-    enum host_key key = host_check_key(opened, sk_X509_value(file->chain, 0));
-    return key == HOST_KEY_FITS    ? CERTIFICATE_GOOD
-           : key == HOST_KEY_WRONG ? CERTIFICATE_WRONG_KEY
-                                   : CERTIFICATE_NOT_CHECKED;
+    return host_check_key(opened, sk_X509_value(file->chain, 0));
 }
 
 enum pair_trait {
@@ -152,7 +150,7 @@ static enum certificate_role installed_role(const struct survey *survey, const c
                  {HOST_BY_KUBEADM, CERTIFICATE_OF_API_SERVER, "apiserver-etcd-client.crt"},
                  {HOST_BY_K3S, CERTIFICATE_OF_API_SERVER, "client.crt"},
                  {HOST_BY_RKE2, CERTIFICATE_OF_API_SERVER, "client.crt"}};
-    for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++)
+    for (size_t i = 0; i < ARRAY_COUNT(files); i++)
         if (files[i].installer == installer_of(survey->member) &&
             strcmp(files[i].name, path_base_name(path)) == 0 &&
             (files[i].role != CERTIFICATE_OF_API_SERVER || survey->api_server.cert == NULL))
@@ -231,10 +229,10 @@ static struct model_certificate row_of(const struct inventory *inventory, const 
     row.begins = seconds_of(X509_get0_notBefore(certificate));
     row.ends = seconds_of(X509_get0_notAfter(certificate));
     if (row.state <= CERTIFICATE_NOT_CHECKED)
-        row.state = row.ends < now     ? CERTIFICATE_EXPIRED
-                    : row.begins > now ? CERTIFICATE_NOT_YET_VALID
-                    : row.ends - now < CERTIFICATE_SOON_DAYS * (24 * HOUR / SECOND) ? CERTIFICATE_ENDS_SOON
-                                                                                    : row.state;
+        row.state = row.ends < now                                            ? CERTIFICATE_EXPIRED
+                    : row.begins > now                                        ? CERTIFICATE_NOT_YET_VALID
+                    : row.ends - now < CERTIFICATE_SOON_DAYS * (DAY / SECOND) ? CERTIFICATE_ENDS_SOON
+                                                                              : row.state;
     return row;
 }
 
@@ -257,19 +255,19 @@ static const char *extend_authority(const struct survey *survey, const struct fi
                 name, name, installer_path(survey->host, path_base_name(key), survey->arena), name);
 }
 
-static void advise_on_authorities(const struct survey *survey, const struct file *last, size_t count)
+/* Returns how to renew `count` CAs. `last` is the file of the last of them. */
+static const char *authority_advice(const struct survey *survey, const struct file *last, size_t count)
 {
-    const char *command = count == 1 ? extend_authority(survey, last) : "";
+    if (last->state != CERTIFICATE_GOOD && last->role == CERTIFICATE_OF_CA)
+        return "copy the CA from another member or from a backup";
     if (STEP(ROTATE_CA)[0] != 0)
-        ADD_FACT(HOST_RENEW_CA, .text = TEXT("replace the CA as the manual of %s describes under \"%s\"",
-                                             STEP(NAME), STEP(ROTATE_CA)));
-    else if (command[0] != 0)
-        ADD_FACT(HOST_RENEW_CA,
-                 .text = TEXT("extend the CA with `%s`, and copy it to all members and clients", command));
-    else
-        ADD_FACT(HOST_RENEW_CA, .text =
-                                    "have each of these CAs signed again with the same key, and replace it "
-                                    "in the files of all members and clients");
+        return TEXT("replace the CA as the manual of %s describes under \"%s\"", STEP(NAME), STEP(ROTATE_CA));
+
+    const char *command = count == 1 ? extend_authority(survey, last) : "";
+    if (command[0] != 0)
+        return TEXT("extend the CA with `%s`, and copy it to all members and clients", command);
+    return "have each of these CAs signed again with the same key, and replace it "
+           "in the files of all members and clients";
 }
 
 /* Advises how to renew the leaf certificates. An installer derives the new certificate from the old one, so the old
@@ -321,10 +319,7 @@ void survey_certificates(struct survey *survey)
                 file->path != settings[HOST_CLIENT_CERT] && file->path != settings[HOST_PEER_CLIENT_CERT];
         }
 
-    if (authority != NULL && authority->state != CERTIFICATE_GOOD && authority->role == CERTIFICATE_OF_CA)
-        ADD_FACT(HOST_RENEW_CA, .text = "copy the CA from another member or from a backup");
-    else if (authority != NULL)
-        advise_on_authorities(survey, authority, authorities);
+    if (authority != NULL) ADD_FACT(HOST_RENEW_CA, .text = authority_advice(survey, authority, authorities));
     if (leaves > 0) advise_on_leaves(survey, are_renewable);
     advise_on_clients(survey);
 

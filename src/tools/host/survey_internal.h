@@ -21,6 +21,7 @@ struct survey {
     size_t row_count;
     struct survey_options *options;
     struct host_api_server api_server; /* set only if the API server uses this member */
+    struct words own_urls;             /* this member's peer URLs; set by survey_peers */
     struct member_log log;
     int64_t renewed; /* when the newest certificate was written; wall clock */
 
@@ -29,8 +30,10 @@ struct survey {
     struct buf *out; /* takes the report's lines other than facts */
 };
 
+/* Reports the state of each certificate and how to renew it, and sets survey->renewed. */
 void survey_certificates(struct survey *survey);
-void survey_peers(const struct survey *survey);
+/* Asks the peers that the member list lacks, and reports their endpoints or a split cluster. */
+void survey_peers(struct survey *survey);
 /* Whether the member answers, and its member list contains only itself. */
 bool survey_is_alone(const struct survey *survey);
 

@@ -5,7 +5,6 @@
 
 #include "base/cstring.h"
 #include "base/duration.h"
-#include "base/shell_word.h"
 #include "client/client.h"
 #include "client/endpoint.h"
 #include "http/http1.h"
@@ -35,15 +34,7 @@ static bool has_url(const struct words *urls, const char *url)
     return false;
 }
 
-/* ---- Whom to ask ---- */
-
-static struct words own_peer_urls(const struct survey *survey)
-{
-    const char *const *settings = survey->member->settings;
-    const char *urls =
-        settings[settings[HOST_ADVERTISE_PEER_URLS][0] != 0 ? HOST_ADVERTISE_PEER_URLS : HOST_PEER_URLS];
-    return host_split(survey->arena, bytes_from_string(urls), ',');
-}
+/* ---- Finding the peers ---- */
 
 /* Whether an untrusted local user may be behind the URL. Anybody can take the port of a stopped member, and name
  * endpoints that would then receive the password. */
@@ -56,9 +47,8 @@ static bool is_untrusted(const struct survey *survey, const char *url)
 
 static void add_unknown(const struct survey *survey, struct words *urls, const char *url)
 {
-    const struct words own = own_peer_urls(survey);
     if (!string_starts_with(url, "http") || urls->count == PEERS_MAX || has_url(urls, url) ||
-        has_url(&own, url))
+        has_url(&survey->own_urls, url))
         return;
     for (const struct postmortem_subject *row = survey->rows; row < survey->rows + survey->row_count; row++)
         if (model_same_endpoint(row->peer_url, url) || model_same_endpoint(row->endpoint, url)) return;
@@ -103,12 +93,10 @@ static void add_from_old_containers(const struct survey *survey, struct words *u
  * and logs are searched, too. */
 static struct words unknown_peers(const struct survey *survey, const struct words *stored)
 {
-    struct words urls = {0},
-                 items = host_split(survey->arena,
-                                    bytes_from_string(survey->member->settings[HOST_INITIAL_CLUSTER]), ',');
+    struct words urls = {0}, items = host_setting_list(survey->member, HOST_INITIAL_CLUSTER, survey->arena);
     for (size_t i = 0; i < items.count; i++) {
-        const char *sign = strchr(word_string(&items, i), '=');
-        if (sign != NULL) add_unknown(survey, &urls, sign + 1);
+        const char *equals = strchr(word_string(&items, i), '=');
+        if (equals != NULL) add_unknown(survey, &urls, equals + 1);
     }
 
     for (size_t i = 0; i < stored->count; i++) add_unknown(survey, &urls, word_string(stored, i));
@@ -193,9 +181,8 @@ static void on_list(void *context, struct client_reply *reply)
 
 static bool lists_this_member(const struct query *query)
 {
-    const struct words own = own_peer_urls(query->survey);
-    for (size_t i = 0; i < own.count; i++)
-        if (has_url(&query->peer_urls, word_string(&own, i))) return true;
+    for (size_t i = 0; i < query->survey->own_urls.count; i++)
+        if (has_url(&query->peer_urls, word_string(&query->survey->own_urls, i))) return true;
     return false;
 }
 
@@ -270,13 +257,13 @@ static const struct query *ask_peer_ports(const struct survey *survey, struct lo
         connections[i] = http1_client_new(
             loop, &(struct http1_client_config){.address = endpoint.address,
                                                 .security = is_secure ? tls_http1_security(tls) : NULL});
-        http1_client_request(connections[i], &(struct http1_client_options){.method = "GET",
-                                                                            .target = "/members",
-                                                                            .deadline = clock_monotonic() +
-                                                                                        timeout_of(survey),
-                                                                            .gather_limit = LIST_BYTES_MAX,
-                                                                            .handler = &handler,
-                                                                            .context = &queries[i]});
+        const struct http1_client_options request = {.method = "GET",
+                                                     .target = "/members",
+                                                     .deadline = clock_monotonic() + timeout_of(survey),
+                                                     .gather_limit = LIST_BYTES_MAX,
+                                                     .handler = &handler,
+                                                     .context = &queries[i]};
+        http1_client_request(connections[i], &request);
         endpoint_deinit(&endpoint);
     }
     const struct query *answer = await_answer(loop, queries, urls->count);
@@ -329,23 +316,10 @@ static bool may_ask(const struct query *answer, const char *url)
            (login == MODEL_LOGIN_VERIFIED && answer->is_verified && string_starts_with(url, "https://"));
 }
 
-static void report_unasked(const struct survey *survey, const char *urls)
-{
-    struct buf word = {0};
-    shell_word_append(&word, urls);
-    ADD_FACT(HOST_UNVERIFIED,
-             .text = TEXT(
-                 "the other members were not asked, since no certificate proves who would get your login. "
-                 "If these addresses are theirs, give --endpoints=%s",
-                 buf_string(&word)));
-    buf_deinit(&word);
-}
-
 /* Reports the other members' endpoints. They must have the scheme of this member's endpoint, since a client cannot
  * mix TLS and plain text. */
 static void take_endpoints(const struct survey *survey, const struct query *answer)
 {
-    const struct words own = own_peer_urls(survey);
     const struct host_url given = host_url_parse(survey->arena, survey->subject->endpoint);
     const char *unasked = NULL;
     for (size_t i = 0; i < answer->client_urls.count; i++) {
@@ -353,7 +327,7 @@ static void take_endpoints(const struct survey *survey, const struct query *answ
         bool is_alike =
             given.scheme[0] == 0 || host_url_parse(survey->arena, url).is_secure == given.is_secure;
         if (!string_starts_with(url, "http") || !is_alike ||
-            has_url(&own, word_string(&answer->peer_urls, i)))
+            has_url(&survey->own_urls, word_string(&answer->peer_urls, i)))
             continue;
 
         if (may_ask(answer, url))
@@ -361,19 +335,28 @@ static void take_endpoints(const struct survey *survey, const struct query *answ
         else
             unasked = unasked == NULL ? url : TEXT("%s,%s", unasked, url);
     }
-    if (unasked != NULL) report_unasked(survey, unasked);
+    if (unasked == NULL) return;
+
+    ADD_FACT(HOST_UNVERIFIED,
+             .text = TEXT("the other members were not asked, since no certificate proves who would get "
+                          "your login. If these addresses are theirs, give --endpoints=%s",
+                          host_shell_word(survey->arena, unasked)));
 }
 
-void survey_peers(const struct survey *survey)
+void survey_peers(struct survey *survey)
 {
     const struct postmortem_subject *subject = survey->subject;
     bool is_listed = subject->peer_url[0] != 0;
-    const struct words own = own_peer_urls(survey);
+    bool advertises = survey->member->settings[HOST_ADVERTISE_PEER_URLS][0] != 0;
+    enum host_setting setting = advertises ? HOST_ADVERTISE_PEER_URLS : HOST_PEER_URLS;
+    survey->own_urls = host_setting_list(survey->member, setting, survey->arena);
+    if (survey->own_urls.count > 0) ADD_FACT(HOST_PEER_URL, .text = word_string(&survey->own_urls, 0));
+
     struct host_stored_peers stored = {0};
-    if (own.count > 0) ADD_FACT(HOST_PEER_URL, .text = word_string(&own, 0));
     if (subject->is_silent && !subject->lacks_login)
         stored = host_read_stored_peers(survey->host, survey->member, survey->arena);
-    if (stored.is_complete && stored.urls.count == 1 && has_url(&own, word_string(&stored.urls, 0)))
+    if (stored.is_complete && stored.urls.count == 1 &&
+        has_url(&survey->own_urls, word_string(&stored.urls, 0)))
         ADD_FACT(HOST_DATA_ALONE);
 
     if (subject->is_silent ? is_listed || !subject->is_guess || subject->lacks_login

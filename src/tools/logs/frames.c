@@ -1,6 +1,7 @@
 /* Finds the log record in a line, and reads the frames that the journal, Docker and others put around it. */
 #include "tools/logs/log_entry.h"
 
+#include "base/array.h"
 #include "tools/logs/scan.h"
 
 enum {
@@ -137,8 +138,7 @@ static void parse_inner(struct log_parser *parser, const char *rest)
 {
     struct buf *inner = &parser->unquoted[parser->depth];
     bool is_open = parser->entry.is_open;
-    while (inner->size > 0 && (inner->data[inner->size - 1] == '\n' || inner->data[inner->size - 1] == '\r'))
-        inner->size--;
+    inner->size = bytes_trim_end(buf_bytes(inner), "\r\n").size;
     log_clean(inner);
 
     parser->depth++;
@@ -241,7 +241,7 @@ static void find_parts(struct bytes object, size_t depth, struct loose_value par
             if (depth < NESTING_MAX) find_parts(json.value.text, depth + 1, parts);
             continue;
         }
-        for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++) {
+        for (size_t i = 0; i < ARRAY_COUNT(keys); i++) {
             enum part part = keys[i].part;
             if (json.key.data[0] != (uint8_t)keys[i].key[0] ||
                 !bytes_equal(json.key, bytes_from_string(keys[i].key)))
@@ -282,7 +282,7 @@ static bool read_json_frame(struct log_parser *parser, const char *start, const 
     if (parts[PART_PRIORITY].text.size == 1)
         parser->entry.level = level_of_priority(parts[PART_PRIORITY].text.data[0]);
 
-    bool has_newline = line.text.size >= 2 && memcmp(line.text.data + line.text.size - 2, "\\n", 2) == 0;
+    bool has_newline = bytes_ends_with(line.text, BYTES_LITERAL("\\n"));
     parser->keeps_newlines |= is_docker && has_newline;
     bool is_piece = is_docker && !has_newline && !line.is_cut &&
                     (parser->keeps_newlines || line.text.size >= DOCKER_PIECE_SIZE);
@@ -350,7 +350,7 @@ static bool read_headless(struct log_parser *parser, const char *text)
 struct walk {
     const char *at, *end;
     const char *body;       /* what follows the known frames */
-    struct log_stamp loose; /* a timestamp in the body; an unknown frame's, if a record follows */
+    struct log_stamp loose; /* a timestamp in the body; it counts as the frame's if a record follows */
     bool is_go_log;         /* the last frame was a timestamp of Go's log package */
 };
 

@@ -1,5 +1,6 @@
 #include "tools/logs/log_clock.h"
 
+#include "base/array.h"
 #include "base/duration.h"
 #include "tools/logs/scan.h"
 
@@ -53,7 +54,7 @@ static const char *read_zone_name(const char *at, struct log_stamp *stamp)
                  {"PDT", -7}, {"BST", 1},  {"CDT", -5}, {"CST", AMBIGUOUS}, {"IST", AMBIGUOUS}};
     if (at[0] != ' ' || at[1] < 'A' || at[1] > 'Z' || at[2] == ' ') return at;
 
-    for (size_t i = 0; i < sizeof(zones) / sizeof(zones[0]); i++) {
+    for (size_t i = 0; i < ARRAY_COUNT(zones); i++) {
         const char *end = scan_over(at + 1, zones[i].name);
         if (end == NULL || scan_is_in_word(*end) || *end == '-') continue;
         if (!stamp->has_zone && zones[i].hours != AMBIGUOUS) {

@@ -57,7 +57,7 @@ void log_parse_line(struct log_parser *parser, const char *text);
 bool log_parse_rest(struct log_parser *parser);
 void log_parser_deinit(struct log_parser *parser);
 
-/* ---- records.c. These fill the entry if they return true. ---- */
+/* ---- records.c. Each function fills in the entry if it returns true. ---- */
 
 /* Reads a JSON record of zap, and advances `json` to the end of the object. */
 bool log_read_zap(struct log_entry *entry, struct loose_json *json);
@@ -68,6 +68,7 @@ bool log_read_lettered(struct log_parser *parser, const char *text);
 
 /* ---- unstructured.c ---- */
 
+/* Fills in the entry for a text that is no record, guessing its author and level. */
 void log_read_bare(struct log_entry *entry, const char *program, const char *text);
 /* Removes colours, and undoes what syslog, browsers and word processors do to tabs, spaces and quotes. */
 void log_clean(struct buf *text);

@@ -1,6 +1,6 @@
 #include "tools/logs/log_files.h"
 
-#include "base/arena.h"
+#include "base/array.h"
 #include "base/duration.h"
 #include "base/memory.h"
 #include "tools/logs/log_input.h"
@@ -19,16 +19,16 @@ enum { NESTING_MAX = 8, FOLDER_DEPTH_MAX = 64, NAME_MAX_SIZE = 4096 };
 #define BROKEN_ARCHIVE "the archive is cut off or damaged; the part before that was read"
 
 struct found_file {
-    struct found_file *next;
     const char *path;
-    const char *problem; /* why it cannot be read; or NULL */
+    const char *problem; /* why the file cannot be read; or NULL */
     struct stat status;
 };
 
 struct reading {
     const struct log_sink *sink;
     struct arena *arena;
-    struct found_file *first, **last;
+    struct found_file *files;
+    size_t file_count;
     void *seen; /* tsearch's tree of the files and folders */
     uint64_t done, total;
     bool has_pipe, is_stopped;
@@ -205,10 +205,10 @@ static const char *read_zip(struct reading *reading, struct item archive, struct
         if (name_size > head.size - ZIP_HEADER_SIZE) return BROKEN_ARCHIVE;
 
         char *path = mem_printf("%.*s", (int)name_size, (const char *)head.data + ZIP_HEADER_SIZE);
-        bool is_whole = log_input_skip(input, ZIP_HEADER_SIZE + name_size + le16_at(head, ZIP_EXTRA_SIZE)) &&
-                        read_entry(reading, archive, path,
-                                   is_stored ? log_input_of_part(input, size)
-                                             : log_input_unpack(input, LOG_PACKING_DEFLATE));
+        bool is_whole =
+            log_input_skip(input, ZIP_HEADER_SIZE + name_size + le16_at(head, ZIP_EXTRA_SIZE)) &&
+            read_entry(reading, archive, path,
+                       is_stored ? log_input_of_part(input, size) : log_input_unpack(input, LOG_DEFLATE));
         free(path);
         if (!is_whole) return BROKEN_ARCHIVE;
         if ((flags & ZIP_SIZE_FOLLOWS) != 0 && !skip_zip_sizes(input))
@@ -236,7 +236,7 @@ const char *log_files_why_no_log(struct bytes head)
         {8, "\x08\x04\x10", "it is a write-ahead log, which has data and no messages"},
         {0, "%PDF-", "it is a PDF document: copy the log's text from it"},
     };
-    for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++)
+    for (size_t i = 0; i < ARRAY_COUNT(kinds); i++)
         if (has_at(head, kinds[i].offset, kinds[i].magic)) return kinds[i].problem;
     return log_reader_takes(head) ? NULL : "it is not text";
 }
@@ -265,12 +265,12 @@ static void read_log(const struct reading *reading, struct item item, struct log
     for (struct bytes text; (text = log_input_peek(input, 1)).size > 0;
          (void)log_input_skip(input, text.size))
         log_reader_feed(reader, text);
-    log_reader_finish_with(reader, log_input_problem(input));
+    log_reader_finish(reader, log_input_problem(input));
 }
 
 static void read_packed(struct reading *reading, struct item item, struct log_input *input)
 {
-    struct log_input *unpacked = log_input_unpack(input, log_input_packing(input));
+    struct log_input *unpacked = log_input_unpack(input, log_input_compression(input));
     item.nesting++;
     read_item(reading, item, unpacked);
 
@@ -284,7 +284,7 @@ static void read_packed(struct reading *reading, struct item item, struct log_in
 static void read_item(struct reading *reading, struct item item, struct log_input *input)
 {
     const struct log_sink *sink = reading->sink;
-    bool is_packed = log_input_packing(input) != LOG_PACKING_NONE;
+    bool is_packed = log_input_compression(input) != LOG_UNCOMPRESSED;
     struct bytes head = log_input_peek(input, LOG_FILES_HEAD);
     if (head.size > LOG_FILES_HEAD) head.size = LOG_FILES_HEAD;
 
@@ -348,6 +348,7 @@ static int compare_identity(const void *left, const void *right)
     return (a->st_ino > b->st_ino) - (a->st_ino < b->st_ino);
 }
 
+/* A callback for tdestroy that frees nothing: the keys are in the arena. */
 static void keep_node(void *node)
 {
     (void)node;
@@ -384,6 +385,7 @@ static void find(struct reading *reading, const char *path, int depth)
     const struct log_sink *sink = reading->sink;
     if (depth > 0 && sink->skips != NULL && sink->skips(sink->context, path)) return;
 
+    /* The record is in the arena, because reading->seen keeps a pointer to its status. */
     struct found_file *found = arena_alloc(reading->arena, sizeof(*found));
     *found = (struct found_file){.path = path};
     struct stat *status = &found->status;
@@ -410,8 +412,7 @@ static void find(struct reading *reading, const char *path, int depth)
     } else {
         found->problem = "it is a device, pipe or socket";
     }
-    *reading->last = found;
-    reading->last = &found->next;
+    ARRAY_ADD_IN(reading->arena, reading->files, reading->file_count, *found);
 }
 
 struct error *log_files_read(const char *const *paths, size_t count, const struct log_sink *sink)
@@ -421,12 +422,11 @@ struct error *log_files_read(const char *const *paths, size_t count, const struc
             return error_system(errno, "cannot read %s", paths[i]);
 
     struct reading reading = {.sink = sink, .arena = arena_new()};
-    reading.last = &reading.first;
     for (size_t i = 0; i < count; i++) find(&reading, paths[i], 0);
     tdestroy(reading.seen, keep_node);
 
-    for (const struct found_file *found = reading.first; found != NULL && !reading.is_stopped;
-         found = found->next) {
+    for (size_t i = 0; i < reading.file_count && !reading.is_stopped; i++) {
+        const struct found_file *found = &reading.files[i];
         if (found->problem != NULL)
             report(&reading, found->path, found->problem);
         else

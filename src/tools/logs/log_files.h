@@ -4,7 +4,8 @@
  * to disk. Each file ends in one call of the sink: on_file if it was claimed, or else on_end, whose `problem` says what
  * a file that is no log is instead, and how to convert it. An archive itself only gets on_end if it has a problem.
  *
- * libarchive is not used: it would bring half a dozen further libraries into the static programs, for two headers. */
+ * libarchive is not used: it would bring half a dozen further libraries into the static programs, only to
+ * parse the headers of tar and zip. */
 #ifndef TOOLS_LOGS_LOG_FILES_H
 #define TOOLS_LOGS_LOG_FILES_H
 

@@ -25,7 +25,7 @@ struct log_input {
 
     struct log_input *outer;
     uint64_t left;
-    enum log_packing packing;
+    enum log_compression compression;
     z_stream zlib;
     ZSTD_DStream *zstd;
 
@@ -94,7 +94,8 @@ static void fill_from_zlib(struct log_input *input)
     input->end = LOG_INPUT_WINDOW - zlib->avail_out;
 
     if (status == Z_STREAM_END)
-        input->has_ended = log_input_packing(input->outer) != input->packing || inflateReset(zlib) != Z_OK;
+        input->has_ended =
+            log_input_compression(input->outer) != input->compression || inflateReset(zlib) != Z_OK;
     else if (status == Z_BUF_ERROR)
         end_early(input);
     else if (status != Z_OK)
@@ -114,7 +115,7 @@ static void fill_from_zstd(struct log_input *input)
     if (ZSTD_isError(status))
         end_with(input, DAMAGED);
     else if (status == 0)
-        input->has_ended = log_input_packing(input->outer) != LOG_PACKING_ZSTD;
+        input->has_ended = log_input_compression(input->outer) != LOG_ZSTD;
     else if (packed.size == 0 && to.pos == 0)
         end_early(input);
 }
@@ -130,16 +131,16 @@ struct log_input *log_input_of_part(struct log_input *outer, uint64_t size)
     return input_new((struct log_input){.fill = fill_from_part, .outer = outer, .left = size});
 }
 
-struct log_input *log_input_unpack(struct log_input *outer, enum log_packing packing)
+struct log_input *log_input_unpack(struct log_input *outer, enum log_compression compression)
 {
     enum { WITH_GZIP_HEADER = 16 };
-    bool is_zstd = packing == LOG_PACKING_ZSTD;
+    bool is_zstd = compression == LOG_ZSTD;
     struct log_input *input = input_new((struct log_input){.fill = is_zstd ? fill_from_zstd : fill_from_zlib,
                                                            .outer = outer,
-                                                           .packing = packing});
+                                                           .compression = compression});
 
     if (is_zstd) input->zstd = ZSTD_createDStream();
-    int bits = packing == LOG_PACKING_GZIP ? MAX_WBITS + WITH_GZIP_HEADER : -MAX_WBITS;
+    int bits = compression == LOG_GZIP ? MAX_WBITS + WITH_GZIP_HEADER : -MAX_WBITS;
     if (is_zstd ? input->zstd == NULL : inflateInit2(&input->zlib, bits) != Z_OK)
         end_with(input, strerror(ENOMEM));
     return input;
@@ -176,15 +177,15 @@ bool log_input_skip(struct log_input *input, uint64_t size)
     return true;
 }
 
-enum log_packing log_input_packing(struct log_input *input)
+enum log_compression log_input_compression(struct log_input *input)
 {
     struct bytes head = log_input_peek(input, 4);
-    if (bytes_starts_with(head, BYTES_LITERAL("\x1f\x8b"))) return LOG_PACKING_GZIP;
+    if (bytes_starts_with(head, BYTES_LITERAL("\x1f\x8b"))) return LOG_GZIP;
 
     /* pzstd begins with a frame that is to be skipped. */
     bool is_zstd = bytes_starts_with(head, BYTES_LITERAL("\x28\xb5\x2f\xfd")) ||
                    bytes_starts_with(head, BYTES_LITERAL("\x50\x2a\x4d\x18"));
-    return is_zstd ? LOG_PACKING_ZSTD : LOG_PACKING_NONE;
+    return is_zstd ? LOG_ZSTD : LOG_UNCOMPRESSED;
 }
 
 const char *log_input_problem(const struct log_input *input)

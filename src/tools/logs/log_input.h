@@ -7,20 +7,21 @@
 
 enum { LOG_INPUT_WINDOW = 128 * 1024 };
 
-enum log_packing {
-    LOG_PACKING_NONE,
-    LOG_PACKING_GZIP,
-    LOG_PACKING_ZSTD,
-    LOG_PACKING_DEFLATE, /* without a header, as in zip */
+enum log_compression {
+    LOG_UNCOMPRESSED,
+    LOG_GZIP,
+    LOG_ZSTD,
+    LOG_DEFLATE, /* without a header, as in zip */
 };
 
 struct log_input;
 
 /* Reads from the descriptor's position, and does not close it. `on_read` may be NULL; it returns false to stop. */
 struct log_input *log_input_of_file(int file, bool (*on_read)(void *context, size_t size), void *context);
-/* These two streams borrow `outer`, and consume only their own bytes from it. */
+/* Reads the next `size` bytes of `outer`, which it borrows. */
 struct log_input *log_input_of_part(struct log_input *outer, uint64_t size);
-struct log_input *log_input_unpack(struct log_input *outer, enum log_packing packing);
+/* Decompresses `outer`, which it borrows. Bytes after the compressed data stay in `outer`. */
+struct log_input *log_input_unpack(struct log_input *outer, enum log_compression compression);
 void log_input_free(struct log_input *input);
 
 /* Returns the next bytes without consuming them: at least `least` (up to LOG_INPUT_WINDOW), unless the stream ends.
@@ -29,7 +30,7 @@ struct bytes log_input_peek(struct log_input *input, size_t least);
 /* Consumes `size` bytes. Returns false if the stream ends first. */
 bool log_input_skip(struct log_input *input, uint64_t size);
 /* Detects the compression format from the next bytes. */
-enum log_packing log_input_packing(struct log_input *input);
+enum log_compression log_input_compression(struct log_input *input);
 /* Why the stream has ended early; or NULL. */
 const char *log_input_problem(const struct log_input *input);
 

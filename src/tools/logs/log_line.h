@@ -49,10 +49,12 @@ struct log_summary {
     const char *problem; /* why the file was not read completely, or NULL */
 };
 
+typedef void log_line_fn(void *context, const struct log_line *line);
+
 /* The callbacks that receive what a reader finds. Only on_line is required. */
 struct log_sink {
     void *context;
-    void (*on_line)(void *context, const struct log_line *line);
+    log_line_fn *on_line;
     void (*on_end)(void *context, const struct log_summary *summary); /* after the last line of each file */
     /* Receives the first bytes of each unpacked file. Returning true passes the whole file to on_file instead of
      * parsing it as a log. */

@@ -2,6 +2,7 @@
  * entry may span rows: pieces from a container runtime, wrapped or pretty-printed JSON, or the journal's fields. */
 #include "tools/logs/log_reader.h"
 
+#include "base/array.h"
 #include "base/duration.h"
 #include "base/json_writer.h"
 #include "base/memory.h"
@@ -10,6 +11,7 @@
 #include "tools/logs/scan.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 #include <time.h>
 
 enum {
@@ -29,7 +31,7 @@ struct log_reader {
     struct log_parser parser;
     struct log_clock clock;
 
-    struct buf head;
+    struct buf head; /* the first HEAD_SIZE bytes, held back until the lookahead has read them */
     bool has_begun;
     enum encoding encoding;
     struct buf undecoded, slice;
@@ -47,6 +49,7 @@ struct log_reader {
     struct buf journal; /* the fields of an entry so far, as JSON */
     uint64_t journal_number;
 
+    /* The time and row number of the split line in parser.pieces. */
     struct log_stamp pieces_time;
     uint64_t pieces_number;
 
@@ -174,9 +177,8 @@ static void hold(struct log_reader *reader, const char *row)
 static struct bytes without_cut_mark(const char *row)
 {
     static const char *const marks[] = {">", "...", "…"};
-    size_t size = strlen(row);
-    while (size > 0 && scan_is_blank(row[size - 1])) size--;
-    for (size_t i = 0; i < sizeof(marks) / sizeof(marks[0]); i++)
+    size_t size = bytes_trim_end(bytes_from_string(row), " \t").size;
+    for (size_t i = 0; i < ARRAY_COUNT(marks); i++)
         if (size > strlen(marks[i]) && scan_over(row + size - strlen(marks[i]), marks[i]) != NULL)
             return bytes_of(row, size - strlen(marks[i]));
     return bytes_of(row, size);
@@ -320,14 +322,11 @@ static void take_full_row(struct log_reader *reader)
     buf_consume(&reader->row, reader->is_overlong ? reader->row.size : (size_t)(taken - start));
 }
 
-static void add_to_row(struct log_reader *reader, const char *text, size_t size)
+static void add_to_row(struct log_reader *reader, struct bytes text)
 {
-    while (size > 0 && !reader->is_overlong) {
-        size_t room = LOG_LINE_MAX - reader->row.size, part = size < room ? size : room;
-        buf_append(&reader->row, text, part);
-        text += part;
-        size -= part;
-        if (size > 0) take_full_row(reader);
+    while (text.size > 0 && !reader->is_overlong) {
+        buf_append_bytes(&reader->row, bytes_take(&text, MIN(text.size, LOG_LINE_MAX - reader->row.size)));
+        if (text.size > 0) take_full_row(reader);
     }
 }
 
@@ -418,7 +417,7 @@ static struct bytes take_slice(struct log_reader *reader, struct bytes text)
 
     for (const char *at = buf_string(&reader->slice), *end = at + reader->slice.size; at < end;) {
         size_t length = strcspn(at, "\r\n");
-        add_to_row(reader, at, length);
+        add_to_row(reader, bytes_of(at, length));
         at += length;
         if (at < end) end_row(reader, *at++);
     }
@@ -452,7 +451,7 @@ static void reader_free(struct log_reader *reader)
 {
     struct buf *buffers[] = {&reader->undecoded, &reader->slice,   &reader->row,    &reader->held,
                              &reader->joined,    &reader->journal, &reader->message};
-    for (size_t i = 0; i < sizeof(buffers) / sizeof(buffers[0]); i++) buf_deinit(buffers[i]);
+    for (size_t i = 0; i < ARRAY_COUNT(buffers); i++) buf_deinit(buffers[i]);
     log_parser_deinit(&reader->parser);
     free(reader->file);
     free(reader);
@@ -472,6 +471,7 @@ static void on_lookahead_line(void *context, const struct log_line *line)
     lookahead->lines_with_zone += line->wall != 0 && !line->lacks_zone;
 }
 
+/* Learns from the head of the file through a lookahead, and then reads the head itself. */
 static void begin(struct log_reader *reader)
 {
     struct lookahead lookahead = {.clock = &reader->clock};
@@ -497,16 +497,13 @@ static void begin(struct log_reader *reader)
 void log_reader_feed(struct log_reader *reader, struct bytes text)
 {
     if (!reader->has_begun) {
-        size_t room = HEAD_SIZE - reader->head.size;
-        buf_append(&reader->head, text.data, text.size < room ? text.size : room);
-        if (text.size < room) return;
-        begin(reader);
-        text = bytes_skip(text, room);
+        buf_append_bytes(&reader->head, bytes_take(&text, MIN(text.size, HEAD_SIZE - reader->head.size)));
+        if (reader->head.size == HEAD_SIZE) begin(reader);
     }
     while (text.size > 0) text = take_slice(reader, text);
 }
 
-void log_reader_finish_with(struct log_reader *reader, const char *problem)
+void log_reader_finish(struct log_reader *reader, const char *problem)
 {
     if (!reader->has_begun) begin(reader);
     flush(reader);
@@ -516,7 +513,9 @@ void log_reader_finish_with(struct log_reader *reader, const char *problem)
     reader_free(reader);
 }
 
-void log_reader_finish(struct log_reader *reader)
+void log_read_text(struct bytes text, int64_t modified, log_line_fn *on_line, void *context)
 {
-    log_reader_finish_with(reader, NULL);
+    struct log_reader *reader = log_reader_new("", modified, &(struct log_sink){context, .on_line = on_line});
+    log_reader_feed(reader, text);
+    log_reader_finish(reader, NULL);
 }

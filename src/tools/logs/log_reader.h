@@ -17,10 +17,11 @@ struct log_reader;
 struct log_reader *log_reader_new(const char *file, int64_t modified, const struct log_sink *sink)
     __attribute__((returns_nonnull));
 void log_reader_feed(struct log_reader *reader, struct bytes text);
-/* Passes on the last lines, calls on_end, and frees the reader. */
-void log_reader_finish(struct log_reader *reader);
-/* Like log_reader_finish, and puts `problem`, which may be NULL, into the summary. */
-void log_reader_finish_with(struct log_reader *reader, const char *problem);
+/* Passes on the last lines, calls on_end, and frees the reader. `problem`, which may be NULL, goes into the summary. */
+void log_reader_finish(struct log_reader *reader, const char *problem);
+
+/* Reads a whole text that is in memory. `modified` is as for log_reader_new. */
+void log_read_text(struct bytes text, int64_t modified, log_line_fn *on_line, void *context);
 
 /* Whether a file with these first bytes is text, in UTF-16 or in an encoding that includes ASCII. */
 bool log_reader_takes(struct bytes head);

@@ -2,8 +2,6 @@
 
 #include "base/text.h"
 
-#include <ctype.h>
-
 enum { ESCAPE_SIZE = 6, REPLACEMENT_CHARACTER = 0xfffd };
 
 static const uint8_t *skip_blanks(const uint8_t *at, const uint8_t *end)
@@ -100,12 +98,10 @@ bool loose_json_next(struct loose_json *json)
 /* Reads \uXXXX. */
 static bool read_unit(const uint8_t *at, const uint8_t *end, uint32_t *unit)
 {
+    uint64_t value;
     if (end - at < ESCAPE_SIZE || at[0] != '\\' || at[1] != 'u') return false;
-    *unit = 0;
-    for (int i = 2; i < ESCAPE_SIZE; i++) {
-        if (!isxdigit(at[i])) return false;
-        *unit = *unit * 16 + (uint32_t)(at[i] <= '9' ? at[i] - '0' : (at[i] | ' ') - 'a' + 10);
-    }
+    if (!text_parse_hex(bytes_between(at + 2, at + ESCAPE_SIZE), &value)) return false;
+    *unit = (uint32_t)value;
     return true;
 }
 

@@ -1,6 +1,7 @@
 /* Parses the record formats of logging libraries: zap, capnslog, klog, logrus, and those of raft and gRPC. */
 #include "tools/logs/log_entry.h"
 
+#include "base/array.h"
 #include "base/json_writer.h"
 #include "tools/logs/scan.h"
 
@@ -34,14 +35,14 @@ static const char *skip_level(const char *text)
 {
     static const char *const names[] = {"info",  "warning", "warn",  "error",
                                         "debug", "fatal",   "panic", "dpanic"};
-    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+    for (size_t i = 0; i < ARRAY_COUNT(names); i++)
         if ((*text | ' ') == names[i][0] && strncasecmp(text, names[i], strlen(names[i])) == 0)
             return text + strlen(names[i]);
     return NULL;
 }
 
-static bool take(struct log_entry *entry, const struct log_stamp *stamp, const char *level,
-                 enum log_author author, struct bytes message)
+static bool set_record(struct log_entry *entry, const struct log_stamp *stamp, const char *level,
+                       enum log_author author, struct bytes message)
 {
     entry->kind = LOG_ENTRY_RECORD;
     entry->own = *stamp;
@@ -89,8 +90,8 @@ bool log_read_zap(struct log_entry *entry, struct loose_json *json)
     bool has_other_time =
         stamp.form == LOG_STAMP_NONE && other_time != NULL && log_stamp_read(other_time, &stamp) != NULL;
     bool is_other = (has_other_time && caller.size == 0) || (level == NULL && stamp.form == LOG_STAMP_EPOCH);
-    take(entry, &stamp, level != NULL ? level : "info",
-         is_other ? LOG_AUTHOR_OTHER : author_of(logger, caller), BYTES_EMPTY);
+    set_record(entry, &stamp, level != NULL ? level : "info",
+               is_other ? LOG_AUTHOR_OTHER : author_of(logger, caller), BYTES_EMPTY);
     entry->message = message;
     entry->rest = (const char *)json->at;
     entry->fields = bytes_between(start, entry->rest);
@@ -144,7 +145,7 @@ static bool read_console(struct log_entry *entry, const struct log_stamp *stamp,
                                                                  : first;
     enum log_author author =
         author_of(bytes_between(first, scan_to_blank(first)), bytes_between(first, message));
-    take(entry, stamp, level, author, bytes_from_string(message));
+    set_record(entry, stamp, level, author, bytes_from_string(message));
     split_console(entry, message);
     return true;
 }
@@ -162,8 +163,8 @@ static bool read_capnslog(struct log_entry *entry, const struct log_stamp *stamp
     for (const char *bar = message; entry->rest == NULL && (bar = strstr(bar, " | ")) != NULL; bar++)
         if ((size_t)(bar - message) >= sizeof(next) && scan_over(bar - sizeof(next), next) != NULL)
             entry->rest = bar - sizeof(next);
-    return take(entry, stamp, level, LOG_AUTHOR_MEMBER,
-                entry->rest != NULL ? bytes_between(message, entry->rest) : bytes_from_string(message));
+    return set_record(entry, stamp, level, LOG_AUTHOR_MEMBER,
+                      entry->rest != NULL ? bytes_between(message, entry->rest) : bytes_from_string(message));
 }
 
 /* Reads "TIME INFO: MESSAGE", the format of raft and of newer releases of gRPC. */
@@ -172,7 +173,7 @@ static bool read_go(struct log_entry *entry, const struct log_stamp *stamp, cons
 {
     const char *end = stamp->form == LOG_STAMP_GO ? skip_level(level) : NULL;
     return end != NULL && *end == ':' &&
-           take(entry, stamp, level, author, bytes_from_string(scan_blanks(end + 1)));
+           set_record(entry, stamp, level, author, bytes_from_string(scan_blanks(end + 1)));
 }
 
 bool log_read_timed(struct log_entry *entry, const struct log_stamp *stamp, const char *text)
@@ -191,7 +192,7 @@ static bool read_raft(struct log_entry *entry, const char *text)
     if (at == NULL) return false;
     at = scan_blanks(at);
     return read_go(entry, &stamp, at, LOG_AUTHOR_MEMBER) ||
-           take(entry, &stamp, "panic", LOG_AUTHOR_MEMBER, bytes_from_string(at));
+           set_record(entry, &stamp, "panic", LOG_AUTHOR_MEMBER, bytes_from_string(at));
 }
 
 /* Reads "WARNING: 2020/01/02 03:04:05 MESSAGE". */
@@ -201,10 +202,10 @@ static bool read_grpc(struct log_entry *entry, const char *text)
     const char *at = SCAN_OVER_ANY(text, "INFO: ", "WARNING: ", "ERROR: ", "FATAL: ");
     at = at == NULL ? NULL : log_stamp_read(at, &stamp);
     return at != NULL && stamp.form == LOG_STAMP_GO &&
-           take(entry, &stamp, text, LOG_AUTHOR_OTHER, bytes_from_string(scan_blanks(at)));
+           set_record(entry, &stamp, text, LOG_AUTHOR_OTHER, bytes_from_string(scan_blanks(at)));
 }
 
-/* W0102 03:04:05.678901    12 file.go:34] MESSAGE */
+/* Reads "W0102 03:04:05.678901    12 file.go:34] MESSAGE". */
 static bool read_klog(struct log_entry *entry, const char *text)
 {
     struct log_stamp stamp;
@@ -213,10 +214,11 @@ static bool read_klog(struct log_entry *entry, const char *text)
     if (at == NULL) return false;
 
     at = scan_to_blank(scan_blanks(scan_digits(scan_blanks(at))));
-    return at[-1] == ']' && take(entry, &stamp, text, LOG_AUTHOR_OTHER, bytes_from_string(scan_blanks(at)));
+    return at[-1] == ']' &&
+           set_record(entry, &stamp, text, LOG_AUTHOR_OTHER, bytes_from_string(scan_blanks(at)));
 }
 
-/* WARN[0012] MESSAGE, or with the time in the brackets: logrus on a terminal. */
+/* Reads "WARN[0012] MESSAGE", as logrus writes to a terminal. The brackets may also hold a timestamp. */
 static bool read_logrus_terminal(struct log_entry *entry, const char *text)
 {
     struct log_stamp stamp = {0};
@@ -226,7 +228,7 @@ static bool read_logrus_terminal(struct log_entry *entry, const char *text)
     const char *end = log_stamp_read(at, &stamp);
     if (end == NULL) end = scan_digits(at);
     return *end == ']' &&
-           take(entry, &stamp, text, LOG_AUTHOR_OTHER, bytes_from_string(scan_blanks(end + 1)));
+           set_record(entry, &stamp, text, LOG_AUTHOR_OTHER, bytes_from_string(scan_blanks(end + 1)));
 }
 
 /* Reads the value of NAME=VALUE, and returns its end. */
@@ -240,7 +242,7 @@ static const char *read_logrus_value(const char *at, const char *end, struct loo
     return stop + (*stop == '"');
 }
 
-/* time="TIME" level=fatal msg="MESSAGE" NAME=VALUE... */
+/* Reads `time="TIME" level=fatal msg="MESSAGE" NAME=VALUE...`, and converts the fields to JSON. */
 static bool read_logrus(struct log_parser *parser, const char *text)
 {
     struct log_stamp stamp;
@@ -251,7 +253,7 @@ static bool read_logrus(struct log_parser *parser, const char *text)
     if (at == NULL) return false;
 
     const char *end = strchr(at, 0);
-    take(&parser->entry, &stamp, level, LOG_AUTHOR_OTHER, BYTES_EMPTY);
+    set_record(&parser->entry, &stamp, level, LOG_AUTHOR_OTHER, BYTES_EMPTY);
     at = read_logrus_value(at, end, &parser->entry.message);
 
     struct buf *fields = &parser->fields;

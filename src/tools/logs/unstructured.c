@@ -1,6 +1,7 @@
 /* Classifies lines that are in no log format, by their program or their shape, and cleans up pasted text. */
 #include "tools/logs/log_entry.h"
 
+#include "base/array.h"
 #include "tools/logs/scan.h"
 
 /* Whether the text is what a Go or C program prints as it dies. */
@@ -96,7 +97,7 @@ static size_t find_mangled(const char *at, bool has_curly_json, char *plain)
         size_t size = 2 + strspn(at + 2, "0123456789;:?");
         return size + scan_is_letter(at[size]);
     }
-    for (size_t i = 0; i < sizeof(mangled) / sizeof(mangled[0]); i++) {
+    for (size_t i = 0; i < ARRAY_COUNT(mangled); i++) {
         *plain = mangled[i].plain;
         if (*at == mangled[i].text[0] && strncmp(at, mangled[i].text, strlen(mangled[i].text)) == 0)
             return strlen(mangled[i].text);

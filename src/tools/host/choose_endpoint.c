@@ -6,7 +6,6 @@
 #include <netdb.h>
 #include <poll.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <unistd.h>
@@ -15,15 +14,17 @@
  * stays silent. */
 enum { PROBE_MILLISECONDS = 1000 };
 
+#define NEEDS_SUDO "the settings of the local member need sudo: %s"
+
 /* Returns a connected socket that does not block, or -1. */
 static int connect_to(const struct sockaddr *address, socklen_t size)
 {
-    int line = socket(address->sa_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-    if (line < 0) return -1;
-    struct pollfd ready = {.fd = line, .events = POLLOUT};
-    (void)connect(line, address, size);
-    if (poll(&ready, 1, PROBE_MILLISECONDS) == 1 && ready.revents == POLLOUT) return line;
-    close(line);
+    int stream = socket(address->sa_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+    if (stream < 0) return -1;
+    struct pollfd ready = {.fd = stream, .events = POLLOUT};
+    (void)connect(stream, address, size);
+    if (poll(&ready, 1, PROBE_MILLISECONDS) == 1 && ready.revents == POLLOUT) return stream;
+    close(stream);
     return -1;
 }
 
@@ -34,14 +35,15 @@ static int dial(const struct host_url *url)
         snprintf(address.sun_path, sizeof(address.sun_path), "%s", url->name);
         return connect_to((const struct sockaddr *)&address, sizeof(address));
     }
+
     struct addrinfo *found;
-    int line = -1;
+    int stream = -1;
     if (getaddrinfo(url->name, url->port, &(struct addrinfo){.ai_socktype = SOCK_STREAM}, &found) != 0)
         return -1;
-    for (const struct addrinfo *at = found; at != NULL && line < 0; at = at->ai_next)
-        line = connect_to(at->ai_addr, at->ai_addrlen);
+    for (const struct addrinfo *at = found; at != NULL && stream < 0; at = at->ai_next)
+        stream = connect_to(at->ai_addr, at->ai_addrlen);
     freeaddrinfo(found);
-    return line;
+    return stream;
 }
 
 /* Whether the URL answers HTTP/2 without TLS. */
@@ -50,12 +52,13 @@ static bool answers_plainly(const struct host_url *url)
     enum { FRAME_TYPE = 3, SETTINGS = 4 };
     static const char preface[] = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\4\0\0\0\0\0";
     uint8_t answer[FRAME_TYPE + 1];
-    int line = dial(url);
-    if (line < 0) return false;
-    bool answers = send(line, preface, sizeof(preface) - 1, MSG_NOSIGNAL) > 0 &&
-                   poll(&(struct pollfd){.fd = line, .events = POLLIN}, 1, PROBE_MILLISECONDS) == 1 &&
-                   recv(line, answer, sizeof(answer), 0) == sizeof(answer) && answer[FRAME_TYPE] == SETTINGS;
-    close(line);
+    int stream = dial(url);
+    if (stream < 0) return false;
+    bool answers = send(stream, preface, sizeof(preface) - 1, MSG_NOSIGNAL) > 0 &&
+                   poll(&(struct pollfd){.fd = stream, .events = POLLIN}, 1, PROBE_MILLISECONDS) == 1 &&
+                   recv(stream, answer, sizeof(answer), 0) == sizeof(answer) &&
+                   answer[FRAME_TYPE] == SETTINGS;
+    close(stream);
     return answers;
 }
 
@@ -63,11 +66,11 @@ bool host_find_owner(const char *endpoint, uid_t *user)
 {
     struct arena *arena = arena_new();
     const struct host_url url = host_url_parse(arena, endpoint);
-    int line = url.is_socket || host_is_own(url.name) ? dial(&url) : -1;
+    int stream = url.is_socket || host_is_own(url.name) ? dial(&url) : -1;
     arena_free(arena);
-    if (line < 0) return false;
-    bool is_found = peer_user_of(line, user) == PEER_HERE;
-    close(line);
+    if (stream < 0) return false;
+    bool is_found = peer_user_of(stream, user) == PEER_HERE;
+    close(stream);
     return is_found;
 }
 
@@ -84,25 +87,20 @@ bool host_url_accepts(const char *url)
 {
     struct arena *arena = arena_new();
     const struct host_url parts = host_url_parse(arena, url);
-    int line = dial(&parts);
+    int stream = dial(&parts);
     arena_free(arena);
-    if (line >= 0) close(line);
-    return line >= 0;
+    if (stream >= 0) close(stream);
+    return stream >= 0;
 }
 
 /* ---- The address ---- */
-
-static struct words urls_of(const struct host_member *member, enum host_setting setting, struct arena *arena)
-{
-    return host_split(arena, bytes_from_string(member->settings[setting]), ',');
-}
 
 /* Adds the addresses of the member's container: the kernel lists each before the words "/32 host LOCAL". */
 static void add_container_names(const struct host *host, const struct host_member *member,
                                 struct arena *arena, struct words *names)
 {
     const char *path = arena_printf(arena, "%s/proc/%d/net/fib_trie", host->root, member->pid);
-    struct words lines = host_split(arena, host_read(arena, path), '\n');
+    struct words lines = host_read_lines(arena, path);
     for (size_t i = 1; i < lines.count; i++) {
         const char *blank = strrchr(word_string(&lines, i - 1), ' ');
         if (blank != NULL && strcmp(word_string(&lines, i), "/32 host LOCAL") == 0)
@@ -114,7 +112,7 @@ static void add_container_names(const struct host *host, const struct host_membe
 static struct words names_of(const struct host *host, const struct host_member *member, struct arena *arena,
                              const struct host_url *port)
 {
-    struct words names = {0}, advertised = urls_of(member, HOST_ADVERTISE_URLS, arena);
+    struct words names = {0}, advertised = host_setting_list(member, HOST_ADVERTISE_URLS, arena);
     bool is_wildcard = host_is_wildcard(port->name);
     if (is_wildcard && member->has_own_network) add_container_names(host, member, arena, &names);
     if (is_wildcard || strcmp(port->name, "localhost") == 0)
@@ -122,12 +120,14 @@ static struct words names_of(const struct host *host, const struct host_member *
     if (!is_wildcard) words_add(&names, arena, bytes_from_string(port->name));
     if (is_wildcard || strcmp(port->name, "127.0.0.1") == 0)
         words_add(&names, arena, BYTES_LITERAL("localhost"));
+
     for (size_t i = 0; i < advertised.count && (is_wildcard || !host_is_loopback(port->name)); i++) {
         struct host_url url = host_url_parse(arena, word_string(&advertised, i));
         if (!url.is_socket && strcmp(url.port, port->port) == 0)
             words_add(&names, arena, bytes_from_string(url.name));
     }
     if (!is_wildcard || member->has_own_network) return names;
+
     host_add_own_names(arena, &names);
     /* Try even a wildcard address: it reaches this host, and the certificate of --auto-tls lists nothing else. */
     if (port->name[0] != 0) words_add(&names, arena, bytes_from_string(port->name));
@@ -139,7 +139,7 @@ static struct words names_of(const struct host *host, const struct host_member *
 static bool find_url(const struct host *host, const struct host_member *member, struct arena *arena,
                      enum host_setting urls, bool exactly, struct host_url *url)
 {
-    struct words listened = urls_of(member, urls, arena);
+    struct words listened = host_setting_list(member, urls, arena);
     for (size_t i = 0; i < listened.count; i++) {
         *url = host_url_parse(arena, word_string(&listened, i));
         if (url->is_socket && url->name[0] == '/') return true;
@@ -164,6 +164,7 @@ void host_set_metrics_endpoints(const char *root, struct model *model)
     host_scan(&host);
     for (size_t i = 0; i < host.count; i++)
         is_needed |= !host.members[i].is_untrusted && host.members[i].settings[HOST_HTTP_URLS][0] != 0;
+
     for (size_t i = 0; is_needed && i < model->member_count; i++) {
         struct model_member *row = model->members[i];
         const struct host_member *member = host_member_at(&host, row->endpoint, "", "");
@@ -172,50 +173,38 @@ void host_set_metrics_endpoints(const char *root, struct model *model)
             find_url(&host, member, arena, HOST_METRICS_URLS, true, &url))
             snprintf(row->metrics_endpoint, sizeof(row->metrics_endpoint), "%s", host_url_text(arena, &url));
     }
+
     host_deinit(&host);
     arena_free(arena);
 }
 
 /* ---- The member ---- */
 
-/* Whether the member listens at the default endpoint, with TLS or without. */
-static bool listens_at(const struct host_member *member, struct arena *arena, const struct host_url *usual,
-                       bool is_secure)
+enum scheme { PLAIN = 1 << 0, SECURE = 1 << 1 };
+
+/* Returns the schemes with which the member listens at the default endpoint; 0 if it does not listen there. */
+static unsigned schemes_at(const struct host_member *member, struct arena *arena,
+                           const struct host_url *usual)
 {
-    struct words urls = urls_of(member, HOST_LISTEN_URLS, arena);
+    unsigned schemes = 0;
+    struct words urls = host_setting_list(member, HOST_LISTEN_URLS, arena);
     for (size_t i = 0; i < urls.count && !member->has_own_network; i++) {
         struct host_url url = host_url_parse(arena, word_string(&urls, i));
         bool is_there = host_is_wildcard(url.name) || strcmp(url.name, usual->name) == 0 ||
                         strcmp(url.name, "localhost") == 0;
-        if (is_there && strcmp(url.port, usual->port) == 0 && url.is_secure == is_secure) return true;
+        if (is_there && strcmp(url.port, usual->port) == 0) schemes |= url.is_secure ? SECURE : PLAIN;
     }
-    return false;
+    return schemes;
 }
 
 /* Whether two members share an entry of --initial-cluster. The lists need not be equal, because a member that was
  * added later has a longer one. */
 static bool are_peers(const struct host_member *a, const struct host_member *b, struct arena *arena)
 {
-    struct words ours = urls_of(a, HOST_INITIAL_CLUSTER, arena),
-                 theirs = urls_of(b, HOST_INITIAL_CLUSTER, arena);
+    struct words ours = host_setting_list(a, HOST_INITIAL_CLUSTER, arena),
+                 theirs = host_setting_list(b, HOST_INITIAL_CLUSTER, arena);
     for (size_t i = 0; i < ours.count; i++)
-        for (size_t k = 0; k < theirs.count; k++)
-            if (bytes_equal(ours.items[i], theirs.items[k])) return true;
-    return false;
-}
-
-/* Whether the process holds any flock. /proc/locks lists a lock as "1: FLOCK ADVISORY WRITE PID ...". The line of a
- * waiting process has an extra "->", and so does not match. */
-static bool holds_lock(const struct host *host, struct arena *arena, int pid)
-{
-    enum { KIND = 1, PID = 4 };
-    struct words lines = host_split(arena, host_read(arena, host_path(host, arena, "/proc/locks")), '\n');
-    for (size_t i = 0; i < lines.count; i++) {
-        struct words fields = host_split(arena, lines.items[i], ' ');
-        if (fields.count > PID && strcmp(word_string(&fields, KIND), "FLOCK") == 0 &&
-            strtol(word_string(&fields, PID), NULL, 10) == pid)
-            return true;
-    }
+        if (host_has_word(&theirs, word_string(&ours, i))) return true;
     return false;
 }
 
@@ -225,8 +214,8 @@ static bool locks_out(const struct host *host, struct arena *arena, const struct
 {
     const char *directory = owner->settings[HOST_DATA_DIR];
     return owner != second && second->pid != 0 && directory[0] != 0 &&
-           strcmp(directory, second->settings[HOST_DATA_DIR]) == 0 && holds_lock(host, arena, owner->pid) &&
-           !holds_lock(host, arena, second->pid);
+           strcmp(directory, second->settings[HOST_DATA_DIR]) == 0 &&
+           host_holds_lock(host, arena, owner->pid) && !host_holds_lock(host, arena, second->pid);
 }
 
 static bool is_locked_out(const struct host *host, struct arena *arena, const struct host_member *member)
@@ -247,7 +236,7 @@ static const struct host_member *pick(const struct host *host, struct arena *are
     for (size_t i = 0; i < host->count && host->members[i].pid != 0; i++) {
         const struct host_member *member = &host->members[i];
         if (member->is_untrusted && !host->members[0].is_untrusted) break;
-        if (listens_at(member, arena, usual, true) || listens_at(member, arena, usual, false)) return member;
+        if (schemes_at(member, arena, usual) != 0) return member;
         if (member == first || member->has_own_network > first->has_own_network) continue;
         if (is_locked_out(host, arena, member)) continue;
         bool is_nearer = member->has_own_network < first->has_own_network;
@@ -260,69 +249,58 @@ static const struct host_member *pick(const struct host *host, struct arena *are
 static const char *list_choices(const struct host *host, struct arena *arena)
 {
     struct buf text = {0};
+    buf_append_string(&text, "several members run on this host; choose with --endpoints: ");
     for (size_t i = 0; i < host->count && host->members[i].pid != 0; i++)
         buf_printf(&text, "%s%s at %s", i > 0 ? "; " : "", host->members[i].settings[HOST_NAME],
                    host->members[i].settings[HOST_LISTEN_URLS]);
-    const char *note = arena_printf(arena, "several members run on this host; choose with --endpoints: %s",
-                                    buf_string(&text));
-    buf_deinit(&text);
-    return note;
+    return arena_take_text(arena, &text);
 }
 
-static void describe(const struct host *host, const struct host_member *member, struct arena *arena,
-                     struct host_access *access)
+/* Finds the member's endpoint and certificates. Returns the note for the user. */
+static const char *find_access(const struct host *host, const struct host_member *member, struct arena *arena,
+                               struct host_access *access)
 {
-    const char *name = member->settings[HOST_NAME], *denied = member->denied[0] != 0 ? member->denied : NULL;
+    if (member->denied[0] != 0) return arena_printf(arena, NEEDS_SUDO, member->denied);
+    if (host_setting_is_lost(member, HOST_LISTEN_URLS)) return arena_strdup(arena, member->config_error);
+
+    const char *title = arena_printf(arena, "local member %s", member->settings[HOST_NAME]);
     struct host_url url;
-    if (denied != NULL) {
-        access->note = arena_printf(arena, "the settings of the local member need sudo: %s", denied);
-        return;
-    }
-    if (host_setting_is_lost(member, HOST_LISTEN_URLS)) {
-        access->note = arena_printf(arena, "%s", member->config_error);
-        return;
-    }
+    bool has_url = find_url(host, member, arena, HOST_LISTEN_URLS, true, &url) ||
+                   find_url(host, member, arena, HOST_LISTEN_URLS, false, &url);
+    if (!has_url && member->has_own_network && member->pid != 0)
+        return arena_printf(arena, "the %s has a network of its own: run this after nsenter -n -t %d", title,
+                            member->pid);
+    if (!has_url)
+        return arena_printf(arena, "the %s (%s) listens at no address of this host: %s", title,
+                            member->origin, member->settings[HOST_LISTEN_URLS]);
 
-    if (!find_url(host, member, arena, HOST_LISTEN_URLS, true, &url) &&
-        !find_url(host, member, arena, HOST_LISTEN_URLS, false, &url)) {
-        access->note =
-            member->has_own_network && member->pid != 0
-                ? arena_printf(
-                      arena, "the local member %s has a network of its own: run this after nsenter -n -t %d",
-                      name, member->pid)
-                : arena_printf(arena, "the local member %s (%s) " HOST_NO_ADDRESS ": %s", name,
-                               member->origin, member->settings[HOST_LISTEN_URLS]);
-        return;
-    }
-
+    const char *denied = url.is_secure ? host_find_credentials(member, arena, access) : NULL;
     access->endpoint = host_url_text(arena, &url);
     access->member = member;
-    if (url.is_secure) denied = host_find_credentials(member, arena, access);
+    access->ca = arena_strdup(arena, access->ca);
+    access->cert = arena_strdup(arena, access->cert);
+    access->key = arena_strdup(arena, access->key);
 
-    bool lacks = url.is_secure && host_wants_certificate(member) && access->cert[0] == 0;
-    const char *taken = arena_printf(arena, "local member %s at %s", name, access->endpoint);
-    access->is_complete = denied == NULL && !lacks;
-    access->note = denied != NULL ? arena_printf(arena, "%s needs sudo to read %s", taken, denied)
-                   : lacks
-                       ? arena_printf(arena, "%s wants a client certificate: give --cert and --key (from %s)",
-                                      taken, member->origin)
-                       : arena_printf(arena, "%s%s%s (from %s)", taken, access->cert[0] != 0 ? " with " : "",
-                                      access->cert, member->origin);
+    title = arena_printf(arena, "%s at %s", title, access->endpoint);
+    if (denied != NULL) return arena_printf(arena, "%s needs sudo to read %s", title, denied);
+    if (url.is_secure && host_wants_certificate(member) && access->cert[0] == 0)
+        return arena_printf(arena, "%s wants a client certificate: give --cert and --key (from %s)", title,
+                            member->origin);
 
-    access->ca = arena_printf(arena, "%s", access->ca);
-    access->cert = arena_printf(arena, "%s", access->cert);
-    access->key = arena_printf(arena, "%s", access->key);
+    access->is_complete = true;
+    return arena_printf(arena, "%s%s%s (from %s)", title, access->cert[0] != 0 ? " with " : "", access->cert,
+                        member->origin);
 }
 
-/* Returns a static pod that cannot run because the chosen member holds its port, or NULL. That happens when an etcd
+/* Returns a stopped static pod that needs the default endpoint, or NULL. Another member may hold that port if an etcd
  * package is installed on a Kubernetes node. */
-static const struct host_member *displaced_pod(const struct host *host, const struct host_member *chosen,
-                                               struct arena *arena, const struct host_url *usual)
+static const struct host_member *displaced_pod(const struct host *host, struct arena *arena,
+                                               const struct host_url *usual)
 {
-    if (!listens_at(chosen, arena, usual, false) && !listens_at(chosen, arena, usual, true)) return NULL;
     for (size_t i = 0; i < host->count; i++) {
         const struct host_member *member = &host->members[i];
-        if (member->is_pod && member->pid == 0 && listens_at(member, arena, usual, true)) return member;
+        if (member->is_pod && member->pid == 0 && (schemes_at(member, arena, usual) & SECURE) != 0)
+            return member;
     }
     return NULL;
 }
@@ -336,20 +314,20 @@ bool host_choose(const struct host *host, const char *default_endpoint, bool ins
 
     const struct host_member *member = host->count == 0 ? NULL : pick(host, arena, &usual);
     bool is_known = member != NULL && member->pid != 0 && member->denied[0] == 0;
-    bool is_plain = is_known && listens_at(member, arena, &usual, false);
-    bool is_secure = is_known && listens_at(member, arena, &usual, true);
-    const struct host_member *displaced = is_known ? displaced_pod(host, member, arena, &usual) : NULL;
-    if (!insists && displaced == NULL && (is_plain || (!is_secure && answers_plainly(&usual)))) return false;
+    unsigned schemes = is_known ? schemes_at(member, arena, &usual) : 0;
+    const struct host_member *displaced = schemes != 0 ? displaced_pod(host, arena, &usual) : NULL;
+    if (!insists && displaced == NULL && (schemes == 0 ? answers_plainly(&usual) : (schemes & PLAIN) != 0))
+        return false;
 
     bool none_runs = host->count == 0 || host->members[0].pid == 0;
     if (none_runs && host->config_error != NULL && (member == NULL || !member->is_pod))
-        access->note = arena_printf(arena, "%s", host->config_error);
+        access->note = arena_strdup(arena, host->config_error);
     else if (none_runs && host->denied != NULL)
-        access->note = arena_printf(arena, "the settings of the local member need sudo: %s", host->denied);
+        access->note = arena_printf(arena, NEEDS_SUDO, host->denied);
     else if (member == NULL)
         access->note = list_choices(host, arena);
     else
-        describe(host, member, arena, access);
+        access->note = find_access(host, member, arena, access);
 
     for (size_t i = 0; is_known && i < host->count; i++)
         if (locks_out(host, arena, member, &host->members[i]))

@@ -5,7 +5,6 @@
 
 #include <ctype.h>
 #include <errno.h>
-#include <sys/stat.h>
 #include <sys/un.h>
 
 #define CLIENT_TLS "client-transport-security"
@@ -55,130 +54,10 @@ bool host_setting_is_lost(const struct host_member *member, enum host_setting se
     return member->config_error[0] != 0 && strcmp(member->settings[setting], settings[setting].initial) == 0;
 }
 
-/* ---- Commands ---- */
-
-static bool is_one_of(const char *word, const char *const *names)
+struct words host_setting_list(const struct host_member *member, enum host_setting setting,
+                               struct arena *arena)
 {
-    while (*names != NULL && strcmp(*names, word) != 0) names++;
-    return *names != NULL;
-}
-
-/* Matches "etcd", also with a version behind it, or a short --program-prefix such as "c-" before it. */
-bool host_is_server(const char *program)
-{
-    const char *name = path_base_name(program), *at = strstr(name, "etcd");
-    if (at == NULL || at - name > 2) return false;
-    at += strlen("etcd");
-    at += strspn(at, "-_:");
-    return at[0] == 0 || isdigit((unsigned char)at[at[0] == 'v']) || strcmp(at, "latest") == 0;
-}
-
-static struct words words_after(const struct words *words, size_t index)
-{
-    return (struct words){words->items + index + 1, words->count - index - 1};
-}
-
-static void add_volume(struct launch *launch, struct arena *arena, const char *volume)
-{
-    struct words parts = host_split(arena, bytes_from_string(volume), ':');
-    if (parts.count < 2) return;
-    words_add(&launch->mounts, arena, parts.items[1]);
-    words_add(&launch->mounts, arena, parts.items[0].data[0] == '/' ? parts.items[0] : BYTES_EMPTY);
-}
-
-/* Handles "type=bind,source=/a,target=/b". */
-static void add_mount(struct launch *launch, struct arena *arena, const char *mount)
-{
-    static const char *const sources[] = {"source", "src", NULL};
-    static const char *const targets[] = {"target", "destination", "dst", NULL};
-    const char *source = "", *target = "";
-    struct words fields = host_split(arena, bytes_from_string(mount), ',');
-    for (size_t i = 0; i < fields.count; i++) {
-        struct words pair = host_split(arena, fields.items[i], '=');
-        if (pair.count != 2) continue;
-        if (is_one_of(word_string(&pair, 0), sources)) source = word_string(&pair, 1);
-        if (is_one_of(word_string(&pair, 0), targets)) target = word_string(&pair, 1);
-    }
-    add_volume(launch, arena, arena_printf(arena, "%s:%s", source, target));
-}
-
-/* Handles `docker run [OPTIONS] IMAGE [PROGRAM] ARGUMENTS`. */
-static bool take_container(struct launch *launch, struct arena *arena, const struct words *command)
-{
-    static const char *const switches[] = {"--rm", "-d",           "--detach",  "-i",     "-t",
-                                           "-it",  "--privileged", "--replace", "--init", "--read-only",
-                                           NULL};
-    size_t at = 2;
-    if (command->count < 3 || strcmp(word_string(command, 1), "run") != 0) return false;
-
-    for (; at < command->count && word_string(command, at)[0] == '-'; at++) {
-        const char *option = word_string(command, at), *value = strchr(option, '=');
-        if (is_one_of(option, switches)) continue;
-        /* An option followed by another option takes no value. A negative number is a value, though. */
-        const char *next = at + 1 < command->count ? word_string(command, at + 1) : "";
-        if (value == NULL && next[0] == '-' && !isdigit((unsigned char)next[1])) continue;
-        if (value == NULL && ++at == command->count) return false;
-        value = value != NULL ? value + 1 : word_string(command, at);
-        if (string_starts_with(option, "-v") || string_starts_with(option, "--volume"))
-            add_volume(launch, arena, value);
-        else if (string_starts_with(option, "--mount"))
-            add_mount(launch, arena, value);
-        else if (string_starts_with(option, "--env-file"))
-            words_add(&launch->variable_files, arena, bytes_from_string(value));
-        else if (string_starts_with(option, "-e") || string_starts_with(option, "--env"))
-            words_add(&launch->variables, arena, bytes_from_string(value));
-    }
-
-    if (at == command->count) return false;
-    bool names_program = at + 1 < command->count && word_string(command, at + 1)[0] != '-';
-    launch->is_contained = true;
-    launch->arguments = words_after(command, at + names_program);
-    return host_is_server(word_string(command, at + names_program));
-}
-
-static bool take_simple_command(struct launch *launch, struct arena *arena, const struct words *command)
-{
-    static const char *const wrappers[] = {"exec",    "env",     "nice",  "ionice", "chrt",
-                                           "taskset", "numactl", "nohup", NULL};
-    static const char *const runtimes[] = {"docker", "podman", "nerdctl", NULL};
-    bool is_wrapped = false;
-
-    for (size_t i = 0; i < command->count; i++) {
-        const char *word = word_string(command, i);
-        struct words rest = {command->items + i, command->count - i};
-        if (word[0] != '-' && strchr(word, '=') != NULL) {
-            words_add(&launch->variables, arena, command->items[i]);
-        } else if (i == 0 && rest.count > 1 && (strcmp(word, ".") == 0 || strcmp(word, "source") == 0)) {
-            words_add(&launch->variable_files, arena, rest.items[1]);
-            return false;
-        } else if (host_is_server(word)) {
-            launch->arguments = words_after(command, i);
-            return true;
-        } else if (is_one_of(path_base_name(word), runtimes)) {
-            return take_container(launch, arena, &rest);
-        } else if (is_one_of(path_base_name(word), wrappers) || strcmp(word, "export") == 0) {
-            is_wrapped = true;
-        } else if (!is_wrapped) {
-            return false;
-        }
-    }
-    return false;
-}
-
-bool launch_take_command(struct launch *launch, struct arena *arena, const struct words *command)
-{
-    static const char *const shells[] = {"sh", "bash", "dash", "ash", NULL};
-    if (command->count < 3 || !is_one_of(path_base_name(word_string(command, 0)), shells))
-        return take_simple_command(launch, arena, command);
-    struct words script = {0};
-    host_split_command(arena, word_string(command, command->count - 1), SYNTAX_SHELL, &launch->variables,
-                       &script);
-    for (size_t start = 0, end = 0; end < script.count; start = ++end) {
-        while (end < script.count && strcmp(word_string(&script, end), ";") != 0) end++;
-        if (take_simple_command(launch, arena, &(struct words){script.items + start, end - start}))
-            return true;
-    }
-    return false;
+    return host_split(arena, bytes_from_string(member->settings[setting]), ',');
 }
 
 /* ---- Paths ---- */
@@ -189,8 +68,7 @@ static const char *follow_mounts(const struct launch *launch, struct arena *aren
     const char *outside = "";
     size_t longest = 0;
     for (size_t i = 0; i + 1 < launch->mounts.count; i += 2) {
-        struct bytes inside = launch->mounts.items[i];
-        while (inside.size > 0 && inside.data[inside.size - 1] == '/') inside.size--;
+        struct bytes inside = bytes_trim_end(launch->mounts.items[i], "/");
         if (inside.size < longest || !bytes_starts_with(bytes_from_string(path), inside)) continue;
         if (path[inside.size] != 0 && path[inside.size] != '/') continue;
         longest = inside.size;
@@ -201,20 +79,13 @@ static const char *follow_mounts(const struct launch *launch, struct arena *aren
     return arena_printf(arena, "%.*s%s", (int)(size - (outside[size - 1] == '/')), outside, path + longest);
 }
 
-static bool is_file(const char *path, const struct stat *wanted)
-{
-    struct stat status;
-    return path != NULL && stat(path, &status) == 0 && status.st_dev == wanted->st_dev &&
-           status.st_ino == wanted->st_ino;
-}
-
-/* Returns the path under which this program can open the member's `path`, or "". /proc/PID/root is the last resort,
- * because it disappears with the process. */
+/* Returns the path under which this program can open the member's `path`, or "". Accepts NULL. /proc/PID/root is the
+ * last resort, because it disappears with the process. */
 static const char *translate(const struct launch *launch, const struct host *host,
                              const struct host_member *member, const char *path)
 {
     struct arena *arena = member->arena;
-    if (path[0] == 0 || (path[0] != '/' && launch->directory == NULL)) return "";
+    if (!string_is_set(path) || (path[0] != '/' && launch->directory == NULL)) return "";
 
     while (string_starts_with(path, "./")) path += 2;
     if (path[0] != '/')
@@ -230,35 +101,36 @@ static const char *translate(const struct launch *launch, const struct host *hos
     const char *through = arena_printf(arena, "%s%s", launch->process_root, path);
     /* Check as the member's user, who may be able to reach a volume only through /proc/PID/root. */
     struct host_saved_user saved = host_drop_privileges(&member->user);
-    const char *found = stat(through, &seen) != 0 ? (mounted == NULL ? through : mounted)
-                        : is_file(direct, &seen)  ? direct
-                        : is_file(mounted, &seen) ? mounted
-                                                  : through;
+    const char *found = stat(through, &seen) != 0           ? (mounted == NULL ? through : mounted)
+                        : host_is_same_file(direct, &seen)  ? direct
+                        : host_is_same_file(mounted, &seen) ? mounted
+                                                            : through;
     host_restore_privileges(&saved);
     return found;
 }
 
 /* ---- Settings ---- */
 
-/* Returns the value of the setting's flag, or else of its ETCD_ variable. Returns NULL if neither is set. */
-static const char *given_value(const struct launch *launch, struct arena *arena,
-                               const struct setting *setting)
+/* Returns the value of a flag, or else of its ETCD_ variable. Returns "" if neither is set. */
+static const char *given_value(const struct launch *launch, struct arena *arena, const char *flag,
+                               bool is_bool)
 {
-    char *variable = arena_printf(arena, "ETCD_%s", setting->flag);
+    char *variable = arena_printf(arena, "ETCD_%s", flag);
     for (char *at = variable; *at != 0; at++) *at = *at == '-' ? '_' : (char)toupper((unsigned char)*at);
     const char *value = host_variable(&launch->variables, variable);
+
     for (size_t i = 0; i < launch->arguments.count; i++) {
         const char *word = word_string(&launch->arguments, i);
-        if (word[0] != '-' || !string_starts_with(word + 1 + (word[1] == '-'), setting->flag)) continue;
-        const char *end = word + 1 + (word[1] == '-') + strlen(setting->flag);
+        if (word[0] != '-' || !string_starts_with(word + 1 + (word[1] == '-'), flag)) continue;
+        const char *end = word + 1 + (word[1] == '-') + strlen(flag);
         if (*end == '=')
             value = end + 1;
-        else if (*end == 0 && setting->kind == KIND_BOOL)
+        else if (*end == 0 && is_bool)
             value = "true";
         else if (*end == 0 && i + 1 < launch->arguments.count)
             value = word_string(&launch->arguments, ++i);
     }
-    return value;
+    return value == NULL ? "" : value;
 }
 
 static const char *file_value(const struct document_value *file, struct arena *arena,
@@ -276,12 +148,11 @@ static const char *file_value(const struct document_value *file, struct arena *a
 
 static void find_log_file(const struct launch *launch, const struct host *host, struct host_member *member)
 {
-    static const char *const streams[] = {"default", "stderr", "stdout", "systemd/journal", NULL};
-    struct words outputs =
-        host_split(member->arena, bytes_from_string(member->settings[HOST_LOG_OUTPUTS]), ',');
+    static const char streams[] = "default,stderr,stdout,systemd/journal";
+    struct words outputs = host_setting_list(member, HOST_LOG_OUTPUTS, member->arena);
     for (size_t i = 0; i < outputs.count; i++) {
         const char *output = word_string(&outputs, i);
-        if (is_one_of(output, streams) || string_starts_with(output, "/dev/")) continue;
+        if (comma_list_has(streams, output) || string_starts_with(output, "/dev/")) continue;
         const char *path = translate(launch, host, member, output);
         if (path[0] == 0) continue;
         member->log_file = path;
@@ -294,7 +165,7 @@ static const char *translate_sockets(const struct launch *launch, const struct h
                                      const struct host_member *member)
 {
     struct arena *arena = member->arena;
-    struct words urls = host_split(arena, bytes_from_string(member->settings[HOST_LISTEN_URLS]), ',');
+    struct words urls = host_setting_list(member, HOST_LISTEN_URLS, arena);
     struct buf all = {0};
     for (size_t i = 0; i < urls.count; i++) {
         struct host_url url = host_url_parse(arena, word_string(&urls, i));
@@ -331,24 +202,17 @@ struct host_member launch_new_member(const char *origin)
     return member;
 }
 
-static const char *variable_path(const struct launch *launch, const struct host *host,
-                                 const struct host_member *member, const char *name)
-{
-    const char *path = host_variable(&launch->variables, name);
-    return path == NULL ? "" : translate(launch, host, member, path);
-}
-
 bool launch_describe(const struct launch *launch, const struct host *host, struct host_member *member)
 {
-    static const char *const others[] = {"--version", "-version", "--help", "-h", NULL};
+    static const char help_flags[] = "--version,-version,--help,-h";
     struct arena *arena = member->arena;
     const char *first = launch->arguments.count > 0 ? word_string(&launch->arguments, 0) : "-";
-    if ((first[0] != '-' && strchr(first, '>') == NULL) || is_one_of(first, others)) return false;
+    if ((first[0] != '-' && strchr(first, '>') == NULL) || comma_list_has(help_flags, first)) return false;
 
     /* With --config-file, etcd ignores all flags and variables. */
-    const char *named = given_value(launch, arena, &settings[HOST_CONFIG_FILE]);
-    bool has_file = named != NULL && named[0] != 0;
-    const char *path = has_file ? translate(launch, host, member, named) : "";
+    const char *named = given_value(launch, arena, settings[HOST_CONFIG_FILE].flag, false);
+    bool has_file = named[0] != 0;
+    const char *path = translate(launch, host, member, named);
     const struct document_value *file =
         has_file ? host_read_yaml(arena, host_member_open(member, path)) : NULL;
     if (has_file && file == NULL && errno == EPERM) return false;
@@ -360,8 +224,9 @@ bool launch_describe(const struct launch *launch, const struct host *host, struc
 
     for (size_t i = 0; i < HOST_CONFIG_FILE; i++) {
         const struct setting *setting = &settings[i];
-        const char *value = has_file ? file_value(file, arena, setting) : given_value(launch, arena, setting);
-        if (value == NULL || value[0] == 0) value = setting->initial;
+        const char *value = has_file ? file_value(file, arena, setting)
+                                     : given_value(launch, arena, setting->flag, setting->kind == KIND_BOOL);
+        if (value[0] == 0) value = setting->initial;
         if (i == HOST_DATA_DIR && value[0] == 0 && (!has_file || file != NULL))
             value = arena_printf(arena, "%s.etcd", member->settings[HOST_NAME]);
         member->settings[i] =
@@ -370,16 +235,10 @@ bool launch_describe(const struct launch *launch, const struct host *host, struc
 
     member->settings[HOST_CONFIG_FILE] = path;
     member->settings[HOST_LISTEN_URLS] = translate_sockets(launch, host, member);
-    member->client_cert = variable_path(launch, host, member, "ETCDCTL_CERT");
-    member->client_key = variable_path(launch, host, member, "ETCDCTL_KEY");
+    member->client_cert = translate(launch, host, member, host_variable(&launch->variables, "ETCDCTL_CERT"));
+    member->client_key = translate(launch, host, member, host_variable(&launch->variables, "ETCDCTL_KEY"));
     find_log_file(launch, host, member);
     return true;
-}
-
-static const char *flag_text(const struct launch *launch, struct arena *arena, const char *flag)
-{
-    const char *value = given_value(launch, arena, &(struct setting){.flag = flag});
-    return value == NULL ? "" : value;
 }
 
 struct host_api_server launch_describe_api_server(const struct launch *launch, const struct host *host,
@@ -387,9 +246,10 @@ struct host_api_server launch_describe_api_server(const struct launch *launch, c
 {
     struct arena *arena = service->arena;
     return (struct host_api_server){
-        .endpoints = host_split(arena, bytes_from_string(flag_text(launch, arena, "etcd-servers")), ','),
-        .ca = translate(launch, host, service, flag_text(launch, arena, "etcd-cafile")),
-        .cert = translate(launch, host, service, flag_text(launch, arena, "etcd-certfile")),
-        .key = translate(launch, host, service, flag_text(launch, arena, "etcd-keyfile")),
+        .endpoints =
+            host_split(arena, bytes_from_string(given_value(launch, arena, "etcd-servers", false)), ','),
+        .ca = translate(launch, host, service, given_value(launch, arena, "etcd-cafile", false)),
+        .cert = translate(launch, host, service, given_value(launch, arena, "etcd-certfile", false)),
+        .key = translate(launch, host, service, given_value(launch, arena, "etcd-keyfile", false)),
         .unit = service->unit};
 }
