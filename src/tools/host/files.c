@@ -4,7 +4,6 @@
 #include "base/cstring.h"
 #include "base/duration.h"
 #include "base/memory.h"
-#include "base/shell_word.h"
 #include "net/loop.h"
 
 #include <errno.h>
@@ -39,13 +38,6 @@ bool host_has_word(const struct words *words, const char *word)
     for (size_t i = 0; i < words->count; i++)
         if (strcmp(word_string(words, i), word) == 0) return true;
     return false;
-}
-
-const char *host_shell_word(struct arena *arena, const char *text)
-{
-    struct buf word = {0};
-    shell_word_append(&word, text);
-    return arena_take_text(arena, &word);
 }
 
 const char *host_path(const struct host *host, struct arena *arena, const char *path)

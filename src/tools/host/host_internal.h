@@ -68,8 +68,6 @@ bool host_journal_stream(const struct host *host, const char *const *arguments, 
 /* Splits the text at the separator, trims each part, and drops the empty ones. */
 struct words host_split(struct arena *arena, struct bytes text, char separator);
 bool host_has_word(const struct words *words, const char *word);
-/* Returns the text as one shell word, quoted if necessary. */
-const char *host_shell_word(struct arena *arena, const char *text);
 
 /* ---- member_log.c ---- */
 

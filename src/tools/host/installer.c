@@ -1,5 +1,6 @@
 #include "tools/host/installer.h"
 
+#include "base/arena_text.h"
 #include "base/array.h"
 #include "base/cstring.h"
 #include "base/shell_word.h"
@@ -74,7 +75,7 @@ enum host_installer installer_of(const struct host_member *member)
 
 const char *installer_path(const struct host *host, const char *path, struct arena *arena)
 {
-    return host_shell_word(arena, host_plain_path(host, path));
+    return arena_shell_word(arena, host_plain_path(host, path));
 }
 
 bool installer_is_parked(const struct host *host, const struct host_member *member)

@@ -1,5 +1,6 @@
 #include "tools/host/survey_internal.h"
 
+#include "base/arena_text.h"
 #include "base/array.h"
 #include "base/cstring.h"
 #include "base/duration.h"
@@ -125,7 +126,7 @@ static void survey_replacement(const struct survey *survey)
     const struct host_member *member = survey->member;
     if (member->distribution != HOST_BY_HAND || host_setting_is_lost(member, HOST_NAME)) return;
 
-    const char *name = host_shell_word(survey->arena, member->settings[HOST_NAME]);
+    const char *name = arena_shell_word(survey->arena, member->settings[HOST_NAME]);
     ADD_FACT(HOST_NAME, .text = member->settings[HOST_NAME]);
     ADD_FACT(HOST_REPLACE, .text = TEXT("etcdctl --local member replace %s", name));
 

@@ -3,6 +3,7 @@
  * has split from its cluster. */
 #include "tools/host/survey_internal.h"
 
+#include "base/arena_text.h"
 #include "base/cstring.h"
 #include "base/duration.h"
 #include "client/client.h"
@@ -340,7 +341,7 @@ static void take_endpoints(const struct survey *survey, const struct query *answ
     ADD_FACT(HOST_UNVERIFIED,
              .text = TEXT("the other members were not asked, since no certificate proves who would get "
                           "your login. If these addresses are theirs, give --endpoints=%s",
-                          host_shell_word(survey->arena, unasked)));
+                          arena_shell_word(survey->arena, unasked)));
 }
 
 void survey_peers(struct survey *survey)

@@ -3,9 +3,8 @@
 #include "api/message.h"
 #include "archive/format/rows.h"
 #include "archive/restore/restore.h"
-#include "base/memory.h"
+#include "base/arena_text.h"
 #include "base/moment.h"
-#include "base/shell_word.h"
 #include "base/temporary.h"
 #include "net/loop.h"
 
@@ -137,21 +136,17 @@ static struct error *is_readable(struct state_cache *cache, const struct archive
     return error;
 }
 
-static struct error *check_history(struct state_cache *cache, const struct archive_restored *moment)
+static struct error *check_history(struct state_cache *cache, const struct archive_restored *moment,
+                                   struct arena *arena)
 {
     bool is_right = false;
     if (moment->series == NULL) return NULL;
     TRY(is_readable(cache, moment, &is_right));
     if (is_right) return NULL;
 
-    struct buf folder = {0};
-    shell_word_append(&folder, moment->series);
-    struct error *error =
-        error_new(ERROR_INVALID,
-                  "%s is not in the history that was opened: for that time, specify %s instead",
-                  moment_text(moment->time).text, buf_string(&folder));
-    buf_deinit(&folder);
-    return error;
+    return error_new(ERROR_INVALID,
+                     "%s is not in the history that was opened: for that time, specify %s instead",
+                     moment_text(moment->time).text, arena_shell_word(arena, moment->series));
 }
 
 static struct error *times_of_archive(struct state_cache *cache, const Cetcdpb__RevisionTimesRequest *request,
@@ -172,10 +167,11 @@ static struct error *times_of_archive(struct state_cache *cache, const Cetcdpb__
         return error_new(ERROR_INVALID, "that time is most likely revision %" PRId64 ", but %s. Use --rev",
                          found.revision, doubt);
     response->revision = found.revision;
-    return check_history(cache, &found);
+    return check_history(cache, &found, arena);
 }
 
-static struct error *read_times(const struct state_cache *cache, struct revision_times *times)
+static struct error *read_times(const struct state_cache *cache, struct arena *arena,
+                                struct revision_times *times)
 {
     const char *member = cache->states[0].stored.member_folder;
     if (member == NULL)
@@ -183,10 +179,9 @@ static struct error *read_times(const struct state_cache *cache, struct revision
                          "a snapshot does not know the times of its revisions: give a revision instead");
 
     struct buf file = {0};
-    char *path = mem_printf("%s/" REVISION_TIMES_FILE, member);
+    const char *path = arena_printf(arena, "%s/" REVISION_TIMES_FILE, member);
     struct error *error = fs_read_file(fs_real(), path, TIMES_FILE_MAX, &file);
     if (error == NULL) revision_times_read(times, 0, buf_bytes(&file));
-    free(path);
     buf_deinit(&file);
     return error == NULL ? NULL
                          : error_wrap(error, "the times of revisions are not known, so give a revision");
@@ -196,7 +191,7 @@ struct error *state_cache_times(struct state_cache *cache, const Cetcdpb__Revisi
                                 struct arena *arena, Cetcdpb__RevisionTimesResponse **response)
 {
     struct revision_times times = {0};
-    if (!cache->is_archive) TRY(read_times(cache, &times));
+    if (!cache->is_archive) TRY(read_times(cache, arena, &times));
     *response = revision_times_answer(&times, request, clock_wall(), arena);
     revision_times_deinit(&times);
     return cache->is_archive ? times_of_archive(cache, request, arena, *response) : NULL;
