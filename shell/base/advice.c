@@ -1,5 +1,7 @@
 #include "shell/base/advice.h"
 
+#include "base/array.h"
+
 #include <strings.h>
 
 static bool has_two_letters_swapped(const char *known, struct bytes typed)
@@ -103,7 +105,7 @@ static const struct {
 
 const char *advice_on_foreign_command(struct bytes name)
 {
-    for (size_t i = 0; i < sizeof(foreign_commands) / sizeof(foreign_commands[0]); i++)
+    for (size_t i = 0; i < ARRAY_COUNT(foreign_commands); i++)
         if (advice_is_listed(foreign_commands[i].typed, name, true)) return foreign_commands[i].instead;
     return NULL;
 }

@@ -1,8 +1,9 @@
 #include "shell/base/context.h"
 
+#include "base/arena_text.h"
+#include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "base/visible.h"
 #include "base/yaml_document.h"
 #include "fs/output_file.h"
 #include "shell/base/environment.h"
@@ -258,12 +259,9 @@ static struct error *take_local(struct shell *shell, struct flag_set *flags, boo
         return is_asked ? error_new(ERROR_NOT_FOUND, "no member is running or configured on this host")
                         : NULL;
 
-    struct buf note = {0};
-    visible_line(&note, bytes_from_string(access.note));
-    shell->found.note = arena_string(shell->arena, buf_bytes(&note));
+    shell->found.note = arena_visible_line(shell->arena, access.note);
     shell->found.option = access.is_complete ? "--local" : NULL;
     shell->found.obstacle = access.is_complete ? NULL : shell->found.note;
-    buf_deinit(&note);
     if (is_asked && !access.is_complete) return error_new(ERROR_INVALID, "%s", shell->found.note);
     shell_print_error(shell, "%s %s\n", access.is_complete ? "Using" : "Warning:", shell->found.note);
 
@@ -272,7 +270,7 @@ static struct error *take_local(struct shell *shell, struct flag_set *flags, boo
                                     {"cert", access.cert},
                                     {"key", access.key},
                                     {"discovery-srv", ""}};
-    for (size_t i = 0; i < sizeof(taken) / sizeof(taken[0]); i++)
+    for (size_t i = 0; i < ARRAY_COUNT(taken); i++)
         TRY(set_option(shell, flags, taken[i][0], taken[i][1][0] != 0 ? taken[i][1] : NULL));
     return NULL;
 }

@@ -2,6 +2,7 @@
 
 #include "api/release.h"
 #include "base/cstring.h"
+#include "base/wrap.h"
 
 #include <assert.h>
 #include <config.h>
@@ -244,7 +245,7 @@ const char *help_version(const struct command *root, bool with_release, struct a
 /* The commands by topic, on a few lines. */
 static void write_overview(struct buf *out, const struct command *root)
 {
-    enum { NAME = 9, WIDTH = 78 };
+    enum { NAME = 11, WIDTH = 78 };
     static const char *const names[COMMAND_TOPICS] = {
         [TOPIC_KEYS] = "keys",   [TOPIC_LEASES] = "leases", [TOPIC_CLUSTER] = "cluster",
         [TOPIC_USERS] = "users", [TOPIC_SHELL] = "others",
@@ -252,17 +253,14 @@ static void write_overview(struct buf *out, const struct command *root)
     static const enum command_topic order[] = {TOPIC_KEYS, TOPIC_LEASES, TOPIC_CLUSTER, TOPIC_USERS,
                                                TOPIC_SHELL};
     for (size_t i = 0; i < sizeof(order) / sizeof(order[0]); i++) {
-        size_t start = out->size;
-        buf_printf(out, "%-*s", NAME, names[order[i]]);
-        for (const struct command *const *child = root->children; *child != NULL; child++) {
-            if ((*child)->topic != order[i]) continue;
-            if (out->size - start + strlen((*child)->name) + 2 > WIDTH) {
-                buf_printf(out, "\n%*s", NAME, "");
-                start = out->size - NAME;
-            }
-            buf_printf(out, "  %s", (*child)->name);
+        struct buf commands = {0};
+        for (const struct command *const *child = root->children; *child != NULL; child++)
+            if ((*child)->topic == order[i]) buf_printf(&commands, "%s  ", (*child)->name);
+        for (const char *rest = buf_string(&commands), *title = names[order[i]]; *rest != 0; title = "") {
+            struct bytes line = bytes_trim_end(wrap_next(&rest, (struct wrap){.columns = WIDTH - NAME}), " ");
+            buf_printf(out, "%-*s%.*s\n", NAME, title, (int)line.size, (const char *)line.data);
         }
-        buf_append_byte(out, '\n');
+        buf_deinit(&commands);
     }
     buf_append_string(out, "\nhelp COMMAND explains a command, options lists the global options,\n"
                            "\\? lists the shell's own commands.\n");

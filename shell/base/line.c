@@ -14,8 +14,7 @@ struct reader {
     struct arena *arena;
     struct line *line;
     struct line_statement *statement; /* the statement being read, or NULL */
-    size_t statement_start;
-    enum line_link link; /* the operator before the next statement */
+    enum line_link link;              /* the operator before the next statement */
     struct buf *reason;
     struct line_mark mark; /* position and quoting of the last word */
     bool in_parentheses;   /* inside ( ), where ")" ends a word */
@@ -32,6 +31,12 @@ static int peek(const struct reader *reader, size_t ahead)
 {
     size_t at = reader->at + ahead;
     return at < reader->text.size ? reader->text.data[at] : -1;
+}
+
+/* The text from offset `start` up to the parser's position. */
+static struct bytes text_since(const struct reader *reader, size_t start)
+{
+    return bytes_of(reader->text.data + start, reader->at - start);
 }
 
 static bool ends_word(int byte)
@@ -66,16 +71,15 @@ static bool unescape(struct bytes text, struct buf *word)
     bool good = true;
     struct buf literal = {0};
     while (good) {
-        const uint8_t *end = bytes_find_byte(text, '\n');
-        size_t size = end == NULL ? text.size : (size_t)(end - text.data);
+        struct bytes part = bytes_before(text, '\n');
         buf_clear(&literal);
         buf_append_byte(&literal, '"');
-        buf_append(&literal, text.data, size);
+        buf_append_bytes(&literal, part);
         buf_append_byte(&literal, '"');
         good = text_go_unquote(buf_bytes(&literal), word) == literal.size;
-        if (end == NULL) break;
+        if (part.size == text.size) break;
         buf_append_byte(word, '\n');
-        text = bytes_of(end + 1, text.size - size - 1);
+        text = bytes_skip(text, part.size + 1);
     }
     buf_deinit(&literal);
     return good;
@@ -83,7 +87,7 @@ static bool unescape(struct bytes text, struct buf *word)
 
 static bool has_dollar(struct bytes text)
 {
-    return text.size > 0 && (bytes_find_byte(text, '$') != NULL || bytes_find_byte(text, '`') != NULL);
+    return bytes_contains_byte(text, '$') || bytes_contains_byte(text, '`');
 }
 
 bool line_escapes_dollars(struct bytes typed, struct bytes word)
@@ -302,8 +306,7 @@ static bool add_span(struct reader *reader, struct line_statement *item, const c
 {
     size_t start = reader->at;
     while (peek(reader, 0) > 0 && strchr(set, peek(reader, 0)) != NULL) reader->at++;
-    line_add_word(item, reader->arena, bytes_of(reader->text.data + start, reader->at - start),
-                  (struct line_mark){.at = start});
+    line_add_word(item, reader->arena, text_since(reader, start), (struct line_mark){.at = start});
     bool found = reader->at > start;
     skip_blanks(reader);
     return found;
@@ -346,8 +349,7 @@ static enum line_outcome read_comparison(struct reader *reader, struct line_part
     /* Refuse text directly after the closing quote, as in "a"b, which read_word has joined to the value. */
     bool is_joined =
         outcome == LINE_COMPLETE && reader->text.data[reader->mark.at] == '"' &&
-        text_go_unquote(bytes_of(reader->text.data + reader->mark.at, reader->at - reader->mark.at), word) !=
-            reader->at - reader->mark.at;
+        text_go_unquote(text_since(reader, reader->mark.at), word) != reader->at - reader->mark.at;
     return is_joined ? mistake_at(reader, reader->mark.at,
                                   "unexpected text after the value: use \\\" inside quotes")
                      : outcome;
@@ -356,10 +358,9 @@ static enum line_outcome read_comparison(struct reader *reader, struct line_part
 bool line_parse_comparison(struct bytes text, size_t *at, struct arena *arena, struct line_part *part,
                            struct buf *reason)
 {
-    struct reader reader = {.text = text, .at = *at, .arena = arena, .reason = reason};
     struct line line;
+    struct reader reader = {.text = text, .at = *at, .arena = arena, .line = &line, .reason = reason};
     struct buf word = {0};
-    reader.line = &line;
     skip_blanks(&reader);
     enum line_outcome outcome = read_comparison(&reader, part, &word);
     buf_deinit(&word);
@@ -415,7 +416,7 @@ static enum line_outcome read_transaction(struct reader *reader, struct buf *wor
         take_keyword(reader, "if") ? read_comparisons(reader, &parts[LINE_IF], word) : LINE_COMPLETE;
     for (enum line_part_name part = LINE_IF; outcome == LINE_COMPLETE;) {
         skip_space(reader);
-        if (peek(reader, 0) < 0) return stays_open(reader, 't', reader->statement_start);
+        if (peek(reader, 0) < 0) return stays_open(reader, 't', reader->statement->at);
         if (take_keyword(reader, "end")) break;
         if (part != LINE_ELSE && take_keyword(reader, part == LINE_IF ? "then" : "else"))
             part++;
@@ -457,56 +458,54 @@ static struct line_statement *open_statement(struct reader *reader)
     if (line->count == LINE_STATEMENTS_MAX) return NULL;
     reader->statement = &line->statements[line->count++];
     *reader->statement = (struct line_statement){.link = reader->link, .at = reader->at};
-    reader->statement_start = reader->at;
     line->ended = false;
     return reader->statement;
 }
 
-static void close_statement(struct reader *reader, size_t end, enum line_link next)
+/* Ends the open statement, if any, at the parser's position. `next` links the following statement to it. */
+static void close_statement(struct reader *reader, enum line_link next)
 {
     if (reader->statement != NULL) {
-        while (end > reader->statement_start && is_blank(reader->text.data[end - 1])) end--;
-        reader->statement->text =
-            arena_string(reader->arena, bytes_of(reader->text.data + reader->statement_start,
-                                                 end - reader->statement_start));
+        struct bytes text = bytes_trim_end(text_since(reader, reader->statement->at), WHITE_SPACE);
+        reader->statement->text = arena_string(reader->arena, text);
     }
     reader->statement = NULL;
     reader->line->ended = true;
     reader->link = next;
 }
 
-/* Reads `;`, `&&`, `||`, `&` or the end of a line. Returns false if there is none of them here. */
-static bool read_separator(struct reader *reader, enum line_outcome *outcome)
+/* Whether the parser is at `;`, `&&`, `||` or the end of a line. */
+static bool at_separator(const struct reader *reader)
+{
+    int byte = peek(reader, 0);
+    return byte == ';' || byte == '\n' || ((byte == '&' || byte == '|') && peek(reader, 1) == byte);
+}
+
+/* Reads a separator, or the `&` that ends a background statement. */
+static enum line_outcome read_separator(struct reader *reader)
 {
     int byte = peek(reader, 0), next = peek(reader, 1);
     bool doubled = (byte == '&' || byte == '|') && next == byte;
-    bool background = byte == '&' && ends_word(next);
-    if (!doubled && !background && byte != ';' && byte != '\n') return false;
+    bool background = byte == '&' && !doubled;
+    if (reader->statement == NULL && (doubled || background)) {
+        buf_printf(reader->reason, "a command is missing before %s",
+                   background    ? "&"
+                   : byte == '&' ? "&&"
+                                 : "||");
+        return LINE_MISTAKE;
+    }
+    if (byte == ';' && reader->line->count == 0 && next >= 0 && next != '\n')
+        return mistake(reader, "a command is missing before ; (a comment starts with #)");
+    if (reader->in_parentheses) return mistake(reader, "$( ) takes one command");
 
-    *outcome = LINE_COMPLETE;
-    if (reader->statement == NULL && byte != '\n' && byte != ';') {
-        *outcome = mistake(reader, "a command is missing before ");
-        buf_append_string(reader->reason, doubled ? (byte == '&' ? "&&" : "||") : "&");
-        return true;
+    /* Of the separators, only a single & belongs to the statement's text. */
+    if (background) {
+        reader->statement->in_background = true;
+        reader->at++;
     }
-    if (byte == ';' && reader->line->count == 0 && next >= 0 && next != '\n') {
-        *outcome = mistake(reader, "a command is missing before ; (a comment starts with #)");
-        return true;
-    }
-    if (reader->in_parentheses) {
-        *outcome = mistake(reader, "$( ) takes one command");
-        return true;
-    }
-
-    size_t end = reader->at;
-    if (background) reader->statement->in_background = true;
-    reader->at += doubled ? 2 : 1;
-    if (background) end = reader->at;
-    close_statement(reader, end,
-                    !doubled      ? LINE_ALWAYS
-                    : byte == '&' ? LINE_AFTER_SUCCESS
-                                  : LINE_AFTER_FAILURE);
-    return true;
+    close_statement(reader, !doubled ? LINE_ALWAYS : byte == '&' ? LINE_AFTER_SUCCESS : LINE_AFTER_FAILURE);
+    if (!background) reader->at += doubled ? 2 : 1;
+    return LINE_COMPLETE;
 }
 
 /* Reads the text after `|` up to the next unquoted separator. /bin/sh interprets it. */
@@ -516,8 +515,7 @@ static enum line_outcome read_program(struct reader *reader)
     size_t start = reader->at;
     char quote = 0;
     for (int byte = peek(reader, 0); byte >= 0; byte = peek(reader, 0)) {
-        bool doubled = (byte == '&' || byte == '|') && peek(reader, 1) == byte;
-        if (quote == 0 && (byte == ';' || byte == '\n' || doubled)) break;
+        if (quote == 0 && at_separator(reader)) break;
         if (byte == '\\' && quote != '\'' && peek(reader, 1) >= 0)
             reader->at++;
         else if (quote == byte)
@@ -528,9 +526,7 @@ static enum line_outcome read_program(struct reader *reader)
     }
     if (quote != 0) return stays_open(reader, quote, start);
 
-    struct bytes program = bytes_of(reader->text.data + start, reader->at - start);
-    while (program.size > 0 && is_blank(program.data[0])) program = bytes_skip(program, 1);
-    while (program.size > 0 && is_blank(program.data[program.size - 1])) program.size--;
+    struct bytes program = bytes_trim(text_since(reader, start), WHITE_SPACE);
     if (program.size == 0) return mistake(reader, "a program is missing after |");
     if (program.data[program.size - 1] == '&')
         return mistake(reader, "a pipeline cannot run in the background");
@@ -607,11 +603,10 @@ static enum line_outcome close_parentheses(struct reader *reader)
 /* Reads one operator or word. */
 static enum line_outcome read_next(struct reader *reader, struct buf *word)
 {
-    enum line_outcome outcome;
-    if (read_separator(reader, &outcome)) return outcome;
     int byte = peek(reader, 0);
+    if (at_separator(reader) || (byte == '&' && ends_word(peek(reader, 1)))) return read_separator(reader);
     if (at_comment(reader, reader->statement)) {
-        if (reader->statement != NULL) close_statement(reader, reader->at, LINE_ALWAYS);
+        if (reader->statement != NULL) close_statement(reader, LINE_ALWAYS);
         skip_comment(reader);
         return LINE_COMPLETE;
     }
@@ -646,7 +641,7 @@ static enum line_outcome read_statements(struct reader *reader, bool ends_with_l
     if (reader->in_parentheses) return mistake(reader, "a ) is missing");
     if (reader->statement == NULL && line->count > 0 && reader->link != LINE_ALWAYS)
         return mistake(reader, "a command is missing at the end");
-    if (reader->statement != NULL) close_statement(reader, reader->at, LINE_ALWAYS);
+    if (reader->statement != NULL) close_statement(reader, LINE_ALWAYS);
     line->ended = ended;
     for (size_t i = 0; i < line->count; i++)
         if (line->statements[i].words.count == 0)
@@ -680,7 +675,7 @@ bool line_words_before(struct bytes text, struct arena *arena, struct words *wor
     struct line *line = arena_alloc(arena, sizeof(*line));
     struct buf reason = {0};
     *words = (struct words){0};
-    while (text.size > 0 && is_blank(text.data[text.size - 1])) text.size--;
+    text = bytes_trim_end(text, WHITE_SPACE);
     *in_file = text.size > 0 && (text.data[text.size - 1] == '<' || text.data[text.size - 1] == '>');
     /* Ignore syntax errors: completion needs only the words that were parsed before the error. */
     enum line_outcome outcome = line_parse(text, arena, line, &reason);

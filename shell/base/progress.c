@@ -1,5 +1,6 @@
 #include "shell/base/progress.h"
 
+#include "base/clock.h"
 #include "base/duration.h"
 #include "base/text.h"
 #include "base/thread.h"
@@ -58,17 +59,8 @@ static void show(const struct progress *progress, const char *line)
 /* Waits for at most `nanoseconds`. Returns whether the work has ended. */
 static bool wait_for_end(struct progress *progress, int64_t nanoseconds)
 {
-    struct timespec until;
-    clock_gettime(CLOCK_REALTIME, &until);
-    int64_t sum = until.tv_nsec + nanoseconds;
-    until.tv_sec += sum / SECOND;
-    until.tv_nsec = sum % SECOND;
-    pthread_mutex_lock(&progress->mutex);
-    while (!progress->ends && pthread_cond_timedwait(&progress->changed, &progress->mutex, &until) == 0) {
-    }
-    bool ends = progress->ends;
-    pthread_mutex_unlock(&progress->mutex);
-    return ends;
+    int64_t until = clock_read(CLOCK_REALTIME) + nanoseconds;
+    return sem_timedwait(&progress->ended, &(struct timespec){until / SECOND, until % SECOND}) == 0;
 }
 
 static void *draw(void *context)
@@ -94,8 +86,8 @@ void progress_begin(struct progress *progress, struct shell *shell, const struct
     bool wanted = shell->streams.manner == SHELL_CONVERSING || (flag != NULL && flag->boolean);
     if (!wanted || shell->streams.progress.write == NULL) return;
     progress->shell = shell;
-    pthread_mutex_init(&progress->mutex, NULL);
-    pthread_cond_init(&progress->changed, NULL);
+    sem_init(&progress->ended, 0, 0);
+
     sigset_t all, before;
     sigfillset(&all);
     pthread_sigmask(SIG_SETMASK, &all, &before);
@@ -112,12 +104,8 @@ void progress_set(struct progress *progress, uint64_t done, uint64_t total)
 void progress_end(struct progress *progress)
 {
     if (progress->shell == NULL) return;
-    pthread_mutex_lock(&progress->mutex);
-    progress->ends = true;
-    pthread_cond_signal(&progress->changed);
-    pthread_mutex_unlock(&progress->mutex);
+    sem_post(&progress->ended);
     pthread_join(progress->thread, NULL);
-    pthread_cond_destroy(&progress->changed);
-    pthread_mutex_destroy(&progress->mutex);
+    sem_destroy(&progress->ended);
     progress->shell = NULL;
 }

@@ -5,7 +5,7 @@
  * for files of commands or in pipes.
  *
  *     struct progress progress;
- *     progress_begin(&progress, shell, line, "saving");
+ *     progress_begin(&progress, shell, line, "saving", PROGRESS_BYTES);
  *     ... progress_set(&progress, done, total) ...
  *     progress_end(&progress); */
 #ifndef SHELL_BASE_PROGRESS_H
@@ -14,6 +14,7 @@
 #include "shell/base/shell.h"
 
 #include <pthread.h>
+#include <semaphore.h>
 
 enum progress_unit { PROGRESS_BYTES, PROGRESS_KEYS };
 
@@ -24,9 +25,7 @@ struct progress {
     int64_t start;
     _Atomic uint64_t done, total; /* total 0: unknown */
     pthread_t thread;
-    pthread_mutex_t mutex;
-    pthread_cond_t changed;
-    bool ends;
+    sem_t ended; /* posted by progress_end */
 };
 
 #define PROGRESS_FLAG                                                                                        \

@@ -91,11 +91,10 @@ static struct call call_of(const struct survey_question *question, const char *e
 
 static void ask_given(const struct survey_question *question, struct survey *survey)
 {
-    static const Etcdserverpb__MemberListRequest list = ETCDSERVERPB__MEMBER_LIST_REQUEST__INIT;
     size_t count = blocking_endpoint_count(survey->client);
     struct call *calls = arena_alloc(survey->arena, (count + 1) * sizeof(*calls));
     for (size_t i = 0; i < count; i++) calls[i] = call_of(question, blocking_endpoint(survey->client, i));
-    calls[count] = (struct call){.rpc = CLIENT_MEMBER_LIST, .request = &list.base};
+    calls[count] = (struct call){.rpc = CLIENT_MEMBER_LIST, .request = EMPTY_REQUEST};
     make_calls(survey, calls, count + 1, question->timeout);
     for (size_t i = 0; i < count; i++) take_result(survey, &calls[i], 0);
     if (calls[count].error == NULL) {

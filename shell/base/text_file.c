@@ -108,7 +108,9 @@ static struct error *read_more(struct text_file *file)
     return NULL;
 }
 
-struct error *text_file_check_breaks(const struct text_file *file, struct bytes line)
+/* Fails if the file uses bare carriage returns as line breaks, so that `line`, which was just read, is the
+ * whole file. */
+static struct error *check_breaks(const struct text_file *file, struct bytes line)
 {
     bool is_whole = file->line == 1 && line.size > 0 && line.data[line.size - 1] != '\n';
     if (!is_whole || memchr(line.data, '\r', line.size - 1) == NULL) return NULL;
@@ -120,10 +122,8 @@ struct error *text_file_read_line(struct text_file *file, struct bytes *line)
     *line = BYTES_EMPTY;
     for (size_t searched = 0;;) {
         TRY(decode(file));
-        struct bytes rest =
-            file->text.size == 0 ? BYTES_EMPTY : bytes_skip(buf_bytes(&file->text), file->used);
-        const uint8_t *end =
-            rest.size <= searched ? NULL : memchr(rest.data + searched, '\n', rest.size - searched);
+        struct bytes rest = bytes_skip(buf_bytes(&file->text), file->used);
+        const uint8_t *end = bytes_find_byte(bytes_skip(rest, searched), '\n');
         if (end != NULL || file->ended) {
             *line = end != NULL ? bytes_of(rest.data, (size_t)(end - rest.data) + 1) : rest;
             file->used += line->size;
@@ -144,7 +144,7 @@ struct error *text_file_read(const char *path, struct bytes start, struct arena 
     struct error *error = NULL;
     do {
         error = text_file_read_line(&file, &line);
-        if (error == NULL) error = text_file_check_breaks(&file, line);
+        if (error == NULL) error = check_breaks(&file, line);
         buf_append_bytes(&whole, line);
         if (error == NULL && whole.size > WHOLE_MAX)
             error = error_new(ERROR_LIMIT, "%s is larger than 16 GiB: split it", file.name);

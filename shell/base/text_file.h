@@ -29,10 +29,6 @@ void text_file_close(struct text_file *file);
  * malformed UTF-16, a line longer than LINE_SIZE_MAX, and a read that fails or is interrupted. */
 struct error *text_file_read_line(struct text_file *file, struct bytes *line)
     __attribute__((warn_unused_result));
-/* Fails if the file uses bare carriage returns as line breaks, so that `line`, which was just read, is the
- * whole file. */
-struct error *text_file_check_breaks(const struct text_file *file, struct bytes line)
-    __attribute__((warn_unused_result));
 
 /* Reads all of a file into the arena. Also fails if its lines end in a carriage return alone. */
 struct error *text_file_read(const char *path, struct bytes start, struct arena *arena, struct bytes *text)

@@ -11,9 +11,7 @@
 static int fail(struct shell *shell, const char *flag, struct error *error)
 {
     int code = error_is(error, ERROR_INVALID) ? SHELL_BAD_ARGUMENTS : SHELL_FAILED;
-    shell_fail(shell, code, "--%s: %s", flag, error->text);
-    error_free(error);
-    return code;
+    return shell_status_of(shell, code, error_wrap(error, "--%s", flag));
 }
 
 int time_flag_read(struct shell *shell, const struct invocation *line, const char *time_flag,

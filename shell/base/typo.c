@@ -1,5 +1,6 @@
 #include "shell/base/typo.h"
 
+#include "base/array.h"
 #include "base/text.h"
 #include "shell/base/advice.h"
 
@@ -48,7 +49,7 @@ static struct character character_at(struct bytes word, size_t at)
                                                         : SIGN_OTHER;
         return (struct character){sign, byte, 1};
     }
-    for (size_t i = 0; character.code_point >= 0x80 && i < sizeof(lookalikes) / sizeof(lookalikes[0]); i++)
+    for (size_t i = 0; character.code_point >= 0x80 && i < ARRAY_COUNT(lookalikes); i++)
         if (character.code_point >= lookalikes[i].first && character.code_point <= lookalikes[i].last)
             return (struct character){lookalikes[i].sign, character.code_point, character.size};
     return character;
@@ -71,9 +72,7 @@ static struct bytes without_dashes(struct bytes word)
 static const char *option_like(struct bytes word, const struct flag_set *flags, size_t distance,
                                struct arena *arena)
 {
-    struct bytes name = without_dashes(word);
-    const uint8_t *equals = bytes_find_byte(name, '=');
-    if (equals != NULL) name.size = (size_t)(equals - name.data);
+    struct bytes name = bytes_before(without_dashes(word), '=');
     bool has_dash = name.data != word.data;
     for (size_t i = 0; flags != NULL && i < flags->count; i++) {
         const struct flag *flag = flags->values[i].flag;
@@ -124,7 +123,7 @@ const char *typo_in_range_end(struct bytes key, struct bytes word, const struct 
     static const char *const comments[] = {"#", "//", "/*", "(", "%", "<"};
     const char *option = option_like(word, flags, word.size >= 5 ? 1 : 0, arena), *likely = NULL;
     if (option != NULL) likely = arena_printf(arena, "did you mean %s?", option);
-    for (size_t i = 0; i < sizeof(comments) / sizeof(comments[0]); i++)
+    for (size_t i = 0; i < ARRAY_COUNT(comments); i++)
         if (bytes_starts_with(word, bytes_from_string(comments[i])) &&
             !bytes_starts_with(key, bytes_from_string(comments[i])))
             likely = "a comment starts with # and a space.";
@@ -165,12 +164,10 @@ const char *typo_in_deletion_end(struct bytes key, struct bytes word)
 
 bool typo_is_command(struct bytes line)
 {
-    size_t size = 0;
-    while (size < line.size && line.data[size] != ' ' && line.data[size] != '\t') size++;
-    struct bytes name = bytes_of(line.data, size);
+    struct bytes name = bytes_before(bytes_before(line, ' '), '\t');
     /* Only these commands are recognised without arguments. Any other single word could be a password. */
     if (advice_is_listed("txn defrag ls exit quit undo \\q \\undo", name, false)) return true;
-    if (size == line.size) return false;
+    if (name.size == line.size) return false;
     for (size_t i = 0; command_root.children[i] != NULL; i++)
         if (advice_is_listed(command_root.children[i]->name, name, true)) return true;
     return advice_is_listed("etcdctl $ #", name, false) || line.data[0] == '\\' ||

@@ -1,4 +1,5 @@
 /* etcdctl bundle: packs reports, metrics, logs and flight recorders into a tar file, which `diagnose FILE` reads. */
+#include "base/array.h"
 #include "base/duration.h"
 #include "base/secret.h"
 #include "base/text.h"
@@ -17,6 +18,7 @@ enum { LOG_LIMIT = 32 * 1024 * 1024 }; /* bytes of log for each member on this h
 
 struct bundle {
     struct tar *tar;
+    struct arena *arena;
     const char *page; /* name of the file for the page that is being requested */
     int64_t now;      /* seconds since 1970 */
     int64_t since;    /* nanoseconds since 1970 */
@@ -30,18 +32,24 @@ static void sanitize_name(char *name)
             *name = '_';
 }
 
+/* Adds `content` to the bundle as a file, and frees the buffer. `name` is relative to the bundle's folder. */
+static void add_file(const struct bundle *bundle, const char *name, struct buf *content)
+{
+    tar_add(bundle->tar, arena_printf(bundle->arena, BUNDLE_FOLDER "%s", name), buf_bytes(content),
+            bundle->now);
+    buf_deinit(content);
+}
+
 static void pack_page(void *context, const struct model_member *member, struct bytes page, const char *error)
 {
     const struct bundle *bundle = context;
     struct model_label label = model_member_label(member);
-    char name[100];
     sanitize_name(label.text);
-    snprintf(name, sizeof(name), BUNDLE_FOLDER "%.40s-%llx/%s", label.text, (unsigned long long)member->id,
-             bundle->page);
-    struct buf content = {0};
-    secret_mask_text(&content, error == NULL ? page : bytes_from_string(error));
-    tar_add(bundle->tar, name, buf_bytes(&content), bundle->now);
-    buf_deinit(&content);
+    struct buf text = {0};
+    secret_mask_text(&text, error == NULL ? page : bytes_from_string(error));
+    add_file(bundle,
+             arena_printf(bundle->arena, "%.40s-%" PRIx64 "/%s", label.text, member->id, bundle->page),
+             &text);
 }
 
 static void pack(struct examination *examination, const struct report_program *program, struct bundle *bundle)
@@ -51,17 +59,15 @@ static void pack(struct examination *examination, const struct report_program *p
                                            {"/health", "health.json"},
                                            {"/debug/vars", "vars.json"}}; /* includes the command line */
     const struct model *model = examine_model(examination);
-    struct buf text = {0}, json = {0};
+    struct buf text = {0};
     report_text(model, program, &text);
-    report_json(model, &json);
-    tar_add(bundle->tar, BUNDLE_FOLDER "report.txt", buf_bytes(&text), bundle->now);
-    tar_add(bundle->tar, BUNDLE_FOLDER BUNDLE_REPORT, buf_bytes(&json), bundle->now);
-    buf_clear(&text);
+    add_file(bundle, "report.txt", &text);
+    report_json(model, &text);
+    add_file(bundle, BUNDLE_REPORT, &text);
     report_facts(model, &text);
-    tar_add(bundle->tar, BUNDLE_FOLDER "facts.tsv", buf_bytes(&text), bundle->now);
-    buf_deinit(&text);
-    buf_deinit(&json);
-    for (size_t i = 0; i < sizeof(pages) / sizeof(pages[0]); i++) {
+    add_file(bundle, "facts.tsv", &text);
+
+    for (size_t i = 0; i < ARRAY_COUNT(pages); i++) {
         bundle->page = pages[i][1];
         examine_pages(examination, pages[i][0], pack_page, bundle);
     }
@@ -69,25 +75,20 @@ static void pack(struct examination *examination, const struct report_program *p
 
 static void pack_local(const struct host *host, const struct host_member *member, const struct bundle *bundle)
 {
-    char folder[41], name[100];
     struct member_log log = {0};
     struct buf text = {0};
-    snprintf(folder, sizeof(folder), "%s", member->settings[HOST_NAME]);
+    char *folder = arena_printf(bundle->arena, "%.40s", member->settings[HOST_NAME]);
     sanitize_name(folder);
     member_log_read(&log, host, member);
     postmortem_describe(member, &text);
     buf_printf(&text, "log: %s\n", log.count > 0 ? log.source : log.problem);
-    snprintf(name, sizeof(name), BUNDLE_FOLDER "host/%s/facts.txt", folder);
-    tar_add(bundle->tar, name, buf_bytes(&text), bundle->now);
+    add_file(bundle, arena_printf(bundle->arena, "host/%s/facts.txt", folder), &text);
 
     /* Always include the end of the log, even if the member stopped before --since. */
-    buf_clear(&text);
     member_log_copy(host, member,
                     log.count > 0 && log.lines[0].wall < bundle->since ? log.lines[0].wall : bundle->since,
                     LOG_LIMIT, &text);
-    snprintf(name, sizeof(name), BUNDLE_FOLDER "host/%s/log.txt", folder);
-    tar_add(bundle->tar, name, buf_bytes(&text), bundle->now);
-    buf_deinit(&text);
+    add_file(bundle, arena_printf(bundle->arena, "host/%s/log.txt", folder), &text);
     member_log_deinit(&log);
 }
 
@@ -107,30 +108,27 @@ static void pack_history(struct inspection *inspection, const struct bundle *bun
     struct buf content = {0};
     incident_read_cluster(incident, inspection->examination, host);
     timeline_report_text(incident_timeline(incident), true, &content);
-    tar_add(bundle->tar, BUNDLE_FOLDER "timeline.txt", buf_bytes(&content), bundle->now);
+    add_file(bundle, "timeline.txt", &content);
+
     for (size_t i = 0; i < recorder_data_count(recorders); i++) {
-        char name[100];
-        snprintf(name, sizeof(name), BUNDLE_FOLDER "recorders/%zu-%" PRIx64 BUNDLE_FLIGHT, i + 1,
-                 recorder_data_member(recorders, i)->id);
-        buf_clear(&content);
+        const char *name = arena_printf(bundle->arena, "recorders/%zu-%" PRIx64 BUNDLE_FLIGHT, i + 1,
+                                        recorder_data_member(recorders, i)->id);
         struct buf binary = {0};
         recorder_data_export(recorders, i, &binary);
         text_base64(&content, buf_bytes(&binary));
         buf_deinit(&binary);
-        tar_add(bundle->tar, name, buf_bytes(&content), bundle->now);
+        add_file(bundle, name, &content);
     }
-    buf_deinit(&content);
     incident_free(incident);
 }
 
 static int run_bundle(struct shell *shell, const struct invocation *line)
 {
     struct inspection inspection;
-    struct bundle bundle = {.now = clock_wall() / SECOND};
-    char made[64];
+    struct bundle bundle = {.arena = shell->arena, .now = clock_wall() / SECOND};
     if (line->words.count > 1)
         return shell_fail(shell, SHELL_BAD_ARGUMENTS, "bundle takes one file name at most");
-    snprintf(made, sizeof(made), "etcd-bundle-%lld.tar.gz", (long long)bundle.now);
+    const char *made = arena_printf(shell->arena, "etcd-bundle-%lld.tar.gz", (long long)bundle.now);
     const char *path = line->words.count == 1 ? word_string(&line->words, 0) : made;
     int status = inspection_time(shell, line, "since", &bundle.since);
     if (status == SHELL_OK) status = inspection_open(&inspection, shell, line);

@@ -1,8 +1,8 @@
 /* client list, get, requests and kill, and slowlog: who uses the cluster. */
 #include "accounting/measure.h"
 #include "accounting/summary.h"
+#include "base/arena_text.h"
 #include "base/duration.h"
-#include "base/visible.h"
 #include "shell/base/survey.h"
 #include "shell/commands/client_tables.h"
 #include "shell/commands/commands.h"
@@ -246,17 +246,14 @@ static uint64_t connections_at(const struct survey *survey, size_t member)
 
 static bool confirm_kill(struct shell *shell, const struct survey *survey, const char *target, uint64_t count)
 {
-    struct buf name = {0}, visible = {0};
+    struct buf name = {0};
     for (size_t i = 0; i < survey->count && name.size == 0; i++) {
         const Cetcdpb__Caller *client = ((const Cetcdpb__ClientKillResponse *)survey->responses[i])->client;
         if (client != NULL) summary_write_caller(&name, client);
     }
-    visible_line(&visible, name.size > 0 ? buf_bytes(&name) : bytes_from_string(target));
-    bool yes = shell_confirm(shell, "Close %" PRIu64 " connection%s of %s?", count, count == 1 ? "" : "s",
-                             buf_string(&visible));
-    buf_deinit(&name);
-    buf_deinit(&visible);
-    return yes;
+    const char *caller = arena_take_text(shell->arena, &name);
+    return shell_confirm(shell, "Close %" PRIu64 " connection%s of %s?", count, count == 1 ? "" : "s",
+                         arena_visible_line(shell->arena, caller[0] != 0 ? caller : target));
 }
 
 static int run_kill(struct shell *shell, const struct invocation *line)
@@ -282,12 +279,12 @@ static int run_kill(struct shell *shell, const struct invocation *line)
 
     request.dry_run = false;
     for (size_t i = 0; i < survey.count; i++) {
-        ProtobufCMessage *response;
+        const Cetcdpb__ClientKillResponse *response;
         if (connections_at(&survey, i) == 0) continue;
         struct client_error *error = shell_call(shell, CLIENT_CLIENT_KILL, &request.base, SHELL_BOUNDED,
                                                 survey.endpoints[i], &response);
         if (error == NULL)
-            sum.connections += ((const Cetcdpb__ClientKillResponse *)response)->connections;
+            sum.connections += response->connections;
         else
             status = shell_fail(shell, SHELL_FAILED, "%s: %s", survey.endpoints[i],
                                 client_error_take_text(error, shell->arena));

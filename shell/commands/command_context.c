@@ -10,11 +10,6 @@
 #include <limits.h>
 #include <unistd.h>
 
-static const char *value_of(const struct context *context, enum context_option option)
-{
-    return context->values[option] == NULL ? "" : context->values[option];
-}
-
 static void write_json(const struct contexts *contexts, struct buf *out)
 {
     buf_append_byte(out, '[');
@@ -106,7 +101,7 @@ static struct error *set(struct shell *shell, const struct invocation *line, str
         if (flag_changed(&line->flags, context_options[i]))
             TRY(take_option(shell->arena, flag_find(&line->flags, context_options[i]), i, context));
     if (flag_changed(&line->flags, "password") || flag_changed(&line->flags, "auth-jwt-token") ||
-        strchr(value_of(context, CONTEXT_USER), ':') != NULL)
+        (context->values[CONTEXT_USER] != NULL && strchr(context->values[CONTEXT_USER], ':') != NULL))
         return error_new(
             ERROR_INVALID,
             "a context does not store a password: use --user=NAME alone, and you will be prompted for it");

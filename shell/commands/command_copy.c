@@ -28,8 +28,8 @@ struct copy {
 static struct error *read_sources(struct copy *copy, struct records *sources)
 {
     struct shell *shell = copy->plan.shell;
-    TRY(plan_read(&copy->plan, copy->from,
-                  copy->is_prefix ? key_prefix_end(copy->from, shell->arena) : BYTES_EMPTY, sources));
+    TRY(plan_read(shell, copy->from, copy->is_prefix ? key_prefix_end(copy->from, shell->arena) : BYTES_EMPTY,
+                  sources));
     if (sources->count > 0) return NULL;
     if (copy->is_prefix)
         return error_new(ERROR_NOT_FOUND, "no key starts with %s", value_line_text(copy->from, shell->arena));
@@ -108,12 +108,9 @@ static int apply(struct copy *copy, const struct invocation *line)
 {
     struct plan *plan = &copy->plan;
     struct shell *shell = plan->shell;
-    struct progress progress;
-    progress_begin(&progress, shell, line, copy->moves ? "moving" : "copying", PROGRESS_KEYS);
-    plan->progress = &progress;
+    progress_begin(&plan->progress, shell, line, copy->moves ? "moving" : "copying", PROGRESS_KEYS);
     struct error *error = plan_apply(plan);
-    plan->progress = NULL;
-    progress_end(&progress);
+    progress_end(&plan->progress);
 
     size_t done = 0, count = plan->count / 2;
     for (size_t i = 0; i < plan->count; i += 2) done += plan->changes[i + copy->moves].state == PLAN_APPLIED;

@@ -1,4 +1,5 @@
 /* diagnose: reports the cluster's current problems, using etcdtop's rules, and a timeline of past events. */
+#include "base/array.h"
 #include "base/duration.h"
 #include "shell/base/environment.h"
 #include "shell/base/progress.h"
@@ -73,8 +74,7 @@ static bool report_bundles(struct diagnosis *diagnosis, json_t *list)
 static void warn_of_cluster(struct shell *shell, const struct invocation *line)
 {
     static const char *const sources[] = {"endpoints", "from", "context", "local"};
-    for (size_t i = 0; i < sizeof(sources) / sizeof(sources[0]) && shell->streams.manner == SHELL_ONE_SHOT;
-         i++) {
+    for (size_t i = 0; i < ARRAY_COUNT(sources) && shell->streams.manner == SHELL_ONE_SHOT; i++) {
         const struct flag_value *flag = flag_find(&line->flags, sources[i]);
         if (flag->changed &&
             environment_get(shell->environment, environment_name(flag->flag, shell->arena)) == NULL)

@@ -127,11 +127,8 @@ static int open_other(struct shell *shell, const struct invocation *line, struct
     const char **list = arena_alloc(shell->arena, (strlen(endpoints) + 1) * sizeof(*list));
     options.endpoints = list;
     options.endpoint_count = 0;
-    for (const char *at = endpoints; *at != 0; at += *at == ',') {
-        size_t size = strcspn(at, ",");
-        list[options.endpoint_count++] = arena_string(shell->arena, bytes_of(at, size));
-        at += size;
-    }
+    for (struct bytes rest = bytes_from_string(endpoints); rest.size > 0;)
+        list[options.endpoint_count++] = arena_string(shell->arena, bytes_split(&rest, ','));
     return shell_dial(shell, &options, client);
 }
 
@@ -156,8 +153,7 @@ static struct error *open_stored(struct shell *shell, struct keys_origin *origin
                          wanted < oldest ? "has been compacted" : "is a future revision");
     TRY(blocking_new(&options, &side->client, &no_login));
     origin->file = NULL;
-    origin->client = side->client;
-    origin->timeout = HOUR;
+    origin->paced = (struct paced){side->client, HOUR};
     return NULL;
 }
 
@@ -165,7 +161,7 @@ static struct error *find_revision(struct keys_origin *origin, const char *time)
 {
     if (origin->file != NULL)
         return error_new(ERROR_INVALID, "%s is an export, which has no timestamps", origin->file);
-    return times_revision_at(origin->client, time, origin->timeout, &origin->revision);
+    return times_revision_at(origin->paced.client, time, origin->paced.timeout, &origin->revision);
 }
 
 /* Opens both sides and compares them. `times` holds the values of --at and --to-at, or "". */
@@ -221,12 +217,8 @@ static int run_diff(struct shell *shell, const struct invocation *line)
     comparison.prefixes[0] = line->words.items[0];
     comparison.prefixes[1] = line->words.items[line->words.count - 1];
     struct keys_origin origins[2] = {
-        {.prefix = comparison.prefixes[0],
-         .file = file_of(shell, line, "from-file"),
-         .revision = flag_int(&line->flags, "rev")},
-        {.prefix = comparison.prefixes[1],
-         .file = file_of(shell, line, "to-file"),
-         .revision = flag_int(&line->flags, "to-rev")},
+        {.prefix = comparison.prefixes[0], .file = file_of(shell, line, "from-file")},
+        {.prefix = comparison.prefixes[1], .file = file_of(shell, line, "to-file")},
     };
 
     struct blocking_client *other = NULL;
@@ -241,9 +233,8 @@ static int run_diff(struct shell *shell, const struct invocation *line)
     if (status == SHELL_OK) status = open_other(shell, line, &other);
     if (status != SHELL_OK) return status;
 
-    origins[0].client = shell->client;
-    origins[1].client = other != NULL ? other : shell->client;
-    origins[0].timeout = origins[1].timeout = shell->command_timeout;
+    origins[0].paced = origins[1].paced = (struct paced){shell->client, shell->command_timeout};
+    if (other != NULL) origins[1].paced.client = other;
     struct error *error = compare_origins(&comparison, origins, times);
     blocking_free(other);
     return finish(&comparison, error);

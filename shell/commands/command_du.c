@@ -1,5 +1,6 @@
 /* du: shows which prefixes and keys fill the database. */
 #include "api/message.h"
+#include "base/array.h"
 #include "client/access_query.h"
 #include "client/usage_pages.h"
 #include "shell/base/progress.h"
@@ -37,7 +38,7 @@ static int read_request(struct shell *shell, const struct invocation *line, Cetc
                    {"rev", INT64_MAX}};
     const struct flag_set *flags = &line->flags;
     const char *separator = flag_string(flags, "separator"), *consistency = flag_string(flags, "consistency");
-    for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++)
+    for (size_t i = 0; i < ARRAY_COUNT(numbers); i++)
         if (flag_int(flags, numbers[i].flag) < 0 || flag_int(flags, numbers[i].flag) > numbers[i].most)
             return shell_fail(shell, SHELL_BAD_ARGUMENTS, "--%s must be between 0 and %lld", numbers[i].flag,
                               (long long)numbers[i].most);

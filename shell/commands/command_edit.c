@@ -1,4 +1,5 @@
 /* edit: changes a value in the user's editor. */
+#include "base/cstring.h"
 #include "base/temporary.h"
 #include "shell/base/environment.h"
 #include "shell/base/program.h"
@@ -88,9 +89,8 @@ static struct bytes old_value(const struct edit *edit)
 static struct error *write_file(struct edit *edit)
 {
     const char *folder = environment_get(edit->shell->environment, "TMPDIR");
-    edit->path =
-        arena_printf(edit->shell->arena, "%s/etcdctl-XXXXXX%s",
-                     folder != NULL && folder[0] != 0 ? folder : temporary_folder(), edit->format->extension);
+    edit->path = arena_printf(edit->shell->arena, "%s/etcdctl-XXXXXX%s",
+                              string_is_set(folder) ? folder : temporary_folder(), edit->format->extension);
     int descriptor = mkstemps(edit->path, (int)strlen(edit->format->extension));
     if (descriptor < 0)
         return error_system(errno, "create %s (set TMPDIR to choose the directory)", edit->path);
@@ -122,11 +122,9 @@ static struct error *read_file(struct edit *edit, const char *path)
 
 static const char *editor_of(const struct shell *shell)
 {
-    static const char *const variables[] = {"VISUAL", "EDITOR"};
-    for (size_t i = 0; i < sizeof(variables) / sizeof(variables[0]); i++) {
-        const char *program = environment_get(shell->environment, variables[i]);
-        if (program != NULL && program[0] != 0) return program;
-    }
+    const char *program = environment_get(shell->environment, "VISUAL");
+    if (!string_is_set(program)) program = environment_get(shell->environment, "EDITOR");
+    if (string_is_set(program)) return program;
     if (program_exists("vi")) return "vi";
     return program_exists("nano") ? "nano" : program_exists("busybox") ? "busybox vi" : "vi";
 }
@@ -176,9 +174,8 @@ static bool confirm(struct edit *edit, bool goes_back, bool *is_broken)
 
 static struct error *read_key(struct edit *edit, const struct record **record)
 {
-    struct plan plan = plan_of(edit->shell);
     struct records found = {0};
-    TRY(plan_read(&plan, edit->after.key, BYTES_EMPTY, &found));
+    TRY(plan_read(edit->shell, edit->after.key, BYTES_EMPTY, &found));
     *record = found.count > 0 ? found.items : NULL;
     return NULL;
 }

@@ -136,16 +136,15 @@ static int run_export(struct shell *shell, const struct invocation *line)
     if (strcmp(format, "json") != 0 && strcmp(format, "yaml") != 0)
         return shell_fail(shell, SHELL_BAD_FEATURE, "unknown format %s: use json or yaml", format);
     int status = shell_open(shell, line);
-    struct target target = {.shell = shell, .descriptor = -1};
     int64_t revision = 0;
     if (status == SHELL_OK) status = time_flag_revision(shell, line, shell->client, "at", "rev", &revision);
     if (status != SHELL_OK) return status;
 
     static const struct bytes single_key = {NULL, 0};
+    struct target target = {.shell = shell, .descriptor = -1};
     target.origin = (struct keys_origin){
         .range_end = flag_bool(&line->flags, "exact") ? &single_key : NULL,
-        .client = shell->client,
-        .timeout = shell->command_timeout,
+        .paced = {shell->client, shell->command_timeout},
         .revision = revision,
         .leases = true,
     };

@@ -67,7 +67,7 @@ static struct error *compare_with_prefix(struct import *import)
 {
     struct plan *plan = &import->plan;
     struct records stored;
-    TRY(plan_read(plan, import->prefix, key_prefix_end(import->prefix, plan->shell->arena), &stored));
+    TRY(plan_read(plan->shell, import->prefix, key_prefix_end(import->prefix, plan->shell->arena), &stored));
     size_t in_file = plan->count;
     for (size_t i = 0, at = 0; i < stored.count; i++) {
         const struct record *record = &stored.items[i];
@@ -183,12 +183,9 @@ static int apply(struct import *import, const struct invocation *line)
     }
 
     put_largest_first(plan);
-    struct progress progress;
-    progress_begin(&progress, shell, line, "importing", PROGRESS_KEYS);
-    plan->progress = &progress;
+    progress_begin(&plan->progress, shell, line, "importing", PROGRESS_KEYS);
     struct error *error = plan_apply(plan);
-    plan->progress = NULL;
-    progress_end(&progress);
+    progress_end(&plan->progress);
 
     plan_show_conflicts(plan);
     if (error == NULL || plan->transactions > 0) show_counts(import, PLAN_APPLIED);

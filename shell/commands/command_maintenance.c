@@ -1,4 +1,5 @@
 /* alarm, defrag, move-leader and downgrade. */
+#include "base/arena_text.h"
 #include "base/text.h"
 #include "shell/base/endpoints.h"
 #include "shell/base/members.h"
@@ -95,9 +96,7 @@ static int run_defrag(struct shell *shell, const struct invocation *line)
     struct endpoint_list endpoints;
     int status = endpoints_read(shell, line, &endpoints);
     if (status != SHELL_OK) return status;
-    const char *all = "";
-    for (size_t i = 0; i < endpoints.count; i++)
-        all = arena_printf(shell->arena, "%s%s%s", all, i > 0 ? ", " : "", endpoints.items[i]);
+    const char *all = arena_join(shell->arena, endpoints.items, endpoints.count, ", ");
     if (!shell_confirm(shell, "Defragment %s? %s may pause while it runs.", all,
                        endpoints.count == 1 ? "It" : "Each"))
         return SHELL_FAILED;

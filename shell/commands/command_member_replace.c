@@ -8,8 +8,8 @@
  *     a learner without a name has the URLs       ─▶ print how to start it, and wait
  *     a learner has the name                      ─▶ promote it
  */
+#include "base/arena_text.h"
 #include "base/duration.h"
-#include "base/shell_word.h"
 #include "base/text.h"
 #include "client/messages.h"
 #include "shell/base/members.h"
@@ -37,9 +37,7 @@ struct replacement {
 
 static const char *join(struct arena *arena, char *const *items, size_t count)
 {
-    const char *text = "";
-    for (size_t i = 0; i < count; i++) text = arena_printf(arena, "%s%s%s", text, i > 0 ? "," : "", items[i]);
-    return text;
+    return arena_join(arena, (const char *const *)items, count, ",");
 }
 
 static const char *peer_urls_of(const struct replacement *replacement, const Etcdserverpb__Member *member)
@@ -49,9 +47,7 @@ static const char *peer_urls_of(const struct replacement *replacement, const Etc
 
 static const char *quoted(const struct replacement *replacement, const char *text)
 {
-    struct buf word = {0};
-    shell_word_append(&word, text);
-    return arena_take_text(replacement->shell->arena, &word);
+    return arena_shell_word(replacement->shell->arena, text);
 }
 
 static const char *title_of(const struct replacement *replacement, const Etcdserverpb__Member *member)

@@ -43,12 +43,6 @@ static bool is_same_write(const struct record *a, const struct record *b)
     return bytes_equal(a->key, b->key) && a->mod_revision == b->mod_revision && plan_is_same(a, b);
 }
 
-static struct error *read_range(struct paced paced, Etcdserverpb__RangeRequest request, struct arena *arena,
-                                Etcdserverpb__RangeResponse **response)
-{
-    return paced_error(paced_range(paced, &request, arena, response));
-}
-
 /* Samples the cluster's writes at or after revert->revision, and sets *agree if the backup has them too.
  * Diverged histories never rejoin, so a shared write shows that both agree up to that revision. */
 static struct error *compare_samples(const struct revert *revert, struct paced stored, bool *agree)
@@ -57,16 +51,16 @@ static struct error *compare_samples(const struct revert *revert, struct paced s
     Etcdserverpb__RangeRequest one = ETCDSERVERPB__RANGE_REQUEST__INIT, all = one;
     Etcdserverpb__RangeResponse *samples = NULL, *found = NULL;
     one.key = all.key = all.range_end = message_binary(KEY_OPEN_END);
-    TRY(read_range(stored, one, shell->arena, &found));
+    TRY(paced_error(paced_range(stored, &one, shell->arena, &found)));
     all.min_mod_revision = revert->revision;
     all.max_mod_revision = found->header->revision;
     all.limit = SAMPLES_MAX;
-    TRY(read_range(plan_paced(shell), all, shell->arena, &samples));
+    TRY(paced_error(paced_range(plan_paced(shell), &all, shell->arena, &samples)));
     for (size_t i = 0; i < samples->n_kvs; i++) {
         one.key = samples->kvs[i]->key;
-        TRY(read_range(stored, one, shell->arena, &found));
+        TRY(paced_error(paced_range(stored, &one, shell->arena, &found)));
         if (found->n_kvs == 0) return NULL;
-        const struct record live = paced_record(samples->kvs[i]), saved = paced_record(found->kvs[0]);
+        const struct record live = record_of(samples->kvs[i]), saved = record_of(found->kvs[0]);
         if (!is_same_write(&live, &saved)) return NULL;
     }
     *agree = samples->n_kvs > 0;
@@ -180,7 +174,7 @@ static struct error *make_plan(struct revert *revert)
                              : "this key did not exist then (--prefix selects all keys with that prefix)");
 
     struct records now;
-    TRY(plan_read(plan, revert->key, revert->range_end, &now));
+    TRY(plan_read(plan->shell, revert->key, revert->range_end, &now));
     for (size_t i = 0; i < revert->old.count; i++) {
         const struct record *old = &revert->old.items[i], *present = records_find(&now, old->key);
         if (present != NULL && plan_is_same(present, old)) continue;

@@ -1,4 +1,5 @@
 /* snapshot: saves a snapshot of the backend to a file. */
+#include "base/arena_text.h"
 #include "base/duration.h"
 #include "fs/fs.h"
 #include "fs/output_file.h"
@@ -169,14 +170,9 @@ static int save(struct shell *shell, const char *path, const struct client_call_
 
 static int refuse_endpoints(struct shell *shell, const struct flag_value *endpoints)
 {
-    struct buf text = {0};
-    for (size_t i = 0; i < endpoints->list_size; i++)
-        buf_printf(&text, "%s%s", i > 0 ? " " : "", endpoints->list[i]);
-    int status =
-        shell_fail(shell, SHELL_INTERRUPTED,
-                   "snapshot must be requested to one selected node, not multiple [%s]", buf_string(&text));
-    buf_deinit(&text);
-    return status;
+    return shell_fail(shell, SHELL_INTERRUPTED,
+                      "snapshot must be requested to one selected node, not multiple [%s]",
+                      arena_join(shell->arena, endpoints->list, endpoints->list_size, " "));
 }
 
 /* Selects the member to ask: a reachable follower that votes and has applied the most. NULL after the error

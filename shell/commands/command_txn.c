@@ -1,8 +1,8 @@
 /* txn: reads a transaction from standard input, as three blocks of lines. */
 #include "api/keys.h"
 #include "api/message.h"
+#include "base/arena_text.h"
 #include "base/array.h"
-#include "base/shell_word.h"
 #include "base/visible.h"
 #include "shell/commands/commands.h"
 #include "shell/commands/txn_grammar.h"
@@ -185,13 +185,10 @@ static void tell_way_back(struct shell *shell, const Etcdserverpb__TxnRequest *r
         const Etcdserverpb__DeleteRangeRequest *deletion = operations[i]->request_delete_range;
         struct bytes prefix = message_bytes(deletion->key);
         if (!key_is_prefix_range(prefix, message_bytes(deletion->range_end))) continue;
-        struct buf word = {0};
-        shell_word_append(&word, arena_string(shell->arena, prefix));
         shell_print_error(
             shell, "(%lld keys were deleted; etcdctl revert --rev=%lld --prefix -- %s restores them)\n",
             (long long)answer->response_delete_range->deleted, (long long)response->header->revision - 1,
-            buf_string(&word));
-        buf_deinit(&word);
+            arena_shell_word(shell->arena, arena_string(shell->arena, prefix)));
     }
 }
 

@@ -1,9 +1,10 @@
 #include "shell/commands/inspection.h"
 
+#include "base/arena_text.h"
+#include "base/array.h"
 #include "base/duration.h"
 #include "base/moment.h"
 #include "base/shell_word.h"
-#include "base/visible.h"
 #include "shell/base/environment.h"
 
 #include <stdlib.h>
@@ -15,11 +16,11 @@
  * left out; etcdctl prompts for them. */
 static struct report_program program_of(struct shell *shell, const struct invocation *line)
 {
-    struct buf name = {0}, endpoints = {0};
+    struct buf name = {0};
     static const char *const repeated[] = {
         "cacert", "cert", "key", "user", "insecure-skip-tls-verify", "insecure-transport"};
     buf_append_string(&name, "etcdctl");
-    for (size_t i = 0; i < sizeof(repeated) / sizeof(repeated[0]); i++) {
+    for (size_t i = 0; i < ARRAY_COUNT(repeated); i++) {
         struct buf value = {0};
         const struct flag_value *flag = flag_find(&line->flags, repeated[i]);
         if (flag == NULL || !flag->changed) continue;
@@ -32,18 +33,11 @@ static struct report_program program_of(struct shell *shell, const struct invoca
         buf_deinit(&value);
     }
 
-    for (size_t i = 0; i < shell->options.endpoint_count; i++)
-        buf_printf(&endpoints, "%s%s", i > 0 ? "," : "", shell->options.endpoints[i]);
-    const char *list = arena_string(shell->arena, buf_bytes(&endpoints));
-    buf_clear(&endpoints);
-    shell_word_append(&endpoints, list);
-
-    struct report_program program = {.name = arena_string(shell->arena, buf_bytes(&name)),
-                                     .endpoints = arena_string(shell->arena, buf_bytes(&endpoints)),
-                                     .option = shell->found.option};
-    buf_deinit(&name);
-    buf_deinit(&endpoints);
-    return program;
+    const char *endpoints =
+        arena_join(shell->arena, shell->options.endpoints, shell->options.endpoint_count, ",");
+    return (struct report_program){.name = arena_take_text(shell->arena, &name),
+                                   .endpoints = arena_shell_word(shell->arena, endpoints),
+                                   .option = shell->found.option};
 }
 
 int inspection_open(struct inspection *inspection, struct shell *shell, const struct invocation *line)
@@ -64,20 +58,18 @@ int inspection_open(struct inspection *inspection, struct shell *shell, const st
     return SHELL_OK;
 }
 
-static void tell(void *context, const char *awaited)
+static void announce_wait(void *context, const char *awaited)
 {
-    struct buf line = {0};
-    visible_line(&line, bytes_from_string(awaited));
-    shell_print_error(((struct inspection *)context)->shell, "Waiting for %s (usually under ten seconds)\n",
-                      buf_string(&line));
-    buf_deinit(&line);
+    struct shell *shell = ((struct inspection *)context)->shell;
+    shell_print_error(shell, "Waiting for %s (usually under ten seconds)\n",
+                      arena_visible_line(shell->arena, awaited));
 }
 
 void inspection_look(struct inspection *inspection)
 {
     bool is_quiet = inspection->shell->style.format == OUTPUT_JSON;
     examine_look(inspection->examination,
-                 &(struct examine_hooks){inspection, postmortem_explain, is_quiet ? NULL : tell});
+                 &(struct examine_hooks){inspection, postmortem_explain, is_quiet ? NULL : announce_wait});
     if (!inspection->postmortem.is_scanned) host_scan(&inspection->postmortem.host);
 }
 
@@ -94,9 +86,7 @@ int inspection_time(struct shell *shell, const struct invocation *line, const ch
     if (text[0] == 0) return SHELL_OK;
 
     struct error *error = moment_parse(text, clock_wall(), &moment);
-    int status =
-        error == NULL ? SHELL_OK : shell_fail(shell, SHELL_BAD_ARGUMENTS, "--%s: %s", flag, error->text);
-    if (error == NULL) *time = moment.time;
-    error_free(error);
-    return status;
+    if (error != NULL) return shell_status_of(shell, SHELL_BAD_ARGUMENTS, error_wrap(error, "--%s", flag));
+    *time = moment.time;
+    return SHELL_OK;
 }

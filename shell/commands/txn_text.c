@@ -20,8 +20,7 @@ static bool is_bare(struct bytes word)
  * in Go's quoted form. */
 static bool fits_single_quotes(struct bytes word, struct bytes double_quoted)
 {
-    size_t escapes = 0;
-    for (size_t i = 0; i < word.size; i++) escapes += word.data[i] == '"' || word.data[i] == '\\';
+    size_t escapes = bytes_count(word, '"') + bytes_count(word, '\\');
     return !bytes_contains_byte(word, '\'') && double_quoted.size == word.size + escapes + 2;
 }
 
@@ -103,26 +102,13 @@ void txn_text_value(struct buf *out, const struct record *record, const struct v
     value_free(value);
 }
 
-void txn_text_number(struct buf *out, Etcdserverpb__Compare__CompareTarget target,
-                     const struct record *record)
-{
-    static const struct record none;
-    if (record == NULL) record = &none;
-    if (target == ETCDSERVERPB__COMPARE__COMPARE_TARGET__LEASE)
-        buf_printf(out, "%llx", (unsigned long long)record->lease);
-    else
-        buf_printf(out, "%lld",
-                   (long long)(target == ETCDSERVERPB__COMPARE__COMPARE_TARGET__VERSION ? record->version
-                               : target == ETCDSERVERPB__COMPARE__COMPARE_TARGET__CREATE
-                                   ? record->create_revision
-                                   : record->mod_revision));
-}
-
 void txn_text_compared(struct buf *out, Etcdserverpb__Compare__CompareTarget target,
                        const struct record *record, const struct value_options *options)
 {
     if (target == ETCDSERVERPB__COMPARE__COMPARE_TARGET__VALUE)
         txn_text_value(out, record, options);
+    else if (target == ETCDSERVERPB__COMPARE__COMPARE_TARGET__LEASE)
+        buf_printf(out, "%llx", (unsigned long long)record_number(record, target));
     else
-        txn_text_number(out, target, record);
+        buf_printf(out, "%lld", (long long)record_number(record, target));
 }

@@ -20,10 +20,8 @@ void txn_text_statement(struct buf *out, const struct line_part *parts);
 
 /* Writes the beginning of a text value in quotes, or a description of any other value. A Secret is masked. */
 void txn_text_value(struct buf *out, const struct record *record, const struct value_options *options);
-/* Writes the key's version, revision or lease, as `target` selects. `record` is NULL for a missing key. */
-void txn_text_number(struct buf *out, Etcdserverpb__Compare__CompareTarget target,
-                     const struct record *record);
-/* Writes the field of the record that `target` selects: its value, version, revision or lease. */
+/* Writes the field of the record that `target` selects: its value, version, revision or lease. Unless that is
+ * the value, `options` is unused, and `record` may be NULL for a missing key. */
 void txn_text_compared(struct buf *out, Etcdserverpb__Compare__CompareTarget target,
                        const struct record *record, const struct value_options *options);
 

@@ -1,6 +1,7 @@
 #include "shell/present/colour.h"
 
 #include "api/json_scan.h"
+#include "base/cstring.h"
 #include "base/visible.h"
 #include "shell/present/printer.h"
 
@@ -140,8 +141,8 @@ void coloured_paint_yaml(struct coloured *coloured, size_t start)
 bool colour_is_wanted(int descriptor)
 {
     const char *terminal = getenv("TERM"), *refused = getenv("NO_COLOR");
-    return isatty(descriptor) && terminal != NULL && terminal[0] != 0 && strcmp(terminal, "dumb") != 0 &&
-           (refused == NULL || refused[0] == 0);
+    return isatty(descriptor) && string_is_set(terminal) && strcmp(terminal, "dumb") != 0 &&
+           !string_is_set(refused);
 }
 
 void colour_write(struct buf *out, const struct coloured *coloured, bool has_colours)

@@ -157,13 +157,11 @@ void difference_lines(struct buf *out, struct bytes before, struct bytes after)
 
 void difference_indent(struct buf *out, struct bytes lines, int blanks)
 {
-    struct lines each = split(lines);
-    for (size_t i = 0; i < each.count; i++) {
+    while (lines.size > 0) {
         buf_printf(out, "%*s", blanks, "");
-        buf_append_bytes(out, each.items[i]);
+        buf_append_bytes(out, bytes_split(&lines, '\n'));
         buf_append_byte(out, '\n');
     }
-    free(each.items);
 }
 
 struct field_changes {

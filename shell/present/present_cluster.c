@@ -3,6 +3,7 @@
 #include "api/json.h"
 #include "api/release.h"
 #include "base/arena.h"
+#include "base/arena_text.h"
 #include "base/json_writer.h"
 #include "base/text.h"
 #include "shell/present/text_table.h"
@@ -19,9 +20,7 @@ static const char *size_cell(struct text_table *table, int64_t size)
 static const char *joined_cell(struct text_table *table, char *const *items, size_t count,
                                const char *between)
 {
-    struct buf text = {0};
-    for (size_t i = 0; i < count; i++) buf_printf(&text, "%s%s", i > 0 ? between : "", items[i]);
-    return arena_take_text(table->arena, &text);
+    return arena_join(table->arena, (const char *const *)items, count, between);
 }
 
 static const char *bool_cell(bool value)
@@ -31,9 +30,10 @@ static const char *bool_cell(bool value)
 
 /* ---- member list ---- */
 
-static void member_rows(struct print_target *target, const Etcdserverpb__MemberListResponse *response,
-                        enum text_table_layout layout)
+static void member_rows(struct print_target *target, const void *message, const void *detail)
 {
+    (void)detail;
+    const Etcdserverpb__MemberListResponse *response = message;
     struct text_table table = TEXT_TABLE("ID", "STATUS", "NAME", "PEER ADDRS", "CLIENT ADDRS", "IS LEARNER");
     for (size_t i = 0; i < response->n_members; i++) {
         const Etcdserverpb__Member *member = response->members[i];
@@ -45,19 +45,7 @@ static void member_rows(struct print_target *target, const Etcdserverpb__MemberL
         text_table_add(&table, joined_cell(&table, member->clienturls, member->n_clienturls, ","));
         text_table_add(&table, bool_cell(member->islearner));
     }
-    text_table_print(&table, target, layout);
-}
-
-static void member_list_simple(struct print_target *target, const void *message, const void *detail)
-{
-    (void)detail;
-    member_rows(target, message, TEXT_TABLE_JOINED);
-}
-
-static void member_list_table(struct print_target *target, const void *message, const void *detail)
-{
-    (void)detail;
-    member_rows(target, message, TEXT_TABLE_BOXED);
+    text_table_print(&table, target, text_table_layout_for(&target->style));
 }
 
 static void member_list_fields(struct print_target *target, const void *message, const void *detail)
@@ -179,7 +167,7 @@ static void member_list_json(struct print_target *target, const void *message, c
 }
 
 const struct presentation present_member_list = {
-    {member_list_simple, member_list_fields, member_list_json, print_message_protobuf, member_list_table},
+    {member_rows, member_list_fields, member_list_json, print_message_protobuf, member_rows},
 };
 
 /* ---- Changes of members ---- */
@@ -318,26 +306,15 @@ static void status_row(struct text_table *table, const char *endpoint,
     for (size_t i = 0; i < STATUS_COLUMNS; i++) text_table_add(table, cells[i]);
 }
 
-static void status_rows(struct print_target *target, const struct endpoint_answers *answers,
-                        enum text_table_layout layout)
+static void status_rows(struct print_target *target, const void *message, const void *detail)
 {
+    (void)detail;
+    const struct endpoint_answers *answers = message;
     struct text_table table = text_table_of(status_header);
     for (size_t i = 0; i < answers->count; i++)
         status_row(&table, answers->items[i].endpoint,
                    (const Etcdserverpb__StatusResponse *)answers->items[i].response);
-    text_table_print(&table, target, layout);
-}
-
-static void status_simple(struct print_target *target, const void *answers, const void *detail)
-{
-    (void)detail;
-    status_rows(target, answers, TEXT_TABLE_JOINED);
-}
-
-static void status_table(struct print_target *target, const void *answers, const void *detail)
-{
-    (void)detail;
-    status_rows(target, answers, TEXT_TABLE_BOXED);
+    text_table_print(&table, target, text_table_layout_for(&target->style));
 }
 
 static void status_fields_of(struct print_target *target, const char *endpoint,
@@ -400,14 +377,15 @@ static void status_json(struct print_target *target, const void *answers, const 
 }
 
 const struct presentation present_endpoint_status = {
-    {status_simple, status_fields, status_json, NULL, status_table},
+    {status_rows, status_fields, status_json, NULL, status_rows},
 };
 
 /* ---- endpoint hashkv ---- */
 
-static void hash_rows(struct print_target *target, const struct endpoint_answers *answers,
-                      enum text_table_layout layout)
+static void hash_rows(struct print_target *target, const void *message, const void *detail)
 {
+    (void)detail;
+    const struct endpoint_answers *answers = message;
     struct text_table table = TEXT_TABLE("ENDPOINT", "HASH", "HASH REVISION");
     for (size_t i = 0; i < answers->count; i++) {
         const Etcdserverpb__HashKVResponse *response =
@@ -416,19 +394,7 @@ static void hash_rows(struct print_target *target, const struct endpoint_answers
         text_table_printf(&table, "%u", response->hash);
         text_table_printf(&table, "%lld", (long long)response->hash_revision);
     }
-    text_table_print(&table, target, layout);
-}
-
-static void hash_simple(struct print_target *target, const void *answers, const void *detail)
-{
-    (void)detail;
-    hash_rows(target, answers, TEXT_TABLE_JOINED);
-}
-
-static void hash_table(struct print_target *target, const void *answers, const void *detail)
-{
-    (void)detail;
-    hash_rows(target, answers, TEXT_TABLE_BOXED);
+    text_table_print(&table, target, text_table_layout_for(&target->style));
 }
 
 static void hash_fields(struct print_target *target, const void *message, const void *detail)
@@ -452,8 +418,7 @@ static void hash_json(struct print_target *target, const void *answers, const vo
     answers_json(target, answers, "HashKV");
 }
 
-const struct presentation present_endpoint_hash_kv = {
-    {hash_simple, hash_fields, hash_json, NULL, hash_table}};
+const struct presentation present_endpoint_hash_kv = {{hash_rows, hash_fields, hash_json, NULL, hash_rows}};
 
 /* ---- endpoint health ---- */
 

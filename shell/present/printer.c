@@ -6,6 +6,7 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "base/visible.h"
+#include "base/wrap.h"
 #include "shell/present/present_value.h"
 
 #include <assert.h>
@@ -185,11 +186,10 @@ struct cell_lines {
     size_t count;
 };
 
-/* The next word of `text`, without the blanks around it. */
-static struct bytes next_word(struct bytes *text)
+static int character_width(const void *context, struct bytes character)
 {
-    *text = bytes_trim_start(*text, " ");
-    return bytes_take(text, bytes_before(*text, ' ').size);
+    (void)context;
+    return (int)print_text_width(character);
 }
 
 /* Breaks the cell into lines of similar width, at most WRAP_WIDTH wide or as wide as its longest word. */
@@ -201,17 +201,13 @@ static void wrap_cell(const char *cell, struct cell_lines *wrapped)
         wrapped->lines[wrapped->count++] = rest;
         return;
     }
-    struct bytes line = BYTES_EMPTY;
-    for (struct bytes word = next_word(&rest); word.size > 0; word = next_word(&rest)) {
-        struct bytes longer =
-            bytes_of(line.data, line.data == NULL ? 0 : (size_t)(word.data + word.size - line.data));
-        bool fits = line.data == NULL || print_text_width(longer) <= WRAP_WIDTH ||
-                    wrapped->count + 1 == TABLE_LINES_MAX;
-        if (!fits) wrapped->lines[wrapped->count++] = line;
-        line = fits && line.data != NULL ? longer : word;
-    }
-    if (line.data != NULL) wrapped->lines[wrapped->count++] = line;
-    if (wrapped->count == 0) wrapped->lines[wrapped->count++] = BYTES_EMPTY;
+    const struct wrap wrap = {WRAP_WIDTH, .keeps_long_words = true, .width = character_width};
+    cell += strspn(cell, " ");
+    do {
+        bool is_last = wrapped->count + 1 == TABLE_LINES_MAX;
+        struct bytes line = is_last ? bytes_from_string(cell) : wrap_next(&cell, wrap);
+        wrapped->lines[wrapped->count++] = bytes_trim_end(line, " ");
+    } while (*cell != 0 && wrapped->count < TABLE_LINES_MAX);
 }
 
 static void write_rule(struct buf *out, size_t columns, const size_t *widths)

@@ -59,3 +59,9 @@ void text_table_print(struct text_table *table, struct print_target *target, enu
     buf_deinit(&table->text);
     arena_free(table->arena);
 }
+
+enum text_table_layout text_table_layout_for(const struct output_style *style)
+{
+    bool is_boxed = style->format == OUTPUT_TABLE || (style->format == OUTPUT_SIMPLE && style->on_terminal);
+    return is_boxed ? TEXT_TABLE_BOXED : TEXT_TABLE_JOINED;
+}

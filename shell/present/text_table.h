@@ -40,5 +40,7 @@ void text_table_end_cell(struct text_table *table);
 
 /* Prints and frees the table. */
 void text_table_print(struct text_table *table, struct print_target *target, enum text_table_layout layout);
+/* Chooses between the boxed and the joined layout, for a print_fn that serves both -w table and -w simple. */
+enum text_table_layout text_table_layout_for(const struct output_style *style);
 
 #endif

@@ -1,5 +1,6 @@
 #include "shell/repl/repl_input.h"
 
+#include "base/array.h"
 #include "base/buf.h"
 #include "base/duration.h"
 #include "base/text.h"
@@ -312,7 +313,7 @@ enum repl_key repl_input_key(struct buf *pasted)
     /* CRLF is one line break, except in a one-shot command: as in etcd, CR and LF each end a line there. */
     if (!input.keeps_to_lines && bytes_starts_with(buf_bytes(&input.queue), BYTES_LITERAL("\r\n")))
         buf_consume(&input.queue, 1);
-    for (size_t i = 0; begins_key() && i < sizeof(keys) / sizeof(keys[0]); i++) {
+    for (size_t i = 0; begins_key() && i < ARRAY_COUNT(keys); i++) {
         if (!begins_with(bytes_from_string(keys[i].sequence))) continue;
         buf_consume(&input.queue, strlen(keys[i].sequence));
         return keys[i].key;

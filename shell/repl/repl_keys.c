@@ -95,12 +95,8 @@ struct history {
 
 static void add_event(struct history *history, const Mvccpb__Event *event)
 {
-    struct buf packed = {0};
-    message_pack(&packed, &event->base);
-    ProtobufCMessage *copy =
-        message_unpack(&mvccpb__event__descriptor, buf_bytes(&packed), history->arena, NULL);
-    buf_deinit(&packed);
-    if (copy != NULL) ARRAY_ADD_IN(history->arena, history->events, history->count, (Mvccpb__Event *)copy);
+    Mvccpb__Event *copy = (Mvccpb__Event *)message_copy(&event->base, history->arena);
+    ARRAY_ADD_IN(history->arena, history->events, history->count, copy);
 }
 
 /* Watches the key from revision `from`, and collects its events. Stops at `last_change`, or when a progress
@@ -117,7 +113,7 @@ static struct client_error *collect_from(struct repl *repl, struct bytes key, in
     blocking_watch(inbox, &options, NULL);
 
     struct client_error *error = NULL;
-    int64_t reached = 0, compacted = 0;
+    int64_t reached = 0;
     bool ended = false;
     while (!ended && reached < now && arena_footprint(history->arena) < HISTORY_BYTES_MAX) {
         struct blocking_event event;
@@ -130,7 +126,7 @@ static struct client_error *collect_from(struct repl *repl, struct bytes key, in
             event.error = NULL;
         } else {
             const Etcdserverpb__WatchResponse *response = (const Etcdserverpb__WatchResponse *)event.response;
-            if (response->compact_revision != 0) compacted = response->compact_revision;
+            if (response->compact_revision != 0) history->compacted = response->compact_revision;
             for (size_t i = 0; i < response->n_events; i++) add_event(history, response->events[i]);
             bool reports = response->n_events == 0 && !response->canceled && !response->created;
             if (reports) reached = now;
@@ -142,7 +138,6 @@ static struct client_error *collect_from(struct repl *repl, struct bytes key, in
     }
 
     blocking_inbox_free(inbox);
-    if (compacted != 0) history->compacted = compacted;
     return error;
 }
 
@@ -287,8 +282,8 @@ int repl_show_history(struct repl *repl, const struct words *words)
     if (history.compacted > 0) {
         struct buf text = {0};
         repl_format_number(&text, history.compacted);
-        repl_print(repl, "(history before rev %s has been compacted)\n", buf_string(&text));
-        buf_deinit(&text);
+        repl_print(repl, "(history before rev %s has been compacted)\n",
+                   arena_take_text(history.arena, &text));
     }
     arena_free(history.arena);
     return error == NULL ? SHELL_OK : SHELL_FAILED;

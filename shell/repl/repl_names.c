@@ -2,6 +2,7 @@
 #include "shell/repl/repl_internal.h"
 
 #include "api/message.h"
+#include "base/array.h"
 #include "base/duration.h"
 #include "client/access_query.h"
 
@@ -62,11 +63,8 @@ static void add_members(struct repl *repl, struct completions *completions)
     const Etcdserverpb__MemberListResponse *response = read_list(repl, completions, CLIENT_MEMBER_LIST);
     for (size_t i = 0; response != NULL && i < response->n_members; i++) {
         const Etcdserverpb__Member *member = response->members[i];
-        if (member->name[0] != 0)
-            completions_add_string(completions, member->name);
-        else
-            completions_add_string(completions,
-                                   arena_printf(completions->arena, "%llx", (unsigned long long)member->id));
+        const char *id = arena_printf(completions->arena, "%llx", (unsigned long long)member->id);
+        completions_add_string(completions, member->name[0] != 0 ? member->name : id);
     }
 }
 
@@ -103,6 +101,6 @@ void repl_add_names(struct repl *repl, struct completions *completions, enum wor
     if (kind == WORD_LEASE) add_leases(repl, completions);
     if (kind == WORD_USER) add_users(repl, completions);
     if (kind == WORD_ROLE) add_roles(repl, completions);
-    for (size_t i = 0; kind == WORD_PERMISSION && i < sizeof(permissions) / sizeof(permissions[0]); i++)
+    for (size_t i = 0; kind == WORD_PERMISSION && i < ARRAY_COUNT(permissions); i++)
         completions_add_string(completions, permissions[i]);
 }

@@ -1,10 +1,12 @@
 /* The banner and the prompt: the members that commands go to, the user, and active alarms. */
 #include "shell/repl/repl_internal.h"
 
+#include "base/array.h"
 #include "base/duration.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "base/visible.h"
+#include "client/messages.h"
 #include "shell/base/members.h"
 
 #include <stdlib.h>
@@ -40,10 +42,8 @@ static const char *member_name(struct repl *repl, uint64_t id)
     const char *name = name_of(names, id);
     if (name != NULL || id == 0) return name;
     struct arena *arena = arena_new();
-    struct client_error *error =
-        repl_call(repl, CLIENT_MEMBER_LIST, EMPTY_REQUEST, PROMPT_TIMEOUT, arena, &names->members);
-    client_error_free(error);
-    if (error != NULL) names->members = NULL;
+    client_error_free(
+        repl_call(repl, CLIENT_MEMBER_LIST, EMPTY_REQUEST, PROMPT_TIMEOUT, arena, &names->members));
     arena_free(names->arena);
     names->arena = arena;
     return name_of(names, id);
@@ -96,7 +96,7 @@ void repl_write_target(const struct repl *repl, struct buf *out)
 static void write_alarms(struct buf *out, const Etcdserverpb__StatusResponse *status)
 {
     static const char *const alarms[] = {"NOSPACE", "CORRUPT"};
-    for (size_t i = 0; i < sizeof(alarms) / sizeof(alarms[0]); i++) {
+    for (size_t i = 0; i < ARRAY_COUNT(alarms); i++) {
         bool raised = false;
         for (size_t j = 0; j < status->n_errors; j++)
             raised = raised || strstr(status->errors[j], alarms[i]) != NULL;
@@ -125,6 +125,7 @@ static void write_prompt(struct repl *repl, const Etcdserverpb__StatusResponse *
     buf_clear(&repl->prompt);
     visible_text(&repl->prompt, buf_bytes(&text));
     buf_append_string(&repl->prompt, "> ");
+    repl->prompt_time = client_now();
     buf_deinit(&text);
 }
 
@@ -148,7 +149,6 @@ const char *repl_prompt(struct repl *repl)
     client_error_free(error);
     identify_endpoints(repl, status, arena);
     write_prompt(repl, status);
-    repl->prompt_time = client_now();
     arena_free(arena);
     return buf_string(&repl->prompt);
 }
@@ -168,7 +168,7 @@ static void print_banner(struct repl *repl, const Etcdserverpb__StatusResponse *
     const char *dot = repl->utf8 ? "·" : "-";
     const char *leader = member_name(repl, status->leader), *user = user_of(repl);
     repl_print(repl, "etcd %s %s cluster %llx", status->version, dot,
-               (unsigned long long)(status->header != NULL ? status->header->cluster_id : 0));
+               (unsigned long long)response_header(&status->base)->cluster_id);
     const Etcdserverpb__MemberListResponse *members = repl->names->members;
     if (members != NULL)
         repl_print(repl, " %s %zu member%s", dot, members->n_members, members->n_members == 1 ? "" : "s");
@@ -190,21 +190,15 @@ void repl_greet(struct repl *repl)
     repl->is_out_of_contact = error != NULL && !client_error_is_refusal(error);
     identify_endpoints(repl, status, arena);
 
-    if (error == NULL) {
+    if (error == NULL)
         print_banner(repl, status);
-    } else {
-        struct buf text = {0};
-        client_error_format(&text, error);
-        repl_print(repl,
-                   repl->is_out_of_contact
-                       ? "no member answers (%s); commands will try again\n"
-                       : "the cluster answers, but does not tell this user its status (%s)\n",
-                   buf_string(&text));
-        buf_deinit(&text);
-        client_error_free(error);
-    }
+    else if (repl->is_out_of_contact)
+        repl_print(repl, "no member answers (%s); commands will try again\n",
+                   client_error_take_text(error, arena));
+    else
+        repl_print(repl, "the cluster answers, but does not tell this user its status (%s)\n",
+                   client_error_take_text(error, arena));
 
     write_prompt(repl, status);
-    repl->prompt_time = client_now();
     arena_free(arena);
 }

@@ -2,6 +2,7 @@
  * context argument, so a static pointer refers to the one running shell. */
 #include "shell/repl/repl_internal.h"
 
+#include "base/array.h"
 #include "base/duration.h"
 #include "base/memory.h"
 #include "base/terminfo.h"
@@ -58,7 +59,7 @@ static void on_child_end(int number)
 }
 
 static const int fatal_signals[] = {SIGTERM, SIGQUIT, SIGHUP};
-enum { FATAL_SIGNALS = sizeof(fatal_signals) / sizeof(fatal_signals[0]) };
+enum { FATAL_SIGNALS = ARRAY_COUNT(fatal_signals) };
 static struct sigaction fatal_before[FATAL_SIGNALS];
 static struct termios terminal_before;
 

@@ -1,5 +1,6 @@
 #include "shell/script/highlight.h"
 
+#include "base/array.h"
 #include "shell/base/advice.h"
 #include "shell/commands/commands.h"
 #include "shell/commands/txn_grammar.h"
@@ -119,7 +120,7 @@ static bool take_keyword(struct lexer *lexer)
         return false;
     struct lexer ahead = *lexer;
     while (ahead.at < ahead.text.size && !is_at(&ahead, " \t\n;")) ahead.at++;
-    for (size_t i = 0; i < sizeof(keywords) / sizeof(keywords[0]); i++) {
+    for (size_t i = 0; i < ARRAY_COUNT(keywords); i++) {
         bool fits = i > 0 || lexer->end.part == LINE_IF || lexer->end.part == LINE_PARTS;
         if (!fits || !advice_is_listed(keywords[i].names, since(&ahead, lexer->at), true)) continue;
         take_until(lexer, " \t\n;", COLOUR_KEYWORD);

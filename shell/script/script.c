@@ -14,21 +14,18 @@ bool script_refuse(struct script_parser *parser, int status, size_t at, const ch
     va_start(arguments, format);
     buf_vprintf(&text, format, arguments);
     va_end(arguments);
-    parser->script->mistake = (struct script_message){at, arena_string(parser->arena, buf_bytes(&text))};
+    parser->script->mistake = (struct script_message){at, arena_take_text(parser->arena, &text)};
     parser->script->status = status;
-    buf_deinit(&text);
     return false;
 }
 
 bool script_next_line(struct script_parser *parser, struct bytes *line)
 {
-    struct bytes text = parser->script->text;
-    *line = bytes_skip(text, parser->at);
-    if (line->size == 0) return false;
-    const uint8_t *end = bytes_find_byte(*line, '\n');
-    if (end != NULL) line->size = (size_t)(end - line->data);
-    parser->at += line->size + (end != NULL);
-    return true;
+    struct bytes rest = bytes_skip(parser->script->text, parser->at);
+    bool has_line = rest.size > 0;
+    *line = bytes_trim(bytes_split(&rest, '\n'), WHITE_SPACE);
+    parser->at = parser->script->text.size - rest.size;
+    return has_line;
 }
 
 bool script_is_own_name(struct bytes name)
@@ -136,13 +133,6 @@ static size_t count_logins(struct script_parser *parser, const struct words *wor
             asks_to_log_in(parser, flag_string(flags, "user"), flag_changed(flags, "password")));
 }
 
-static struct bytes take_line(struct script_parser *parser)
-{
-    struct bytes line;
-    script_next_line(parser, &line);
-    return bytes_trim(line, WHITE_SPACE);
-}
-
 /* Takes the lines after a command in a file as the answers to its password prompts. Refuses a line that is
  * blank or looks like a command, since the author has probably forgotten the password. */
 static bool take_passwords(struct script_parser *parser, struct script_statement *statement,
@@ -154,7 +144,7 @@ static bool take_passwords(struct script_parser *parser, struct script_statement
     struct bytes password = BYTES_EMPTY;
     for (size_t i = 0; i < count; i++) {
         struct bytes before = password;
-        password = take_line(parser);
+        script_next_line(parser, &password);
         if (password.size == 0 || typo_is_command(password))
             return script_refuse(parser, SHELL_BAD_ARGUMENTS, statement->line.at,
                                  "%s must be the password, not a command or a blank line; %s",

@@ -144,8 +144,7 @@ static bool refuse_name(struct check *check, struct bytes name, struct buf *reas
 {
     struct arena *arena = check->parser->scratch;
     const char *typo = typo_in_word(name, NULL, arena), *word = arena_string(arena, name);
-    bool is_keyword = strcmp(word, "if") == 0 || strcmp(word, "then") == 0 || strcmp(word, "else") == 0 ||
-                      strcmp(word, "end") == 0;
+    bool is_keyword = advice_is_listed("if then else end", bytes_from_string(word), false);
 
     if (check->parser->asks)
         buf_append_string(
@@ -177,9 +176,7 @@ static bool refuse_flag(struct check *check, struct buf *mistake)
     }
     struct buf advice = {0};
     advice_on_flag(&advice, &check->path, flags, buf_bytes(mistake), check->parser->scratch);
-    refuse(check, SHELL_FAILED, index, buf_string(&advice));
-    buf_deinit(&advice);
-    return false;
+    return refuse(check, SHELL_FAILED, index, arena_take_text(check->parser->scratch, &advice));
 }
 
 /* Finds the command and parses its flags into check->line. Leaves line.command NULL if there is nothing more
@@ -555,10 +552,8 @@ static bool check_part(struct script_parser *parser, enum line_part_name name, c
     bool good = true;
     for (size_t i = 0; i < part->count && good; i++) {
         struct check check = {.parser = parser, .statement = &part->items[i], .in_transaction = true};
-        if (!replace_variables(&check)) {
-            good = false;
-            break;
-        }
+        good = replace_variables(&check);
+        if (!good) break;
         buf_clear(&text);
         script_write_item(&text, name, &check.words);
         good = name == LINE_IF ? check_comparison(&check)

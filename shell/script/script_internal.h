@@ -21,7 +21,7 @@ struct script_parser {
 
 bool script_refuse(struct script_parser *parser, int status, size_t at, const char *format, ...)
     __attribute__((format(printf, 4, 5)));
-/* Takes the next line, without its line break. Returns false at the end. */
+/* Takes the next line, without white space around it. Returns false at the end. */
 bool script_next_line(struct script_parser *parser, struct bytes *line);
 
 /* ---- script_txn.c ---- */

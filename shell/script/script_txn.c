@@ -4,6 +4,7 @@
 #include "shell/script/script_internal.h"
 
 #include "api/json_scan.h"
+#include "shell/base/advice.h"
 #include "shell/commands/txn_grammar.h"
 
 #include <ctype.h>
@@ -58,15 +59,11 @@ static bool read_operation(struct script_parser *parser, struct bytes line, stru
     return true;
 }
 
-/* The name of the line's operation if it is put, get or del; else NULL. */
-static const char *operation_of(struct bytes line)
+/* Whether the line begins with put, get or del, followed by a blank. */
+static bool is_operation(struct bytes line)
 {
-    static const char *const names[] = {"put", "get", "del"};
-    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
-        if (line.size > 3 && memcmp(line.data, names[i], 3) == 0 &&
-            (line.data[3] == ' ' || line.data[3] == '\t'))
-            return names[i];
-    return NULL;
+    return line.size > 3 && (line.data[3] == ' ' || line.data[3] == '\t') &&
+           advice_is_listed("put get del", bytes_of(line.data, 3), false);
 }
 
 bool script_read_item(struct script_parser *parser, struct bytes line, enum line_part_name name,
@@ -89,7 +86,7 @@ bool script_read_item(struct script_parser *parser, struct bytes line, enum line
                                                : "is there an extra blank line above?");
 
     if (name != LINE_IF) return read_operation(parser, line, part);
-    if (operation_of(line) != NULL)
+    if (is_operation(line))
         return script_refuse(parser, SHELL_BAD_INPUT, at, "found an operation among the comparisons: %s",
                              parser->is_editor ? "an empty line ends them"
                                                : "is a blank line missing above?");
@@ -108,9 +105,9 @@ static bool skip_prompt(struct script_parser *parser, enum line_part_name part)
 {
     struct script_parser ahead = *parser;
     struct bytes line = BYTES_EMPTY;
-    while (script_next_line(&ahead, &line) && part == LINE_IF && bytes_trim(line, WHITE_SPACE).size == 0) {
+    while (script_next_line(&ahead, &line) && part == LINE_IF && line.size == 0) {
     }
-    if (!txn_is_prompt(bytes_trim(line, WHITE_SPACE), part)) return false;
+    if (!txn_is_prompt(line, part)) return false;
     parser->at = ahead.at;
     return true;
 }
@@ -187,10 +184,8 @@ static bool check_following_lines(struct script_parser *parser, const struct lin
     ahead.script = &ignored;
     ahead.arena = parser->scratch;
     while (!is_closed && script_next_line(&ahead, &line)) {
-        line = bytes_trim(line, WHITE_SPACE);
         is_closed = line.size == 0;
-        if (!is_closed && (operation_of(line) == NULL || !read_operation(&ahead, line, &following)))
-            return true;
+        if (!is_closed && (!is_operation(line) || !read_operation(&ahead, line, &following))) return true;
     }
 
     size_t related = 0, unused = 0, writes = count_writes(parts, &following, &related);
@@ -217,7 +212,6 @@ bool script_read_blocks(struct script_parser *parser, struct line_statement *sta
         for (struct bytes line;;) {
             if (!script_next_line(parser, &line))
                 return (is_labelled && part == LINE_ELSE) || end_early(parser, statement, part, has_prompt);
-            line = bytes_trim(line, WHITE_SPACE);
             if (line.size == 0) break;
             if (!script_read_item(parser, line, part, &statement->parts[part])) return false;
         }

@@ -122,9 +122,8 @@ static struct error *refusal(enum api_error error)
 static struct error *read_range(struct dry_run *dry_run, ProtobufCBinaryData key,
                                 ProtobufCBinaryData range_end, struct records *records)
 {
-    const struct plan plan = plan_of(dry_run->shell);
     if (key.len == 0) return refusal(API_ERROR_EMPTY_KEY);
-    return plan_read(&plan, message_bytes(key), message_bytes(range_end), records);
+    return plan_read(dry_run->shell, message_bytes(key), message_bytes(range_end), records);
 }
 
 /* Fails if the lease does not exist in the dry run. Appends the lease's keys in the real cluster to `keys`,
@@ -302,11 +301,6 @@ void dry_run_begin(struct shell *shell)
     shell->call = call;
 }
 
-static int by_key(const void *a, const void *b)
-{
-    return bytes_compare(((const struct plan_change *)a)->key, ((const struct plan_change *)b)->key);
-}
-
 void dry_run_end(struct shell *shell)
 {
     struct dry_run *dry_run = shell->dry_run;
@@ -314,7 +308,7 @@ void dry_run_end(struct shell *shell)
     for (const struct touched_key *touched = dry_run->keys; touched != NULL; touched = touched->hh.next)
         if (!plan_is_same(touched->stored, touched->now))
             plan_add(&plan, touched->key, touched->stored, touched->now);
-    if (plan.count > 0) qsort(plan.changes, plan.count, sizeof(*plan.changes), by_key);
+    if (plan.count > 0) qsort(plan.changes, plan.count, sizeof(*plan.changes), compare_keys);
     plan_show(&plan, SIZE_MAX);
     shell_print(shell, "%s\n", plan_summary(&plan, PLAN_PENDING));
     shell->call = dry_run->outer_call;

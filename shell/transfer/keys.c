@@ -47,18 +47,13 @@ int64_t keys_revision(const struct keys *keys)
 
 enum { LIMIT_FIRST = 256, LIMIT_MAX = 16384 };
 
-static struct paced paced_of(const struct keys *keys)
-{
-    return (struct paced){keys->origin.client, keys->origin.timeout};
-}
-
 static struct error *fetch_page(struct keys *keys)
 {
     Etcdserverpb__RangeRequest *request = &keys->pager.request;
     int64_t asked = request->limit;
     arena_reset(keys->page_arena);
     Etcdserverpb__RangeResponse *page = NULL;
-    TRY(paced_error(paced_range(paced_of(keys), request, keys->page_arena, &page)));
+    TRY(paced_error(paced_range(keys->origin.paced, request, keys->page_arena, &page)));
     /* If paced_range had to shrink the page, keep that size as the cap. Otherwise raise the cap slowly. */
     keys->limit_max = request->limit < asked ? request->limit : keys->limit_max + keys->limit_max / 8 + 1;
     if (keys->limit_max > LIMIT_MAX) keys->limit_max = LIMIT_MAX;
@@ -81,7 +76,7 @@ static struct error *find_ttl(struct keys *keys, int64_t lease, int64_t *ttl)
         struct arena *arena = arena_new();
         request.id = lease;
         struct client_error *error =
-            paced_call(paced_of(keys), CLIENT_LEASE_TIME_TO_LIVE, &request.base, arena, &response);
+            paced_call(keys->origin.paced, CLIENT_LEASE_TIME_TO_LIVE, &request.base, arena, &response);
         known = arena_zalloc(keys->arena, sizeof(*known));
         known->lease = lease;
         /* The lease may have ended since the revision that is being read. */
@@ -100,7 +95,7 @@ static struct error *next_of_cluster(struct keys *keys, struct record *record)
         TRY(fetch_page(keys));
     if (keys->at == keys->page->n_kvs) return NULL;
     const Mvccpb__KeyValue *kv = keys->page->kvs[keys->at++];
-    *record = paced_record(kv);
+    *record = record_of(kv);
     return kv->lease != 0 && keys->origin.leases ? find_ttl(keys, kv->lease, &record->ttl) : NULL;
 }
 
@@ -165,8 +160,7 @@ struct error *keys_read_range(struct paced paced, struct bytes key, struct bytes
 {
     const struct keys_origin origin = {.prefix = key,
                                        .range_end = &range_end,
-                                       .client = paced.client,
-                                       .timeout = paced.timeout,
+                                       .paced = paced,
                                        .revision = revision};
     struct keys *keys = NULL;
     struct record record;

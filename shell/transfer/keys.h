@@ -15,12 +15,11 @@ struct keys;
 
 struct keys_origin {
     struct bytes prefix;
-    const struct bytes *range_end;  /* if set, read the range from `prefix` to this key; not for files */
-    const char *file;               /* an exported file; NULL: read through the client */
-    struct blocking_client *client; /* reads a cluster, a snapshot or an archive */
-    int64_t timeout;                /* for each call to the cluster, in nanoseconds */
-    int64_t revision;               /* 0: the current revision */
-    bool leases;                    /* also read the granted TTL of each key's lease */
+    const struct bytes *range_end; /* if set, read the range from `prefix` to this key; not for files */
+    const char *file;              /* an exported file; NULL: read through the client */
+    struct paced paced;            /* reads a cluster, a snapshot or an archive */
+    int64_t revision;              /* 0: the current revision */
+    bool leases;                   /* also read the granted TTL of each key's lease */
 };
 
 struct error *keys_open(const struct keys_origin *origin, struct keys **keys)

@@ -120,18 +120,6 @@ struct client_error *paced_range(struct paced paced, Etcdserverpb__RangeRequest 
 
 /* ---- Single keys ---- */
 
-struct record paced_record(const Mvccpb__KeyValue *kv)
-{
-    return (struct record){
-        .key = kv->key.data != NULL ? message_bytes(kv->key) : BYTES_LITERAL(""),
-        .value = message_bytes(kv->value),
-        .lease = kv->lease,
-        .version = kv->version,
-        .create_revision = kv->create_revision,
-        .mod_revision = kv->mod_revision,
-    };
-}
-
 /* Reads the keys in one call. answers[i] is NULL if the server has left it out. */
 static struct client_error *read_keys(struct paced paced, const struct bytes *keys, size_t count,
                                       int64_t revision, struct arena *arena,
@@ -180,7 +168,7 @@ struct client_error *paced_look_up(struct paced paced, const struct bytes *keys,
         }
         for (size_t i = 0; i < size && error == NULL; i++) {
             bool exists = answers[i] != NULL && answers[i]->n_kvs > 0;
-            const struct record record = exists ? paced_record(answers[i]->kvs[0]) : (struct record){0};
+            const struct record record = exists ? record_of(answers[i]->kvs[0]) : (struct record){0};
             found(context, at + i, exists ? &record : NULL);
         }
         at += size;

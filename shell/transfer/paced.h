@@ -33,9 +33,6 @@ struct client_error *paced_look_up(struct paced paced, const struct bytes *keys,
                                    int64_t revision, paced_found_fn *found, void *context)
     __attribute__((warn_unused_result));
 
-/* Converts a key-value message to a record, which borrows its bytes. */
-struct record paced_record(const Mvccpb__KeyValue *kv);
-
 /* Whether the request or its response was too large. If so, nothing was written, and a smaller request may
  * succeed. */
 bool paced_is_too_large(const struct client_error *error);

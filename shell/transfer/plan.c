@@ -2,6 +2,7 @@
 #include "shell/transfer/plan.h"
 
 #include "base/array.h"
+#include "base/number.h"
 #include "shell/present/difference.h"
 #include "shell/present/value_text.h"
 #include "shell/transfer/dry_run.h"
@@ -35,10 +36,9 @@ bool plan_is_same(const struct record *a, const struct record *b)
 
 /* ---- Reading ---- */
 
-struct error *plan_read(const struct plan *plan, struct bytes key, struct bytes range_end,
+struct error *plan_read(struct shell *shell, struct bytes key, struct bytes range_end,
                         struct records *records)
 {
-    struct shell *shell = plan->shell;
     *records = (struct records){0};
     TRY(keys_read_range(plan_paced(shell), key, range_end, 0, SIZE_MAX, shell->arena, records));
     if (shell->dry_run != NULL) dry_run_adjust(shell->dry_run, key, range_end, shell->arena, records);
@@ -70,9 +70,8 @@ struct error *plan_look_up(struct plan *plan)
 
 static int by_lease(const void *a, const void *b)
 {
-    int64_t left = (*(struct plan_change *const *)a)->after->lease;
-    int64_t right = (*(struct plan_change *const *)b)->after->lease;
-    return (left > right) - (left < right);
+    struct plan_change *const *left = a, *const *right = b;
+    return compare_int64((*left)->after->lease, (*right)->after->lease);
 }
 
 struct error *plan_check_leases(struct plan *plan)

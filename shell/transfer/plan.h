@@ -3,7 +3,7 @@
  * import, cp, mv, revert, \undo and --dry-run all make a plan:
  *
  *     struct plan plan = plan_of(shell);           after shell_open
- *     error = plan_read(&plan, ...);               the keys as they are
+ *     error = plan_read(shell, ...);               the keys as they are
  *     plan_add(&plan, key, before, after);         for each key once
  *     plan_show(&plan, SIZE_MAX);
  *     error = plan_apply(&plan);
@@ -17,10 +17,9 @@
 #ifndef SHELL_TRANSFER_PLAN_H
 #define SHELL_TRANSFER_PLAN_H
 
+#include "shell/base/progress.h"
 #include "shell/base/shell.h"
 #include "shell/transfer/paced.h"
-
-struct progress;
 
 enum {
     PLAN_OPERATIONS = 128,  /* the server's default --max-txn-ops */
@@ -35,7 +34,7 @@ enum plan_state {
 };
 
 struct plan_change {
-    struct bytes key;
+    struct bytes key;            /* must be first, for compare_keys */
     const struct record *before; /* NULL: no such key. The txn compares its mod_revision */
     const struct record *after;  /* NULL: delete the key. Same pointer as `before`: only compare */
     bool with_next;              /* belongs in one transaction with the next change */
@@ -61,8 +60,8 @@ struct plan {
     size_t operations_max; /* operations per transaction */
     /* Grant missing leases with their recorded id and TTL, and keep all leases alive during plan_apply. */
     bool grants_leases;
-    bool is_undo;              /* do not record this plan in the journal */
-    struct progress *progress; /* updated by plan_apply; may be NULL */
+    bool is_undo;             /* do not record this plan in the journal */
+    struct progress progress; /* updated by plan_apply; shown only if the caller begins it */
 
     size_t transactions; /* how many transactions plan_apply has committed */
 };
@@ -76,7 +75,7 @@ struct plan_change *plan_add(struct plan *plan, struct bytes key, const struct r
 bool plan_is_same(const struct record *a, const struct record *b);
 
 /* Reads a range of keys (api/keys.h) as they are now, in order. */
-struct error *plan_read(const struct plan *plan, struct bytes key, struct bytes range_end,
+struct error *plan_read(struct shell *shell, struct bytes key, struct bytes range_end,
                         struct records *records) __attribute__((warn_unused_result));
 /* Sets `before` of all changes to the present state of their keys. */
 struct error *plan_look_up(struct plan *plan) __attribute__((warn_unused_result));

@@ -313,7 +313,7 @@ static struct error *apply_all(struct run *run)
     }
     for (choose_batch(run); run->count > 0 && !run->stops; choose_batch(run)) {
         if (plan->shell->interrupted) return error_new(ERROR_CANCELED, "context canceled");
-        if (plan->progress != NULL) progress_set(plan->progress, run->at, plan->count);
+        progress_set(&plan->progress, run->at, plan->count);
         arena_reset(run->arena);
         TRY(attempt(run));
         TRY(check_renewals(run));

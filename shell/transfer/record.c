@@ -3,6 +3,7 @@
 #include "api/message.h"
 #include "base/array.h"
 #include "base/json_writer.h"
+#include "base/number.h"
 #include "base/text.h"
 #include "shell/present/difference.h"
 
@@ -125,21 +126,33 @@ void record_write(struct buf *out, const struct record *record, enum record_form
 
 /* ---- In memory ---- */
 
+struct record record_of(const Mvccpb__KeyValue *kv)
+{
+    return (struct record){
+        .key = kv->key.data != NULL ? message_bytes(kv->key) : BYTES_LITERAL(""),
+        .value = message_bytes(kv->value),
+        .lease = kv->lease,
+        .version = kv->version,
+        .create_revision = kv->create_revision,
+        .mod_revision = kv->mod_revision,
+    };
+}
+
+int64_t record_number(const struct record *record, Etcdserverpb__Compare__CompareTarget target)
+{
+    if (record == NULL) return 0;
+    if (target == ETCDSERVERPB__COMPARE__COMPARE_TARGET__VERSION) return record->version;
+    if (target == ETCDSERVERPB__COMPARE__COMPARE_TARGET__CREATE) return record->create_revision;
+    return target == ETCDSERVERPB__COMPARE__COMPARE_TARGET__LEASE ? record->lease : record->mod_revision;
+}
+
 bool record_satisfies(const struct record *state, const Etcdserverpb__Compare *compare)
 {
-    const struct record none = {0}, *record = state != NULL ? state : &none;
-    const int64_t numbers[] = {
-        [ETCDSERVERPB__COMPARE__COMPARE_TARGET__VERSION] = record->version,
-        [ETCDSERVERPB__COMPARE__COMPARE_TARGET__CREATE] = record->create_revision,
-        [ETCDSERVERPB__COMPARE__COMPARE_TARGET__MOD] = record->mod_revision,
-        [ETCDSERVERPB__COMPARE__COMPARE_TARGET__LEASE] = record->lease,
-    };
     bool is_value = compare->target == ETCDSERVERPB__COMPARE__COMPARE_TARGET__VALUE;
     if (is_value && state == NULL) return false;
     /* compare->version serves for every numeric target, because they share a union. */
-    int order = is_value ? bytes_compare(record->value, message_bytes(compare->value))
-                         : (numbers[compare->target] > compare->version) -
-                               (numbers[compare->target] < compare->version);
+    int order = is_value ? bytes_compare(state->value, message_bytes(compare->value))
+                         : compare_int64(record_number(state, compare->target), compare->version);
     const bool results[] = {
         [ETCDSERVERPB__COMPARE__COMPARE_RESULT__EQUAL] = order == 0,
         [ETCDSERVERPB__COMPARE__COMPARE_RESULT__GREATER] = order > 0,
@@ -164,34 +177,34 @@ void records_add(struct records *records, struct arena *arena, const struct reco
     ARRAY_ADD_IN(arena, records->items, records->count, *record);
 }
 
-static int by_key(const void *a, const void *b)
+int compare_keys(const void *a, const void *b)
 {
-    return bytes_compare(((const struct record *)a)->key, ((const struct record *)b)->key);
+    return bytes_compare(*(const struct bytes *)a, *(const struct bytes *)b);
 }
 
 static int by_key_and_place(const void *a, const void *b)
 {
     const struct record *left = *(const struct record *const *)a, *right = *(const struct record *const *)b;
-    int order = by_key(left, right);
+    int order = compare_keys(left, right);
     return order != 0 ? order : (left > right) - (left < right);
 }
 
 void records_sort(struct records *records, struct arena *arena)
 {
     size_t count = records->count, sorted = 1;
-    while (sorted < count && by_key(&records->items[sorted - 1], &records->items[sorted]) < 0) sorted++;
+    while (sorted < count && compare_keys(&records->items[sorted - 1], &records->items[sorted]) < 0) sorted++;
     if (sorted >= count) return;
     const struct record **order = arena_alloc(arena, count * sizeof(*order));
     for (size_t i = 0; i < count; i++) order[i] = &records->items[i];
     qsort(order, count, sizeof(*order), by_key_and_place);
     *records = (struct records){0};
     for (size_t i = 0; i < count; i++)
-        if (i + 1 == count || by_key(order[i], order[i + 1]) != 0) records_add(records, arena, order[i]);
+        if (i + 1 == count || compare_keys(order[i], order[i + 1]) != 0)
+            records_add(records, arena, order[i]);
 }
 
 const struct record *records_find(const struct records *records, struct bytes key)
 {
-    const struct record wanted = {.key = key};
-    return records->count == 0 ? NULL
-                               : bsearch(&wanted, records->items, records->count, sizeof(wanted), by_key);
+    if (records->count == 0) return NULL;
+    return bsearch(&key, records->items, records->count, sizeof(*records->items), compare_keys);
 }

@@ -38,11 +38,18 @@ void record_write(struct buf *out, const struct record *record, enum record_form
 #define RECORD_YAML_FIRST "# begin of export"
 #define RECORD_YAML_LAST  "# end of export"
 
+/* Returns the version, revision or lease that a comparison tests; 0 if `record` is NULL, for a missing key. */
+int64_t record_number(const struct record *record, Etcdserverpb__Compare__CompareTarget target);
 /* Whether the comparison holds for a key in this state. NULL: the key does not exist. */
 bool record_satisfies(const struct record *state, const Etcdserverpb__Compare *compare);
 
+/* Converts a key-value message to a record, which borrows its bytes. */
+struct record record_of(const Mvccpb__KeyValue *kv);
 /* Copies the record with its key and value. Returns NULL for NULL. */
 struct record *record_copy(const struct record *record, struct arena *arena);
+
+/* A qsort comparator for records, and for other structs whose first field is a key. */
+int compare_keys(const void *a, const void *b);
 
 /* A list of records in an arena. A zeroed struct is empty. */
 struct records {

@@ -94,9 +94,7 @@ static struct error *syntax_error_at(const struct reader *reader, size_t line, c
 {
     struct reader at = {.text = reader->text, .line = 1};
     advance(&at, line, at.text.size);
-    struct bytes text = bytes_skip(at.text, at.line_start);
-    const uint8_t *end = bytes_find_byte(text, '\n');
-    if (end != NULL) text.size = (size_t)(end - text.data);
+    struct bytes text = bytes_before(bytes_skip(at.text, at.line_start), '\n');
     struct bytes start = json_skip_blanks(text);
     const char *likely = NULL;
     if (bytes_starts_with(start, BYTES_LITERAL("```"))) likely = "remove the Markdown ``` fence";
@@ -131,10 +129,8 @@ static const char *take_member(struct draft *draft, struct bytes name, struct by
     if (known->name == NULL) {
         struct buf quoted = {0};
         text_go_quote(&quoted, bytes_of(name.data, name.size < 40 ? name.size : 40));
-        const char *mistake =
-            arena_printf(arena, "%s is not one of key, value, lease, ttl", buf_string(&quoted));
-        buf_deinit(&quoted);
-        return mistake;
+        buf_append_string(&quoted, " is not one of key, value, lease, ttl");
+        return arena_take_text(arena, &quoted);
     }
     if (has(draft, known->member))
         return arena_printf(arena, "the record has its %s twice; in YAML, each record starts with a dash",
@@ -188,6 +184,17 @@ static bool looks_encoded(const struct draft *draft)
            is_base64(draft->record.value, &ignored);
 }
 
+/* Adds the record to the file, after decoding its key and value if they are in base64. */
+static struct error *add_record(struct reader *reader, const struct draft *draft, bool is_encoded)
+{
+    struct record record = draft->record;
+    if (is_encoded && (!decode(&record.key, reader->arena) || !decode(&record.value, reader->arena) ||
+                       record.key.size == 0))
+        return error_at(reader, draft->line, "the base64 is malformed");
+    records_add(&reader->file->records, reader->arena, &record);
+    return NULL;
+}
+
 static struct error *finish(struct reader *reader, struct draft *draft)
 {
     if (draft->record.key.size == 0) return error_at(reader, draft->line, "the key is missing or empty");
@@ -204,12 +211,7 @@ static struct error *finish(struct reader *reader, struct draft *draft)
                         "ttl applies to a lease, but the record has none; add an id, as in lease: \"1a\"");
     if (reader->first_line == 0) reader->first_line = draft->line;
     reader->encoded_count += looks_encoded(draft);
-    if (reader->encoding == RECORD_BASE64 && !draft->names_base64 &&
-        (!decode(&draft->record.key, reader->arena) || !decode(&draft->record.value, reader->arena) ||
-         draft->record.key.size == 0))
-        return error_at(reader, draft->line, "the base64 is malformed");
-    records_add(&reader->file->records, reader->arena, &draft->record);
-    return NULL;
+    return add_record(reader, draft, reader->encoding == RECORD_BASE64 && !draft->names_base64);
 }
 
 /* ---- The output of get ---- */
@@ -267,13 +269,8 @@ static struct error *finish_get(struct reader *reader, enum record_encoding enco
                         "these keys could be text or base64: use --encoding=base64 for the output of get -w "
                         "json, and --encoding=text if that was --readable");
 
-    for (size_t i = 0; i < reader->get_count; i++) {
-        struct record *record = &reader->get_records[i].record;
-        if (encoding == RECORD_BASE64 && (!decode(&record->key, reader->arena) ||
-                                          !decode(&record->value, reader->arena) || record->key.size == 0))
-            return error_at(reader, reader->get_records[i].line, "the base64 is malformed");
-        records_add(&reader->file->records, reader->arena, record);
-    }
+    for (size_t i = 0; i < reader->get_count; i++)
+        TRY(add_record(reader, &reader->get_records[i], encoding == RECORD_BASE64));
     reader->file->is_from_get = true;
     return NULL;
 }
@@ -298,23 +295,15 @@ static bool unquote(struct bytes token, struct arena *arena, struct bytes *text)
     if (!text_is_utf8(*text)) return false;
     if (bytes_find_byte(*text, '\\') == NULL) return true;
 
-    uint8_t *plain = arena_alloc(arena, text->size);
-    struct buf encoded = {0};
-    size_t size = 0;
+    struct buf plain = {0};
     uint32_t code_point = 0;
-    for (size_t at = 0; at < text->size && !json_is_surrogate(code_point);) {
-        if (text->data[at] != '\\') {
-            plain[size++] = text->data[at++];
-            continue;
-        }
-        at += json_unescape(bytes_of(text->data + at, text->size - at), &code_point);
-        buf_clear(&encoded);
-        text_utf8_encode(&encoded, code_point);
-        bytes_copy(plain + size, buf_bytes(&encoded));
-        size += encoded.size;
+    for (struct bytes rest = *text; rest.size > 0 && !json_is_surrogate(code_point);) {
+        buf_append_bytes(&plain, bytes_take(&rest, bytes_before(rest, '\\').size));
+        if (rest.size == 0) break;
+        rest = bytes_skip(rest, json_unescape(rest, &code_point));
+        text_utf8_encode(&plain, code_point);
     }
-    buf_deinit(&encoded);
-    *text = bytes_of(plain, size);
+    *text = arena_take_bytes(arena, &plain);
     return !json_is_surrogate(code_point);
 }
 
@@ -453,9 +442,7 @@ static struct bytes text_behind(struct reader *reader, yaml_mark_t mark)
 static const char *check_plain_scalar(struct reader *reader, const yaml_event_t *event)
 {
     const char *text = (const char *)event->data.scalar.value;
-    struct bytes behind = text_behind(reader, event->end_mark);
-    while (behind.size > 0 && (behind.data[0] == ' ' || behind.data[0] == '\t'))
-        behind = bytes_skip(behind, 1);
+    struct bytes behind = bytes_trim_start(text_behind(reader, event->end_mark), " \t");
     bool has_comment = behind.size > 0 && behind.data[0] == '#';
     if (has_comment && (text[0] == 0 || (behind.size > 1 && !json_is_blank(behind.data[1]))))
         return "YAML treats # and what follows as a comment: quote the value";

@@ -11,7 +11,7 @@
 enum { NAME_SHOWN_MAX = 70 };
 
 struct journal_change {
-    struct bytes key;
+    struct bytes key;            /* must be first, for compare_keys */
     const struct record *before; /* NULL: the key did not exist */
     int64_t revision;            /* the key's mod_revision after the change; 0: deleted */
 };
@@ -69,20 +69,15 @@ static void drop(struct journal *journal, struct entry *entry)
     arena_free(entry->arena);
 }
 
-static int by_key(const void *a, const void *b)
-{
-    return bytes_compare(((const struct journal_change *)a)->key, ((const struct journal_change *)b)->key);
-}
-
 /* Sorts the changes by key and removes duplicates, which arise if a transaction deletes overlapping
  * ranges. */
 static void sort_without_repetitions(struct entry *entry)
 {
     if (entry->count == 0) return;
-    qsort(entry->changes, entry->count, sizeof(*entry->changes), by_key);
+    qsort(entry->changes, entry->count, sizeof(*entry->changes), compare_keys);
     size_t unique = 1;
     for (size_t i = 1; i < entry->count; i++)
-        if (by_key(&entry->changes[i], &entry->changes[unique - 1]) != 0)
+        if (compare_keys(&entry->changes[i], &entry->changes[unique - 1]) != 0)
             entry->changes[unique++] = entry->changes[i];
     entry->count = unique;
 }
@@ -93,10 +88,9 @@ static void store_entry(struct journal *journal, struct entry *entry, struct err
 {
     if (error != NULL) {
         struct entry *empty = entry_new(journal, entry->cluster);
-        empty->no_undo_reason =
-            arena_printf(empty->arena, "%s",
-                         error->kind == ERROR_LIMIT ? "it changed more than the shell can remember"
-                                                    : error->text);
+        empty->no_undo_reason = arena_strdup(empty->arena, error->kind == ERROR_LIMIT
+                                                               ? "it changed more than the shell can remember"
+                                                               : error->text);
         error_free(error);
         arena_free(entry->arena);
         entry = empty;
@@ -189,8 +183,9 @@ static void add_put(void *context, size_t index, const struct record *before)
               writes->revision);
 }
 
-void undo_journal_add_call(struct journal *journal, struct paced paced, const ProtobufCMessage *request,
-                           const ProtobufCMessage *response)
+/* Records a successful put, delete or transaction. */
+static void add_call(struct journal *journal, struct paced paced, const ProtobufCMessage *request,
+                     const ProtobufCMessage *response)
 {
     const Etcdserverpb__ResponseHeader *header = response_header(response);
     struct writes writes = {entry_new(journal, header->cluster_id), paced, header->revision, {0}};
@@ -249,7 +244,7 @@ static struct client_error *call(struct shell *shell, enum client_rpc rpc, const
     struct client_error *error = shell_send(shell, rpc, request, patience, endpoint, response);
     if (rpc != CLIENT_PUT && rpc != CLIENT_DELETE_RANGE && rpc != CLIENT_TXN) return error;
     if (error == NULL)
-        undo_journal_add_call(shell->journal, plan_paced(shell), request, *response);
+        add_call(shell->journal, plan_paced(shell), request, *response);
     else if (paced_is_uncertain(error) || error->code == GRPC_CANCELED)
         store_entry(shell->journal, entry_new(shell->journal, 0),
                     error_new(ERROR_OTHER,
@@ -327,7 +322,7 @@ static void renumber(const struct entry *undone, const struct plan *plan)
         for (size_t i = 0; i < older->count; i++) {
             struct journal_change *change = &older->changes[i];
             const struct journal_change *later =
-                bsearch(change, undone->changes, undone->count, sizeof(*change), by_key);
+                bsearch(change, undone->changes, undone->count, sizeof(*change), compare_keys);
             if (later == NULL || later->before == NULL || later->before->mod_revision != change->revision)
                 continue;
             const struct plan_change *back = &plan->changes[later - undone->changes];

@@ -21,9 +21,6 @@ void undo_journal_name(struct journal *journal, const char *command);
 /* Whether the most recent command made changes that can be undone. */
 bool undo_journal_has_last_command(const struct journal *journal);
 
-/* Notes a successful put, delete or transaction that did not go through shell_call. */
-void undo_journal_add_call(struct journal *journal, struct paced paced, const ProtobufCMessage *request,
-                           const ProtobufCMessage *response);
 /* Records the changes of a plan that were applied. `cluster` is the cluster's id, or 0 if unknown. */
 void undo_journal_add_plan(struct journal *journal, const struct plan *plan, uint64_t cluster);
 

@@ -4,7 +4,7 @@
 #include "shell/base/completions.h"
 #include "shell/commands/commands.h"
 #include "shell/commands/txn_grammar.h"
-#include "shell/transfer/paced.h"
+#include "shell/transfer/record.h"
 
 enum { VALUE_INSERTED_MAX = 4096 };
 
@@ -186,7 +186,7 @@ void txn_completion_take(struct txn_completion *completion, const Etcdserverpb__
     }
     completion->has_record = true;
     if (response == NULL || response->n_kvs == 0) return;
-    struct record record = paced_record(response->kvs[0]);
+    struct record record = record_of(response->kvs[0]);
     completion->record = record_copy(&record, completion->arena);
 }
 
@@ -198,7 +198,7 @@ static const char *write_value(const struct txn_completion *completion, struct b
     const struct record *record = completion->record;
     if (completion->target != ETCDSERVERPB__COMPARE__COMPARE_TARGET__VALUE) {
         buf_append_byte(out, '"');
-        txn_text_number(out, completion->target, record);
+        txn_text_compared(out, completion->target, record, NULL);
         buf_append_byte(out, '"');
         return NULL;
     }

@@ -64,9 +64,7 @@ static bool make_request(struct txn_line *line, enum line_part_name part, struct
 
 static bool begins_with_keyword(struct bytes text)
 {
-    const uint8_t *space = bytes_find_byte(text, ' ');
-    if (space != NULL) text.size = (size_t)(space - text.data);
-    return advice_is_listed("txn if then else end", text, true);
+    return advice_is_listed("txn if then else end", bytes_before(text, ' '), true);
 }
 
 static struct bytes packed_request(const struct txn_line *line)
@@ -83,10 +81,9 @@ static void parse_as_shell(const struct txn_draft *draft, struct txn_line *line,
     if (script_parse_item(line->text, part, draft->variables, line->arena, &script, &words)) {
         struct buf exact = {0};
         script_write_item(&exact, part, &words);
-        if (!make_request(line, part, arena_copy(line->arena, buf_bytes(&exact))))
+        if (!make_request(line, part, arena_take_bytes(line->arena, &exact)))
             line->mistake.text = "this is not a valid request";
         if (script.warning_count > 0) line->warning = script.warnings[0].text;
-        buf_deinit(&exact);
     } else if (begins_with_keyword(bytes_trim(line->text, WHITE_SPACE))) {
         line->mistake.text = "here an empty line ends each part; txn if ... end works only in an empty "
                              "editor, and without options";

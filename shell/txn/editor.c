@@ -5,7 +5,7 @@
 #include "client/access.h"
 #include "shell/base/advice.h"
 #include "shell/commands/txn_grammar.h"
-#include "shell/transfer/paced.h"
+#include "shell/transfer/record.h"
 #include "shell/txn/completion.h"
 
 /* ---- The cursor ---- */
@@ -203,7 +203,7 @@ bool txn_editor_load(struct txn_editor *editor, struct bytes text, struct buf *r
     struct arena *arena = arena_new();
     struct entry entry;
     const char *mistake = read_entry(text, arena, &entry);
-    if (mistake != NULL) buf_append_string(reason, mistake);
+    if (mistake != NULL && reason != NULL) buf_append_string(reason, mistake);
     if (entry.parts != NULL) txn_editor_set_parts(editor, entry.parts);
     if (entry.lines.size > 0) {
         txn_editor_clear(editor);
@@ -212,14 +212,6 @@ bool txn_editor_load(struct txn_editor *editor, struct bytes text, struct buf *r
     }
     arena_free(arena);
     return mistake == NULL;
-}
-
-/* Loads text that is known to be a transaction. */
-static void load(struct txn_editor *editor, struct bytes text)
-{
-    struct buf ignored = {0};
-    (void)txn_editor_load(editor, text, &ignored);
-    buf_deinit(&ignored);
 }
 
 void txn_editor_recall(struct txn_editor *editor, int step)
@@ -233,7 +225,7 @@ void txn_editor_recall(struct txn_editor *editor, int step)
     } else if (back == 0) {
         clear_draft(editor);
     } else {
-        load(editor, editor->history.items[editor->history.count - back]);
+        (void)txn_editor_load(editor, editor->history.items[editor->history.count - back], NULL);
         editor->recalled = back;
     }
 }
@@ -285,7 +277,7 @@ static bool take_copied_line(struct txn_editor *editor)
     buf_append_bytes(&copy, text);
     txn_draft_remove(&editor->draft, editor->at);
     move_cursor(editor, (struct txn_place){part == LINE_PARTS ? LINE_IF : part, SIZE_MAX});
-    if (is_whole) load(editor, buf_bytes(&copy));
+    if (is_whole) (void)txn_editor_load(editor, buf_bytes(&copy), NULL);
     buf_deinit(&copy);
     return true;
 }
@@ -389,9 +381,8 @@ static void paste_lines(struct txn_editor *editor, struct bytes text)
 
     size_t number = 1;
     bool has_room = true;
-    for (const uint8_t *end; has_room && (end = bytes_find_byte(text, '\n')) != NULL; number++) {
-        buf_append(&line, text.data, (size_t)(end - text.data));
-        text = bytes_of(end + 1, text.size - (size_t)(end + 1 - text.data));
+    for (; has_room && bytes_contains_byte(text, '\n'); number++) {
+        buf_append_bytes(&line, bytes_split(&text, '\n'));
         txn_editor_type(editor, buf_bytes(&line), line.size);
         has_room = editor->line.size == line.size && break_line(editor);
         buf_clear(&line);
@@ -413,7 +404,7 @@ void txn_editor_paste(struct txn_editor *editor, struct bytes text)
 {
     if (txn_editor_is_at_end(editor)) return;
     if (txn_draft_is_empty(&editor->draft) && is_transaction(text))
-        load(editor, text);
+        (void)txn_editor_load(editor, text, NULL);
     else
         paste_lines(editor, text);
 }
@@ -469,7 +460,7 @@ static void take_keys(struct txn_keys *keys, const Etcdserverpb__RangeResponse *
     }
     keys->count = response->count;
     if (response->n_kvs == 0) return;
-    struct record record = paced_record(response->kvs[0]);
+    struct record record = record_of(response->kvs[0]);
     keys->record = record_copy(&record, keys->arena);
 }
 

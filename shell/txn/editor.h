@@ -80,7 +80,7 @@ void txn_editor_add_history(struct txn_editor *editor, struct bytes text);
 /* Adds the current draft to the history. */
 void txn_editor_save_draft(struct txn_editor *editor);
 /* Replaces the draft by the transaction in `text`, a history entry. A bare `txn` changes nothing. Fails if
- * the entry has options that the editor would lose. */
+ * the entry has options that the editor would lose. `reason` may be NULL. */
 bool txn_editor_load(struct txn_editor *editor, struct bytes text, struct buf *reason);
 void txn_editor_set_parts(struct txn_editor *editor, const struct line_part *parts);
 

@@ -2,6 +2,7 @@
 
 #include "api/keys.h"
 #include "api/message.h"
+#include "base/number.h"
 
 enum { PAGE_BYTES = 4 * 1024 * 1024, OVERHEAD_PER_KEY = 64, GROWTH_MAX = 4 };
 
@@ -49,6 +50,5 @@ void key_pager_fit_limit(struct key_pager *pager, const Etcdserverpb__RangeRespo
         bytes += page->kvs[i]->key.len + page->kvs[i]->value.len + OVERHEAD_PER_KEY;
 
     int64_t fitting = (int64_t)((uint64_t)PAGE_BYTES * page->n_kvs / bytes);
-    if (fitting > GROWTH_MAX * pager->request.limit) fitting = GROWTH_MAX * pager->request.limit;
-    pager->request.limit = fitting < 1 ? 1 : fitting > limit_max ? limit_max : fitting;
+    pager->request.limit = clamp_int64(min_int64(fitting, GROWTH_MAX * pager->request.limit), 1, limit_max);
 }

@@ -2,6 +2,7 @@
  * does not repeat a denied call. */
 #include "client/internal.h"
 
+#include "base/array.h"
 #include "base/memory.h"
 
 #include <stdlib.h>
@@ -27,7 +28,7 @@ static bool depends_on_request(const struct api_method *method)
                                               CLIENT_USER_GET,
                                               CLIENT_ROLE_GET,
                                               CLIENT_LEASE_TIME_TO_LIVE};
-    for (size_t i = 0; i < sizeof(methods) / sizeof(methods[0]); i++)
+    for (size_t i = 0; i < ARRAY_COUNT(methods); i++)
         if (method == client_method(methods[i])) return true;
     return false;
 }

@@ -2,6 +2,7 @@
 
 #include "base/duration.h"
 #include "base/moment.h"
+#include "base/number.h"
 #include "net/loop.h"
 
 #include <inttypes.h>
@@ -43,8 +44,7 @@ static struct client_error *ask(struct inquiry *inquiry, const char *endpoint, i
 static void ask_other(struct inquiry *inquiry, const char *endpoint)
 {
     if (is_certain(inquiry->best)) return;
-    client_error_free(
-        ask(inquiry, endpoint, inquiry->timeout < OTHER_TIMEOUT ? inquiry->timeout : OTHER_TIMEOUT));
+    client_error_free(ask(inquiry, endpoint, min_int64(inquiry->timeout, OTHER_TIMEOUT)));
 }
 
 static void ask_others(struct inquiry *inquiry)
