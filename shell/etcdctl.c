@@ -47,7 +47,7 @@ static bool confirm(void *context, const char *question)
     int terminal = open("/dev/tty", O_WRONLY | O_CLOEXEC);
     dprintf(terminal >= 0 ? terminal : STDERR_FILENO, "%s [y/N] ", question);
     if (terminal >= 0) close(terminal);
-    bool yes = shell_read_line(shell, &line) && advice_is_listed("y\n yes\n", buf_bytes(&line), true);
+    bool yes = shell_read_line(shell, &line) && word_is_listed("y\n yes\n", buf_bytes(&line), true);
     buf_deinit(&line);
     return yes;
 }

@@ -29,7 +29,7 @@ bool advice_is_near(const char *known, struct bytes typed)
     return distance_to(known, typed) != SIZE_MAX;
 }
 
-bool advice_is_listed(const char *list, struct bytes word, bool in_any_case)
+bool word_is_listed(const char *list, struct bytes word, bool in_any_case)
 {
     for (size_t size = 0; *list != 0; list += size + (list[size] == ' ')) {
         size = strcspn(list, " ");
@@ -106,7 +106,7 @@ static const struct {
 const char *advice_on_foreign_command(struct bytes name)
 {
     for (size_t i = 0; i < ARRAY_COUNT(foreign_commands); i++)
-        if (advice_is_listed(foreign_commands[i].typed, name, true)) return foreign_commands[i].instead;
+        if (word_is_listed(foreign_commands[i].typed, name, true)) return foreign_commands[i].instead;
     return NULL;
 }
 

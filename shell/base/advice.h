@@ -11,7 +11,7 @@
 /* Whether the typed name may be a typo for the known one. */
 bool advice_is_near(const char *known, struct bytes typed);
 /* Whether `list`, which is separated by spaces, contains the word. */
-bool advice_is_listed(const char *list, struct bytes word, bool in_any_case);
+bool word_is_listed(const char *list, struct bytes word, bool in_any_case);
 /* For a command of psql, redis-cli or sh, returns what to use here, such as "del does that". Otherwise returns NULL. */
 const char *advice_on_foreign_command(struct bytes name);
 /* Writes a message such as `unknown command "delete"; del does that`. */

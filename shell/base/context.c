@@ -173,7 +173,7 @@ struct context *contexts_find(const struct contexts *contexts, const char *name)
     return NULL;
 }
 
-struct error *contexts_refuse(const struct contexts *contexts, const char *name)
+struct error *contexts_not_found(const struct contexts *contexts, const char *name)
 {
     struct buf names = {0};
     for (size_t i = 0; i < contexts->count; i++)
@@ -231,7 +231,7 @@ static struct error *take_context(struct shell *shell, struct flag_set *flags, c
     TRY(contexts_read(&contexts, shell->arena, shell->environment));
     if (name == NULL && contexts.current[0] == 0) return NULL;
     const struct context *context = contexts_find(&contexts, name != NULL ? name : contexts.current);
-    if (context == NULL) return contexts_refuse(&contexts, name != NULL ? name : contexts.current);
+    if (context == NULL) return contexts_not_found(&contexts, name != NULL ? name : contexts.current);
     shell->found = (struct shell_found){.note = arena_printf(shell->arena, "context %s", context->name),
                                         .option = arena_printf(shell->arena, "--context=%s", context->name),
                                         .context = context->name};

@@ -65,7 +65,7 @@ struct error *contexts_write(const struct contexts *contexts) __attribute__((war
 /* Returns NULL if no context has this name. */
 struct context *contexts_find(const struct contexts *contexts, const char *name);
 /* Returns the error for an unknown context, which lists the known ones. */
-struct error *contexts_refuse(const struct contexts *contexts, const char *name)
+struct error *contexts_not_found(const struct contexts *contexts, const char *name)
     __attribute__((returns_nonnull, warn_unused_result));
 
 /* Sets the connection options that --context or --local stand for, and sets shell->found. Options typed on

@@ -26,7 +26,7 @@
 #include <signal.h>
 
 struct dry_run;
-struct journal;
+struct undo_journal;
 struct source;
 
 /* The exit codes of commands. `lock NAME COMMAND` returns the exit code of its command. */
@@ -151,9 +151,9 @@ struct shell {
     bool comparisons_failed;                /* the command was a transaction that took its second branch */
     struct endpoint_hashes hashes;          /* the result of the last `endpoint hashkv` */
 
-    struct journal *journal; /* shell/transfer/undo_journal.h, or NULL */
-    struct dry_run *dry_run; /* shell/transfer/dry_run.h, or NULL */
-    shell_call_fn *call;     /* with which one of these makes the calls of commands; NULL: shell_send */
+    struct undo_journal *journal; /* shell/transfer/undo_journal.h, or NULL */
+    struct dry_run *dry_run;      /* shell/transfer/dry_run.h, or NULL */
+    shell_call_fn *call;          /* with which one of these makes the calls of commands; NULL: shell_send */
 
     struct blocking_client *session; /* or NULL */
     struct source *session_source;

@@ -33,7 +33,7 @@ struct error *tar_open(const char *path, struct tar **result)
     struct output_file target;
     TRY(output_file_open(&target, path, OUTPUT_FILE_PRIVATE | OUTPUT_FILE_FIRST));
     struct tar *tar = mem_zalloc(1, sizeof(*tar));
-    int descriptor = fcntl(fileno(target.stream), F_DUPFD_CLOEXEC, 0); /* zlib closes it */
+    int descriptor = fcntl(fileno(target.stream), F_DUPFD_CLOEXEC, 0); /* zlib closes this copy */
     tar->target = target;
     tar->file = gzdopen(descriptor, "wb");
     tar->failed = tar->file == NULL;

@@ -6,6 +6,7 @@
 
 #include <ctype.h>
 
+/* The kind of ASCII character that another character may be mistaken for. */
 enum sign { SIGN_OTHER, SIGN_DASH, SIGN_QUOTE, SIGN_BLANK, SIGN_PUNCTUATION };
 
 /* Unicode characters that resemble ASCII punctuation. The first matching row wins. */
@@ -166,10 +167,10 @@ bool typo_is_command(struct bytes line)
 {
     struct bytes name = bytes_before(bytes_before(line, ' '), '\t');
     /* Only these commands are recognised without arguments. Any other single word could be a password. */
-    if (advice_is_listed("txn defrag ls exit quit undo \\q \\undo", name, false)) return true;
+    if (word_is_listed("txn defrag ls exit quit undo \\q \\undo", name, false)) return true;
     if (name.size == line.size) return false;
     for (size_t i = 0; command_root.children[i] != NULL; i++)
-        if (advice_is_listed(command_root.children[i]->name, name, true)) return true;
-    return advice_is_listed("etcdctl $ #", name, false) || line.data[0] == '\\' ||
+        if (word_is_listed(command_root.children[i]->name, name, true)) return true;
+    return word_is_listed("etcdctl $ #", name, false) || line.data[0] == '\\' ||
            bytes_find(name, BYTES_LITERAL("=$(")) != NULL;
 }

@@ -3,7 +3,7 @@
 #include "accounting/summary.h"
 #include "base/duration.h"
 #include "base/visible.h"
-#include "shell/base/survey.h"
+#include "shell/base/broadcast.h"
 #include "shell/present/text_table.h"
 #include "tools/triage/load_text.h"
 
@@ -73,7 +73,7 @@ static void print_clients(struct print_target *target, const void *response, con
     print(target, &table);
 }
 
-static void print_connections(struct print_target *target, const void *response, const void *survey)
+static void print_connections(struct print_target *target, const void *response, const void *broadcast)
 {
     const Cetcdpb__ClientListResponse *list = response;
     struct text_table table = TABLE_OF("ADDRESS", "MEMBER", ">AGE", "*", "ID", "USER", "AGENT");
@@ -82,7 +82,7 @@ static void print_connections(struct print_target *target, const void *response,
         for (size_t k = 0; k < client->n_connections; k++) {
             const Cetcdpb__Connection *connection = client->connections[k];
             add(&table, connection->address);
-            add(&table, survey_member_name(survey, connection->member_id, table.arena));
+            add(&table, broadcast_member_name(broadcast, connection->member_id, table.arena));
             add(&table, load_text_age(connection->age_seconds).text);
             add_measures(&table, connection->load);
             add(&table, client->id);
@@ -136,7 +136,7 @@ static void print_rest(struct buf *out, uint64_t all, size_t shown)
     if (all > shown) buf_printf(out, "and %" PRIu64 " more\n", all - shown);
 }
 
-static void print_client(struct print_target *target, const void *response, const void *survey)
+static void print_client(struct print_target *target, const void *response, const void *broadcast)
 {
     const Cetcdpb__Client *client = ((const Cetcdpb__ClientListResponse *)response)->clients[0];
     struct buf text = {0};
@@ -152,7 +152,7 @@ static void print_client(struct print_target *target, const void *response, cons
     print_kinds(target, client->requests, client->n_requests);
     if (client->n_connections > 0) {
         buf_append_byte(target->out, '\n');
-        print_connections(target, response, survey);
+        print_connections(target, response, broadcast);
         print_rest(target->out, client->connection_count, client->n_connections);
     }
     if (client->n_watchers > 0) {
@@ -169,7 +169,7 @@ static void print_client(struct print_target *target, const void *response, cons
 
 /* ---- the slow log ---- */
 
-static void print_slow_log(struct print_target *target, const void *response, const void *survey)
+static void print_slow_log(struct print_target *target, const void *response, const void *broadcast)
 {
     const Cetcdpb__SlowLogResponse *log = response;
     struct text_table table =
@@ -178,7 +178,7 @@ static void print_slow_log(struct print_target *target, const void *response, co
         const Cetcdpb__SlowRequest *request = log->requests[i];
         add(&table, units_clock(request->ended_unix_nanoseconds).text);
         add(&table, units_seconds((double)request->nanoseconds / (double)SECOND).text);
-        add(&table, survey_member_name(survey, request->member_id, table.arena));
+        add(&table, broadcast_member_name(broadcast, request->member_id, table.arena));
         load_text_request(&table.text, request, "*");
         end_cell(&table);
         add(&table, units_bytes((double)request->bytes_in).text);

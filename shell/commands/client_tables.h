@@ -4,10 +4,10 @@
 
 #include "shell/present/printer.h"
 
-/* These print a Cetcdpb__ClientListResponse from accounting/summary.h. Pass its struct survey as the detail. */
+/* These print a Cetcdpb__ClientListResponse from accounting/summary.h. Pass its struct broadcast as the detail. */
 extern const struct presentation present_clients, present_connections, present_request_kinds, present_client,
     present_locks;
-/* Prints a Cetcdpb__SlowLogResponse. Pass its struct survey as the detail. */
+/* Prints a Cetcdpb__SlowLogResponse. Pass its struct broadcast as the detail. */
 extern const struct presentation present_slow_log;
 /* Prints a Cetcdpb__ClientKillResponse. */
 extern const struct presentation present_client_kill;

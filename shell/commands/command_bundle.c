@@ -136,7 +136,7 @@ static int run_bundle(struct shell *shell, const struct invocation *line)
 
     struct error *error = tar_open(path, &bundle.tar);
     if (error == NULL) {
-        inspection_look(&inspection);
+        inspection_observe(&inspection);
         pack(inspection.examination, &inspection.program, &bundle);
         pack_history(&inspection, &bundle);
         error = tar_close(bundle.tar);

@@ -3,7 +3,7 @@
 #include "accounting/summary.h"
 #include "base/arena_text.h"
 #include "base/duration.h"
-#include "shell/base/survey.h"
+#include "shell/base/broadcast.h"
 #include "shell/commands/client_tables.h"
 #include "shell/commands/commands.h"
 
@@ -28,7 +28,7 @@ enum { ASKED_LEAST = 1000 };
 
 /* ---- asking ---- */
 
-static const char *explain(const struct survey_failure *failure)
+static const char *explain(const struct broadcast_failure *failure)
 {
     if (failure->code == GRPC_UNIMPLEMENTED)
         return "this server does not track its clients: it is upstream etcd, or an earlier release";
@@ -38,37 +38,37 @@ static const char *explain(const struct survey_failure *failure)
 
 /* Sends the request to all members. Fails if none answers, and otherwise warns about those that did not. */
 static int ask(struct shell *shell, const struct invocation *line, enum client_rpc rpc,
-               const ProtobufCMessage *request, struct survey *survey)
+               const ProtobufCMessage *request, struct broadcast *broadcast)
 {
     if (*flag_string(&line->flags, "from") != '\0')
         return shell_fail(shell, SHELL_FAILED, "only running members track their clients; a file does not");
     int status = shell_open(shell, line);
     if (status != SHELL_OK) return status;
-    *survey = survey_members(shell->client,
-                             &(struct survey_question){.rpc = rpc,
-                                                       .request = request,
-                                                       .timeout = shell->command_timeout,
-                                                       .only_given = !flag_bool(&line->flags, "cluster"),
-                                                       .asks_past_unimplemented = true},
-                             shell->arena);
-    if (survey->count == 0) return shell_fail(shell, SHELL_FAILED, "%s", explain(&survey->failures[0]));
-    for (size_t i = 0; i < survey->failure_count; i++)
-        shell_print_error(shell, "Failed to query %s (%s)\n", survey->failures[i].endpoint,
-                          explain(&survey->failures[i]));
+    *broadcast = broadcast_call(shell->client,
+                                &(struct broadcast_options){.rpc = rpc,
+                                                            .request = request,
+                                                            .timeout = shell->command_timeout,
+                                                            .only_given = !flag_bool(&line->flags, "cluster"),
+                                                            .asks_past_unimplemented = true},
+                                shell->arena);
+    if (broadcast->count == 0) return shell_fail(shell, SHELL_FAILED, "%s", explain(&broadcast->failures[0]));
+    for (size_t i = 0; i < broadcast->failure_count; i++)
+        shell_print_error(shell, "Failed to query %s (%s)\n", broadcast->failures[i].endpoint,
+                          explain(&broadcast->failures[i]));
     return SHELL_OK;
 }
 
 static int show(struct shell *shell, const struct presentation *presentation, const void *response,
-                const struct survey *survey)
+                const struct broadcast *broadcast)
 {
-    int status = shell_show(shell, presentation, response, survey);
-    return status == SHELL_OK && survey->failure_count > 0 ? SHELL_FAILED : status;
+    int status = shell_show(shell, presentation, response, broadcast);
+    return status == SHELL_OK && broadcast->failure_count > 0 ? SHELL_FAILED : status;
 }
 
 /* Qualifies a "not found" message if some members did not answer. */
-static const char *where_searched(const struct survey *survey)
+static const char *where_searched(const struct broadcast *broadcast)
 {
-    return survey->failure_count > 0 ? " on the members that answered" : "";
+    return broadcast->failure_count > 0 ? " on the members that answered" : "";
 }
 
 static int needs_words(struct shell *shell, const struct invocation *line, size_t count)
@@ -114,21 +114,22 @@ static size_t take_first(const struct order *order, struct weighed *items, size_
 }
 
 static int ask_list(struct shell *shell, const struct invocation *line, Cetcdpb__ClientListRequest *request,
-                    struct survey *survey, Cetcdpb__ClientListResponse **sum)
+                    struct broadcast *broadcast, Cetcdpb__ClientListResponse **sum)
 {
-    int status = ask(shell, line, CLIENT_CLIENT_LIST, &request->base, survey);
-    if (status == SHELL_OK) *sum = summary_of_clients((void *)survey->responses, survey->count, shell->arena);
+    int status = ask(shell, line, CLIENT_CLIENT_LIST, &request->base, broadcast);
+    if (status == SHELL_OK)
+        *sum = summary_of_clients((void *)broadcast->responses, broadcast->count, shell->arena);
     return status;
 }
 
 static int ask_ordered(struct shell *shell, const struct invocation *line, bool connections,
-                       struct order *order, struct survey *survey, Cetcdpb__ClientListResponse **sum)
+                       struct order *order, struct broadcast *broadcast, Cetcdpb__ClientListResponse **sum)
 {
     Cetcdpb__ClientListRequest request = CETCDPB__CLIENT_LIST_REQUEST__INIT;
     int status = read_order(shell, line, order);
     request.limit = order->limit == 0 ? UINT64_MAX : order->limit > ASKED_LEAST ? order->limit : ASKED_LEAST;
     request.connections = connections;
-    if (status == SHELL_OK) status = ask_list(shell, line, &request, survey, sum);
+    if (status == SHELL_OK) status = ask_list(shell, line, &request, broadcast, sum);
     if (status == SHELL_OK) order->all = load_of_message((*sum)->load);
     return status;
 }
@@ -168,14 +169,14 @@ static int run_list(struct shell *shell, const struct invocation *line)
 {
     bool connections = flag_bool(&line->flags, "connections");
     Cetcdpb__ClientListResponse *sum = NULL;
-    struct survey survey;
+    struct broadcast broadcast;
     struct order order;
-    int status = ask_ordered(shell, line, connections, &order, &survey, &sum);
+    int status = ask_ordered(shell, line, connections, &order, &broadcast, &sum);
     if (status != SHELL_OK) return status;
     if (connections) split_clients(sum, shell->arena);
     sort_clients(&order, sum, shell->arena);
     sum->n_requests = 0;
-    status = show(shell, connections ? &present_connections : &present_clients, sum, &survey);
+    status = show(shell, connections ? &present_connections : &present_clients, sum, &broadcast);
     if (sum->clients_left_out > 0 && !flag_changed(&line->flags, "limit") &&
         shell->style.format != OUTPUT_JSON)
         shell_print_error(shell, "(%" PRIu64 " less active ones not shown; --limit=0 lists all)\n",
@@ -186,9 +187,9 @@ static int run_list(struct shell *shell, const struct invocation *line)
 static int run_requests(struct shell *shell, const struct invocation *line)
 {
     Cetcdpb__ClientListResponse *sum = NULL;
-    struct survey survey;
+    struct broadcast broadcast;
     struct order order;
-    int status = ask_ordered(shell, line, false, &order, &survey, &sum);
+    int status = ask_ordered(shell, line, false, &order, &broadcast, &sum);
     if (status != SHELL_OK) return status;
     struct weighed *items = arena_alloc(shell->arena, sum->n_requests * sizeof(*items));
     for (size_t i = 0; i < sum->n_requests; i++)
@@ -196,7 +197,7 @@ static int run_requests(struct shell *shell, const struct invocation *line)
             (struct weighed){.weight = rank_of(&order, sum->requests[i]->load), .item = sum->requests[i]};
     sum->n_requests = take_first(&order, items, sum->n_requests, sum->requests);
     sum->n_clients = sum->clients_left_out = 0;
-    status = show(shell, &present_request_kinds, sum, &survey);
+    status = show(shell, &present_request_kinds, sum, &broadcast);
     if (sum->prefixes_merged && shell->style.format != OUTPUT_JSON)
         shell_print_error(shell,
                           "(there are too many prefixes, so some requests are counted under shorter ones)\n");
@@ -207,48 +208,50 @@ static int run_get(struct shell *shell, const struct invocation *line)
 {
     Cetcdpb__ClientListRequest request = CETCDPB__CLIENT_LIST_REQUEST__INIT;
     Cetcdpb__ClientListResponse *sum = NULL;
-    struct survey survey;
+    struct broadcast broadcast;
     int status = needs_words(shell, line, 1);
     if (status != SHELL_OK) return status;
     request.id = arena_string(shell->arena, line->words.items[0]);
     request.limit = flag_uint(&line->flags, "limit") == 0 ? UINT64_MAX : flag_uint(&line->flags, "limit");
-    status = ask_list(shell, line, &request, &survey, &sum);
+    status = ask_list(shell, line, &request, &broadcast, &sum);
     if (status != SHELL_OK) return status;
     if (sum->n_clients == 0 || *request.id == '\0')
         return shell_fail(shell, SHELL_FAILED,
                           "there is no client with the id \"%s\"%s; `client list` shows the ids", request.id,
-                          where_searched(&survey));
+                          where_searched(&broadcast));
     sum->n_requests = 0;
-    return show(shell, &present_client, sum, &survey);
+    return show(shell, &present_client, sum, &broadcast);
 }
 
 static int run_locks(struct shell *shell, const struct invocation *line)
 {
     Cetcdpb__ClientListRequest request = CETCDPB__CLIENT_LIST_REQUEST__INIT;
     Cetcdpb__ClientListResponse *sum = NULL;
-    struct survey survey;
+    struct broadcast broadcast;
     int status = needs_words(shell, line, 0);
     request.limit = 1;
-    if (status == SHELL_OK) status = ask_list(shell, line, &request, &survey, &sum);
+    if (status == SHELL_OK) status = ask_list(shell, line, &request, &broadcast, &sum);
     if (status != SHELL_OK) return status;
     Cetcdpb__ClientListResponse locks = CETCDPB__CLIENT_LIST_RESPONSE__INIT;
     locks.locks = sum->locks;
     locks.n_locks = sum->n_locks;
-    return show(shell, &present_locks, &locks, &survey);
+    return show(shell, &present_locks, &locks, &broadcast);
 }
 
 /* ---- kill ---- */
 
-static uint64_t connections_at(const struct survey *survey, size_t member)
+static uint64_t connections_at(const struct broadcast *broadcast, size_t member)
 {
-    return ((const Cetcdpb__ClientKillResponse *)survey->responses[member])->connections;
+    return ((const Cetcdpb__ClientKillResponse *)broadcast->responses[member])->connections;
 }
 
-static bool confirm_kill(struct shell *shell, const struct survey *survey, const char *target, uint64_t count)
+static bool confirm_kill(struct shell *shell, const struct broadcast *broadcast, const char *target,
+                         uint64_t count)
 {
     struct buf name = {0};
-    for (size_t i = 0; i < survey->count && name.size == 0; i++) {
-        const Cetcdpb__Caller *client = ((const Cetcdpb__ClientKillResponse *)survey->responses[i])->client;
+    for (size_t i = 0; i < broadcast->count && name.size == 0; i++) {
+        const Cetcdpb__Caller *client =
+            ((const Cetcdpb__ClientKillResponse *)broadcast->responses[i])->client;
         if (client != NULL) summary_write_caller(&name, client);
     }
     const char *caller = arena_take_text(shell->arena, &name);
@@ -260,36 +263,36 @@ static int run_kill(struct shell *shell, const struct invocation *line)
 {
     Cetcdpb__ClientKillRequest request = CETCDPB__CLIENT_KILL_REQUEST__INIT;
     Cetcdpb__ClientKillResponse sum = CETCDPB__CLIENT_KILL_RESPONSE__INIT;
-    struct survey survey;
+    struct broadcast broadcast;
     uint64_t found = 0;
     int status = needs_words(shell, line, 1);
     if (status != SHELL_OK) return status;
 
     request.target = arena_string(shell->arena, line->words.items[0]);
     request.dry_run = true;
-    status = ask(shell, line, CLIENT_CLIENT_KILL, &request.base, &survey);
+    status = ask(shell, line, CLIENT_CLIENT_KILL, &request.base, &broadcast);
     if (status != SHELL_OK) return status;
-    for (size_t i = 0; i < survey.count; i++) found += connections_at(&survey, i);
+    for (size_t i = 0; i < broadcast.count; i++) found += connections_at(&broadcast, i);
     if (found == 0)
         return shell_fail(shell, SHELL_FAILED,
                           "\"%s\" is not the id or the address of a connected client%s; `client list "
                           "--connections` shows them. Host names are not resolved",
-                          request.target, where_searched(&survey));
-    if (!confirm_kill(shell, &survey, request.target, found)) return SHELL_FAILED;
+                          request.target, where_searched(&broadcast));
+    if (!confirm_kill(shell, &broadcast, request.target, found)) return SHELL_FAILED;
 
     request.dry_run = false;
-    for (size_t i = 0; i < survey.count; i++) {
+    for (size_t i = 0; i < broadcast.count; i++) {
         const Cetcdpb__ClientKillResponse *response;
-        if (connections_at(&survey, i) == 0) continue;
+        if (connections_at(&broadcast, i) == 0) continue;
         struct client_error *error = shell_call(shell, CLIENT_CLIENT_KILL, &request.base, SHELL_BOUNDED,
-                                                survey.endpoints[i], &response);
+                                                broadcast.endpoints[i], &response);
         if (error == NULL)
             sum.connections += response->connections;
         else
-            status = shell_fail(shell, SHELL_FAILED, "%s: %s", survey.endpoints[i],
+            status = shell_fail(shell, SHELL_FAILED, "%s: %s", broadcast.endpoints[i],
                                 client_error_take_text(error, shell->arena));
     }
-    int shown = show(shell, &present_client_kill, &sum, &survey);
+    int shown = show(shell, &present_client_kill, &sum, &broadcast);
     return status != SHELL_OK ? status : shown;
 }
 
@@ -299,18 +302,18 @@ static int run_slow_log(struct shell *shell, const struct invocation *line)
 {
     Cetcdpb__SlowLogRequest request = CETCDPB__SLOW_LOG_REQUEST__INIT;
     int64_t since = flag_int(&line->flags, "since");
-    struct survey survey;
+    struct broadcast broadcast;
     if (since <= 0)
         return shell_fail(shell, SHELL_BAD_ARGUMENTS, "--since must be greater than zero, such as 5m");
     request.limit = flag_uint(&line->flags, "limit");
     request.seconds = (uint64_t)((since - 1) / SECOND + 1);
     int status = needs_words(shell, line, 0);
-    if (status == SHELL_OK) status = ask(shell, line, CLIENT_SLOW_LOG, &request.base, &survey);
+    if (status == SHELL_OK) status = ask(shell, line, CLIENT_SLOW_LOG, &request.base, &broadcast);
     if (status != SHELL_OK) return status;
     Cetcdpb__SlowLogResponse *sum =
-        summary_of_slow_logs((void *)survey.responses, survey.count, shell->arena);
+        summary_of_slow_logs((void *)broadcast.responses, broadcast.count, shell->arena);
     if (request.limit != 0 && sum->n_requests > request.limit) sum->n_requests = request.limit;
-    return show(shell, &present_slow_log, sum, &survey);
+    return show(shell, &present_slow_log, sum, &broadcast);
 }
 
 /* ---- the table ---- */

@@ -88,8 +88,8 @@ static bool is_name(const char *name)
     return name[0] != 0 && name[0] != '-' && name[strspn(name, allowed)] == 0;
 }
 
-static struct error *set(struct shell *shell, const struct invocation *line, struct contexts *contexts,
-                         const char *name)
+static struct error *set_context(struct shell *shell, const struct invocation *line,
+                                 struct contexts *contexts, const char *name)
 {
     struct context *context = contexts_find(contexts, name);
     if (context == NULL && !is_name(name))
@@ -113,11 +113,11 @@ static struct error *set(struct shell *shell, const struct invocation *line, str
     return NULL;
 }
 
-static struct error *use(struct shell *shell, const struct invocation *line, struct contexts *contexts,
-                         const char *name)
+static struct error *use_context(struct shell *shell, const struct invocation *line,
+                                 struct contexts *contexts, const char *name)
 {
     (void)line;
-    if (name[0] != 0 && contexts_find(contexts, name) == NULL) return contexts_refuse(contexts, name);
+    if (name[0] != 0 && contexts_find(contexts, name) == NULL) return contexts_not_found(contexts, name);
     contexts->current = name;
     TRY(contexts_write(contexts));
     if (name[0] == 0)
@@ -134,12 +134,12 @@ static struct error *use(struct shell *shell, const struct invocation *line, str
     return NULL;
 }
 
-static struct error *forget(struct shell *shell, const struct invocation *line, struct contexts *contexts,
-                            const char *name)
+static struct error *delete_context(struct shell *shell, const struct invocation *line,
+                                    struct contexts *contexts, const char *name)
 {
     (void)line;
     struct context *context = contexts_find(contexts, name);
-    if (context == NULL) return contexts_refuse(contexts, name);
+    if (context == NULL) return contexts_not_found(contexts, name);
     contexts->count--;
     memmove(context, context + 1, (size_t)(contexts->items + contexts->count - context) * sizeof(*context));
     if (strcmp(contexts->current, name) == 0) contexts->current = "";
@@ -164,22 +164,22 @@ static int run_change(struct shell *shell, const struct invocation *line, change
 
 static int run_set(struct shell *shell, const struct invocation *line)
 {
-    return run_change(shell, line, set, 1);
+    return run_change(shell, line, set_context, 1);
 }
 
 static int run_use(struct shell *shell, const struct invocation *line)
 {
-    return run_change(shell, line, use, 1);
+    return run_change(shell, line, use_context, 1);
 }
 
-static int run_leave(struct shell *shell, const struct invocation *line)
+static int run_unset(struct shell *shell, const struct invocation *line)
 {
-    return run_change(shell, line, use, 0);
+    return run_change(shell, line, use_context, 0);
 }
 
 static int run_delete(struct shell *shell, const struct invocation *line)
 {
-    return run_change(shell, line, forget, 1);
+    return run_change(shell, line, delete_context, 1);
 }
 
 static const struct command context_list = {.name = "list",
@@ -208,7 +208,7 @@ static const struct command context_use = {
 static const struct command context_unset = {.name = "unset",
                                              .usage = "",
                                              .summary = "Unsets the current context",
-                                             .run = run_leave,
+                                             .run = run_unset,
                                              .properties = COMMAND_IS_LOCAL};
 static const struct command context_delete = {.name = "delete",
                                               .usage = "<name>",

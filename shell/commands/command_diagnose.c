@@ -197,7 +197,7 @@ static int diagnose_cluster(struct diagnosis *diagnosis)
         diagnosis->budget = timeout > 0 && timeout < HISTORY_BUDGET ? timeout : HISTORY_BUDGET;
     inspection.postmortem.log_budget = diagnosis->budget / 2;
 
-    inspection_look(&inspection);
+    inspection_observe(&inspection);
     if (has_log_waiting(diagnosis->shell->streams.in.descriptor))
         shell_print_error(diagnosis->shell, "Warning: this report is about the cluster. To read the log on "
                                             "standard input, run: etcdctl diagnose -\n");

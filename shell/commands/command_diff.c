@@ -9,7 +9,7 @@
 #include "shell/commands/commands.h"
 #include "shell/present/difference.h"
 #include "shell/present/value_text.h"
-#include "shell/transfer/keys.h"
+#include "shell/transfer/key_reader.h"
 #include "tools/source/source.h"
 
 #include <errno.h>
@@ -83,11 +83,11 @@ static struct error *show(struct comparison *comparison, const struct record *be
 }
 
 /* Walks both sorted sets of keys in step, as in a merge, and prints and counts their differences. */
-static struct error *compare(struct comparison *comparison, struct keys *const sides[2])
+static struct error *compare(struct comparison *comparison, struct key_reader *const sides[2])
 {
     struct record before, after;
-    TRY(keys_next(sides[0], &before));
-    TRY(keys_next(sides[1], &after));
+    TRY(key_reader_next(sides[0], &before));
+    TRY(key_reader_next(sides[1], &after));
 
     while (before.key.data != NULL || after.key.data != NULL) {
         if (comparison->shell->interrupted) return error_new(ERROR_CANCELED, "context canceled");
@@ -106,8 +106,8 @@ static struct error *compare(struct comparison *comparison, struct keys *const s
             TRY(show(comparison, &before, &after));
             comparison->changed++;
         }
-        if (order <= 0) TRY(keys_next(sides[0], &before));
-        if (order >= 0) TRY(keys_next(sides[1], &after));
+        if (order <= 0) TRY(key_reader_next(sides[0], &before));
+        if (order >= 0) TRY(key_reader_next(sides[1], &after));
     }
     return NULL;
 }
@@ -139,7 +139,8 @@ struct stored_side {
 };
 
 /* If origin->file is a snapshot, a data directory or an archive, replaces it by a client that serves its keys. */
-static struct error *open_stored(struct shell *shell, struct keys_origin *origin, struct stored_side *side)
+static struct error *open_stored(struct shell *shell, struct key_reader_origin *origin,
+                                 struct stored_side *side)
 {
     struct client_options options;
     struct client_error *no_login = NULL;
@@ -153,32 +154,32 @@ static struct error *open_stored(struct shell *shell, struct keys_origin *origin
                          wanted < oldest ? "has been compacted" : "is a future revision");
     TRY(blocking_new(&options, &side->client, &no_login));
     origin->file = NULL;
-    origin->paced = (struct paced){side->client, HOUR};
+    origin->bulk = (struct bulk_client){side->client, HOUR};
     return NULL;
 }
 
-static struct error *find_revision(struct keys_origin *origin, const char *time)
+static struct error *find_revision(struct key_reader_origin *origin, const char *time)
 {
     if (origin->file != NULL)
         return error_new(ERROR_INVALID, "%s is an export, which has no timestamps", origin->file);
-    return times_revision_at(origin->paced.client, time, origin->paced.timeout, &origin->revision);
+    return times_revision_at(origin->bulk.client, time, origin->bulk.timeout, &origin->revision);
 }
 
 /* Opens both sides and compares them. `times` holds the values of --at and --to-at, or "". */
-static struct error *compare_origins(struct comparison *comparison, struct keys_origin origins[2],
+static struct error *compare_origins(struct comparison *comparison, struct key_reader_origin origins[2],
                                      const char *const times[2])
 {
     struct stored_side stored[2] = {{0}, {0}};
-    struct keys *sides[2] = {NULL, NULL};
+    struct key_reader *sides[2] = {NULL, NULL};
     struct error *error = NULL;
     for (size_t i = 0; i < 2 && error == NULL; i++) {
         error = open_stored(comparison->shell, &origins[i], &stored[i]);
         if (error == NULL && times[i][0] != 0) error = find_revision(&origins[i], times[i]);
-        if (error == NULL) error = keys_open(&origins[i], &sides[i]);
+        if (error == NULL) error = key_reader_open(&origins[i], &sides[i]);
     }
     if (error == NULL) error = compare(comparison, sides);
     for (size_t i = 0; i < 2; i++) {
-        keys_close(sides[i]);
+        key_reader_close(sides[i]);
         blocking_free(stored[i].client);
         source_close(stored[i].source);
     }
@@ -216,7 +217,7 @@ static int run_diff(struct shell *shell, const struct invocation *line)
     comparison.is_json = strcmp(flag_string(&line->flags, "write-out"), "json") == 0;
     comparison.prefixes[0] = line->words.items[0];
     comparison.prefixes[1] = line->words.items[line->words.count - 1];
-    struct keys_origin origins[2] = {
+    struct key_reader_origin origins[2] = {
         {.prefix = comparison.prefixes[0], .file = file_of(shell, line, "from-file")},
         {.prefix = comparison.prefixes[1], .file = file_of(shell, line, "to-file")},
     };
@@ -233,8 +234,8 @@ static int run_diff(struct shell *shell, const struct invocation *line)
     if (status == SHELL_OK) status = open_other(shell, line, &other);
     if (status != SHELL_OK) return status;
 
-    origins[0].paced = origins[1].paced = (struct paced){shell->client, shell->command_timeout};
-    if (other != NULL) origins[1].paced.client = other;
+    origins[0].bulk = origins[1].bulk = (struct bulk_client){shell->client, shell->command_timeout};
+    if (other != NULL) origins[1].bulk.client = other;
     struct error *error = compare_origins(&comparison, origins, times);
     blocking_free(other);
     return finish(&comparison, error);

@@ -5,7 +5,7 @@
 #include "shell/base/program.h"
 #include "shell/commands/commands.h"
 #include "shell/present/difference.h"
-#include "shell/transfer/keys.h"
+#include "shell/transfer/key_reader.h"
 #include "shell/transfer/plan.h"
 
 #include <errno.h>
@@ -157,7 +157,7 @@ static bool is_changed(const struct edit *edit)
 
 /* Shows the changes, warns of a syntax error, and asks whether to store the value. Sets *is_broken if the
  * value is no longer valid JSON or YAML. */
-static bool confirm(struct edit *edit, bool goes_back, bool *is_broken)
+static bool confirm(struct edit *edit, bool may_reopen, bool *is_broken)
 {
     struct shell *shell = edit->shell;
     struct plan plan = plan_of(shell);
@@ -169,7 +169,7 @@ static bool confirm(struct edit *edit, bool goes_back, bool *is_broken)
     if (mistake == NULL) return shell_confirm(shell, "Put the new value?");
     shell_print_error(shell, "Warning: this is no longer valid %s: %s\n", edit->format->name, mistake);
     return shell_confirm(shell, "%sPut the broken %s?",
-                         goes_back ? "Answer no to return to the editor. " : "", edit->format->name);
+                         may_reopen ? "Answer no to return to the editor. " : "", edit->format->name);
 }
 
 static struct error *read_key(struct edit *edit, const struct record **record)
@@ -213,7 +213,7 @@ static int report_conflict(struct edit *edit, const struct record *now)
                       now != NULL ? "changed" : "deleted");
 }
 
-static int put_back(struct edit *edit)
+static int store_value(struct edit *edit)
 {
     struct shell *shell = edit->shell;
     struct plan plan = plan_of(shell);
@@ -242,13 +242,13 @@ static int leave_unchanged(struct edit *edit)
  * changes. */
 static int edit_file(struct edit *edit)
 {
-    for (bool goes_back = true, is_broken = true; goes_back && is_broken && !edit->shell->interrupted;) {
+    for (bool may_reopen = true, is_broken = true; may_reopen && is_broken && !edit->shell->interrupted;) {
         struct bytes last = edit->after.value;
         struct error *error = run_editor(edit);
         if (error != NULL) return shell_fail_error(edit->shell, SHELL_FAILED, error);
         if (!is_changed(edit)) return leave_unchanged(edit);
-        goes_back = !bytes_equal(last, edit->after.value);
-        if (confirm(edit, goes_back, &is_broken)) return put_back(edit);
+        may_reopen = !bytes_equal(last, edit->after.value);
+        if (confirm(edit, may_reopen, &is_broken)) return store_value(edit);
     }
     return SHELL_FAILED;
 }
@@ -302,7 +302,7 @@ static int check_revision(struct edit *edit, int64_t opened)
      * versions are shown in full. */
     struct records then = {0};
     if (opened > 0)
-        error_free(keys_read_range(plan_paced(edit->shell), edit->after.key, BYTES_EMPTY, opened, SIZE_MAX,
+        error_free(keys_read_range(plan_client(edit->shell), edit->after.key, BYTES_EMPTY, opened, SIZE_MAX,
                                    edit->shell->arena, &then));
     edit->before = then.count > 0 ? then.items : NULL;
     if (edit->before != NULL) edit->after.lease = edit->before->lease;
@@ -336,7 +336,7 @@ static int edit_value(struct edit *edit, const struct invocation *line)
         bool is_broken;
         if (!is_changed(edit)) return leave_unchanged(edit);
         if (!confirm(edit, false, &is_broken)) return SHELL_FAILED;
-        status = put_back(edit);
+        status = store_value(edit);
         if (status == SHELL_OK) break;
     }
     return status;

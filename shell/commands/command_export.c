@@ -3,7 +3,7 @@
 #include "shell/base/progress.h"
 #include "shell/base/time_flag.h"
 #include "shell/commands/commands.h"
-#include "shell/transfer/keys.h"
+#include "shell/transfer/key_reader.h"
 
 #include <errno.h>
 #include <unistd.h>
@@ -25,7 +25,7 @@ struct target {
     struct shell *shell;
     int descriptor; /* -1: the shell's output */
     struct buf text;
-    struct keys_origin origin; /* its revision is fixed by the first read */
+    struct key_reader_origin origin; /* its revision is fixed by the first read */
     uint64_t count;
 };
 
@@ -74,22 +74,22 @@ static struct error *export_keys(struct target *target, const struct invocation 
                                  struct progress *progress)
 {
     bool revisions = flag_bool(&line->flags, "revisions");
-    struct keys *keys = NULL;
+    struct key_reader *reader = NULL;
     struct record record;
-    struct error *error = keys_open(&target->origin, &keys);
-    while (error == NULL && (error = keys_next(keys, &record)) == NULL && record.key.data != NULL) {
+    struct error *error = key_reader_open(&target->origin, &reader);
+    while (error == NULL && (error = key_reader_next(reader, &record)) == NULL && record.key.data != NULL) {
         if (target->count++ == 0 && form == RECORD_YAML)
             buf_append_string(&target->text, RECORD_YAML_FIRST "\n");
         write_record(target, record, form, revisions);
         if (target->text.size >= TEXT_FLUSHED) error = flush(target);
         if (error == NULL && target->shell->interrupted)
             error = error_new(ERROR_CANCELED, "context canceled");
-        progress_set(progress, target->count, keys_count(keys));
+        progress_set(progress, target->count, key_reader_count(reader));
     }
-    if (error == NULL) target->origin.revision = keys_revision(keys);
-    if (error == NULL && target->origin.range_end != NULL && keys_count(keys) == 0)
+    if (error == NULL) target->origin.revision = key_reader_revision(reader);
+    if (error == NULL && target->origin.range_end != NULL && key_reader_count(reader) == 0)
         error = error_new(ERROR_NOT_FOUND, "there is no key %s", (const char *)target->origin.prefix.data);
-    keys_close(keys);
+    key_reader_close(reader);
     return error;
 }
 
@@ -142,9 +142,9 @@ static int run_export(struct shell *shell, const struct invocation *line)
 
     static const struct bytes single_key = {NULL, 0};
     struct target target = {.shell = shell, .descriptor = -1};
-    target.origin = (struct keys_origin){
+    target.origin = (struct key_reader_origin){
         .range_end = flag_bool(&line->flags, "exact") ? &single_key : NULL,
-        .paced = {shell->client, shell->command_timeout},
+        .bulk = {shell->client, shell->command_timeout},
         .revision = revision,
         .leases = true,
     };

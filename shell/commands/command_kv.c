@@ -80,7 +80,7 @@ static int put_with_lease(struct shell *shell, const struct invocation *line,
     error = shell_call(shell, CLIENT_PUT, &request->base, SHELL_BOUNDED, NULL, &response);
     if (error == NULL) return shell_show(shell, &present_put, response, NULL);
     /* If the put may have been made, the end of the lease would delete the key. */
-    if (!paced_is_uncertain(error) && !error->local)
+    if (!bulk_is_uncertain(error) && !error->local)
         client_error_free(
             shell_call(shell, CLIENT_LEASE_REVOKE, &revoke.base, SHELL_BOUNDED, NULL, &response));
     return shell_fail_call(shell, SHELL_FAILED, error);
@@ -238,8 +238,8 @@ static int run_get(struct shell *shell, const struct invocation *typed)
     ProtobufCMessage *response;
     struct client_error *error =
         flag_bool(&line->flags, "stream")
-            ? paced_stream(plan_paced(shell), &request, shell->arena,
-                           (Etcdserverpb__RangeResponse **)&response)
+            ? bulk_stream(plan_client(shell), &request, shell->arena,
+                          (Etcdserverpb__RangeResponse **)&response)
             : shell_call(shell, CLIENT_RANGE, &request.base, SHELL_BOUNDED, NULL, &response);
     if (error != NULL) return shell_fail_call(shell, SHELL_FAILED, error);
     if (flag_bool(&line->flags, "raw") || shell->streams.is_captured)

@@ -4,7 +4,7 @@
 #include "shell/commands/commands.h"
 #include "shell/commands/kv_request.h"
 #include "shell/present/present_lease.h"
-#include "shell/transfer/keys.h"
+#include "shell/transfer/key_reader.h"
 #include "shell/transfer/plan.h"
 
 /* Reads the id of the lease from the first word. Returns 0, or 128 after the error was printed. */
@@ -70,7 +70,7 @@ static bool confirm_revoke(struct shell *shell, int64_t lease)
 {
     if (shell->streams.confirm == NULL) return true;
     struct words keys = {0};
-    struct error *error = keys_of_lease(plan_paced(shell), lease, shell->arena, &keys, NULL);
+    struct error *error = keys_of_lease(plan_client(shell), lease, shell->arena, &keys, NULL);
     const char *which = error != NULL     ? "its keys"
                         : keys.count == 1 ? arena_printf(shell->arena, "its key %s", word_string(&keys, 0))
                                           : arena_printf(shell->arena, "its %zu keys", keys.count);

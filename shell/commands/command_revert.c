@@ -7,7 +7,7 @@
 #include "shell/base/time_flag.h"
 #include "shell/commands/commands.h"
 #include "shell/transfer/dry_run.h"
-#include "shell/transfer/keys.h"
+#include "shell/transfer/key_reader.h"
 #include "tools/source/source.h"
 
 #include "rpc.pb-c.h"
@@ -45,20 +45,20 @@ static bool is_same_write(const struct record *a, const struct record *b)
 
 /* Samples the cluster's writes at or after revert->revision, and sets *agree if the backup has them too.
  * Diverged histories never rejoin, so a shared write shows that both agree up to that revision. */
-static struct error *compare_samples(const struct revert *revert, struct paced stored, bool *agree)
+static struct error *compare_samples(const struct revert *revert, struct bulk_client stored, bool *agree)
 {
     struct shell *shell = revert->plan.shell;
     Etcdserverpb__RangeRequest one = ETCDSERVERPB__RANGE_REQUEST__INIT, all = one;
     Etcdserverpb__RangeResponse *samples = NULL, *found = NULL;
     one.key = all.key = all.range_end = message_binary(KEY_OPEN_END);
-    TRY(paced_error(paced_range(stored, &one, shell->arena, &found)));
+    TRY(bulk_error(bulk_range(stored, &one, shell->arena, &found)));
     all.min_mod_revision = revert->revision;
     all.max_mod_revision = found->header->revision;
     all.limit = SAMPLES_MAX;
-    TRY(paced_error(paced_range(plan_paced(shell), &all, shell->arena, &samples)));
+    TRY(bulk_error(bulk_range(plan_client(shell), &all, shell->arena, &samples)));
     for (size_t i = 0; i < samples->n_kvs; i++) {
         one.key = samples->kvs[i]->key;
-        TRY(paced_error(paced_range(stored, &one, shell->arena, &found)));
+        TRY(bulk_error(bulk_range(stored, &one, shell->arena, &found)));
         if (found->n_kvs == 0) return NULL;
         const struct record live = record_of(samples->kvs[i]), saved = record_of(found->kvs[0]);
         if (!is_same_write(&live, &saved)) return NULL;
@@ -69,11 +69,11 @@ static struct error *compare_samples(const struct revert *revert, struct paced s
 
 /* Checks that the backup and the cluster have the same keys at revert->revision. The keys differ if the
  * backup is from another cluster, or from before a restore. */
-static struct error *check_history(const struct revert *revert, struct paced stored)
+static struct error *check_history(const struct revert *revert, struct bulk_client stored)
 {
     struct shell *shell = revert->plan.shell;
     struct records live = {0};
-    struct error *unread = keys_read_range(plan_paced(shell), revert->key, revert->range_end,
+    struct error *unread = keys_read_range(plan_client(shell), revert->key, revert->range_end,
                                            revert->revision, SIZE_MAX, shell->arena, &live);
     bool agree = unread == NULL && live.count == revert->old.count;
     for (size_t i = 0; agree && i < live.count; i++)
@@ -92,15 +92,15 @@ static struct error *check_history(const struct revert *revert, struct paced sto
 
 /* ---- The keys as they were ---- */
 
-static struct error *read_old_keys(struct revert *revert, struct paced paced)
+static struct error *read_old_keys(struct revert *revert, struct bulk_client bulk)
 {
     struct shell *shell = revert->plan.shell;
     const char *at = flag_string(&revert->line->flags, "at");
     revert->revision = flag_int(&revert->line->flags, "rev");
     struct error *error =
-        at[0] != 0 ? times_revision_at(paced.client, at, paced.timeout, &revert->revision) : NULL;
+        at[0] != 0 ? times_revision_at(bulk.client, at, bulk.timeout, &revert->revision) : NULL;
     /* A snapshot does not record the times of revisions, so ask the live cluster, which may still know. */
-    bool asks_cluster = error_is(error, ERROR_NOT_FOUND) && paced.client != shell->client;
+    bool asks_cluster = error_is(error, ERROR_NOT_FOUND) && bulk.client != shell->client;
     if (asks_cluster) {
         struct error *again = times_revision_at(shell->client, at, shell->command_timeout, &revert->revision);
         error_free(again != NULL ? again : error);
@@ -108,11 +108,11 @@ static struct error *read_old_keys(struct revert *revert, struct paced paced)
     }
     if (error != NULL) return error;
 
-    error = keys_read_range(paced, revert->key, revert->range_end, revert->revision, SIZE_MAX, shell->arena,
+    error = keys_read_range(bulk, revert->key, revert->range_end, revert->revision, SIZE_MAX, shell->arena,
                             &revert->old);
-    if (error == NULL) return asks_cluster ? check_history(revert, paced) : NULL;
+    if (error == NULL) return asks_cluster ? check_history(revert, bulk) : NULL;
 
-    if (paced.client != shell->client &&
+    if (bulk.client != shell->client &&
         strstr(error->text, api_error_text(API_ERROR_FUTURE_REVISION)) != NULL) {
         error_free(error);
         return error_new(ERROR_NOT_FOUND,
@@ -122,9 +122,8 @@ static struct error *read_old_keys(struct revert *revert, struct paced paced)
     if (strstr(error->text, api_error_text(API_ERROR_COMPACTED)) == NULL) return error;
     error_free(error);
     return error_new(ERROR_NOT_FOUND, "revision %lld has been compacted%s", (long long)revert->revision,
-                     paced.client == shell->client
-                         ? "; --from PATH takes the keys from a backup or an archive"
-                         : " there, too; use an older backup");
+                     bulk.client == shell->client ? "; --from PATH takes the keys from a backup or an archive"
+                                                  : " there, too; use an older backup");
 }
 
 static struct error *read_stored(struct revert *revert, const char *path)
@@ -135,7 +134,7 @@ static struct error *read_stored(struct revert *revert, const char *path)
     struct client_error *no_login = NULL;
     TRY(shell_open_stored(revert->plan.shell, path, &source, &options));
     struct error *error = blocking_new(&options, &client, &no_login);
-    if (error == NULL) error = read_old_keys(revert, (struct paced){client, HOUR});
+    if (error == NULL) error = read_old_keys(revert, (struct bulk_client){client, HOUR});
     blocking_free(client);
     source_close(source);
     return error == NULL ? NULL : error_wrap(error, "%s", path);
@@ -196,7 +195,7 @@ static struct error *make_plan(struct revert *revert)
     return NULL;
 }
 
-static int carry_out(struct revert *revert)
+static int confirm_and_apply(struct revert *revert)
 {
     struct shell *shell = revert->plan.shell;
     struct shell_streams streams = shell->streams;
@@ -229,7 +228,7 @@ static int run_revert(struct shell *shell, const struct invocation *line)
     revert.plan.extent = PLAN_ATOMIC_IF_IT_FITS;
     const char *from = flag_string(&line->flags, "from");
     struct error *error =
-        from[0] != 0 ? read_stored(&revert, from) : read_old_keys(&revert, plan_paced(shell));
+        from[0] != 0 ? read_stored(&revert, from) : read_old_keys(&revert, plan_client(shell));
     if (error == NULL) error = make_plan(&revert);
     if (error != NULL) return shell_fail_error(shell, SHELL_FAILED, error);
 
@@ -253,7 +252,7 @@ static int run_revert(struct shell *shell, const struct invocation *line)
         return SHELL_OK;
     }
 
-    if (!flag_bool(&line->flags, "dry-run")) return carry_out(&revert);
+    if (!flag_bool(&line->flags, "dry-run")) return confirm_and_apply(&revert);
     plan_show(&revert.plan, SIZE_MAX);
     shell_print(shell, "%s\n", plan_summary(&revert.plan, PLAN_PENDING));
     return SHELL_OK;

@@ -165,9 +165,9 @@ static void explain_failure(struct shell *shell, const Etcdserverpb__TxnRequest 
     struct words keys = {0};
     for (size_t i = 0; i < request->n_compare; i++)
         words_add(&keys, shell->arena, message_bytes(request->compare[i]->key));
-    client_error_free(paced_look_up(plan_paced(shell), keys.items, keys.count,
-                                    response->header->revision - has_written(response), explain_comparison,
-                                    &(struct failure){shell, request->compare}));
+    client_error_free(bulk_look_up(plan_client(shell), keys.items, keys.count,
+                                   response->header->revision - has_written(response), explain_comparison,
+                                   &(struct failure){shell, request->compare}));
 }
 
 /* A one-shot command neither asks nor remembers. */

@@ -65,7 +65,7 @@ static void announce_wait(void *context, const char *awaited)
                       arena_visible_line(shell->arena, awaited));
 }
 
-void inspection_look(struct inspection *inspection)
+void inspection_observe(struct inspection *inspection)
 {
     bool is_quiet = inspection->shell->style.format == OUTPUT_JSON;
     examine_look(inspection->examination,

@@ -19,7 +19,7 @@ struct inspection {
 /* Returns an exit code. Call inspection_close only after SHELL_OK. */
 int inspection_open(struct inspection *inspection, struct shell *shell, const struct invocation *line);
 /* Observes the cluster for up to ten seconds, and scans this host. */
-void inspection_look(struct inspection *inspection);
+void inspection_observe(struct inspection *inspection);
 void inspection_close(struct inspection *inspection);
 
 /* Reads a flag such as --since, and leaves *time alone if it is empty. Returns a shell status. */

@@ -13,7 +13,7 @@ static bool is_bare(struct bytes word)
         uint8_t byte = word.data[i];
         if (byte == 0 || byte >= 0x80 || (!isalnum(byte) && strchr("/_.:@%+=,-", byte) == NULL)) return false;
     }
-    return word.size > 0 && !advice_is_listed("then else end", word, true);
+    return word.size > 0 && !word_is_listed("then else end", word, true);
 }
 
 /* Whether the word can be written in single quotes, which allow no escapes. `double_quoted` is the same word

@@ -43,8 +43,8 @@ const char *repl_find_files(struct line_statement *statement, const struct comma
         struct bytes option =
             sign != NULL ? bytes_of(word, (size_t)(sign - word)) : statement->words.items[i - (i > 0)];
         bool is_input =
-            (takes_file && sign == NULL) || (has_options && advice_is_listed(input_options, option, false));
-        bool is_file = is_input || (has_options && advice_is_listed(output_options, option, false));
+            (takes_file && sign == NULL) || (has_options && word_is_listed(input_options, option, false));
+        bool is_file = is_input || (has_options && word_is_listed(output_options, option, false));
         if (strcmp(word, "--") == 0) has_options = false;
         if (!is_file) {
             words_add(&words, arena, statement->words.items[i]);

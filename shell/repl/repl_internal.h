@@ -164,9 +164,9 @@ int repl_run_typed(struct repl *repl, const struct script *script, bool is_paste
 /* Whether it is `txn --edit`. */
 bool repl_wants_editor(const struct line_statement *statement, struct arena *arena);
 /* Parses and runs a line as if it had been typed. */
-int repl_obey(struct repl *repl, struct bytes text);
+int repl_run_text(struct repl *repl, struct bytes text);
 /* Runs a line with a title (repl_session.h). */
-int repl_run_exact(struct repl *repl, const struct repl_line *line);
+int repl_run_generated(struct repl *repl, const struct repl_line *line);
 int repl_source(struct repl *repl, const struct repl_file *file);
 /* See shell_source.read. */
 long repl_read_input(void *context, void *at, size_t size);

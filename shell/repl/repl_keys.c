@@ -11,7 +11,7 @@
 #include "client/access_query.h"
 #include "client/times.h"
 #include "net/loop.h"
-#include "shell/base/survey.h"
+#include "shell/base/broadcast.h"
 #include "shell/base/value_options.h"
 #include "shell/present/difference.h"
 #include "shell/present/present_value.h"
@@ -209,22 +209,22 @@ static void format_version(struct repl *repl, struct buf *line, const Mvccpb__Ke
 }
 
 /* Asks who made each change. Only cetcd members know that, and they tell only root; failures are ignored. */
-static struct survey ask_for_authors(struct repl *repl, const struct history *history)
+static struct broadcast ask_for_authors(struct repl *repl, const struct history *history)
 {
     enum { NEWEST = 1000 };
     Cetcdpb__AuthorsRequest request = CETCDPB__AUTHORS_REQUEST__INIT;
-    if (history->count == 0) return (struct survey){0};
+    if (history->count == 0) return (struct broadcast){0};
     request.revisions = arena_alloc(history->arena, NEWEST * sizeof(*request.revisions));
     for (size_t i = history->count; i-- > 0 && request.n_revisions < NEWEST;)
         request.revisions[request.n_revisions++] = history->events[i]->kv->mod_revision;
-    const struct survey_question question = {.rpc = CLIENT_AUTHORS,
-                                             .request = &request.base,
-                                             .timeout = SECOND};
-    return survey_members(repl->shell->session, &question, history->arena);
+    const struct broadcast_options options = {.rpc = CLIENT_AUTHORS,
+                                              .request = &request.base,
+                                              .timeout = SECOND};
+    return broadcast_call(repl->shell->session, &options, history->arena);
 }
 
 /* Prints an event's text, with its author at the end of the first line. */
-static void print_with_author(struct repl *repl, const char *text, const struct survey *authors,
+static void print_with_author(struct repl *repl, const char *text, const struct broadcast *authors,
                               int64_t revision)
 {
     struct buf author = {0}, visible = {0};
@@ -239,7 +239,7 @@ static void print_with_author(struct repl *repl, const char *text, const struct 
 }
 
 static void show_event(struct repl *repl, const Mvccpb__Event *event, const Mvccpb__Event *before,
-                       int64_t time, const struct survey *authors)
+                       int64_t time, const struct broadcast *authors)
 {
     struct buf line = {0};
     const Mvccpb__KeyValue *kv = event->kv;
@@ -271,7 +271,7 @@ int repl_show_history(struct repl *repl, const struct words *words)
 {
     struct history history = {.arena = arena_new()};
     struct client_error *error = collect(repl, words->items[1], &history);
-    const struct survey authors = ask_for_authors(repl, &history);
+    const struct broadcast authors = ask_for_authors(repl, &history);
     const int64_t *times = ask_for_times(repl, &history);
     for (size_t i = history.count; i-- > 0;)
         show_event(repl, history.events[i], i > 0 ? history.events[i - 1] : NULL, times[i], &authors);

@@ -283,7 +283,7 @@ static int watch(struct repl *repl, const struct words *words)
         char clock[16];
         strftime(clock, sizeof(clock), "%H:%M:%S", localtime_r(&now, &parts));
         repl_print(repl, "-- %s  %s   (Ctrl-C to stop)\n", clock, shown);
-        status = repl_obey(repl, buf_bytes(&line));
+        status = repl_run_text(repl, buf_bytes(&line));
     } while (!repl->quits && repl->output.failure == 0 && !repl_was_interrupted() && repl_pause(every));
     repl->repeats = false;
     repl->pager = pager;
@@ -511,7 +511,7 @@ static const char *check_arguments(const struct meta *meta, const struct words *
     if (meta->run == login && count > 1) return "\\login takes a user, and then asks for the password";
     if (meta->run == quit && is_known && !read_exit_code(words, &code))
         return arena_printf(arena, "%s takes a status from 0 to 255", name);
-    if (meta->choices != NULL && is_known && !advice_is_listed(meta->choices, bytes_from_string(word), false))
+    if (meta->choices != NULL && is_known && !word_is_listed(meta->choices, bytes_from_string(word), false))
         return arena_printf(arena, "%s takes one of: %s", meta->name, meta->choices);
     bool takes_one = meta->arguments[0] != 0, needs_one = takes_one && meta->arguments[0] != '[';
     if (meta->run == help || (count <= takes_one && count >= needs_one)) return NULL;

@@ -486,7 +486,7 @@ static int run_statement(struct run *run, const struct script_statement *source)
     return status;
 }
 
-int repl_run_exact(struct repl *repl, const struct repl_line *line)
+int repl_run_generated(struct repl *repl, const struct repl_line *line)
 {
     struct arena *arena = arena_new();
     struct line_statement statement = {.text = line->text};
@@ -636,7 +636,7 @@ int repl_run_typed(struct repl *repl, const struct script *script, bool is_paste
     return run_script(&run, repl->is_dry && script->count > 0 && !is_setting);
 }
 
-int repl_obey(struct repl *repl, struct bytes text)
+int repl_run_text(struct repl *repl, struct bytes text)
 {
     struct arena *arena = arena_new();
     struct script script;

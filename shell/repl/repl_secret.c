@@ -7,9 +7,10 @@
 
 /* ---- What the parser finds ---- */
 
-enum reading { UNDERSTOOD, UNKNOWN, TAKES_SECRET };
+/* What the parser makes of a line, from harmless to certainly secret. */
+enum verdict { UNDERSTOOD, UNKNOWN, TAKES_SECRET };
 
-static enum reading read_statement(const struct line_statement *statement, struct arena *arena)
+static enum verdict classify_statement(const struct line_statement *statement, struct arena *arena)
 {
     const struct words *words = &statement->words;
     if (script_is_own(words)) {
@@ -23,15 +24,15 @@ static enum reading read_statement(const struct line_statement *statement, struc
     return line.words.count <= command_words_most(line.command) ? UNDERSTOOD : UNKNOWN;
 }
 
-static enum reading read_line(const char *line, struct arena *arena)
+static enum verdict classify_line(const char *line, struct arena *arena)
 {
     /* After a syntax error in a text of several lines, the remaining words are unknown. */
     struct script script;
     bool is_whole = repl_parse_ahead(line, arena, &script) == LINE_COMPLETE || script.is_one_line;
-    enum reading worst = is_whole && script.count > 0 ? UNDERSTOOD : UNKNOWN;
+    enum verdict worst = is_whole && script.count > 0 ? UNDERSTOOD : UNKNOWN;
     for (size_t i = 0; i < script.count; i++) {
-        enum reading reading = read_statement(&script.statements[i].line, arena);
-        if (reading > worst) worst = reading;
+        enum verdict verdict = classify_statement(&script.statements[i].line, arena);
+        if (verdict > worst) worst = verdict;
     }
     return worst;
 }
@@ -123,11 +124,11 @@ bool repl_is_secret(const char *line)
 
     struct arena *arena = arena_new();
     char *flat = flatten(line, arena);
-    enum reading reading = read_line(line, arena);
-    bool is_secret = reading == TAKES_SECRET || strstr(flat, "passw") != NULL ||
+    enum verdict verdict = classify_line(line, arena);
+    bool is_secret = verdict == TAKES_SECRET || strstr(flat, "passw") != NULL ||
                      strstr(flat, "--user") != NULL || strstr(flat, "--auth-jwt") != NULL ||
                      secret_is_in(bytes_from_string(line)) ||
-                     has_suspicious_words(flat, reading == UNDERSTOOD);
+                     has_suspicious_words(flat, verdict == UNDERSTOOD);
     arena_free(arena);
     return is_secret;
 }

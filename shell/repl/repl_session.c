@@ -181,7 +181,8 @@ struct repl_outcome repl_enter(struct repl *repl, const struct repl_line *line)
     undo_journal_name(shell->journal, "");
 
     char *text = mem_printf("%s\n", line->text);
-    int status = line->title != NULL ? repl_run_exact(repl, line) : repl_obey(repl, bytes_from_string(text));
+    int status =
+        line->title != NULL ? repl_run_generated(repl, line) : repl_run_text(repl, bytes_from_string(text));
     free(text);
 
     repl->line = (struct repl_line){0};

@@ -336,7 +336,7 @@ static void open_history(struct repl *repl)
 }
 
 /* Merges this session's history with the file, to which other shells may have added meanwhile. */
-static void take_in_other_entries(struct repl *repl)
+static void merge_history(struct repl *repl)
 {
     struct arena *arena = arena_new();
     struct words own = {0};
@@ -353,7 +353,7 @@ static void save_history(struct repl *repl)
 {
     if (repl->history_file == NULL) return;
     if (repl->remembered > 0) {
-        take_in_other_entries(repl);
+        merge_history(repl);
         mode_t before = umask(077);
         write_history(repl->history_file);
         umask(before);
@@ -421,5 +421,5 @@ bool repl_terminal_is_capable(void)
     enum { COLUMNS_LEAST = 20 };
     const char *type = getenv("TERM");
     return isatty(STDIN_FILENO) && repl_columns() >= COLUMNS_LEAST && type != NULL &&
-           !advice_is_listed("dumb unknown", bytes_from_string(type), false) && type[0] != 0;
+           !word_is_listed("dumb unknown", bytes_from_string(type), false) && type[0] != 0;
 }

@@ -10,7 +10,7 @@
 #include "shell/repl/repl_input.h"
 #include "shell/repl/repl_region.h"
 #include "shell/transfer/undo_journal.h"
-#include "shell/txn/note.h"
+#include "shell/txn/preview.h"
 
 #include <poll.h>
 #include <signal.h>
@@ -107,7 +107,7 @@ static void write_question(const struct form *form, struct buf *question)
 static void add_question(struct form *form, struct txn_layout *layout, struct coloured *text)
 {
     struct buf question = {0};
-    txn_note_draft(text, &form->editor.draft);
+    txn_preview_draft(text, &form->editor.draft);
     add_row(layout, text);
     write_question(form, &question);
     coloured_printf(text, COLOUR_PLAIN, "%s%s", buf_string(&question), rl_line_buffer);
@@ -124,7 +124,7 @@ static void add_help(const struct form *form, struct txn_layout *layout, struct 
     add_row(layout, text);
     if (txn_editor_is_at_end(editor)) return;
     if (is_last && !form->asks) {
-        txn_note_draft(text, &editor->draft);
+        txn_preview_draft(text, &editor->draft);
         add_row(layout, text);
         coloured_printf(text, COLOUR_KEYWORD, "Enter sends it. ");
     }
@@ -412,7 +412,7 @@ static void print_rows(struct form *form)
     wait_for_keys(form, form->repl->shell->command_timeout);
     struct txn_layout layout = lay_out(form);
     struct coloured summary = {0};
-    txn_note_draft(&summary, &form->editor.draft);
+    txn_preview_draft(&summary, &form->editor.draft);
     add_row(&layout, &summary);
     for (size_t i = 0; i < layout.count; i++)
         repl_say(form->repl, "%s\n", buf_string(&layout.rows[i].text.text));
@@ -485,7 +485,7 @@ static void remember(struct form *form, const struct invocation *line)
     for (size_t i = 0; i < line->flags.count; i++) {
         const struct flag_value *value = &line->flags.values[i];
         if (value->changed && (form->asks || !value->inherited) &&
-            !advice_is_listed("interactive edit", bytes_from_string(value->flag->name), false))
+            !word_is_listed("interactive edit", bytes_from_string(value->flag->name), false))
             write_option(&options, value);
     }
     txn_editor_write_entry(&form->editor, form->outcome != FORM_SENT || !form->asks, buf_string(&options),

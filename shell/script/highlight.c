@@ -92,7 +92,7 @@ static void paint_command_name(struct lexer *lexer, size_t start)
 {
     const struct command *group = lexer->command;
     struct bytes word = since(lexer, start);
-    if (advice_is_listed("$ etcdctl", word, false)) return;
+    if (word_is_listed("$ etcdctl", word, false)) return;
     lexer->command = command_child(group, word);
     bool is_known = lexer->command != NULL || (group == &command_root && script_is_own_name(word));
     bool may_be_known = lexer->at == lexer->text.size && begins_a_name(group, word);
@@ -122,7 +122,7 @@ static bool take_keyword(struct lexer *lexer)
     while (ahead.at < ahead.text.size && !is_at(&ahead, " \t\n;")) ahead.at++;
     for (size_t i = 0; i < ARRAY_COUNT(keywords); i++) {
         bool fits = i > 0 || lexer->end.part == LINE_IF || lexer->end.part == LINE_PARTS;
-        if (!fits || !advice_is_listed(keywords[i].names, since(&ahead, lexer->at), true)) continue;
+        if (!fits || !word_is_listed(keywords[i].names, since(&ahead, lexer->at), true)) continue;
         take_until(lexer, " \t\n;", COLOUR_KEYWORD);
         lexer->end.part = keywords[i].opens;
         begin_item(lexer);

@@ -30,7 +30,7 @@ bool script_next_line(struct script_parser *parser, struct bytes *line)
 
 bool script_is_own_name(struct bytes name)
 {
-    return advice_is_listed("? ls exit quit", name, false) || bytes_starts_with(name, BYTES_LITERAL("\\"));
+    return word_is_listed("? ls exit quit", name, false) || bytes_starts_with(name, BYTES_LITERAL("\\"));
 }
 
 bool script_is_own(const struct words *words)

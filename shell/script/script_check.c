@@ -144,7 +144,7 @@ static bool refuse_name(struct check *check, struct bytes name, struct buf *reas
 {
     struct arena *arena = check->parser->scratch;
     const char *typo = typo_in_word(name, NULL, arena), *word = arena_string(arena, name);
-    bool is_keyword = advice_is_listed("if then else end", bytes_from_string(word), false);
+    bool is_keyword = word_is_listed("if then else end", bytes_from_string(word), false);
 
     if (check->parser->asks)
         buf_append_string(
@@ -255,7 +255,7 @@ static bool check_switches(const struct check *check)
         const struct flag_value *value =
             strncmp(before, "--", 2) == 0 ? flag_find(&check->line.flags, before + 2) : NULL;
         if (value != NULL && value->flag->type == FLAG_BOOL && is_bare(check, i) &&
-            advice_is_listed("true false", check->words.items[i], true))
+            word_is_listed("true false", check->words.items[i], true))
             return refuse(
                 check, SHELL_BAD_ARGUMENTS, i,
                 arena_printf(check->parser->scratch,
@@ -333,8 +333,8 @@ static bool check_choices(const struct check *check)
     for (size_t i = 0; i < flags->count && !check->has_unknown_value; i++) {
         const struct flag_value *value = &flags->values[i];
         const struct flag *flag = value->flag;
-        if (!value->changed || !advice_is_listed("write-out format", bytes_from_string(flag->name), false) ||
-            flag->choices == NULL || advice_is_listed(flag->choices, bytes_from_string(value->string), false))
+        if (!value->changed || !word_is_listed("write-out format", bytes_from_string(flag->name), false) ||
+            flag->choices == NULL || word_is_listed(flag->choices, bytes_from_string(value->string), false))
             continue;
         return refuse(check, SHELL_BAD_FEATURE, index_of(check, bytes_from_string(value->string)),
                       arena_printf(check->parser->scratch, "--%s takes one of: %s", flag->name,

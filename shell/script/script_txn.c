@@ -63,7 +63,7 @@ static bool read_operation(struct script_parser *parser, struct bytes line, stru
 static bool is_operation(struct bytes line)
 {
     return line.size > 3 && (line.data[3] == ' ' || line.data[3] == '\t') &&
-           advice_is_listed("put get del", bytes_of(line.data, 3), false);
+           word_is_listed("put get del", bytes_of(line.data, 3), false);
 }
 
 bool script_read_item(struct script_parser *parser, struct bytes line, enum line_part_name name,

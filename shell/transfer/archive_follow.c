@@ -179,7 +179,7 @@ static void hang_up(void *context)
     follower->inbox = blocking_inbox_new(follower->shell->client);
 }
 
-static void pass_on(struct client_archive *follow, const struct blocking_event *event)
+static void dispatch_event(struct client_archive *follow, const struct blocking_event *event)
 {
     bool is_snapshot = event->tag != NULL;
     if (event->kind != CLIENT_EVENT_MESSAGE)
@@ -202,7 +202,7 @@ static void tell(void *context, const char *text)
     if (!shell->interrupted) shell_print_error(shell, "%s %s\n", moment_text(clock_wall()).text, text);
 }
 
-static void note_shipping(void *context, const char *trouble)
+static void log_shipping(void *context, const char *trouble)
 {
     struct follower *follower = context;
     pthread_mutex_lock(&follower->mutex);
@@ -212,7 +212,7 @@ static void note_shipping(void *context, const char *trouble)
     pthread_mutex_unlock(&follower->mutex);
 }
 
-static void tell_shipping(struct follower *follower)
+static void print_shipping_log(struct follower *follower)
 {
     pthread_mutex_lock(&follower->mutex);
     if (follower->shipping_log.size > 0)
@@ -237,13 +237,13 @@ static struct error *run(struct follower *follower, struct client_archive *follo
         struct blocking_event event;
         if (clock_monotonic() >= next_step) {
             TRY(client_archive_step(follow));
-            tell_shipping(follower);
+            print_shipping_log(follower);
             next_step = clock_monotonic() + CLIENT_ARCHIVE_INTERVAL;
         }
         enum blocking_wait wait = blocking_next(follower->inbox, next_step, &event);
         if (wait == BLOCKING_INTERRUPTED) break;
         if (wait != BLOCKING_EVENT) continue;
-        pass_on(follow, &event);
+        dispatch_event(follow, &event);
         blocking_event_deinit(&event);
     }
     return NULL;
@@ -277,14 +277,14 @@ struct error *archive_follow(struct shell *shell, const struct archive_follow_op
     struct error *error = NULL;
     metric_set(&follower.health.fresh_at, clock_monotonic());
     if (options->ship_command != NULL)
-        error = shipper_new(options->ship_command, options->directory, note_shipping, &follower,
+        error = shipper_new(options->ship_command, options->directory, log_shipping, &follower,
                             &follower.shipper);
     if (error == NULL && *options->metrics_address != '\0')
         error = metrics_port_open(options->metrics_address, write_metrics, &follower, &port);
     if (error == NULL) error = follow_cluster(&follower, options);
     metrics_port_close(port);
     shipper_free(follower.shipper);
-    tell_shipping(&follower);
+    print_shipping_log(&follower);
     arena_free(follower.arena);
     return error;
 }

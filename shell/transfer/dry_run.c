@@ -4,7 +4,7 @@
 #include "api/message.h"
 #include "base/list.h"
 #include "mvcc/kv_check.h"
-#include "shell/transfer/keys.h"
+#include "shell/transfer/key_reader.h"
 
 #include <stdlib.h>
 
@@ -134,7 +134,7 @@ static struct error *read_lease(struct dry_run *dry_run, int64_t id, struct word
     HASH_FIND(hh, dry_run->leases, &id, sizeof(id), lease);
     bool exists = false;
     if (lease == NULL || keys != NULL)
-        TRY(keys_of_lease(plan_paced(dry_run->shell), id, dry_run->shell->arena, keys, &exists));
+        TRY(keys_of_lease(plan_client(dry_run->shell), id, dry_run->shell->arena, keys, &exists));
     return (lease != NULL ? lease->exists : exists) ? NULL : refusal(API_ERROR_LEASE_NOT_FOUND);
 }
 

@@ -6,7 +6,7 @@
 #include "shell/present/difference.h"
 #include "shell/present/value_text.h"
 #include "shell/transfer/dry_run.h"
-#include "shell/transfer/keys.h"
+#include "shell/transfer/key_reader.h"
 
 #include <stdlib.h>
 
@@ -15,9 +15,9 @@ struct plan plan_of(struct shell *shell)
     return (struct plan){.shell = shell, .operations_max = PLAN_OPERATIONS};
 }
 
-struct paced plan_paced(const struct shell *shell)
+struct bulk_client plan_client(const struct shell *shell)
 {
-    return (struct paced){shell->client, shell->command_timeout};
+    return (struct bulk_client){shell->client, shell->command_timeout};
 }
 
 struct plan_change *plan_add(struct plan *plan, struct bytes key, const struct record *before,
@@ -40,7 +40,7 @@ struct error *plan_read(struct shell *shell, struct bytes key, struct bytes rang
                         struct records *records)
 {
     *records = (struct records){0};
-    TRY(keys_read_range(plan_paced(shell), key, range_end, 0, SIZE_MAX, shell->arena, records));
+    TRY(keys_read_range(plan_client(shell), key, range_end, 0, SIZE_MAX, shell->arena, records));
     if (shell->dry_run != NULL) dry_run_adjust(shell->dry_run, key, range_end, shell->arena, records);
     return NULL;
 }
@@ -65,7 +65,7 @@ struct error *plan_look_up(struct plan *plan)
 {
     struct bytes *keys = arena_alloc(plan->shell->arena, (plan->count + 1) * sizeof(*keys));
     for (size_t i = 0; i < plan->count; i++) keys[i] = plan->changes[i].key;
-    return paced_error(paced_look_up(plan_paced(plan->shell), keys, plan->count, 0, set_before, plan));
+    return bulk_error(bulk_look_up(plan_client(plan->shell), keys, plan->count, 0, set_before, plan));
 }
 
 static int by_lease(const void *a, const void *b)
@@ -89,7 +89,7 @@ struct error *plan_check_leases(struct plan *plan)
     for (size_t i = 0; i < count; i++) {
         int64_t lease = leased[i]->after->lease;
         if (i == 0 || lease != leased[i - 1]->after->lease)
-            TRY(keys_of_lease(plan_paced(shell), lease, shell->arena, NULL, &exists));
+            TRY(keys_of_lease(plan_client(shell), lease, shell->arena, NULL, &exists));
         leased[i]->loses_lease = !exists;
     }
     return NULL;

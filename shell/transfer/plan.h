@@ -19,7 +19,7 @@
 
 #include "shell/base/progress.h"
 #include "shell/base/shell.h"
-#include "shell/transfer/paced.h"
+#include "shell/transfer/bulk.h"
 
 enum {
     PLAN_OPERATIONS = 128,  /* the server's default --max-txn-ops */
@@ -67,7 +67,8 @@ struct plan {
 };
 
 struct plan plan_of(struct shell *shell);
-struct paced plan_paced(const struct shell *shell);
+/* The running command's client and timeout. */
+struct bulk_client plan_client(const struct shell *shell);
 /* Adds a change, borrowing the key and the records. The result is valid until the next call. */
 struct plan_change *plan_add(struct plan *plan, struct bytes key, const struct record *before,
                              const struct record *after);

@@ -26,7 +26,7 @@ struct held_lease {
 
 struct run {
     struct plan *plan;
-    struct paced paced;
+    struct bulk_client bulk;
     struct blocking_client *own_client; /* a client without a send limit, opened on demand */
     struct arena *arena;                /* reset for each attempt */
     size_t operations_max, bytes_max;
@@ -63,7 +63,7 @@ static struct client_error *hold_lease(struct run *run, const struct record *rec
     /* A lease that had already ended when its key was exported gets the minimum TTL. */
     request.ttl = record->ttl > 0 ? record->ttl : 1;
     struct client_error *error =
-        paced_call(run->paced, CLIENT_LEASE_GRANT, &request.base, run->arena, &response);
+        bulk_call(run->bulk, CLIENT_LEASE_GRANT, &request.base, run->arena, &response);
     if (error != NULL && !client_error_is(error, API_ERROR_LEASE_EXIST)) return error;
     client_error_free(error);
     held = arena_zalloc(run->plan->shell->arena, sizeof(*held));
@@ -168,7 +168,7 @@ static struct client_error *send_batch(struct run *run, bool *succeeded)
             request.success[request.n_success++] = operation_of(change, run->arena);
     }
     Etcdserverpb__TxnResponse *response = NULL;
-    struct client_error *error = paced_call(run->paced, CLIENT_TXN, &request.base, run->arena, &response);
+    struct client_error *error = bulk_call(run->bulk, CLIENT_TXN, &request.base, run->arena, &response);
     *succeeded = error == NULL && response->succeeded;
     if (*succeeded) note_applied(run, response->header);
     return error;
@@ -201,7 +201,7 @@ static struct client_error *reread_batch(struct run *run)
 {
     struct bytes *keys = arena_alloc(run->arena, run->count * sizeof(*keys));
     for (size_t i = 0; i < run->count; i++) keys[i] = run->batch[i]->key;
-    struct client_error *error = paced_look_up(run->paced, keys, run->count, 0, resolve_conflict, run);
+    struct client_error *error = bulk_look_up(run->bulk, keys, run->count, 0, resolve_conflict, run);
     bool is_applied = false, is_settled = true;
     for (size_t i = 0; i < run->count; i++) {
         const struct plan_change *change = run->batch[i];
@@ -220,7 +220,7 @@ static struct client_error *put_alone(struct run *run)
     if (error != NULL || run->batch[0]->state != PLAN_PENDING) return error;
     const Etcdserverpb__PutRequest *put = operation_of(run->batch[0], run->arena)->request_put;
     Etcdserverpb__PutResponse *response = NULL;
-    error = paced_call(run->paced, CLIENT_PUT, &put->base, run->arena, &response);
+    error = bulk_call(run->bulk, CLIENT_PUT, &put->base, run->arena, &response);
     if (error == NULL) note_applied(run, response->header);
     return error;
 }
@@ -234,7 +234,7 @@ static bool lift_own_limit(struct run *run, const struct client_error *error)
         return false;
     options.max_send_bytes = INT32_MAX;
     if (shell_dial(shell, &options, &run->own_client) != SHELL_OK) return false;
-    run->paced.client = run->own_client;
+    run->bulk.client = run->own_client;
     return true;
 }
 
@@ -275,31 +275,31 @@ static struct error *attempt(struct run *run)
     struct client_error *error = send_batch(run, &succeeded);
     if (succeeded) return NULL;
 
-    if (paced_is_too_large(error)) {
+    if (bulk_is_too_large(error)) {
         bool repeats = lift_own_limit(run, error);
         bool is_refused = !repeats && run->plan->extent == PLAN_ATOMIC;
         bool is_alone = !repeats && run->count == 1;
         if (!repeats && !is_alone) shrink(run, error);
-        if (is_alone && run->batch[0]->after == NULL) return name_key(run, paced_error(error));
+        if (is_alone && run->batch[0]->after == NULL) return name_key(run, bulk_error(error));
         client_error_free(error);
         if (is_refused) return does_not_fit();
         if (!is_alone) return NULL;
         error = put_alone(run);
-        if (!paced_is_uncertain(error)) return error == NULL ? NULL : name_key(run, paced_error(error));
+        if (!bulk_is_uncertain(error)) return error == NULL ? NULL : name_key(run, bulk_error(error));
     }
 
-    while (error == NULL || paced_is_uncertain(error)) {
+    while (error == NULL || bulk_is_uncertain(error)) {
         if (++run->attempts > ATTEMPTS_MAX)
             return error != NULL
-                       ? paced_error(error)
+                       ? bulk_error(error)
                        : name_key(run, error_new(ERROR_OTHER, "this key or one after it keeps changing"));
         run->is_uncertain = run->is_uncertain || error != NULL;
-        bool goes_on = error == NULL || paced_pause(run->paced, SECOND / 8 * run->attempts);
+        bool goes_on = error == NULL || bulk_pause(run->bulk, SECOND / 8 * run->attempts);
         client_error_free(error);
         error = goes_on ? reread_batch(run) : client_error_canceled();
         if (error == NULL) break;
     }
-    return paced_error(error);
+    return bulk_error(error);
 }
 
 static struct error *apply_all(struct run *run)
@@ -330,7 +330,7 @@ struct error *plan_apply(struct plan *plan)
     }
     struct run run = {
         .plan = plan,
-        .paced = plan_paced(shell),
+        .bulk = plan_client(shell),
         .arena = arena_new(),
         .operations_max = plan->extent == PLAN_IN_BATCHES ? plan->operations_max : ATOMIC_OPERATIONS_MAX,
         .bytes_max = ATOMIC_BYTES_MAX,

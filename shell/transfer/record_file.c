@@ -9,30 +9,30 @@
 #include <strings.h>
 #include <yaml.h>
 
-enum member {
-    MEMBER_KEY,
-    MEMBER_VALUE,
-    MEMBER_LEASE,
-    MEMBER_TTL,
-    MEMBER_VERSION,
-    MEMBER_CREATED,
-    MEMBER_MODIFIED,
+enum field {
+    FIELD_KEY,
+    FIELD_VALUE,
+    FIELD_LEASE,
+    FIELD_TTL,
+    FIELD_VERSION,
+    FIELD_CREATED,
+    FIELD_MODIFIED,
 };
 
-static const struct member_name {
+static const struct field_name {
     const char *name;
-    enum member member;
+    enum field field;
     bool is_base64;
-} member_names[] = {
-    {"key", MEMBER_KEY, false},
-    {"key_base64", MEMBER_KEY, true},
-    {"value", MEMBER_VALUE, false},
-    {"value_base64", MEMBER_VALUE, true},
-    {"lease", MEMBER_LEASE, false},
-    {"ttl", MEMBER_TTL, false},
-    {"version", MEMBER_VERSION, false},
-    {"create_revision", MEMBER_CREATED, false},
-    {"mod_revision", MEMBER_MODIFIED, false},
+} field_names[] = {
+    {"key", FIELD_KEY, false},
+    {"key_base64", FIELD_KEY, true},
+    {"value", FIELD_VALUE, false},
+    {"value_base64", FIELD_VALUE, true},
+    {"lease", FIELD_LEASE, false},
+    {"ttl", FIELD_TTL, false},
+    {"version", FIELD_VERSION, false},
+    {"create_revision", FIELD_CREATED, false},
+    {"mod_revision", FIELD_MODIFIED, false},
     {0},
 };
 
@@ -40,7 +40,7 @@ static const struct member_name {
 struct draft {
     struct record record;
     size_t line;
-    unsigned seen; /* a bit for each enum member that was read */
+    unsigned seen; /* a bit for each enum field that was read */
     bool names_base64;
     bool is_from_get; /* its key and value may still be in base64 */
     struct bytes lease;
@@ -65,9 +65,9 @@ static struct error *error_at(const struct reader *reader, size_t line, const ch
     return error_new(ERROR_INVALID, "%s, line %zu: %s", reader->name, line, what);
 }
 
-static bool has(const struct draft *draft, enum member member)
+static bool has(const struct draft *draft, enum field field)
 {
-    return (draft->seen & 1U << member) != 0;
+    return (draft->seen & 1U << field) != 0;
 }
 
 /* Advances the reader to line number `line` or to the line containing `offset`, whichever comes first. */
@@ -119,10 +119,9 @@ static bool decode(struct bytes *text, struct arena *arena)
 }
 
 /* Stores one field of a record, borrowing the value. Returns NULL, or what is wrong. */
-static const char *take_member(struct draft *draft, struct bytes name, struct bytes value,
-                               struct arena *arena)
+static const char *take_field(struct draft *draft, struct bytes name, struct bytes value, struct arena *arena)
 {
-    const struct member_name *known = member_names;
+    const struct field_name *known = field_names;
     while (known->name != NULL && !bytes_equal(bytes_from_string(known->name), name)) known++;
     if (bytes_equal(name, BYTES_LITERAL("form")) || bytes_equal(name, BYTES_LITERAL("decoded")))
         return "a decoded value cannot be converted back to its bytes: export without --decode";
@@ -132,26 +131,26 @@ static const char *take_member(struct draft *draft, struct bytes name, struct by
         buf_append_string(&quoted, " is not one of key, value, lease, ttl");
         return arena_take_text(arena, &quoted);
     }
-    if (has(draft, known->member))
+    if (has(draft, known->field))
         return arena_printf(arena, "the record has its %s twice; in YAML, each record starts with a dash",
                             known->name);
 
-    draft->seen |= 1U << known->member;
+    draft->seen |= 1U << known->field;
     draft->names_base64 = draft->names_base64 || known->is_base64;
-    if (known->member == MEMBER_LEASE) draft->lease = value;
-    if (known->member == MEMBER_TTL &&
+    if (known->field == FIELD_LEASE) draft->lease = value;
+    if (known->field == FIELD_TTL &&
         !text_parse_int64(arena_string(arena, value), 10, &draft->record.ttl, NULL))
         return "ttl must be a number of seconds";
-    if (known->member > MEMBER_VALUE) return NULL;
+    if (known->field > FIELD_VALUE) return NULL;
     if (known->is_base64 && !decode(&value, arena)) return "the base64 is malformed";
-    *(known->member == MEMBER_KEY ? &draft->record.key : &draft->record.value) = value;
+    *(known->field == FIELD_KEY ? &draft->record.key : &draft->record.value) = value;
     return NULL;
 }
 
 /* Parses the record's lease id. export writes it in unsigned hexadecimal, get in signed decimal. */
 static bool read_lease(struct draft *draft, struct arena *arena)
 {
-    if (!has(draft, MEMBER_LEASE)) return true;
+    if (!has(draft, FIELD_LEASE)) return true;
     const char *text = arena_string(arena, draft->lease);
     if (draft->is_from_get) return text_parse_int64(text, 10, &draft->record.lease, NULL);
     uint64_t id = 0;
@@ -179,7 +178,7 @@ static bool is_base64(struct bytes text, bool *is_text)
 static bool looks_encoded(const struct draft *draft)
 {
     bool is_text = false, ignored = false;
-    return draft->seen == (1U << MEMBER_KEY | 1U << MEMBER_VALUE) && !draft->names_base64 &&
+    return draft->seen == (1U << FIELD_KEY | 1U << FIELD_VALUE) && !draft->names_base64 &&
            draft->record.key.data[0] == 'L' && is_base64(draft->record.key, &is_text) && is_text &&
            is_base64(draft->record.value, &ignored);
 }
@@ -205,8 +204,8 @@ static struct error *finish(struct reader *reader, struct draft *draft)
         ARRAY_ADD_IN(reader->arena, reader->get_records, reader->get_count, *draft);
         return NULL;
     }
-    draft->record.line_without_value = has(draft, MEMBER_VALUE) ? 0 : draft->line;
-    if (has(draft, MEMBER_TTL) && !has(draft, MEMBER_LEASE))
+    draft->record.line_without_value = has(draft, FIELD_VALUE) ? 0 : draft->line;
+    if (has(draft, FIELD_TTL) && !has(draft, FIELD_LEASE))
         return error_at(reader, draft->line,
                         "ttl applies to a lease, but the record has none; add an id, as in lease: \"1a\"");
     if (reader->first_line == 0) reader->first_line = draft->line;
@@ -256,7 +255,7 @@ static struct error *finish_get(struct reader *reader, enum record_encoding enco
     size_t first = reader->get_records[0].line;
     bool has_values = false;
     for (size_t i = 0; i < reader->get_count; i++)
-        has_values = has_values || has(&reader->get_records[i], MEMBER_VALUE);
+        has_values = has_values || has(&reader->get_records[i], FIELD_VALUE);
     if (!has_values)
         return error_at(reader, first, "no key has a value: is this the output of get --keys-only?");
 
@@ -324,8 +323,8 @@ static void skip_value(struct bytes *rest, struct bytes token)
     }
 }
 
-static const char *take_json_member(struct draft *draft, struct bytes name, struct bytes token,
-                                    struct arena *arena)
+static const char *take_json_field(struct draft *draft, struct bytes name, struct bytes token,
+                                   struct arena *arena)
 {
     struct bytes value = token;
     bool is_string = token.data[0] == '"';
@@ -336,10 +335,10 @@ static const char *take_json_member(struct draft *draft, struct bytes name, stru
     /* Recognise the output of get by its field order: export writes the value before the revisions, get after
      * them. */
     if (bytes_equal(name, BYTES_LITERAL("create_revision")) &&
-        !(has(draft, MEMBER_VALUE) && has(draft, MEMBER_VERSION)))
+        !(has(draft, FIELD_VALUE) && has(draft, FIELD_VERSION)))
         draft->is_from_get = true;
     if (is_lease) draft->lease_is_number = !is_string;
-    return take_member(draft, name, value, arena);
+    return take_field(draft, name, value, arena);
 }
 
 static struct error *read_json_value(struct reader *reader, struct bytes *rest, struct bytes token,
@@ -361,7 +360,7 @@ static struct error *read_object(struct reader *reader, struct bytes *rest, bool
         } else if (bytes_equal(name, BYTES_LITERAL("header")) || bytes_equal(name, BYTES_LITERAL("count"))) {
             skip_value(rest, token);
         } else {
-            const char *mistake = take_json_member(&draft, name, token, reader->arena);
+            const char *mistake = take_json_field(&draft, name, token, reader->arena);
             if (mistake != NULL) return error_at(reader, line, mistake);
             continue;
         }
@@ -370,7 +369,7 @@ static struct error *read_object(struct reader *reader, struct bytes *rest, bool
 
     if (is_response && draft.seen == 0) return NULL;
     /* A lease in quotes means an export, even if jq -S has reordered its fields. */
-    if (!is_kv && has(&draft, MEMBER_LEASE) && !draft.lease_is_number) draft.is_from_get = false;
+    if (!is_kv && has(&draft, FIELD_LEASE) && !draft.lease_is_number) draft.is_from_get = false;
     return finish(reader, &draft);
 }
 
@@ -470,8 +469,8 @@ static const char *check_scalar(struct reader *reader, const yaml_event_t *event
     return NULL;
 }
 
-static const char *take_yaml_member(struct reader *reader, struct draft *draft, const char *name,
-                                    const yaml_event_t *event)
+static const char *take_yaml_field(struct reader *reader, struct draft *draft, const char *name,
+                                   const yaml_event_t *event)
 {
     bool is_binary = false;
     const char *problem = check_scalar(reader, event, &is_binary);
@@ -479,10 +478,10 @@ static const char *take_yaml_member(struct reader *reader, struct draft *draft, 
     if (is_binary) name = arena_printf(reader->arena, "%s_base64", name);
     struct bytes value =
         arena_copy(reader->arena, bytes_of(event->data.scalar.value, event->data.scalar.length));
-    return take_member(draft, bytes_from_string(name), value, reader->arena);
+    return take_field(draft, bytes_from_string(name), value, reader->arena);
 }
 
-/* Reads the members up to the end of the mapping. */
+/* Reads the fields up to the end of the mapping. */
 static struct error *read_mapping(struct reader *reader, yaml_parser_t *parser, size_t line)
 {
     struct draft draft = {.line = line};
@@ -496,14 +495,14 @@ static struct error *read_mapping(struct reader *reader, yaml_parser_t *parser, 
         } else if (name == NULL) {
             name = arena_string(reader->arena, bytes_of(event.data.scalar.value, event.data.scalar.length));
         } else {
-            mistake = take_yaml_member(reader, &draft, name, &event);
+            mistake = take_yaml_field(reader, &draft, name, &event);
             name = NULL;
         }
         yaml_event_delete(&event);
 
         /* Refuse a missing value, which JSON treats as empty. In YAML it may mean a truncated file or an
          * unclosed quote. */
-        if (ends && draft.record.key.size > 0 && !draft.is_from_get && !has(&draft, MEMBER_VALUE))
+        if (ends && draft.record.key.size > 0 && !draft.is_from_get && !has(&draft, FIELD_VALUE))
             return error_at(reader, draft.line,
                             "the record has no value: is the file truncated? Write \"\" for an empty value");
         if (ends) return finish(reader, &draft);

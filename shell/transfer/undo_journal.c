@@ -4,7 +4,7 @@
 #include "base/array.h"
 #include "base/list.h"
 #include "client/messages.h"
-#include "shell/transfer/keys.h"
+#include "shell/transfer/key_reader.h"
 
 #include <stdlib.h>
 
@@ -28,7 +28,7 @@ struct entry {
     TAILQ_ENTRY(entry) link;
 };
 
-struct journal {
+struct undo_journal {
     const struct shell *shell;
     TAILQ_HEAD(entries, entry) entries; /* the newest first */
     size_t bytes;
@@ -43,7 +43,7 @@ static const char *context_of(const struct shell *shell)
     return shell->session != NULL ? flag_string(&shell->session_flags, "context") : "";
 }
 
-static struct entry *entry_new(struct journal *journal, uint64_t cluster)
+static struct entry *entry_new(struct undo_journal *journal, uint64_t cluster)
 {
     struct arena *arena = arena_new();
     struct entry *entry = arena_alloc(arena, sizeof(*entry));
@@ -62,7 +62,7 @@ static void entry_add(struct entry *entry, struct bytes key, const struct record
                                          revision});
 }
 
-static void drop(struct journal *journal, struct entry *entry)
+static void drop(struct undo_journal *journal, struct entry *entry)
 {
     TAILQ_REMOVE(&journal->entries, entry, link);
     journal->bytes -= arena_footprint(entry->arena);
@@ -84,7 +84,7 @@ static void sort_without_repetitions(struct entry *entry)
 
 /* Adds the entry to the journal, evicting old entries if necessary. If `error` is set, records only that the
  * command cannot be undone. Takes ownership of `entry` and `error`. */
-static void store_entry(struct journal *journal, struct entry *entry, struct error *error)
+static void store_entry(struct undo_journal *journal, struct entry *entry, struct error *error)
 {
     if (error != NULL) {
         struct entry *empty = entry_new(journal, entry->cluster);
@@ -110,7 +110,7 @@ static void store_entry(struct journal *journal, struct entry *entry, struct err
     TAILQ_INSERT_HEAD(&journal->entries, entry, link);
 }
 
-void undo_journal_name(struct journal *journal, const char *command)
+void undo_journal_name(struct undo_journal *journal, const char *command)
 {
     size_t size = strcspn(command, "\n");
     if (size > NAME_SHOWN_MAX) size = NAME_SHOWN_MAX;
@@ -120,12 +120,12 @@ void undo_journal_name(struct journal *journal, const char *command)
     buf_printf(&journal->name, "%.*s%s", (int)size, command, command[size] != 0 ? " ..." : "");
 }
 
-bool undo_journal_has_last_command(const struct journal *journal)
+bool undo_journal_has_last_command(const struct undo_journal *journal)
 {
     return journal->has_last_command;
 }
 
-void undo_journal_add_plan(struct journal *journal, const struct plan *plan, uint64_t cluster)
+void undo_journal_add_plan(struct undo_journal *journal, const struct plan *plan, uint64_t cluster)
 {
     struct entry *entry = entry_new(journal, cluster);
     struct error *error = NULL;
@@ -143,7 +143,7 @@ void undo_journal_add_plan(struct journal *journal, const struct plan *plan, uin
 /* The writes of one revision. */
 struct writes {
     struct entry *entry;
-    struct paced paced;
+    struct bulk_client bulk;
     int64_t revision;
     struct words puts;
 };
@@ -153,7 +153,7 @@ static struct error *add_deletion(struct writes *writes, const Etcdserverpb__Del
 {
     if (response->deleted == 0) return NULL;
     struct records deleted = {0};
-    TRY(keys_read_range(writes->paced, message_bytes(request->key), message_bytes(request->range_end),
+    TRY(keys_read_range(writes->bulk, message_bytes(request->key), message_bytes(request->range_end),
                         writes->revision - 1, JOURNAL_BYTES_MAX, writes->entry->arena, &deleted));
     for (size_t i = 0; i < deleted.count; i++)
         entry_add(writes->entry, deleted.items[i].key, &deleted.items[i], 0);
@@ -184,11 +184,11 @@ static void add_put(void *context, size_t index, const struct record *before)
 }
 
 /* Records a successful put, delete or transaction. */
-static void add_call(struct journal *journal, struct paced paced, const ProtobufCMessage *request,
+static void add_call(struct undo_journal *journal, struct bulk_client bulk, const ProtobufCMessage *request,
                      const ProtobufCMessage *response)
 {
     const Etcdserverpb__ResponseHeader *header = response_header(response);
-    struct writes writes = {entry_new(journal, header->cluster_id), paced, header->revision, {0}};
+    struct writes writes = {entry_new(journal, header->cluster_id), bulk, header->revision, {0}};
     struct error *error = NULL;
     if (request->descriptor == &etcdserverpb__put_request__descriptor)
         words_add(&writes.puts, writes.entry->arena,
@@ -200,8 +200,8 @@ static void add_call(struct journal *journal, struct paced paced, const Protobuf
         error = add_deletion(&writes, (const Etcdserverpb__DeleteRangeRequest *)request,
                              (const Etcdserverpb__DeleteRangeResponse *)response);
     if (error == NULL)
-        error = paced_error(paced_look_up(paced, writes.puts.items, writes.puts.count, writes.revision - 1,
-                                          add_put, &writes));
+        error = bulk_error(
+            bulk_look_up(bulk, writes.puts.items, writes.puts.count, writes.revision - 1, add_put, &writes));
     if (error != NULL) error = error_wrap(error, "the earlier values could not be read");
     store_entry(journal, writes.entry, error);
 }
@@ -219,10 +219,10 @@ static struct client_error *revoke_lease(struct shell *shell, const Etcdserverpb
 {
     struct entry *entry = entry_new(shell->journal, 0);
     struct words keys = {0};
-    struct error *read_error = keys_of_lease(plan_paced(shell), request->id, shell->arena, &keys, NULL);
+    struct error *read_error = keys_of_lease(plan_client(shell), request->id, shell->arena, &keys, NULL);
     if (read_error == NULL)
         read_error =
-            paced_error(paced_look_up(plan_paced(shell), keys.items, keys.count, 0, add_leased, entry));
+            bulk_error(bulk_look_up(plan_client(shell), keys.items, keys.count, 0, add_leased, entry));
     struct client_error *error =
         shell_send(shell, CLIENT_LEASE_REVOKE, &request->base, patience, NULL, response);
     if (error != NULL) {
@@ -244,8 +244,8 @@ static struct client_error *call(struct shell *shell, enum client_rpc rpc, const
     struct client_error *error = shell_send(shell, rpc, request, patience, endpoint, response);
     if (rpc != CLIENT_PUT && rpc != CLIENT_DELETE_RANGE && rpc != CLIENT_TXN) return error;
     if (error == NULL)
-        add_call(shell->journal, plan_paced(shell), request, *response);
-    else if (paced_is_uncertain(error) || error->code == GRPC_CANCELED)
+        add_call(shell->journal, plan_client(shell), request, *response);
+    else if (bulk_is_uncertain(error) || error->code == GRPC_CANCELED)
         store_entry(shell->journal, entry_new(shell->journal, 0),
                     error_new(ERROR_OTHER,
                               "it got no response, so it is not known whether it changed anything"));
@@ -260,7 +260,7 @@ void undo_journal_begin(struct shell *shell)
     shell->call = call;
 }
 
-void undo_journal_forget(struct journal *journal)
+void undo_journal_forget(struct undo_journal *journal)
 {
     while (!TAILQ_EMPTY(&journal->entries)) drop(journal, TAILQ_FIRST(&journal->entries));
     journal->has_last_command = false;
@@ -268,7 +268,7 @@ void undo_journal_forget(struct journal *journal)
 
 void undo_journal_end(struct shell *shell)
 {
-    struct journal *journal = shell->journal;
+    struct undo_journal *journal = shell->journal;
     if (journal == NULL) return;
     undo_journal_forget(journal);
     buf_deinit(&journal->name);
@@ -282,8 +282,8 @@ void undo_journal_end(struct shell *shell)
 static struct error *check_cluster(struct shell *shell, const struct entry *entry)
 {
     ProtobufCMessage *response = NULL;
-    TRY(paced_error(
-        paced_call(plan_paced(shell), CLIENT_MEMBER_LIST, EMPTY_REQUEST, shell->arena, &response)));
+    TRY(bulk_error(
+        bulk_call(plan_client(shell), CLIENT_MEMBER_LIST, EMPTY_REQUEST, shell->arena, &response)));
     if (entry->cluster != 0 && response_header(response)->cluster_id != entry->cluster)
         return error_new(ERROR_OTHER,
                          "`%s` went to another cluster (%llx): switch to it with \\endpoints to undo it",
@@ -332,7 +332,7 @@ static void renumber(const struct entry *undone, const struct plan *plan)
 }
 
 /* Applies the plan's pending changes, and copies their results back into the plan. */
-static int carry_out_pending(struct plan *plan, const struct entry *entry)
+static int apply_pending(struct plan *plan, const struct entry *entry)
 {
     struct plan pending = plan_of(plan->shell);
     pending.conflicts = PLAN_SKIP;
@@ -350,7 +350,7 @@ static int carry_out_pending(struct plan *plan, const struct entry *entry)
 
 int undo_journal_undo(struct shell *shell, bool only_shows)
 {
-    struct journal *journal = shell->journal;
+    struct undo_journal *journal = shell->journal;
     struct entry *entry = TAILQ_FIRST(&journal->entries);
     if (entry == NULL)
         return shell_fail(shell, SHELL_FAILED, "there is nothing to undo%s",
@@ -376,7 +376,7 @@ int undo_journal_undo(struct shell *shell, bool only_shows)
 
     int status = SHELL_OK;
     if (plan_total(plan_count(&plan, PLAN_PENDING)) > 0)
-        status = carry_out_pending(&plan, entry);
+        status = apply_pending(&plan, entry);
     else if (conflicts == 0)
         shell_print(shell, "the keys are already as they were before `%s`\n", entry->name);
     renumber(entry, &plan);

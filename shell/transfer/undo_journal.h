@@ -15,14 +15,14 @@ void undo_journal_begin(struct shell *shell);
 /* Frees shell->journal, if there is one. */
 void undo_journal_end(struct shell *shell);
 /* Drops all entries. */
-void undo_journal_forget(struct journal *journal);
+void undo_journal_forget(struct undo_journal *journal);
 /* Names the command that runs next. The text is copied. */
-void undo_journal_name(struct journal *journal, const char *command);
+void undo_journal_name(struct undo_journal *journal, const char *command);
 /* Whether the most recent command made changes that can be undone. */
-bool undo_journal_has_last_command(const struct journal *journal);
+bool undo_journal_has_last_command(const struct undo_journal *journal);
 
 /* Records the changes of a plan that were applied. `cluster` is the cluster's id, or 0 if unknown. */
-void undo_journal_add_plan(struct journal *journal, const struct plan *plan, uint64_t cluster);
+void undo_journal_add_plan(struct undo_journal *journal, const struct plan *plan, uint64_t cluster);
 
 /* Undoes the newest entry or, with `only_shows`, prints what that would change. Keys that somebody has
  * changed since are left alone. Call it from a command, after shell_open. Returns the exit code. */

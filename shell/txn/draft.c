@@ -64,7 +64,7 @@ static bool make_request(struct txn_line *line, enum line_part_name part, struct
 
 static bool begins_with_keyword(struct bytes text)
 {
-    return advice_is_listed("txn if then else end", bytes_before(text, ' '), true);
+    return word_is_listed("txn if then else end", bytes_before(text, ' '), true);
 }
 
 static struct bytes packed_request(const struct txn_line *line)

@@ -96,7 +96,7 @@ static bool is_plain_command(const struct words *words)
 {
     bool has_txn = false;
     for (size_t i = 0; i < words->count; i++) {
-        if (!advice_is_listed("$ etcdctl txn -i --interactive --edit", words->items[i], false)) return false;
+        if (!word_is_listed("$ etcdctl txn -i --interactive --edit", words->items[i], false)) return false;
         has_txn = has_txn || bytes_equal(words->items[i], BYTES_LITERAL("txn"));
     }
     return has_txn;

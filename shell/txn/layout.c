@@ -5,7 +5,7 @@
 #include "base/text.h"
 #include "base/visible.h"
 #include "shell/script/highlight.h"
-#include "shell/txn/note.h"
+#include "shell/txn/preview.h"
 
 #include <stdlib.h>
 
@@ -185,7 +185,7 @@ static void add_line(struct txn_layout *layout, const struct txn_editor *editor,
     }
 
     coloured_clear(&text);
-    if (line->mistake.text == NULL) txn_note_line(&text, line, &editor->values, layout->is_ascii);
+    if (line->mistake.text == NULL) txn_preview_line(&text, line, &editor->values, layout->is_ascii);
     if (text.text.size > 0) add_note(&pen, &text);
     coloured_deinit(&text);
     if (is_wrong)

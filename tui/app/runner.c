@@ -107,7 +107,7 @@ static void on_switch(void *context)
 static bool is_one_of(const struct line_statement *statement, const char *own_names)
 {
     const char *name = repl_meta_full_name(word_string(&statement->words, 0));
-    return name[0] != 0 && advice_is_listed(own_names, bytes_from_string(name), false);
+    return name[0] != 0 && word_is_listed(own_names, bytes_from_string(name), false);
 }
 
 static bool is_redirected(const struct line_statement *statement)

@@ -2,7 +2,7 @@
 #include "api/message.h"
 #include "shell/commands/txn_text.h"
 #include "shell/txn/layout.h"
-#include "shell/txn/note.h"
+#include "shell/txn/preview.h"
 #include "tui/app/app.h"
 #include "tui/views/text_box.h"
 
@@ -290,7 +290,7 @@ static void layout(struct view *view, const struct model *model, int width, int 
     transaction->button_row = rows->count;
     struct coloured button = {0};
     coloured_printf(&button, COLOUR_PLAIN, "  [ send ]  ");
-    txn_note_draft(&button, &transaction->editor.draft);
+    txn_preview_draft(&button, &transaction->editor.draft);
     txn_layout_add(rows, &button, txn_editor_is_at_end(&transaction->editor) ? 0 : SIZE_MAX);
     coloured_deinit(&button);
 

@@ -1,4 +1,4 @@
-#include "shell/transfer/paced.h"
+#include "shell/transfer/bulk.h"
 
 #include "api/message.h"
 #include "base/array.h"
@@ -15,7 +15,7 @@
 
 enum { LOOKUPS_MAX = 128, LOOKUP_ATTEMPTS = 20 };
 
-bool paced_is_too_large(const struct client_error *error)
+bool bulk_is_too_large(const struct client_error *error)
 {
     if (error == NULL) return false;
     return error->known == API_ERROR_RANGE_TOO_LARGE || error->known == API_ERROR_TOO_MANY_OPS ||
@@ -23,22 +23,22 @@ bool paced_is_too_large(const struct client_error *error)
            (error->code == GRPC_RESOURCE_EXHAUSTED && strstr(error->message, "larger than max") != NULL);
 }
 
-bool paced_is_uncertain(const struct client_error *error)
+bool bulk_is_uncertain(const struct client_error *error)
 {
     return error != NULL && (error->code == GRPC_UNAVAILABLE || error->code == GRPC_DEADLINE_EXCEEDED);
 }
 
-bool paced_pause(struct paced paced, int64_t nanoseconds)
+bool bulk_pause(struct bulk_client bulk, int64_t nanoseconds)
 {
     int64_t end = client_now() + nanoseconds;
-    while (client_now() < end && !blocking_is_interrupted(paced.client))
+    while (client_now() < end && !blocking_is_interrupted(bulk.client))
         nanosleep(&(struct timespec){.tv_nsec = PAUSE_FIRST}, NULL);
-    return !blocking_is_interrupted(paced.client);
+    return !blocking_is_interrupted(bulk.client);
 }
 
-struct error *paced_error(struct client_error *error)
+struct error *bulk_error(struct client_error *error)
 {
-    return client_error_convert(error, paced_is_uncertain(error) ? ERROR_UNAVAILABLE : ERROR_OTHER);
+    return client_error_convert(error, bulk_is_uncertain(error) ? ERROR_UNAVAILABLE : ERROR_OTHER);
 }
 
 /* ---- Calls ---- */
@@ -56,12 +56,12 @@ static void add_part(Etcdserverpb__RangeResponse *whole, const Etcdserverpb__Ran
     whole->count = part->count;
 }
 
-struct client_error *paced_stream(struct paced paced, const Etcdserverpb__RangeRequest *request,
-                                  struct arena *arena, Etcdserverpb__RangeResponse **response)
+struct client_error *bulk_stream(struct bulk_client bulk, const Etcdserverpb__RangeRequest *request,
+                                 struct arena *arena, Etcdserverpb__RangeResponse **response)
 {
-    const struct client_call_options options = {.deadline = client_deadline_after(paced.timeout)};
+    const struct client_call_options options = {.deadline = client_deadline_after(bulk.timeout)};
     *response = (Etcdserverpb__RangeResponse *)message_new(&etcdserverpb__range_response__descriptor, arena);
-    struct blocking_inbox *inbox = blocking_inbox_new(paced.client);
+    struct blocking_inbox *inbox = blocking_inbox_new(bulk.client);
     struct client_error *error = NULL;
 
     blocking_stream(inbox, CLIENT_RANGE_STREAM, &request->base, &options, NULL);
@@ -85,43 +85,43 @@ struct client_error *paced_stream(struct paced paced, const Etcdserverpb__RangeR
     return error;
 }
 
-struct client_error *paced_call(struct paced paced, enum client_rpc rpc, const ProtobufCMessage *request,
-                                struct arena *arena, void *response)
+struct client_error *bulk_call(struct bulk_client bulk, enum client_rpc rpc, const ProtobufCMessage *request,
+                               struct arena *arena, void *response)
 {
     int64_t end = client_now() + WAIT_MAX;
     for (int64_t pause = PAUSE_FIRST;; pause = 2 * pause < PAUSE_MAX ? 2 * pause : PAUSE_MAX) {
-        const struct client_call_options options = {.deadline = client_deadline_after(paced.timeout)};
+        const struct client_call_options options = {.deadline = client_deadline_after(bulk.timeout)};
         struct client_error *error =
             rpc == CLIENT_RANGE_STREAM
-                ? paced_stream(paced, (const Etcdserverpb__RangeRequest *)request, arena, response)
-                : blocking_call(paced.client, rpc, request, &options, arena, response);
+                ? bulk_stream(bulk, (const Etcdserverpb__RangeRequest *)request, arena, response)
+                : blocking_call(bulk.client, rpc, request, &options, arena, response);
         bool waits = client_error_is(error, API_ERROR_RATE_LIMITED) ||
                      client_error_is(error, API_ERROR_TOO_MANY_REQUESTS);
         if (!waits || client_now() > end) return error;
         client_error_free(error);
-        if (!paced_pause(paced, pause)) return client_error_canceled();
+        if (!bulk_pause(bulk, pause)) return client_error_canceled();
     }
 }
 
-struct client_error *paced_range(struct paced paced, Etcdserverpb__RangeRequest *request, struct arena *arena,
-                                 Etcdserverpb__RangeResponse **response)
+struct client_error *bulk_range(struct bulk_client bulk, Etcdserverpb__RangeRequest *request,
+                                struct arena *arena, Etcdserverpb__RangeResponse **response)
 {
-    struct client_error *error = paced_call(paced, CLIENT_RANGE, &request->base, arena, response);
-    while (paced_is_too_large(error) && request->limit > 1) {
+    struct client_error *error = bulk_call(bulk, CLIENT_RANGE, &request->base, arena, response);
+    while (bulk_is_too_large(error) && request->limit > 1) {
         client_error_free(error);
         request->limit /= 2;
-        error = paced_call(paced, CLIENT_RANGE, &request->base, arena, response);
+        error = bulk_call(bulk, CLIENT_RANGE, &request->base, arena, response);
     }
     if (!client_error_is(error, API_ERROR_RANGE_TOO_LARGE)) return error;
     /* A single value exceeds the limit on a response's size. Use RangeStream, which has no such limit. */
     client_error_free(error);
-    return paced_call(paced, CLIENT_RANGE_STREAM, &request->base, arena, response);
+    return bulk_call(bulk, CLIENT_RANGE_STREAM, &request->base, arena, response);
 }
 
 /* ---- Single keys ---- */
 
 /* Reads the keys in one call. answers[i] is NULL if the server has left it out. */
-static struct client_error *read_keys(struct paced paced, const struct bytes *keys, size_t count,
+static struct client_error *read_keys(struct bulk_client bulk, const struct bytes *keys, size_t count,
                                       int64_t revision, struct arena *arena,
                                       Etcdserverpb__RangeResponse **answers)
 {
@@ -131,22 +131,22 @@ static struct client_error *read_keys(struct paced paced, const struct bytes *ke
         etcdserverpb__range_request__init(range);
         range->key = message_binary(keys[i]);
         range->revision = revision;
-        if (count == 1) return paced_range(paced, range, arena, answers);
+        if (count == 1) return bulk_range(bulk, range, arena, answers);
         operations[i] = request_op_new(&range->base, arena);
     }
     Etcdserverpb__TxnRequest request = ETCDSERVERPB__TXN_REQUEST__INIT;
     request.n_success = count;
     request.success = operations;
     Etcdserverpb__TxnResponse *response = NULL;
-    struct client_error *error = paced_call(paced, CLIENT_TXN, &request.base, arena, &response);
+    struct client_error *error = bulk_call(bulk, CLIENT_TXN, &request.base, arena, &response);
     for (size_t i = 0; error == NULL && i < count && i < response->n_responses; i++)
         if (response->responses[i]->response_case == ETCDSERVERPB__RESPONSE_OP__RESPONSE_RESPONSE_RANGE)
             answers[i] = response->responses[i]->response_range;
     return error;
 }
 
-struct client_error *paced_look_up(struct paced paced, const struct bytes *keys, size_t count,
-                                   int64_t revision, paced_found_fn *found, void *context)
+struct client_error *bulk_look_up(struct bulk_client bulk, const struct bytes *keys, size_t count,
+                                  int64_t revision, bulk_found_fn *found, void *context)
 {
     struct arena *arena = arena_new();
     struct client_error *error = NULL;
@@ -157,13 +157,13 @@ struct client_error *paced_look_up(struct paced paced, const struct bytes *keys,
         size_t size = count - at < most ? count - at : most;
         Etcdserverpb__RangeResponse *answers[LOOKUPS_MAX] = {NULL};
         arena_reset(arena);
-        error = read_keys(paced, keys + at, size, revision, arena, answers);
-        bool shrinks = paced_is_too_large(error) && size > 1;
+        error = read_keys(bulk, keys + at, size, revision, arena, answers);
+        bool shrinks = bulk_is_too_large(error) && size > 1;
         /* Retry here, because the client does not know that this transaction is read-only. */
         if (shrinks || (error != NULL && error->code == GRPC_UNAVAILABLE && ++attempts < LOOKUP_ATTEMPTS)) {
             client_error_free(error);
             if (shrinks) most = size / 2;
-            error = shrinks || paced_pause(paced, attempts * PAUSE_FIRST) ? NULL : client_error_canceled();
+            error = shrinks || bulk_pause(bulk, attempts * PAUSE_FIRST) ? NULL : client_error_canceled();
             continue;
         }
         for (size_t i = 0; i < size && error == NULL; i++) {

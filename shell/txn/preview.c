@@ -1,4 +1,4 @@
-#include "shell/txn/note.h"
+#include "shell/txn/preview.h"
 
 #include "api/message.h"
 #include "shell/commands/txn_text.h"
@@ -65,8 +65,8 @@ static const char *plural(int64_t count)
     return count == 1 ? "" : "s";
 }
 
-void txn_note_line(struct coloured *out, const struct txn_line *line, const struct value_options *values,
-                   bool is_ascii)
+void txn_preview_line(struct coloured *out, const struct txn_line *line, const struct value_options *values,
+                      bool is_ascii)
 {
     const struct txn_keys *keys = &line->keys;
     if (keys->state == TXN_KEYS_UNREAD) return;
@@ -122,7 +122,7 @@ static void note_deletions(struct coloured *out, const struct txn_draft *draft, 
         coloured_printf(out, COLOUR_DANGER, "It deletes an unknown number of keys%s. ", when);
 }
 
-void txn_note_draft(struct coloured *out, const struct txn_draft *draft)
+void txn_preview_draft(struct coloured *out, const struct txn_draft *draft)
 {
     note_comparisons(out, draft);
     note_deletions(out, draft, LINE_THEN);

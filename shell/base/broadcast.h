@@ -1,16 +1,16 @@
-/* survey: sends one request to every member, for data that each member keeps locally, such as its clients.
+/* broadcast: sends one request to every member, for data that each member keeps locally, such as its clients.
  *
  * The first round goes to the configured endpoints in parallel, because advertised addresses may be unreachable from
  * here. The second goes to the members that have not answered. The request must be read-only: an advertised address
  * may belong to another cluster, whose response is dropped. No leader is needed. */
-#ifndef SHELL_BASE_SURVEY_H
-#define SHELL_BASE_SURVEY_H
+#ifndef SHELL_BASE_BROADCAST_H
+#define SHELL_BASE_BROADCAST_H
 
 #include "client/blocking.h"
 
 #include "rpc.pb-c.h"
 
-struct survey_question {
+struct broadcast_options {
     enum client_rpc rpc; /* a method whose response begins with a header */
     const ProtobufCMessage *request;
     int64_t timeout;              /* for each of the two rounds */
@@ -18,26 +18,26 @@ struct survey_question {
     bool asks_past_unimplemented; /* make the second round even if the endpoints lack the method */
 };
 
-struct survey_failure {
+struct broadcast_failure {
     const char *endpoint, *text;
     enum grpc_code code;
 };
 
-struct survey {
+struct broadcast {
     struct blocking_client *client;
     struct arena *arena; /* holds the responses and failures */
     size_t count;        /* the number of distinct members that answered */
     void **responses;
     const char **endpoints;
     size_t failure_count;
-    struct survey_failure *failures;
+    struct broadcast_failure *failures;
     const Etcdserverpb__MemberListResponse *members; /* NULL: unknown */
 };
 
 /* Blocks until both rounds end. The result has at least one response or failure. */
-struct survey survey_members(struct blocking_client *client, const struct survey_question *question,
-                             struct arena *arena);
+struct broadcast broadcast_call(struct blocking_client *client, const struct broadcast_options *options,
+                                struct arena *arena);
 /* The member's name, or else its id. */
-const char *survey_member_name(const struct survey *survey, uint64_t id, struct arena *arena);
+const char *broadcast_member_name(const struct broadcast *broadcast, uint64_t id, struct arena *arena);
 
 #endif
