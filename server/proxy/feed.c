@@ -50,23 +50,22 @@ static struct buf name_of(struct bytes key, struct bytes range_end)
     return name;
 }
 
-static struct span *find_span(const struct feeds *feeds, const struct buf *name)
+static struct span *find_span(const struct feeds *feeds, struct bytes key, struct bytes range_end)
 {
+    struct buf name = name_of(key, range_end);
     struct span *span;
-    HASH_FIND(by_name, feeds->by_name, name->data, name->size, span);
+    HASH_FIND(by_name, feeds->by_name, name.data, name.size, span);
+    buf_deinit(&name);
     return span;
 }
 
 static struct span *span_for(struct feeds *feeds, const struct feed_reader *reader)
 {
-    struct buf name = name_of(reader->key, reader->range_end);
-    struct span *span = find_span(feeds, &name);
-    if (span != NULL) {
-        buf_deinit(&name);
-        return span;
-    }
+    struct span *span = find_span(feeds, reader->key, reader->range_end);
+    if (span != NULL) return span;
+
     span = mem_zalloc(1, sizeof(*span));
-    span->name = name;
+    span->name = name_of(reader->key, reader->range_end);
     LIST_INIT(&span->feeds);
     HASH_ADD_KEYPTR(by_name, feeds->by_name, span->name.data, span->name.size, span);
     return span;
@@ -74,10 +73,7 @@ static struct span *span_for(struct feeds *feeds, const struct feed_reader *read
 
 bool feeds_has(const struct feeds *feeds, struct bytes key, struct bytes range_end)
 {
-    struct buf name = name_of(key, range_end);
-    bool found = find_span(feeds, &name) != NULL;
-    buf_deinit(&name);
-    return found;
+    return find_span(feeds, key, range_end) != NULL;
 }
 
 /* ---- feeds ---- */
@@ -360,10 +356,8 @@ struct feeds_metrics *feeds_metrics(struct feeds *feeds)
 
 void feed_join(struct feeds *feeds, struct feed_reader *reader)
 {
-    struct buf name = name_of(reader->key, reader->range_end);
-    const struct span *span = find_span(feeds, &name);
+    const struct span *span = find_span(feeds, reader->key, reader->range_end);
     struct feed *feed = NULL;
-    buf_deinit(&name);
     if (span != NULL)
         LIST_FOREACH (feed, &span->feeds, of_span)
             if (may_join(feed, reader)) break;

@@ -14,9 +14,12 @@
  */
 #include "api/keys.h"
 #include "api/message.h"
+#include "api/message_visit.h"
 #include "api/response_size.h"
+#include "api/txn.h"
 #include "base/container.h"
 #include "base/duration.h"
+#include "server/proxy/keyspace.h"
 #include "server/proxy/leasing.h"
 #include "server/proxy/proxy_internal.h"
 
@@ -58,9 +61,7 @@ static struct leasing *leasing_of(const struct guarded_write *write)
 static struct bytes end_of(const struct guard *guard, struct arena *arena)
 {
     if (guard->range_end.size > 0) return guard->range_end;
-    uint8_t *next = arena_zalloc(arena, guard->from.size + 1); /* the next key is this key plus a zero byte */
-    bytes_copy(next, guard->from);
-    return bytes_of(next, guard->from.size + 1);
+    return keyspace_key(guard->from, BYTES_LITERAL("\0"), arena); /* the next key after this one */
 }
 
 /* Returns the smallest range that contains both guards. */
@@ -90,31 +91,16 @@ static void add_guard(struct guarded_write *write, ProtobufCBinaryData key, Prot
         guards[write->guard_count++] = guard;
 }
 
-static void guard_operations(struct guarded_write *write, Etcdserverpb__RequestOp *const *operations,
-                             size_t count);
-
-static void guard_request(struct guarded_write *write, const ProtobufCMessage *request)
+/* Adds a guard if this part of the write's request is a put or a deletion. */
+static void guard_part(void *write, ProtobufCMessage *part)
 {
-    const void *message = request;
-    if (request->descriptor == &etcdserverpb__put_request__descriptor) {
-        const Etcdserverpb__PutRequest *put = message;
+    if (part->descriptor == &etcdserverpb__put_request__descriptor) {
+        const Etcdserverpb__PutRequest *put = (const void *)part;
         add_guard(write, put->key, message_binary(BYTES_EMPTY));
-    } else if (request->descriptor == &etcdserverpb__delete_range_request__descriptor) {
-        const Etcdserverpb__DeleteRangeRequest *deletion = message;
+    } else if (part->descriptor == &etcdserverpb__delete_range_request__descriptor) {
+        const Etcdserverpb__DeleteRangeRequest *deletion = (const void *)part;
         add_guard(write, deletion->key, deletion->range_end);
-    } else if (request->descriptor == &etcdserverpb__txn_request__descriptor) {
-        const Etcdserverpb__TxnRequest *txn = message;
-        guard_operations(write, txn->success, txn->n_success);
-        guard_operations(write, txn->failure, txn->n_failure);
     }
-}
-
-static void guard_operations(struct guarded_write *write, Etcdserverpb__RequestOp *const *operations,
-                             size_t count)
-{
-    for (size_t i = 0; i < count; i++)
-        if (operations[i]->request_case != ETCDSERVERPB__REQUEST_OP__REQUEST__NOT_SET)
-            guard_request(write, &operations[i]->request_put->base); /* any member of the union will do */
 }
 
 /* ---- the transaction ---- */
@@ -127,55 +113,18 @@ static bool is_flat(const struct guarded_write *write)
            ((const Etcdserverpb__TxnRequest *)write->request)->n_compare == 0;
 }
 
-static void set_write(Etcdserverpb__RequestOp *operation, const struct guarded_write *write)
-{
-    void *request = write->request;
-    if (write->id == API_METHOD_PUT) {
-        operation->request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT;
-        operation->request_put = request;
-    } else if (write->id == API_METHOD_DELETE_RANGE) {
-        operation->request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE;
-        operation->request_delete_range = request;
-    } else {
-        assert(write->id == API_METHOD_TXN);
-        operation->request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN;
-        operation->request_txn = request;
-    }
-}
-
-static Etcdserverpb__RequestOp *new_read(struct arena *arena, ProtobufCBinaryData key,
-                                         ProtobufCBinaryData range_end)
-{
-    Etcdserverpb__RangeRequest *read = arena_alloc(arena, sizeof(*read));
-    Etcdserverpb__RequestOp *operation = arena_alloc(arena, sizeof(*operation));
-    *read = (Etcdserverpb__RangeRequest)ETCDSERVERPB__RANGE_REQUEST__INIT;
-    *operation = (Etcdserverpb__RequestOp)ETCDSERVERPB__REQUEST_OP__INIT;
-    read->key = key;
-    read->range_end = range_end;
-    read->limit = OWNERS_MAX;
-    operation->request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE;
-    operation->request_range = read;
-    return operation;
-}
-
 /* Adds a guard to the transaction: the comparison that no other proxy owns its keys, and the reads for both
  * outcomes. */
-static void add_to(Etcdserverpb__TxnRequest *txn, const struct leasing *leasing, const struct guard *guard,
-                   struct arena *arena)
+static void add_to(struct txn_builder *txn, struct bytes prefix, const struct guard *guard)
 {
-    Etcdserverpb__Compare *compare = arena_alloc(arena, sizeof(*compare));
-    *compare = (Etcdserverpb__Compare)ETCDSERVERPB__COMPARE__INIT;
-    compare->key = leasing_key(leasing, guard->from, arena);
-    compare->range_end = leasing_range_end(leasing, guard->range_end, arena);
-    compare->result = ETCDSERVERPB__COMPARE__COMPARE_RESULT__LESS;
-    compare->target = ETCDSERVERPB__COMPARE__COMPARE_TARGET__CREATE;
-    compare->target_union_case = ETCDSERVERPB__COMPARE__TARGET_UNION_CREATE_REVISION;
-    compare->create_revision = guard->tenure + 1;
-    txn->compare[txn->n_compare++] = compare;
-    txn->failure[txn->n_failure++] = new_read(arena, compare->key, compare->range_end);
-    if (guard->tenure != 0)
-        txn->success[txn->n_success++] =
-            new_read(arena, message_binary(guard->from), message_binary(BYTES_EMPTY));
+    struct bytes from = keyspace_key(prefix, guard->from, txn->arena);
+    ProtobufCBinaryData range_end = message_binary(keyspace_range_end(prefix, guard->range_end, txn->arena));
+    txn_if_created_before(txn, from, guard->tenure + 1)->range_end = range_end;
+    if (guard->tenure != 0) txn_get(txn, TXN_THEN, guard->from)->limit = OWNERS_MAX;
+
+    Etcdserverpb__RangeRequest *owners = txn_get(txn, TXN_ELSE, from);
+    owners->range_end = range_end;
+    owners->limit = OWNERS_MAX;
 }
 
 static void on_reply(void *context, struct client_reply *reply);
@@ -185,30 +134,23 @@ static void send_guarded(struct guarded_write *write)
     struct leasing *leasing = leasing_of(write);
     struct arena *arena = arena_new();
     struct client_call_options options = proxy_call_options(write->call);
-    Etcdserverpb__RequestOp itself = ETCDSERVERPB__REQUEST_OP__INIT, *success[GUARDS_MAX + 1] = {&itself};
-    Etcdserverpb__RequestOp *failure[GUARDS_MAX];
-    Etcdserverpb__Compare *compares[GUARDS_MAX];
-    Etcdserverpb__TxnRequest txn = ETCDSERVERPB__TXN_REQUEST__INIT;
     const Etcdserverpb__TxnRequest *request = (const Etcdserverpb__TxnRequest *)write->request;
 
-    txn.compare = compares;
-    txn.success = success;
-    txn.failure = failure;
-    txn.n_success = 1;
-    set_write(&itself, write);
-
+    struct txn_builder txn = txn_builder_in(arena);
+    txn_add(&txn, TXN_THEN, write->request);
     for (size_t i = 0; i < write->guard_count; i++) {
         struct guard *guard = &write->guards[i];
         guard->tenure =
             guard->range_end.size > 0 ? 0 : ownership_write(leasing_ownership(leasing), guard->from);
-        add_to(&txn, leasing, guard, arena);
+        add_to(&txn, leasing_prefix(leasing), guard);
     }
     if (is_flat(write)) {
-        txn.success = request->success;
-        txn.n_success = request->n_success;
+        txn.request.success = request->success;
+        txn.request.n_success = request->n_success;
     }
 
-    write->sent = leasing_txn(leasing, write->guard_count == 0 ? request : &txn, &options, on_reply, write);
+    write->sent =
+        leasing_txn(leasing, write->guard_count == 0 ? request : &txn.request, &options, on_reply, write);
     arena_free(arena);
 }
 
@@ -230,7 +172,7 @@ static void ask_owners(struct guarded_write *write, const Etcdserverpb__TxnRespo
     write->waiter.missing = 0;
     for (size_t i = 0; i < write->guard_count; i++) {
         const struct guard *guard = &write->guards[i];
-        const Etcdserverpb__RangeResponse *owners = leasing_found(response, i);
+        const Etcdserverpb__RangeResponse *owners = txn_range_at(response, i);
         if (i > 0) all = join(&all, guard, grpc_call_arena(write->call));
         for (size_t k = 0; k < owners->n_kvs; k++) {
             if (owners->kvs[k]->create_revision <= guard->tenure) continue; /* this proxy is the owner */
@@ -268,8 +210,7 @@ static void learn(const struct guarded_write *write, const Etcdserverpb__TxnResp
     for (size_t i = 0; i < write->guard_count; i++) {
         const struct guard *guard = &write->guards[i];
         if (guard->tenure == 0) continue;
-        const Etcdserverpb__RangeResponse *found = leasing_found(response, next++);
-        const Mvccpb__KeyValue *kv = found->n_kvs == 0 ? NULL : found->kvs[0];
+        const Mvccpb__KeyValue *kv = txn_first_kv(response, next++);
         ownership_written(leasing_ownership(leasing), guard->from, guard->tenure, response->header->revision,
                           kv);
         if (kv != NULL && kv->lease != 0) leasing_give_back(leasing, guard->from, guard->tenure + 1);
@@ -352,7 +293,7 @@ static void begin(struct grpc_call *call)
     write->has_room = true;
     grpc_call_ref(call);
     read_cache_on_write(proxy_of(call)->cache, write->request);
-    guard_request(write, write->request);
+    message_visit(write->request, guard_part, write);
     send_guarded(write);
 }
 

@@ -68,13 +68,19 @@ struct prefixing {
     struct arena *arena;
 };
 
-static ProtobufCBinaryData joined(const struct prefixing *prefixing, struct bytes key)
+struct bytes keyspace_key(struct bytes prefix, struct bytes key, struct arena *arena)
 {
-    size_t size = prefixing->prefix.size;
-    uint8_t *data = arena_alloc(prefixing->arena, size + key.size + 1);
-    memcpy(data, prefixing->prefix.data, size);
-    bytes_copy(data + size, key);
-    return message_binary(bytes_of(data, size + key.size));
+    uint8_t *data = arena_alloc(arena, prefix.size + key.size);
+    bytes_copy(data, prefix);
+    bytes_copy(data + prefix.size, key);
+    return bytes_of(data, prefix.size + key.size);
+}
+
+struct bytes keyspace_range_end(struct bytes prefix, struct bytes range_end, struct arena *arena)
+{
+    if (range_end.size == 0) return range_end;
+    return key_is_open_end(range_end) ? key_prefix_end(prefix, arena)
+                                      : keyspace_key(prefix, range_end, arena);
 }
 
 static void enter_field(const struct prefixing *prefixing, const struct key_field *field,
@@ -83,13 +89,10 @@ static void enter_field(const struct prefixing *prefixing, const struct key_fiel
     ProtobufCBinaryData *key = binary_at(message, field->key);
     if (key->len == 0 && field->empty_is_first) *key = message_binary(KEY_OPEN_END);
     if (key->len == 0 && !field->is_name) return;
-    *key = joined(prefixing, message_bytes(*key));
+    *key = message_binary(keyspace_key(prefixing->prefix, message_bytes(*key), prefixing->arena));
     if (field->range_end == 0) return;
     ProtobufCBinaryData *end = binary_at(message, field->range_end);
-    if (end->len == 0) return;
-    *end = bytes_equal(message_bytes(*end), KEY_OPEN_END)
-               ? message_binary(key_prefix_end(prefixing->prefix, prefixing->arena))
-               : joined(prefixing, message_bytes(*end));
+    *end = message_binary(keyspace_range_end(prefixing->prefix, message_bytes(*end), prefixing->arena));
 }
 
 static void enter(void *context, ProtobufCMessage *message)

@@ -13,6 +13,11 @@
 
 #include <protobuf-c/protobuf-c.h>
 
+/* Returns the key with the prefix in front, in `arena`. */
+struct bytes keyspace_key(struct bytes prefix, struct bytes key, struct arena *arena);
+/* Returns the end of a range (api/keys.h) whose keys have got the prefix. */
+struct bytes keyspace_range_end(struct bytes prefix, struct bytes range_end, struct arena *arena);
+
 /* Adds the prefix; the new keys are allocated in `arena`. An empty key that a method does not allow stays
  * empty, so that the member refuses it. */
 void keyspace_enter(struct bytes prefix, ProtobufCMessage *request, struct arena *arena);

@@ -2,6 +2,7 @@
 
 #include "api/keys.h"
 #include "api/message.h"
+#include "api/txn.h"
 #include "base/clock.h"
 #include "base/container.h"
 #include "base/duration.h"
@@ -16,7 +17,7 @@
 /* The TTL of the proxy's lease, which is how long writers wait for an owner that was killed. */
 static const int64_t lease_seconds = 10;
 
-static const int64_t call_timeout = 5 * SECOND, drop_timeout = 1 * SECOND, retry_pause = 1 * SECOND,
+static const int64_t drop_timeout = 1 * SECOND, retry_pause = 1 * SECOND,
                      renewal_retry_pause = 500 * MILLISECOND;
 /* The delay before a released key may be acquired again, which lets other proxies write to it. etcd's proxy
  * also has this delay. */
@@ -57,33 +58,11 @@ struct ownership *leasing_ownership(struct leasing *leasing)
     return leasing->ownership;
 }
 
-struct ownership_metrics *leasing_metrics(struct leasing *leasing)
-{
-    return ownership_metrics(leasing->ownership);
-}
-
-static struct client_call_options soon(void)
-{
-    return (struct client_call_options){.deadline = client_deadline_after(call_timeout)};
-}
-
 /* ---- transactions about owners ---- */
 
-ProtobufCBinaryData leasing_key(const struct leasing *leasing, struct bytes key, struct arena *arena)
+struct bytes leasing_prefix(const struct leasing *leasing)
 {
-    size_t size = leasing->prefix.size;
-    uint8_t *row = arena_alloc(arena, size + key.size);
-    memcpy(row, leasing->prefix.data, size);
-    bytes_copy(row + size, key);
-    return message_binary(bytes_of(row, size + key.size));
-}
-
-ProtobufCBinaryData leasing_range_end(const struct leasing *leasing, struct bytes range_end,
-                                      struct arena *arena)
-{
-    if (range_end.size == 0) return message_binary(BYTES_EMPTY);
-    return key_is_open_end(range_end) ? message_binary(key_prefix_end(leasing->prefix, arena))
-                                      : leasing_key(leasing, range_end, arena);
+    return leasing->prefix;
 }
 
 bool leasing_overlaps(const struct leasing *leasing, struct bytes from, struct bytes range_end)
@@ -117,14 +96,6 @@ Etcdserverpb__TxnResponse *leasing_response(struct leasing *leasing, const struc
     return response;
 }
 
-const Etcdserverpb__RangeResponse *leasing_found(const Etcdserverpb__TxnResponse *response, size_t index)
-{
-    static const Etcdserverpb__RangeResponse nothing = ETCDSERVERPB__RANGE_RESPONSE__INIT;
-    bool is_there = index < response->n_responses && response->responses[index]->response_case ==
-                                                         ETCDSERVERPB__RESPONSE_OP__RESPONSE_RESPONSE_RANGE;
-    return is_there ? response->responses[index]->response_range : &nothing;
-}
-
 /* A request about the owner of one key. */
 struct owner_request {
     struct leasing *leasing;
@@ -150,25 +121,6 @@ static void owner_request_free(struct owner_request *request)
     free(request);
 }
 
-/* Sends a transaction that runs `operation` if the key `row` was created before request->revision. */
-static void send_if_created_before(struct owner_request *request, ProtobufCBinaryData row,
-                                   Etcdserverpb__RequestOp *operation,
-                                   const struct client_call_options *options, client_reply_fn *done)
-{
-    Etcdserverpb__Compare compare = ETCDSERVERPB__COMPARE__INIT, *compares[] = {&compare};
-    Etcdserverpb__RequestOp *operations[] = {operation};
-    Etcdserverpb__TxnRequest txn = ETCDSERVERPB__TXN_REQUEST__INIT;
-    compare.key = row;
-    compare.result = ETCDSERVERPB__COMPARE__COMPARE_RESULT__LESS;
-    compare.target = ETCDSERVERPB__COMPARE__COMPARE_TARGET__CREATE;
-    compare.target_union_case = ETCDSERVERPB__COMPARE__TARGET_UNION_CREATE_REVISION;
-    compare.create_revision = request->revision;
-    txn.compare = compares;
-    txn.success = operations;
-    txn.n_compare = txn.n_success = 1;
-    leasing_txn(request->leasing, &txn, options, done, request);
-}
-
 /* ---- giving back ---- */
 
 /* Retries a failed deletion of an ownership key until the lease has ended, because writers are waiting for it. */
@@ -186,18 +138,17 @@ static void send_deletion(struct owner_request *request, const struct client_cal
                           client_reply_fn *done)
 {
     struct arena *arena = arena_new();
-    Etcdserverpb__DeleteRangeRequest deletion = ETCDSERVERPB__DELETE_RANGE_REQUEST__INIT;
-    Etcdserverpb__RequestOp operation = ETCDSERVERPB__REQUEST_OP__INIT;
-    deletion.key = leasing_key(request->leasing, buf_bytes(&request->key), arena);
-    operation.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE;
-    operation.request_delete_range = &deletion;
-    send_if_created_before(request, deletion.key, &operation, options, done);
+    struct bytes row = keyspace_key(request->leasing->prefix, buf_bytes(&request->key), arena);
+    struct txn_builder txn = txn_builder_in(arena);
+    txn_if_created_before(&txn, row, request->revision);
+    txn_delete(&txn, TXN_THEN, row);
+    leasing_txn(request->leasing, &txn.request, options, done, request);
     arena_free(arena);
 }
 
 static void delete_row(struct loop *loop, struct loop_timer *timer)
 {
-    struct client_call_options options = soon();
+    struct client_call_options options = proxy_own_call_options();
     (void)loop;
     send_deletion(CONTAINER(timer, struct owner_request, retry), &options, on_row_deleted);
 }
@@ -240,15 +191,12 @@ void leasing_revoke(struct leasing *leasing, const Mvccpb__KeyValue *row, int64_
         return;
     }
 
-    Etcdserverpb__PutRequest put = ETCDSERVERPB__PUT_REQUEST__INIT;
-    Etcdserverpb__RequestOp operation = ETCDSERVERPB__REQUEST_OP__INIT;
-    put.key = row->key;
-    put.value = message_binary(REVOKE);
-    put.ignore_lease = 1; /* keep the owner's lease; the put fails if the key is gone */
-    operation.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT;
-    operation.request_put = &put;
-    send_if_created_before(owner_request_new(leasing, key, revision), row->key, &operation, options,
-                           on_asked);
+    /* The put keeps the owner's lease, and fails if the key is gone. */
+    struct txn_builder txn = txn_builder_in(arena_new());
+    txn_if_created_before(&txn, name, revision);
+    txn_put(&txn, TXN_THEN, name, REVOKE, 0)->ignore_lease = true;
+    leasing_txn(leasing, &txn.request, options, on_asked, owner_request_new(leasing, key, revision));
+    arena_free(txn.arena);
 }
 
 /* ---- acquiring ---- */
@@ -263,8 +211,7 @@ static void end_acquisition(struct leasing *leasing, struct bytes key,
         return;
     }
 
-    const Etcdserverpb__RangeResponse *found = leasing_found(response, 0);
-    const Mvccpb__KeyValue *kv = found->n_kvs == 0 ? NULL : found->kvs[0];
+    const Mvccpb__KeyValue *kv = txn_first_kv(response, 0);
     int64_t revision = response->header->revision;
     bool is_over; /* the members list this proxy as the owner, but it must release the key */
     if (response->succeeded) {
@@ -292,48 +239,21 @@ static void on_acquired(void *context, struct client_reply *reply)
     owner_request_free(request);
 }
 
-static void set_operation(Etcdserverpb__RequestOp *operation, Etcdserverpb__RangeRequest *range,
-                          ProtobufCBinaryData key)
-{
-    range->key = key;
-    operation->request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE;
-    operation->request_range = range;
-}
-
 /* Sends the transaction "if nobody owns KEY and it has no lease, read it and own it; else read who owns it". */
 static void acquire(struct leasing *leasing, struct bytes key)
 {
     struct arena *arena = arena_new();
-    struct client_call_options options = soon();
-    Etcdserverpb__Compare is_free = ETCDSERVERPB__COMPARE__INIT, has_no_lease = is_free;
-    Etcdserverpb__Compare *compares[] = {&is_free, &has_no_lease};
-    Etcdserverpb__RangeRequest value = ETCDSERVERPB__RANGE_REQUEST__INIT, owner = value;
-    Etcdserverpb__PutRequest put = ETCDSERVERPB__PUT_REQUEST__INIT;
-    Etcdserverpb__RequestOp read = ETCDSERVERPB__REQUEST_OP__INIT, own = read, look = read;
-    Etcdserverpb__RequestOp *success[] = {&read, &own}, *failure[] = {&look};
-    Etcdserverpb__TxnRequest txn = ETCDSERVERPB__TXN_REQUEST__INIT;
+    struct bytes row = keyspace_key(leasing->prefix, key, arena);
+    struct txn_builder txn = txn_builder_in(arena);
+    txn_if_created_at(&txn, row, 0);
+    txn_if_without_lease(&txn, key);
+    txn_get(&txn, TXN_THEN, key);
+    txn_put(&txn, TXN_THEN, row, BYTES_EMPTY, leasing->lease);
+    txn_get(&txn, TXN_ELSE, row);
 
-    put.key = is_free.key = leasing_key(leasing, key, arena);
-    put.lease = leasing->lease;
-    is_free.target = ETCDSERVERPB__COMPARE__COMPARE_TARGET__CREATE;
-    is_free.target_union_case = ETCDSERVERPB__COMPARE__TARGET_UNION_CREATE_REVISION;
-    has_no_lease.key = message_binary(key);
-    has_no_lease.target = ETCDSERVERPB__COMPARE__COMPARE_TARGET__LEASE;
-    has_no_lease.target_union_case = ETCDSERVERPB__COMPARE__TARGET_UNION_LEASE;
-
-    set_operation(&read, &value, message_binary(key));
-    set_operation(&look, &owner, put.key);
-    own.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT;
-    own.request_put = &put;
-
-    txn.compare = compares;
-    txn.success = success;
-    txn.n_compare = txn.n_success = 2;
-    txn.failure = failure;
-    txn.n_failure = 1;
-
+    struct client_call_options options = proxy_own_call_options();
     leasing->acquisitions++;
-    leasing_txn(leasing, &txn, &options, on_acquired, owner_request_new(leasing, key, 0));
+    leasing_txn(leasing, &txn.request, &options, on_acquired, owner_request_new(leasing, key, 0));
     arena_free(arena);
 }
 
@@ -547,7 +467,7 @@ static void on_timer(struct loop *loop, struct loop_timer *timer)
 {
     struct leasing *leasing = CONTAINER(timer, struct leasing, timer);
     struct client *client = leasing->proxy->client;
-    struct client_call_options options = soon();
+    struct client_call_options options = proxy_own_call_options();
     (void)loop;
     if (leasing->watch == NULL) watch_rows(leasing);
     if (leasing->is_asking) return; /* the callback of that request sets the timer */

@@ -50,7 +50,7 @@ struct proxy;
 /* Starts leasing. `prefix` is borrowed; like all keys of clients, it is relative to --namespace. */
 struct leasing *leasing_new(struct proxy *proxy, struct bytes prefix)
     __attribute__((returns_nonnull, warn_unused_result));
-struct ownership_metrics *leasing_metrics(struct leasing *leasing);
+struct ownership *leasing_ownership(struct leasing *leasing);
 
 /* Returns the answer to a read of an owned key, whose reference the caller owns; NULL: a member has to
  * answer. */
@@ -60,13 +60,7 @@ void leasing_end_all(struct leasing *leasing);
 
 /* ---- for guarded_write.c ---- */
 
-struct ownership *leasing_ownership(struct leasing *leasing);
-
-/* leasing_key returns PREFIX + KEY for a client's key. leasing_range_end converts the end of a client's range
- * to match. */
-ProtobufCBinaryData leasing_key(const struct leasing *leasing, struct bytes key, struct arena *arena);
-ProtobufCBinaryData leasing_range_end(const struct leasing *leasing, struct bytes range_end,
-                                      struct arena *arena);
+struct bytes leasing_prefix(const struct leasing *leasing);
 /* Whether a client's range includes keys under the leasing prefix. */
 bool leasing_overlaps(const struct leasing *leasing, struct bytes from, struct bytes range_end);
 /* leasing_txn sends a transaction, adding --namespace to its keys. In `done`, leasing_response gives the response
@@ -75,8 +69,6 @@ struct client_call *leasing_txn(struct leasing *leasing, const Etcdserverpb__Txn
                                 const struct client_call_options *options, client_reply_fn *done,
                                 void *context);
 Etcdserverpb__TxnResponse *leasing_response(struct leasing *leasing, const struct client_reply *reply);
-/* Returns the result of the transaction's read at `index`, or an empty result if the response lacks it. */
-const Etcdserverpb__RangeResponse *leasing_found(const Etcdserverpb__TxnResponse *response, size_t index);
 
 /* Releases the key if this proxy acquired it before `revision`. */
 void leasing_give_back(struct leasing *leasing, struct bytes key, int64_t revision);

@@ -25,7 +25,7 @@ struct owned_key {
 struct ownership {
     struct owned_key *by_name;
     TAILQ_HEAD(owned_key_list, owned_key) used;
-    size_t count, bytes;
+    size_t bytes;
     struct ownership_metrics metrics;
 };
 
@@ -62,7 +62,6 @@ static struct owned_key *add(struct ownership *ownership, struct bytes name)
     buf_append_bytes(&key->name, name);
     HASH_ADD_KEYPTR(by_name, ownership->by_name, key->name.data, key->name.size, key);
     TAILQ_INSERT_HEAD(&ownership->used, key, used);
-    ownership->count++;
     ownership->bytes += name.size;
     return key;
 }
@@ -72,7 +71,6 @@ static void drop(struct ownership *ownership, struct owned_key *key)
     set_state(ownership, key, RESTING);
     HASH_DELETE(by_name, ownership->by_name, key);
     TAILQ_REMOVE(&ownership->used, key, used);
-    ownership->count--;
     ownership->bytes -= key->name.size + key->value.size;
     buf_deinit(&key->name);
     buf_deinit(&key->value);
@@ -121,7 +119,8 @@ void ownership_free(struct ownership *ownership)
 
 static bool is_too_large(const struct ownership *ownership)
 {
-    return ownership->count > OWNERSHIP_KEYS_MAX || ownership->bytes > OWNERSHIP_BYTES_MAX;
+    return HASH_CNT(by_name, ownership->by_name) > OWNERSHIP_KEYS_MAX ||
+           ownership->bytes > OWNERSHIP_BYTES_MAX;
 }
 
 /* Returns the least recently used key, for eviction. Skips keys that are being acquired: their entries are

@@ -12,7 +12,6 @@
 #include "server/proxy/leasing.h"
 #include "server/proxy/proxy_internal.h"
 #include "server/proxy/registry.h"
-#include "server/proxy/renewals.h"
 #include "server/proxy/status.h"
 #include "tls/tls.h"
 
@@ -48,6 +47,11 @@ struct client_call_options proxy_call_options(struct grpc_call *call)
             grpc_call_metadata(call, "hasleader", &value) && bytes_equal(value, BYTES_LITERAL("true")),
         .token = proxy_token(call),
     };
+}
+
+struct client_call_options proxy_own_call_options(void)
+{
+    return (struct client_call_options){.deadline = client_deadline_after(5 * SECOND)};
 }
 
 static void forget_keys(struct proxy *proxy)
@@ -186,7 +190,7 @@ static void ask_for_members(struct loop *loop, struct loop_timer *timer)
 {
     struct endpoint_sync *sync = CONTAINER(timer, struct endpoint_sync, timer);
     Etcdserverpb__MemberListRequest request = ETCDSERVERPB__MEMBER_LIST_REQUEST__INIT;
-    struct client_call_options options = {.deadline = client_deadline_after(5 * SECOND)};
+    struct client_call_options options = proxy_own_call_options();
     (void)loop;
     client_call(sync->proxy->client, CLIENT_MEMBER_LIST, &request.base, &options, on_members, sync);
 }
@@ -244,7 +248,7 @@ static struct error *serve(struct proxy *proxy, const struct proxy_config *confi
     struct grpc_server *grpc = grpc_server_new(proxy->loop, &server);
     struct http1_server *http =
         http1_server_new(proxy->loop, &(const struct http1_server_config){.logger = proxy->logger});
-    const struct http_router *router = status_router(status_new(proxy, grpc, config->enable_pprof));
+    const struct http_router *router = status_router_new(proxy, grpc, config->enable_pprof);
     const struct transport_security *security = config->tls == NULL ? NULL : tls_security(config->tls);
 
     static struct port clients, metrics;
@@ -275,7 +279,6 @@ struct error *proxy_run(const struct proxy_config *config)
     TRY(client_new(proxy.loop, &config->members, &proxy.client));
     proxy.cache = read_cache_new();
     proxy.feeds = feeds_new(proxy.client, proxy.prefix);
-    proxy.renewals = renewals_new(proxy.loop, proxy.client);
     if (*config->leasing_prefix != '\0')
         proxy.leasing = leasing_new(&proxy, bytes_from_string(config->leasing_prefix));
 

@@ -3,6 +3,7 @@
 #define SERVER_PROXY_PROXY_INTERNAL_H
 
 #include "api/method.h"
+#include "base/list.h"
 #include "client/client.h"
 #include "grpc/grpc_server.h"
 #include "server/proxy/proxy.h"
@@ -11,7 +12,6 @@
 struct feeds;
 struct leasing;
 struct registry;
-struct renewals;
 
 struct proxy {
     struct loop *loop;
@@ -20,7 +20,7 @@ struct proxy {
     struct bytes prefix;   /* --namespace; may be empty */
     struct read_cache *cache;
     struct feeds *feeds;
-    struct renewals *renewals;
+    LIST_HEAD(, renewal_stream) renewal_streams;
     struct registry *registry;
     struct leasing *leasing; /* NULL: without --experimental-leasing-prefix */
     const struct grpc_method *const *methods;
@@ -38,6 +38,8 @@ static inline struct proxy *proxy_of(const struct grpc_call *call)
 const char *proxy_token(struct grpc_call *call);
 /* The options for forwarding the call: its deadline and its metadata. */
 struct client_call_options proxy_call_options(struct grpc_call *call);
+/* The options for a call that the proxy makes for itself: a deadline of a few seconds, and no token. */
+struct client_call_options proxy_own_call_options(void);
 /* Ends the call with the member's error, or successfully if `error` is NULL. An error about the user shows
  * that authentication is on (see proxy_has_users). */
 void proxy_finish(struct grpc_call *call, const struct client_error *error);

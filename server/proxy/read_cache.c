@@ -5,6 +5,7 @@
 #include "base/list.h"
 #include "base/wire.h"
 
+#include "api/message_visit.h"
 #include "v3election.pb-c.h"
 #include "v3lock.pb-c.h"
 
@@ -182,26 +183,8 @@ static void drop_contest(struct read_cache *cache, ProtobufCBinaryData name)
     buf_deinit(&end);
 }
 
-static void drop_leader(struct read_cache *cache, const V3electionpb__LeaderKey *leader)
-{
-    if (leader != NULL) drop_range(cache, leader->key, message_binary(BYTES_EMPTY));
-}
-
-static void drop_operations(struct read_cache *cache, Etcdserverpb__RequestOp *const *operations,
-                            size_t count)
-{
-    for (size_t i = 0; i < count; i++) {
-        const Etcdserverpb__RequestOp *operation = operations[i];
-        if (operation->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT)
-            read_cache_on_write(cache, &operation->request_put->base);
-        if (operation->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE)
-            read_cache_on_write(cache, &operation->request_delete_range->base);
-        if (operation->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN)
-            read_cache_on_write(cache, &operation->request_txn->base);
-    }
-}
-
-void read_cache_on_write(struct read_cache *cache, const ProtobufCMessage *request)
+/* Drops the entries that a request, or a message nested in one, may change. */
+static void drop_changed(void *cache, ProtobufCMessage *request)
 {
     const void *message = request;
     if (request->descriptor == &etcdserverpb__put_request__descriptor) {
@@ -210,10 +193,6 @@ void read_cache_on_write(struct read_cache *cache, const ProtobufCMessage *reque
     } else if (request->descriptor == &etcdserverpb__delete_range_request__descriptor) {
         const Etcdserverpb__DeleteRangeRequest *deletion = message;
         drop_range(cache, deletion->key, deletion->range_end);
-    } else if (request->descriptor == &etcdserverpb__txn_request__descriptor) {
-        const Etcdserverpb__TxnRequest *txn = message;
-        drop_operations(cache, txn->success, txn->n_success);
-        drop_operations(cache, txn->failure, txn->n_failure);
     } else if (request->descriptor == &etcdserverpb__lease_revoke_request__descriptor) {
         /* Invalidate all keys, because only the members know which keys the lease has. */
         drop_range(cache, message_binary(BYTES_EMPTY), message_binary(KEY_OPEN_END));
@@ -223,11 +202,14 @@ void read_cache_on_write(struct read_cache *cache, const ProtobufCMessage *reque
         drop_range(cache, ((const V3lockpb__UnlockRequest *)message)->key, message_binary(BYTES_EMPTY));
     } else if (request->descriptor == &v3electionpb__campaign_request__descriptor) {
         drop_contest(cache, ((const V3electionpb__CampaignRequest *)message)->name);
-    } else if (request->descriptor == &v3electionpb__proclaim_request__descriptor) {
-        drop_leader(cache, ((const V3electionpb__ProclaimRequest *)message)->leader);
-    } else if (request->descriptor == &v3electionpb__resign_request__descriptor) {
-        drop_leader(cache, ((const V3electionpb__ResignRequest *)message)->leader);
+    } else if (request->descriptor == &v3electionpb__leader_key__descriptor) { /* in Proclaim and Resign */
+        drop_range(cache, ((const V3electionpb__LeaderKey *)message)->key, message_binary(BYTES_EMPTY));
     }
+}
+
+void read_cache_on_write(struct read_cache *cache, const ProtobufCMessage *request)
+{
+    message_visit((ProtobufCMessage *)(uintptr_t)request, drop_changed, cache);
 }
 
 void read_cache_on_written(struct read_cache *cache, struct bytes response)

@@ -14,7 +14,7 @@
 
 #include "rpc.pb-c.h"
 
-static const int64_t call_timeout = 5 * SECOND, retry_pause = 1 * SECOND;
+static const int64_t retry_pause = 1 * SECOND;
 
 enum { HOST_NAME_SIZE = 256 };
 
@@ -28,11 +28,6 @@ struct registry {
 };
 
 /* ---- registering ---- */
-
-static struct client_call_options soon(void)
-{
-    return (struct client_call_options){.deadline = client_deadline_after(call_timeout)};
-}
 
 static void retry_later(struct registry *registry, const char *what, const struct client_error *error)
 {
@@ -82,7 +77,7 @@ static void on_lease(void *context, struct client_reply *reply)
     }
 
     struct arena *arena = arena_new();
-    struct client_call_options options = soon();
+    struct client_call_options options = proxy_own_call_options();
     Etcdserverpb__PutRequest put = ETCDSERVERPB__PUT_REQUEST__INIT;
     char *record = endpoint_record(registry);
     registry->lease = ((const Etcdserverpb__LeaseGrantResponse *)reply->response)->id;
@@ -99,7 +94,7 @@ static void on_lease(void *context, struct client_reply *reply)
 static void register_proxy(struct loop *loop, struct loop_timer *timer)
 {
     struct registry *registry = CONTAINER(timer, struct registry, retry);
-    struct client_call_options options = soon();
+    struct client_call_options options = proxy_own_call_options();
     Etcdserverpb__LeaseGrantRequest request = ETCDSERVERPB__LEASE_GRANT_REQUEST__INIT;
     (void)loop;
     request.ttl = registry->ttl;
@@ -175,7 +170,7 @@ bool registry_answers(struct registry *registry, struct grpc_call *call)
     }
 
     struct arena *arena = grpc_call_arena(call);
-    struct client_call_options options = soon();
+    struct client_call_options options = proxy_own_call_options();
     Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
     struct bytes folder = bytes_from_string(arena_printf(arena, "%s/", registry->prefix));
     request.key = message_binary(folder);

@@ -1,5 +1,10 @@
-#include "server/proxy/renewals.h"
-
+/* The lease renewals of all clients, which share one LeaseKeepAlive stream to the members. There is one
+ * stream per token, because a member reads the token when a stream opens.
+ *
+ * When several clients renew the same lease at the same time the proxy sends one request, and each client
+ * receives the response, in the order of its own requests. When the stream breaks the proxy opens a new one,
+ * to any member that is up, and repeats the requests that have no response yet.
+ */
 #include "api/message.h"
 #include "base/container.h"
 #include "base/duration.h"
@@ -30,7 +35,7 @@ struct renewal {
 
 /* A LeaseKeepAlive stream to the members, shared by all clients with the same token. */
 struct renewal_stream {
-    struct renewals *renewals;
+    struct proxy *proxy;
     LIST_ENTRY(renewal_stream) all;
     char *token; /* NULL: the clients have no token */
     struct renewal *by_lease;
@@ -48,21 +53,6 @@ struct renewer {
     size_t waiting;
     bool asks_no_more, requires_leader;
 };
-
-struct renewals {
-    struct loop *loop;
-    struct client *client;
-    LIST_HEAD(, renewal_stream) streams;
-};
-
-struct renewals *renewals_new(struct loop *loop, struct client *client)
-{
-    struct renewals *renewals = mem_zalloc(1, sizeof(*renewals));
-    renewals->loop = loop;
-    renewals->client = client;
-    LIST_INIT(&renewals->streams);
-    return renewals;
-}
 
 /* ---- waiting ---- */
 
@@ -147,7 +137,7 @@ static void on_end(void *context, const struct client_error *error)
 {
     struct renewal_stream *stream = context;
     stream->relay = NULL;
-    loop_timer_set(stream->renewals->loop, &stream->reopen, clock_monotonic() + reopen_pause);
+    loop_timer_set(stream->proxy->loop, &stream->reopen, clock_monotonic() + reopen_pause);
     bool is_final = !is_temporary(error), has_no_leader = client_error_is(error, API_ERROR_NO_LEADER);
     struct renewer *session, *next;
     for (session = LIST_FIRST(&stream->calls); session != NULL; session = next) {
@@ -162,8 +152,8 @@ static const struct client_relay_handler stream_handler = {on_open, on_message, 
 static void open_stream(struct renewal_stream *stream)
 {
     struct client_call_options options = {.require_leader = true, .token = stream->token};
-    stream->relay = client_relay_start(stream->renewals->client, CLIENT_LEASE_KEEP_ALIVE, BYTES_EMPTY,
-                                       &options, &stream_handler, stream);
+    stream->relay = client_relay_start(stream->proxy->client, CLIENT_LEASE_KEEP_ALIVE, BYTES_EMPTY, &options,
+                                       &stream_handler, stream);
 }
 
 static void on_reopen(struct loop *loop, struct loop_timer *timer)
@@ -172,19 +162,19 @@ static void on_reopen(struct loop *loop, struct loop_timer *timer)
     open_stream(CONTAINER(timer, struct renewal_stream, reopen));
 }
 
-static struct renewal_stream *stream_for(struct renewals *renewals, const char *token)
+static struct renewal_stream *stream_for(struct proxy *proxy, const char *token)
 {
     struct renewal_stream *stream;
-    LIST_FOREACH (stream, &renewals->streams, all)
+    LIST_FOREACH (stream, &proxy->renewal_streams, all)
         if (strcmp(stream->token == NULL ? "" : stream->token, token == NULL ? "" : token) == 0)
             return stream;
 
     stream = mem_zalloc(1, sizeof(*stream));
-    stream->renewals = renewals;
+    stream->proxy = proxy;
     stream->token = token == NULL ? NULL : mem_strdup(token);
     stream->reopen.run = on_reopen;
     LIST_INIT(&stream->calls);
-    LIST_INSERT_HEAD(&renewals->streams, stream, all);
+    LIST_INSERT_HEAD(&proxy->renewal_streams, stream, all);
     open_stream(stream);
     return stream;
 }
@@ -194,7 +184,7 @@ static void close_stream(struct renewal_stream *stream)
 {
     struct renewal *renewal, *next;
     client_relay_drop(stream->relay);
-    loop_timer_clear(stream->renewals->loop, &stream->reopen);
+    loop_timer_clear(stream->proxy->loop, &stream->reopen);
     HASH_ITER (by_lease, stream->by_lease, renewal, next) {
         HASH_DELETE(by_lease, stream->by_lease, renewal);
         free(renewal);
@@ -212,7 +202,7 @@ static void call_on_open(struct grpc_call *call)
     const struct client_call_options options = proxy_call_options(call);
     session->call = call;
     session->requires_leader = options.require_leader;
-    session->stream = stream_for(proxy_of(call)->renewals, options.token);
+    session->stream = stream_for(proxy_of(call), options.token);
     STAILQ_INIT(&session->waiters);
     LIST_INSERT_HEAD(&session->stream->calls, session, of_stream);
     grpc_call_set_context(call, session);

@@ -185,7 +185,8 @@ static void write_proxy(struct metrics_writer *writer, struct proxy *proxy)
 {
     struct read_cache_metrics *cache = read_cache_metrics(proxy->cache);
     struct feeds_metrics *feeds = feeds_metrics(proxy->feeds);
-    struct ownership_metrics *owner = proxy->leasing == NULL ? NULL : leasing_metrics(proxy->leasing);
+    struct ownership_metrics *owner =
+        proxy->leasing == NULL ? NULL : ownership_metrics(leasing_ownership(proxy->leasing));
     int64_t shared = metric_gauge_read(&feeds->readers) - metric_gauge_read(&feeds->feeds);
     const struct {
         const char *name, *type, *help;
@@ -243,7 +244,7 @@ static const struct http_route routes[] = {
     {.path = "/debug/pprof/", .prefix = true, .slashless = true, .handler = &profiles_handler},
 };
 
-struct status *status_new(struct proxy *proxy, struct grpc_server *grpc, bool enable_pprof)
+const struct http_router *status_router_new(struct proxy *proxy, struct grpc_server *grpc, bool enable_pprof)
 {
     struct status *status = mem_zalloc(1, sizeof(*status));
     status->proxy = proxy;
@@ -261,10 +262,5 @@ struct status *status_new(struct proxy *proxy, struct grpc_server *grpc, bool en
     status->router = (struct http_router){.routes = routes,
                                           .route_count = sizeof(routes) / sizeof(routes[0]),
                                           .context = status};
-    return status;
-}
-
-const struct http_router *status_router(const struct status *status)
-{
     return &status->router;
 }

@@ -11,10 +11,9 @@
 
 struct grpc_server;
 struct proxy;
-struct status;
 
-struct status *status_new(struct proxy *proxy, struct grpc_server *grpc, bool enable_pprof)
+/* Returns the router for these endpoints, which lives as long as the process. */
+const struct http_router *status_router_new(struct proxy *proxy, struct grpc_server *grpc, bool enable_pprof)
     __attribute__((returns_nonnull, warn_unused_result));
-const struct http_router *status_router(const struct status *status);
 
 #endif

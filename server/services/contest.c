@@ -2,6 +2,7 @@
 
 #include "api/keys.h"
 #include "api/message.h"
+#include "api/txn.h"
 #include "base/memory.h"
 #include "server/services/service.h"
 
@@ -243,41 +244,20 @@ void contest_watch(struct contest *contest, struct bytes key, struct bytes range
 
 /* ---- deleting the key ---- */
 
-static void no_message(void *context, struct bytes message)
-{
-    (void)context, (void)message;
-}
-
-static void no_finish(void *context, enum grpc_code code, struct bytes text)
-{
-    (void)context, (void)code, (void)text;
-}
-
 /* Appends a transaction that deletes the key, but only if it is still the one that this contest created. */
 static void append_delete_own(struct buf *out, struct contest *contest, bool spares_oldest)
 {
-    Etcdserverpb__Compare compare, *compares[] = {&compare}, is_oldest, *oldest_compares[] = {&is_oldest};
-    Etcdserverpb__DeleteRangeRequest deletion = ETCDSERVERPB__DELETE_RANGE_REQUEST__INIT;
-    Etcdserverpb__RequestOp operation = ETCDSERVERPB__REQUEST_OP__INIT, *operations[] = {&operation};
-    Etcdserverpb__RequestOp nested = ETCDSERVERPB__REQUEST_OP__INIT, *nested_operations[] = {&nested};
-    Etcdserverpb__TxnRequest request = ETCDSERVERPB__TXN_REQUEST__INIT, unless_oldest = request;
-    contest_created_at(&compare, contest->key, contest->revision);
-    deletion.key = message_binary(contest->key);
-    operation.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE;
-    operation.request_delete_range = &deletion;
-    request.compare = compares;
-    request.success = operations;
-    request.n_compare = request.n_success = 1;
+    struct txn_builder deletion = txn_builder_in(contest->arena);
+    txn_if_created_at(&deletion, contest->key, contest->revision);
+    txn_delete(&deletion, TXN_THEN, contest->key);
 
-    contest_created_at(&is_oldest, contest->prefix, contest->revision - 1);
-    is_oldest.result = ETCDSERVERPB__COMPARE__COMPARE_RESULT__GREATER;
-    is_oldest.range_end = message_binary(contest->prefix_end);
-    nested.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN;
-    nested.request_txn = &request;
-    unless_oldest.compare = oldest_compares;
-    unless_oldest.failure = nested_operations;
-    unless_oldest.n_compare = unless_oldest.n_failure = 1;
-    message_pack(out, spares_oldest ? &unless_oldest.base : &request.base);
+    struct txn_builder unless_oldest = txn_builder_in(contest->arena);
+    Etcdserverpb__Compare *is_oldest =
+        txn_if_created_at(&unless_oldest, contest->prefix, contest->revision - 1);
+    is_oldest->result = ETCDSERVERPB__COMPARE__COMPARE_RESULT__GREATER;
+    is_oldest->range_end = message_binary(contest->prefix_end);
+    txn_add(&unless_oldest, TXN_ELSE, &deletion.request.base);
+    message_pack(out, spares_oldest ? &unless_oldest.request.base : &deletion.request.base);
 }
 
 void contest_delete_own(struct contest *contest, contest_next *next)
@@ -316,12 +296,12 @@ void contests_leave(struct loop *loop, atomic_uint *leaving)
 
 void contest_delete_behind(struct contest *contest)
 {
-    static const struct grpc_local_handler nobody = {.on_message = no_message, .on_finish = no_finish};
     const struct service_context *context = grpc_call_server_context(contest->call);
     struct buf bytes = {0};
     append_delete_own(&bytes, contest,
                       metric_gauge_read(&engine_node_metrics(context->engine)->has_leader) == 0);
-    struct grpc_call *behind = grpc_local_call_for(contest->call, "/etcdserverpb.KV/Txn", &nobody, NULL);
+    struct grpc_call *behind =
+        grpc_local_call_for(contest->call, "/etcdserverpb.KV/Txn", &grpc_local_ignore, NULL);
     grpc_local_call_message(behind, buf_bytes(&bytes));
     grpc_local_call_half_close(behind);
     grpc_call_unref(behind);
@@ -338,24 +318,6 @@ void contest_oldest(struct contest *contest, Etcdserverpb__RangeRequest *request
     request->sort_target = ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__CREATE;
     request->sort_order = ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__ASCEND;
     request->limit = 1;
-}
-
-void contest_created_at(Etcdserverpb__Compare *compare, struct bytes key, int64_t revision)
-{
-    etcdserverpb__compare__init(compare);
-    compare->result = ETCDSERVERPB__COMPARE__COMPARE_RESULT__EQUAL;
-    compare->target = ETCDSERVERPB__COMPARE__COMPARE_TARGET__CREATE;
-    compare->key = message_binary(key);
-    compare->target_union_case = ETCDSERVERPB__COMPARE__TARGET_UNION_CREATE_REVISION;
-    compare->create_revision = revision;
-}
-
-const Mvccpb__KeyValue *contest_first_key(const Etcdserverpb__TxnResponse *response, size_t index)
-{
-    assert(index < response->n_responses);
-    const Etcdserverpb__ResponseOp *operation = response->responses[index];
-    if (operation->response_case != ETCDSERVERPB__RESPONSE_OP__RESPONSE_RESPONSE_RANGE) return NULL;
-    return operation->response_range->n_kvs > 0 ? operation->response_range->kvs[0] : NULL;
 }
 
 static void set_key(struct contest *contest)

@@ -102,10 +102,6 @@ void contest_send(struct contest *contest, const ProtobufCMessage *response);
 
 /* Requests the oldest key under the prefix. */
 void contest_oldest(struct contest *contest, Etcdserverpb__RangeRequest *request);
-/* The condition that the key has this create revision; 0: it does not exist. */
-void contest_created_at(Etcdserverpb__Compare *compare, struct bytes key, int64_t revision);
-/* Returns the first key of the range in a transaction's response `index`, or NULL. */
-const Mvccpb__KeyValue *contest_first_key(const Etcdserverpb__TxnResponse *response, size_t index);
 
 /* Appends "NAME/LEASE"; public for tests. */
 void contest_append_key(struct buf *out, struct bytes name, int64_t lease);

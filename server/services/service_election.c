@@ -4,6 +4,7 @@
 #include "api/message.h"
 #include "server/services/contest.h"
 
+#include "api/txn.h"
 #include "v3election.pb-c.h"
 
 /* ---- Campaign ---- */
@@ -42,20 +43,10 @@ static void wait_for_election(struct contest *contest)
 /* Puts the value if the key still has the expected create revision. */
 static void put_value(struct contest *contest, contest_next *next)
 {
-    Etcdserverpb__Compare compare, *compares[] = {&compare};
-    Etcdserverpb__PutRequest put = ETCDSERVERPB__PUT_REQUEST__INIT;
-    Etcdserverpb__RequestOp operation = ETCDSERVERPB__REQUEST_OP__INIT, *operations[] = {&operation};
-    Etcdserverpb__TxnRequest request = ETCDSERVERPB__TXN_REQUEST__INIT;
-    contest_created_at(&compare, contest->key, contest->revision);
-    put.key = message_binary(contest->key);
-    put.value = message_binary(contest->value);
-    put.lease = contest->lease;
-    operation.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT;
-    operation.request_put = &put;
-    request.n_compare = request.n_success = 1;
-    request.compare = compares;
-    request.success = operations;
-    contest_txn(contest, &request, next);
+    struct txn_builder txn = txn_builder_in(contest->arena);
+    txn_if_created_at(&txn, contest->key, contest->revision);
+    txn_put(&txn, TXN_THEN, contest->key, contest->value, contest->lease);
+    contest_txn(contest, &txn.request, next);
 }
 
 static void value_changed(struct contest *contest, const void *response)
@@ -73,7 +64,7 @@ static void registered(struct contest *contest, const void *response)
     contest->header = *txn->header;
     contest->revision = txn->header->revision;
     if (!txn->succeeded) {
-        const Mvccpb__KeyValue *own = contest_first_key(txn, 0);
+        const Mvccpb__KeyValue *own = txn_first_kv(txn, 0);
         contest->revision = own->create_revision;
         if (!bytes_equal(message_bytes(own->value), contest->value)) {
             put_value(contest, value_changed);
@@ -85,26 +76,12 @@ static void registered(struct contest *contest, const void *response)
 
 static void register_candidate(struct contest *contest, const void *nothing)
 {
-    Etcdserverpb__Compare compare, *compares[] = {&compare};
-    Etcdserverpb__PutRequest put = ETCDSERVERPB__PUT_REQUEST__INIT;
-    Etcdserverpb__RangeRequest own = ETCDSERVERPB__RANGE_REQUEST__INIT;
-    Etcdserverpb__RequestOp put_own = ETCDSERVERPB__REQUEST_OP__INIT, get_own = put_own;
-    Etcdserverpb__RequestOp *success[] = {&put_own}, *failure[] = {&get_own};
-    Etcdserverpb__TxnRequest request = ETCDSERVERPB__TXN_REQUEST__INIT;
+    struct txn_builder txn = txn_builder_in(contest->arena);
     (void)nothing;
-    contest_created_at(&compare, contest->key, 0);
-    put.key = own.key = message_binary(contest->key);
-    put.value = message_binary(contest->value);
-    put.lease = contest->lease;
-    put_own.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT;
-    put_own.request_put = &put;
-    get_own.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE;
-    get_own.request_range = &own;
-    request.n_compare = request.n_success = request.n_failure = 1;
-    request.compare = compares;
-    request.success = success;
-    request.failure = failure;
-    contest_txn(contest, &request, registered);
+    txn_if_created_at(&txn, contest->key, 0);
+    txn_put(&txn, TXN_THEN, contest->key, contest->value, contest->lease);
+    txn_get(&txn, TXN_ELSE, contest->key);
+    contest_txn(contest, &txn.request, registered);
 }
 
 static void campaign(struct grpc_call *call, struct bytes message)

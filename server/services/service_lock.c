@@ -4,6 +4,7 @@
 #include "api/message.h"
 #include "server/services/contest.h"
 
+#include "api/txn.h"
 #include "v3lock.pb-c.h"
 
 /* ---- Lock ---- */
@@ -36,9 +37,9 @@ static void on_lost(struct contest *contest, bool gone)
 static void queued(struct contest *contest, const void *response)
 {
     const Etcdserverpb__TxnResponse *txn = response;
-    const Mvccpb__KeyValue *owner = contest_first_key(txn, 1);
+    const Mvccpb__KeyValue *owner = txn_first_kv(txn, 1);
     contest->header = *txn->header;
-    contest->revision = txn->succeeded ? txn->header->revision : contest_first_key(txn, 0)->create_revision;
+    contest->revision = txn->succeeded ? txn->header->revision : txn_first_kv(txn, 0)->create_revision;
     if (owner == NULL || owner->create_revision == contest->revision) {
         reply(contest);
         return;
@@ -51,28 +52,17 @@ static void queued(struct contest *contest, const void *response)
 /* Creates the key unless it exists, as after a retry, and finds the current owner of the lock. */
 static void queue(struct contest *contest, const void *nothing)
 {
-    Etcdserverpb__Compare compare, *compares[] = {&compare};
-    Etcdserverpb__PutRequest put = ETCDSERVERPB__PUT_REQUEST__INIT;
-    Etcdserverpb__RangeRequest own = ETCDSERVERPB__RANGE_REQUEST__INIT, owner;
-    Etcdserverpb__RequestOp put_own = ETCDSERVERPB__REQUEST_OP__INIT, get_own = put_own, get_owner = put_own;
-    Etcdserverpb__RequestOp *success[] = {&put_own, &get_owner}, *failure[] = {&get_own, &get_owner};
-    Etcdserverpb__TxnRequest request = ETCDSERVERPB__TXN_REQUEST__INIT;
+    Etcdserverpb__RangeRequest owner;
     (void)nothing;
-    contest_created_at(&compare, contest->key, 0);
     contest_oldest(contest, &owner);
-    put.key = own.key = message_binary(contest->key);
-    put.lease = contest->lease;
-    put_own.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT;
-    put_own.request_put = &put;
-    get_own.request_case = get_owner.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE;
-    get_own.request_range = &own;
-    get_owner.request_range = &owner;
-    request.n_compare = 1;
-    request.compare = compares;
-    request.n_success = request.n_failure = 2;
-    request.success = success;
-    request.failure = failure;
-    contest_txn(contest, &request, queued);
+
+    struct txn_builder txn = txn_builder_in(contest->arena);
+    txn_if_created_at(&txn, contest->key, 0);
+    txn_put(&txn, TXN_THEN, contest->key, BYTES_EMPTY, contest->lease);
+    txn_add(&txn, TXN_THEN, &owner.base);
+    txn_get(&txn, TXN_ELSE, contest->key);
+    txn_add(&txn, TXN_ELSE, &owner.base);
+    contest_txn(contest, &txn.request, queued);
 }
 
 static void lock(struct grpc_call *call, struct bytes message)

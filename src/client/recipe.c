@@ -3,6 +3,7 @@
 
 #include "api/keys.h"
 #include "api/message.h"
+#include "api/txn.h"
 #include "base/memory.h"
 #include "client/messages.h"
 
@@ -43,35 +44,6 @@ static Etcdserverpb__RangeRequest oldest_request(struct bytes prefix, struct are
     request.sort_order = ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__ASCEND;
     request.limit = 1;
     return request;
-}
-
-static Etcdserverpb__PutRequest put_request(struct bytes key, struct bytes value, int64_t lease)
-{
-    Etcdserverpb__PutRequest request = ETCDSERVERPB__PUT_REQUEST__INIT;
-    request.key = message_binary(key);
-    request.value = message_binary(value);
-    request.lease = lease;
-    return request;
-}
-
-static Etcdserverpb__Compare create_revision_is(struct bytes key, int64_t revision)
-{
-    Etcdserverpb__Compare compare = ETCDSERVERPB__COMPARE__INIT;
-    compare.result = ETCDSERVERPB__COMPARE__COMPARE_RESULT__EQUAL;
-    compare.target = ETCDSERVERPB__COMPARE__COMPARE_TARGET__CREATE;
-    compare.key = message_binary(key);
-    compare.target_union_case = ETCDSERVERPB__COMPARE__TARGET_UNION_CREATE_REVISION;
-    compare.create_revision = revision;
-    return compare;
-}
-
-/* Returns the first key in a range response within a transaction's response, or NULL. */
-static const Mvccpb__KeyValue *first_kv(const Etcdserverpb__TxnResponse *response, size_t index)
-{
-    if (index >= response->n_responses) return NULL;
-    const Etcdserverpb__ResponseOp *operation = response->responses[index];
-    if (operation->response_case != ETCDSERVERPB__RESPONSE_OP__RESPONSE_RESPONSE_RANGE) return NULL;
-    return operation->response_range->n_kvs > 0 ? operation->response_range->kvs[0] : NULL;
 }
 
 /* ---- sessions ---- */
@@ -211,25 +183,19 @@ static struct client_error *register_key(struct recipe_session *session, struct 
 {
     struct arena *arena = arena_new();
     struct bytes key = buf_bytes(&hold->key);
-    Etcdserverpb__Compare compare = create_revision_is(key, 0);
-    Etcdserverpb__PutRequest put = put_request(key, value, session->lease);
-    Etcdserverpb__RangeRequest get = get_request(key),
-                               oldest = oldest_request(prefix_of(hold->name, arena), arena);
-    Etcdserverpb__RequestOp put_op = request_op(&put.base), get_op = request_op(&get.base),
-                            oldest_op = request_op(&oldest.base);
-    Etcdserverpb__Compare *compares[] = {&compare};
-    Etcdserverpb__RequestOp *success[] = {&put_op, &oldest_op}, *failure[] = {&get_op, &oldest_op};
-    Etcdserverpb__TxnRequest txn = ETCDSERVERPB__TXN_REQUEST__INIT;
-    txn.n_compare = 1;
-    txn.compare = compares;
-    txn.n_success = txn.n_failure = 2;
-    txn.success = success;
-    txn.failure = failure;
+    Etcdserverpb__RangeRequest oldest = oldest_request(prefix_of(hold->name, arena), arena);
+    struct txn_builder txn = txn_builder_in(arena);
+    txn_if_created_at(&txn, key, 0);
+    txn_put(&txn, TXN_THEN, key, value, session->lease);
+    txn_add(&txn, TXN_THEN, &oldest.base);
+    txn_get(&txn, TXN_ELSE, key);
+    txn_add(&txn, TXN_ELSE, &oldest.base);
+
     const Etcdserverpb__TxnResponse *response = NULL;
-    struct client_error *error = call(session->blocking, CLIENT_TXN, &txn.base, arena, &response);
+    struct client_error *error = call(session->blocking, CLIENT_TXN, &txn.request.base, arena, &response);
     if (error == NULL) {
-        const Mvccpb__KeyValue *own = response->succeeded ? NULL : first_kv(response, 0);
-        const Mvccpb__KeyValue *owner = first_kv(response, 1);
+        const Mvccpb__KeyValue *own = response->succeeded ? NULL : txn_first_kv(response, 0);
+        const Mvccpb__KeyValue *owner = txn_first_kv(response, 1);
         hold->header_revision = response_header(&response->base)->revision;
         hold->revision = own == NULL ? hold->header_revision : own->create_revision;
         *first = owner == NULL || owner->create_revision == hold->revision;
@@ -293,18 +259,15 @@ struct client_error *recipe_unlock(struct recipe_session *session, struct recipe
 /* Performs an operation only if our key has not been replaced since it was created. Sets *done
  * accordingly. */
 static struct client_error *change_if_ours(struct recipe_session *session, const struct recipe_hold *hold,
-                                           Etcdserverpb__RequestOp *operation, bool *done)
+                                           ProtobufCMessage *operation, bool *done)
 {
-    Etcdserverpb__Compare compare = create_revision_is(buf_bytes(&hold->key), hold->revision);
-    Etcdserverpb__Compare *compares[] = {&compare};
-    Etcdserverpb__TxnRequest txn = ETCDSERVERPB__TXN_REQUEST__INIT;
-    txn.n_compare = 1;
-    txn.compare = compares;
-    txn.n_success = 1;
-    txn.success = &operation;
     struct arena *arena = arena_new();
+    struct txn_builder txn = txn_builder_in(arena);
+    txn_if_created_at(&txn, buf_bytes(&hold->key), hold->revision);
+    txn_add(&txn, TXN_THEN, operation);
+
     const Etcdserverpb__TxnResponse *response = NULL;
-    struct client_error *error = call(session->blocking, CLIENT_TXN, &txn.base, arena, &response);
+    struct client_error *error = call(session->blocking, CLIENT_TXN, &txn.request.base, arena, &response);
     *done = error == NULL && response->succeeded;
     arena_free(arena);
     return error;
@@ -313,10 +276,12 @@ static struct client_error *change_if_ours(struct recipe_session *session, const
 struct client_error *recipe_proclaim(struct recipe_session *session, struct recipe_hold *hold,
                                      struct bytes value)
 {
-    Etcdserverpb__PutRequest put = put_request(buf_bytes(&hold->key), value, session->lease);
-    Etcdserverpb__RequestOp operation = request_op(&put.base);
+    Etcdserverpb__PutRequest put = ETCDSERVERPB__PUT_REQUEST__INIT;
+    put.key = message_binary(buf_bytes(&hold->key));
+    put.value = message_binary(value);
+    put.lease = session->lease;
     bool done = false;
-    struct client_error *error = change_if_ours(session, hold, &operation, &done);
+    struct client_error *error = change_if_ours(session, hold, &put.base, &done);
     if (error == NULL && !done) error = recipe_error(API_ERROR_ELECTION_NOT_LEADER);
     return error;
 }
@@ -325,11 +290,10 @@ struct client_error *recipe_resign(struct recipe_session *session, struct recipe
 {
     Etcdserverpb__DeleteRangeRequest delete = ETCDSERVERPB__DELETE_RANGE_REQUEST__INIT;
     delete.key = message_binary(buf_bytes(&hold->key));
-    Etcdserverpb__RequestOp operation = request_op(&delete.base);
     bool done = false;
     if (session->lost) return NULL;
     blocking_hold_interrupts(session->blocking);
-    struct client_error *error = change_if_ours(session, hold, &operation, &done);
+    struct client_error *error = change_if_ours(session, hold, &delete.base, &done);
     blocking_release_interrupts(session->blocking);
     return error;
 }

@@ -189,11 +189,12 @@ static void no_finish(void *context, enum grpc_code code, struct bytes text)
     (void)text;
 }
 
+const struct grpc_local_handler grpc_local_ignore = {.on_message = no_message, .on_finish = no_finish};
+
 void grpc_local_call_cancel(struct grpc_call *call)
 {
-    static const struct grpc_local_handler nobody = {.on_message = no_message, .on_finish = no_finish};
     if (call->local == NULL) return;
-    call->local->handler = &nobody;
+    call->local->handler = &grpc_local_ignore;
     call->local->stopped = false;
     if (call->finished)
         tell_finish(call);

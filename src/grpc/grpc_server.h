@@ -221,6 +221,9 @@ struct grpc_local_handler {
     void (*on_ready)(void *context);
 };
 
+/* A handler for a call whose responses and status nobody needs. */
+extern const struct grpc_local_handler grpc_local_ignore;
+
 /* Starts a call of "/service/method". `metadata` is copied. `deadline` is in clock_monotonic() time;
  * INT64_MAX: none. `transport` may be NULL; grpc_call_peer returns its address. The caller owns the returned
  * reference and drops it with grpc_call_unref. Errors such as an unknown method or a refusal by the
