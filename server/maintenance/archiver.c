@@ -4,19 +4,18 @@
 #include "archive/write/member_archive.h"
 #include "base/container.h"
 #include "base/memory.h"
-#include "base/thread.h"
+#include "base/worker.h"
 #include "fs/output_file.h"
 #include "member/backup.h"
 #include "net/loop.h"
 
 #include <inttypes.h>
-#include <pthread.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <time.h>
 
 /* The content of MEMBER_ARCHIVE_SERIES_FILE, up to the id of the series. */
-#define MEMORY_FORMAT "archive 1\nmember %" PRIx64 "\nseries "
+#define SERIES_FILE_HEAD "archive 1\nmember %" PRIx64 "\nseries "
 
 /* The directory counts as hanging if the archiver's thread has not called enter() for this long. */
 #define HANGS_AFTER (30 * SECOND)
@@ -33,7 +32,7 @@ static struct ship_command *prepared_command; /* forked by archiver_prepare, tak
 struct archiver {
     struct archiver_config config; /* the thread uses it only between enter and leave */
     struct arena *arena;
-    const char *directory, *data_directory, *wal_directory, *memory_path;
+    const char *directory, *data_directory, *wal_directory, *series_file;
     struct shipper *shipper;
     /* Only the archiver's thread uses this and `shares_disk`. NULL: archiving is off, and there is no thread. */
     struct member_archive *archive;
@@ -44,32 +43,23 @@ struct archiver {
     pthread_mutex_t fresh_mutex; /* guards `fresh`; the node takes it for each row */
     struct backlog fresh;
 
-    pthread_mutex_t mutex; /* guards the fields below; never held during I/O in the directory */
-    pthread_cond_t has_changed;
+    struct worker worker; /* its mutex guards the fields below */
     struct backend_reader reader;
     int64_t seen_at; /* when the thread last called enter() */
-    bool is_reading_canceled, is_stopping, is_abandoned, has_ended;
+    bool is_reading_canceled;
 };
 
-static void free_archiver(struct archiver *archiver)
+static void free_archiver(void *context)
 {
+    struct archiver *archiver = context;
     if (archiver->archive != NULL) member_archive_free(archiver->archive);
     backlog_deinit(&archiver->fresh);
     arena_free(archiver->arena);
-    pthread_cond_destroy(&archiver->has_changed);
-    pthread_mutex_destroy(&archiver->mutex);
     pthread_mutex_destroy(&archiver->fresh_mutex);
     free(archiver);
 }
 
-/* Waits for has_changed. Returns false on timeout at the monotonic time `until`. Requires the mutex. */
-static bool wait_until(struct archiver *archiver, int64_t until)
-{
-    const struct timespec at = {.tv_sec = until / SECOND, .tv_nsec = until % SECOND};
-    return pthread_cond_clockwait(&archiver->has_changed, &archiver->mutex, CLOCK_MONOTONIC, &at) == 0;
-}
-
-/* Requires the mutex. */
+/* Requires the mutex, unless the thread was abandoned. */
 static void cancel_reading(struct archiver *archiver)
 {
     if (archiver->reader.tx == NULL) return;
@@ -118,20 +108,22 @@ static void begins_at(void *context, const struct changes_mark *mark)
 
 /* ---- the archiver's thread ---- */
 
-/* Locks the mutex, which keeps the member alive until leave(). If the member has stopped, unlocks it and
- * returns false. */
+/* Like worker_enter, and also records that the thread does not hang. Returns false if the member has stopped. */
 static bool enter(struct archiver *archiver)
 {
-    pthread_mutex_lock(&archiver->mutex);
+    if (!worker_enter(&archiver->worker)) return false;
     archiver->seen_at = clock_monotonic();
-    if (!archiver->is_abandoned) return true;
-    pthread_mutex_unlock(&archiver->mutex);
-    return false;
+    return true;
 }
 
-static void leave(struct archiver *archiver)
+bool archiver_is_member_corrupt(struct node_metrics *node, uint64_t member_id)
 {
-    pthread_mutex_unlock(&archiver->mutex);
+    int64_t count = metric_gauge_read(&node->alarm_corrupt);
+    for (int64_t i = 0; i < count && i < NODE_ALARMS_SHOWN; i++) {
+        uint64_t id = metric_read(&node->alarm_members[CORRUPT][i]);
+        if (id == member_id || id == 0) return true;
+    }
+    return false;
 }
 
 static bool look(void *context, struct backlog *backlog, struct member_archive_view *view)
@@ -139,29 +131,25 @@ static bool look(void *context, struct backlog *backlog, struct member_archive_v
     struct archiver *archiver = context;
     if (!enter(archiver)) return false;
     struct node_metrics *node = engine_node_metrics(archiver->config.engine);
-    int64_t alarms = metric_gauge_read(&node->alarm_corrupt);
     uint64_t size = (uint64_t)metric_gauge_read(&node->db_size);
     *view = (struct member_archive_view){
         .clock = clock_monotonic(),
         .time = clock_wall(),
         .is_leader = metric_gauge_read(&node->is_leader) != 0,
         .is_current = revision_clock_is_current(archiver->config.clock),
-        .is_in_doubt = alarms != 0,
+        .is_corrupt = archiver_is_member_corrupt(node, archiver->config.member_id),
+        .is_in_doubt = metric_gauge_read(&node->alarm_corrupt) != 0,
         .keeps_former = metric_gauge_read(archiver->config.former_until) != 0,
-        .is_stopping = archiver->is_stopping,
+        .is_stopping = archiver->worker.is_stopping,
         .database = size,
         /* Leave disk space for the next full backup and, on a shared disk, for the member's own files. */
         .reserve = archiver->shares_disk ? 2 * size + OWN_DISK_RESERVE : backup_room(size),
     };
-    for (int64_t i = 0; i < alarms && i < NODE_ALARMS_SHOWN; i++) {
-        uint64_t id = metric_read(&node->alarm_members[CORRUPT][i]);
-        view->is_corrupt = view->is_corrupt || id == archiver->config.member_id || id == 0;
-    }
 
     pthread_mutex_lock(&archiver->fresh_mutex);
     backlog_take(backlog, &archiver->fresh);
     pthread_mutex_unlock(&archiver->fresh_mutex);
-    leave(archiver);
+    worker_leave(&archiver->worker);
     return true;
 }
 
@@ -176,7 +164,7 @@ static struct error *read_database(void *context,
     else if (archiver->reader.tx == NULL)
         error = backend_read_begin(archiver->config.backend, &archiver->reader);
     if (error == NULL) error = read(&archiver->reader, job);
-    leave(archiver);
+    worker_leave(&archiver->worker);
     return error;
 }
 
@@ -186,7 +174,7 @@ static void end_reading(void *context)
     if (!enter(archiver)) return;
     cancel_reading(archiver);
     archiver->is_reading_canceled = false;
-    leave(archiver);
+    worker_leave(&archiver->worker);
 }
 
 static struct revision_period period_of(void *context, int64_t revision)
@@ -211,11 +199,11 @@ static void has_series(void *context, const struct archive_series *series, const
                  LOG_INT("first-revision-after-gap", series->changes[0].position.revision),
                  LOG_STRING("previous-series", why));
     metric_add(&archiver->health.gaps, lost_after != 0);
-    char *text = mem_printf(MEMORY_FORMAT "%" PRIx64 "\n", archiver->config.member_id, series->id);
+    char *text = mem_printf(SERIES_FILE_HEAD "%" PRIx64 "\n", archiver->config.member_id, series->id);
     /* If this file cannot be written, a restart merely needs a new base snapshot. */
-    error_free(output_file_write(archiver->memory_path, OUTPUT_FILE_PRIVATE, bytes_from_string(text)));
+    error_free(output_file_write(archiver->series_file, OUTPUT_FILE_PRIVATE, bytes_from_string(text)));
     free(text);
-    leave(archiver);
+    worker_leave(&archiver->worker);
 }
 
 void archiver_log_event(const struct logger *logger, const char *directory, enum archive_event event,
@@ -253,7 +241,7 @@ static void tell(void *context, enum archive_event event, const char *text)
     struct archiver *archiver = context;
     if (!enter(archiver)) return;
     archiver_log_event(archiver->config.logger, archiver->directory, event, text);
-    leave(archiver);
+    worker_leave(&archiver->worker);
 }
 
 bool archiver_is_same_disk(const char *one, const char *other)
@@ -262,7 +250,7 @@ bool archiver_is_same_disk(const char *one, const char *other)
     return stat(one, &first) == 0 && stat(other, &second) == 0 && first.st_dev == second.st_dev;
 }
 
-static void *run(void *context)
+static void run(void *context)
 {
     struct archiver *archiver = context;
     for (bool is_last = false;;) {
@@ -270,21 +258,16 @@ static void *run(void *context)
         archiver->shares_disk = archiver_is_same_disk(archiver->directory, archiver->data_directory) ||
                                 archiver_is_same_disk(archiver->directory, archiver->wal_directory);
         struct error *error = member_archive_step(archiver->archive);
-        bool is_abandoned = !enter(archiver);
-        if (!is_abandoned && !error_is(error, ERROR_CANCELED))
-            report(archiver, error == NULL ? NULL : error->text);
-        error_free(error);
-        if (is_abandoned) {
-            free_archiver(archiver);
-            return NULL;
+        if (!enter(archiver)) {
+            error_free(error);
+            return;
         }
-        archiver->has_ended = is_last;
-        pthread_cond_broadcast(&archiver->has_changed);
-        while (!archiver->is_stopping && wait_until(archiver, next)) continue;
-        bool has_ended = is_last;
-        is_last = archiver->is_stopping;
-        leave(archiver);
-        if (has_ended) return NULL;
+        if (!error_is(error, ERROR_CANCELED)) report(archiver, error == NULL ? NULL : error->text);
+        worker_leave(&archiver->worker);
+        error_free(error);
+
+        if (is_last) return;
+        is_last = worker_sleep(&archiver->worker, next - clock_monotonic());
     }
 }
 
@@ -309,18 +292,18 @@ static void watch_thread(struct loop *loop, struct loop_timer *timer)
 {
     struct archiver *archiver = CONTAINER(timer, struct archiver, timer);
     loop_timer_set(loop, timer, clock_monotonic() + HANGS_AFTER / 10);
-    if (pthread_mutex_trylock(&archiver->mutex) != 0) return;
+    if (pthread_mutex_trylock(&archiver->worker.mutex) != 0) return;
     if (clock_monotonic() - archiver->seen_at > HANGS_AFTER) {
         cancel_reading(archiver);
         report(archiver, "the directory is not responding");
     }
-    pthread_mutex_unlock(&archiver->mutex);
+    pthread_mutex_unlock(&archiver->worker.mutex);
 }
 
 uint64_t archiver_remembered_series(const char *member_directory, uint64_t member_id)
 {
     struct buf content = {0};
-    char *head = mem_printf(MEMORY_FORMAT, member_id);
+    char *head = mem_printf(SERIES_FILE_HEAD, member_id);
     char *path = mem_printf("%s/" MEMBER_ARCHIVE_SERIES_FILE, member_directory);
     error_free(fs_read_file(fs_real(), path, 1024, &content));
     uint64_t id = bytes_starts_with(buf_bytes(&content), bytes_from_string(head))
@@ -364,7 +347,6 @@ struct error *archiver_prepare(const struct options *options)
 struct error *archiver_new(const struct archiver_config *config, struct archiver **out)
 {
     const struct options *options = config->options;
-    pthread_t thread;
     *out = NULL;
     if (*options->backup_dir == '\0') return NULL;
 
@@ -374,14 +356,13 @@ struct error *archiver_new(const struct archiver_config *config, struct archiver
     archiver->directory = arena_printf(archiver->arena, "%s", options->backup_dir);
     archiver->data_directory = arena_printf(archiver->arena, "%s", options->data_dir);
     archiver->wal_directory = arena_printf(archiver->arena, "%s", options->wal_dir);
-    archiver->memory_path =
+    archiver->series_file =
         arena_printf(archiver->arena, "%s/" MEMBER_ARCHIVE_SERIES_FILE, config->member_directory);
     metric_set(&archiver->health.fresh_at, clock_monotonic());
     archiver->seen_at = clock_monotonic();
     archiver->timer.run = watch_thread;
     pthread_mutex_init(&archiver->fresh_mutex, NULL);
-    pthread_mutex_init(&archiver->mutex, NULL);
-    pthread_cond_init(&archiver->has_changed, NULL);
+    worker_init(&archiver->worker, free_archiver, archiver);
     *out = archiver;
 
     if (prepared_command != NULL && ship_command_warning(prepared_command) != NULL)
@@ -390,15 +371,12 @@ struct error *archiver_new(const struct archiver_config *config, struct archiver
     if (prepared_command != NULL)
         TRY(shipper_new(prepared_command, archiver->directory, tell_shipping, archiver, &archiver->shipper));
     prepared_command = NULL;
-    archiver->has_ended = options->archive_retention == 0;
-    if (archiver->has_ended) return NULL;
+    if (options->archive_retention == 0) return NULL;
 
     archiver->archive = make_archive(archiver);
     revision_clock_listen(config->clock,
                           &(const struct revision_listener){row_changed, entry_applied, begins_at, archiver});
-    int failure = thread_start(&thread, "etcd-archive", run, archiver);
-    if (failure != 0) return error_system(failure, "start a thread");
-    pthread_detach(thread);
+    TRY(worker_start(&archiver->worker, "etcd-archive", run));
     loop_timer_set(config->loop, &archiver->timer, clock_monotonic());
     return NULL;
 }
@@ -407,19 +385,13 @@ void archiver_free(struct archiver *archiver)
 {
     if (archiver == NULL) return;
     loop_timer_clear(archiver->config.loop, &archiver->timer);
-    int64_t until = clock_monotonic() + STOP_WAIT;
-    pthread_mutex_lock(&archiver->mutex);
-    archiver->is_stopping = true;
-    pthread_cond_broadcast(&archiver->has_changed);
-    while (!archiver->has_ended && wait_until(archiver, until)) continue;
-    pthread_mutex_unlock(&archiver->mutex);
+    worker_stop(&archiver->worker);
+    worker_wait(&archiver->worker, STOP_WAIT);
     shipper_free(archiver->shipper);
-    pthread_mutex_lock(&archiver->mutex);
-    bool has_ended = archiver->has_ended;
+
+    worker_abandon(&archiver->worker);
     cancel_reading(archiver);
-    archiver->is_abandoned = true;
-    pthread_mutex_unlock(&archiver->mutex);
-    if (has_ended) free_archiver(archiver);
+    worker_release(&archiver->worker);
 }
 
 /* ---- metrics ---- */

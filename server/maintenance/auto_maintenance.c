@@ -25,7 +25,7 @@
 enum { ROOM_PERCENT = 90 /* percentage of the quota below which the alarm is disarmed */ };
 
 enum { FAILED, SUCCEEDED };
-enum { NOSPACE, CORRUPT }; /* rows of node_metrics.alarm_members */
+enum { NOSPACE }; /* the row of node_metrics.alarm_members */
 
 struct auto_maintenance {
     struct auto_maintenance_config config;
@@ -84,17 +84,6 @@ static uint64_t find_nospace(struct auto_maintenance *maintenance)
     return 0;
 }
 
-/* Whether a CORRUPT alarm names this member, or no member at all. Any thread may call this. */
-static bool is_corrupt(struct auto_maintenance *maintenance)
-{
-    int64_t count = metric_gauge_read(&maintenance->node->alarm_corrupt);
-    for (int64_t i = 0; i < count && i < NODE_ALARMS_SHOWN; i++) {
-        uint64_t id = metric_read(&maintenance->node->alarm_members[CORRUPT][i]);
-        if (id == maintenance->config.member_id || id == 0) return true;
-    }
-    return false;
-}
-
 static struct maintainer_view look(struct auto_maintenance *maintenance)
 {
     struct tm local;
@@ -112,7 +101,7 @@ static struct maintainer_view look(struct auto_maintenance *maintenance)
         .is_occupied = metric_gauge_read(&backend_metrics(maintenance->config.backend)->defragmenting) != 0,
         .is_behind = metric_gauge_read(&maintenance->node->published) == 0 ||
                      metric_gauge_read(&maintenance->node->applying_snapshot) != 0,
-        .is_corrupt = is_corrupt(maintenance),
+        .is_corrupt = archiver_is_member_corrupt(maintenance->node, maintenance->config.member_id),
         .backup_moved_at = atomic_load(&maintenance->backup_moved_at),
     };
 }
@@ -251,7 +240,8 @@ static bool backup_goes_on(void *context)
     struct auto_maintenance *maintenance = context;
     int64_t now = clock_monotonic();
     atomic_store(&maintenance->backup_moved_at, now);
-    return now < atomic_load(&maintenance->backs_up_until) && !is_corrupt(maintenance);
+    return now < atomic_load(&maintenance->backs_up_until) &&
+           !archiver_is_member_corrupt(maintenance->node, maintenance->config.member_id);
 }
 
 /* Runs on the backup's thread. */

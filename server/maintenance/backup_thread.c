@@ -4,12 +4,11 @@
 #include "base/arena.h"
 #include "base/background.h"
 #include "base/memory.h"
-#include "base/thread.h"
+#include "base/worker.h"
 #include "bolt/bolt.h"
 #include "net/loop.h"
 #include "server/maintenance/archiver.h"
 
-#include <pthread.h>
 #include <stdlib.h>
 #include <time.h>
 
@@ -23,20 +22,18 @@ struct backup_thread {
     struct backup_made made;
     struct retention_loss loss;
 
-    pthread_mutex_t mutex; /* guards the fields below; never held during I/O in the directory */
-    pthread_cond_t has_changed;
+    struct worker worker; /* its mutex guards the fields below */
     struct backend_reader reader;
-    bool is_reading, is_canceled, is_abandoned, has_ended;
+    bool is_reading, is_canceled;
 };
 
-static void free_thread(struct backup_thread *thread)
+static void free_thread(void *context)
 {
+    struct backup_thread *thread = context;
     error_free(thread->error);
     error_free(thread->made.cleanup_error);
     backup_origin_deinit(&thread->origin);
     arena_free(thread->arena);
-    pthread_cond_destroy(&thread->has_changed);
-    pthread_mutex_destroy(&thread->mutex);
     free(thread);
 }
 
@@ -51,9 +48,9 @@ static void end_reader(struct backup_thread *thread)
 static bool goes_on(void *context)
 {
     struct backup_thread *thread = context;
-    pthread_mutex_lock(&thread->mutex);
+    pthread_mutex_lock(&thread->worker.mutex);
     bool may = !thread->is_canceled && thread->config.goes_on(thread->config.context);
-    pthread_mutex_unlock(&thread->mutex);
+    pthread_mutex_unlock(&thread->worker.mutex);
     return may;
 }
 
@@ -61,16 +58,16 @@ static struct error *read_image(void *context, uint64_t offset, void *data, size
 {
     struct backup_thread *thread = context;
     size_t read;
-    pthread_mutex_lock(&thread->mutex);
+    pthread_mutex_lock(&thread->worker.mutex);
     bool may = thread->is_reading = !thread->is_canceled;
-    pthread_mutex_unlock(&thread->mutex);
+    pthread_mutex_unlock(&thread->worker.mutex);
     if (!may) return error_new(ERROR_CANCELED, "it was canceled");
     struct error *error = bolt_image_read(thread->reader.tx, offset, data, size, &read);
-    pthread_mutex_lock(&thread->mutex);
+    pthread_mutex_lock(&thread->worker.mutex);
     thread->is_reading = false;
     if (thread->is_canceled || offset + size == thread->size) end_reader(thread);
-    pthread_cond_signal(&thread->has_changed);
-    pthread_mutex_unlock(&thread->mutex);
+    pthread_cond_signal(&thread->worker.has_changed);
+    pthread_mutex_unlock(&thread->worker.mutex);
     return error;
 }
 
@@ -87,7 +84,7 @@ static struct error *make(struct backup_thread *thread)
     return full_backup_make(backup, &source, time(NULL), &thread->made, &thread->loss);
 }
 
-static void *run(void *context)
+static void run(void *context)
 {
     struct backup_thread *thread = context;
     const struct backup_thread_config *config = &thread->config;
@@ -97,15 +94,11 @@ static void *run(void *context)
         !archiver_is_same_disk(place->directory, config->wal_directory))
         place->reserve = 0;
     thread->error = thread->work(thread);
-    pthread_mutex_lock(&thread->mutex);
-    bool is_abandoned = thread->is_abandoned;
+
+    if (!worker_enter(&thread->worker)) return; /* backup_thread_abandon has ended the reader */
     end_reader(thread);
-    thread->has_ended = true;
-    if (!is_abandoned) config->ended(config->context);
-    pthread_cond_signal(&thread->has_changed);
-    pthread_mutex_unlock(&thread->mutex);
-    if (is_abandoned) free_thread(thread);
-    return NULL;
+    config->ended(config->context);
+    worker_leave(&thread->worker);
 }
 
 /* ---- functions for the owner's thread ---- */
@@ -119,23 +112,19 @@ static struct backup_thread *new_thread(const struct backup_thread_config *confi
     thread->config.data_directory = arena_printf(thread->arena, "%s", config->data_directory);
     thread->config.wal_directory = arena_printf(thread->arena, "%s", config->wal_directory);
     thread->config.member_directory = arena_printf(thread->arena, "%s", config->member_directory);
-    pthread_mutex_init(&thread->mutex, NULL);
-    pthread_cond_init(&thread->has_changed, NULL);
+    worker_init(&thread->worker, free_thread, thread);
     return thread;
 }
 
 /* Starts the thread, unless its preparation has ended with an error. */
 static struct error *start(struct backup_thread *thread, struct error *error, struct backup_thread **started)
 {
-    pthread_t id;
-    int failure = error == NULL ? thread_start(&id, "etcd-backup", run, thread) : 0;
-    if (failure != 0) error = error_system(failure, "start a thread");
+    if (error == NULL) error = worker_start(&thread->worker, "etcd-backup", run);
     if (error != NULL) {
         end_reader(thread);
-        free_thread(thread);
+        worker_release(&thread->worker);
         return error;
     }
-    pthread_detach(id);
     *started = thread;
     return NULL;
 }
@@ -166,45 +155,35 @@ struct error *backup_thread_make(const struct backup_thread_config *config, stru
 
 void backup_thread_cancel(struct backup_thread *thread)
 {
-    pthread_mutex_lock(&thread->mutex);
+    pthread_mutex_lock(&thread->worker.mutex);
     thread->is_canceled = true;
     end_reader(thread);
-    pthread_mutex_unlock(&thread->mutex);
+    pthread_mutex_unlock(&thread->worker.mutex);
 }
 
 bool backup_thread_wait(struct backup_thread *thread, int64_t timeout)
 {
-    int64_t end = clock_monotonic() + timeout;
-    const struct timespec until = {.tv_sec = end / SECOND, .tv_nsec = end % SECOND};
-    pthread_mutex_lock(&thread->mutex);
-    while (!thread->has_ended &&
-           pthread_cond_clockwait(&thread->has_changed, &thread->mutex, CLOCK_MONOTONIC, &until) == 0)
-        continue;
-    bool has_ended = thread->has_ended;
-    pthread_mutex_unlock(&thread->mutex);
-    return has_ended;
+    return worker_wait(&thread->worker, timeout);
 }
 
 struct error *backup_thread_finish(struct backup_thread *thread, struct backup_made *made,
                                    struct retention_loss *loss)
 {
-    pthread_mutex_lock(&thread->mutex); /* the thread may still hold the mutex */
+    pthread_mutex_lock(&thread->worker.mutex);
     struct error *error = thread->error;
     *made = thread->made;
     if (loss != NULL) *loss = thread->loss;
     thread->error = thread->made.cleanup_error = NULL;
-    pthread_mutex_unlock(&thread->mutex);
-    free_thread(thread);
+    pthread_mutex_unlock(&thread->worker.mutex);
+    worker_release(&thread->worker);
     return error;
 }
 
 void backup_thread_abandon(struct backup_thread *thread)
 {
     backup_thread_cancel(thread);
-    pthread_mutex_lock(&thread->mutex);
-    while (thread->is_reading) pthread_cond_wait(&thread->has_changed, &thread->mutex);
-    bool has_ended = thread->has_ended;
-    thread->is_abandoned = true;
-    pthread_mutex_unlock(&thread->mutex);
-    if (has_ended) free_thread(thread);
+    pthread_mutex_lock(&thread->worker.mutex);
+    while (thread->is_reading) pthread_cond_wait(&thread->worker.has_changed, &thread->worker.mutex);
+    pthread_mutex_unlock(&thread->worker.mutex);
+    worker_release(&thread->worker);
 }

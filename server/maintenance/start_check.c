@@ -4,15 +4,13 @@
 #include "base/container.h"
 #include "base/duration.h"
 #include "base/memory.h"
-#include "base/thread.h"
+#include "base/worker.h"
 #include "fs/output_file.h"
 #include "net/loop.h"
 #include "server/maintenance/earlier_data.h"
 
 #include <errno.h>
 #include <inttypes.h>
-#include <pthread.h>
-#include <stdatomic.h>
 #include <stdlib.h>
 #include <time.h>
 #include <unistd.h>
@@ -30,7 +28,7 @@ struct search {
     struct cluster_urls peer_urls;
     struct earlier_data_owner self;
     struct earlier_data found;
-    atomic_int users;
+    struct worker worker;
 };
 
 struct start_check {
@@ -64,11 +62,7 @@ static void take_member(void *context, struct bytes key, struct bytes value)
     struct cluster_member member = {0};
     (void)key;
 
-    struct error *error = cluster_member_parse(value, &member);
-    if (error != NULL) {
-        error_free(error);
-        return;
-    }
+    if (!call_succeeds(cluster_member_parse(value, &member))) return;
 
     bool is_self = member.id == scan->check->config.member->id;
     const char *name = is_self ? scan->check->config.options->name : member.name;
@@ -124,26 +118,19 @@ static struct error *check_members(struct start_check *check, const struct backe
 
 /* ---- started empty ---- */
 
-static void release_search(struct search *search)
+static void free_search(void *context)
 {
-    if (search == NULL || atomic_fetch_sub(&search->users, 1) > 1) return;
+    struct search *search = context;
     cluster_urls_deinit(&search->peer_urls);
     free(search->directory);
     free(search->name);
     free(search);
 }
 
-static void *run_search(void *context)
+static void run_search(void *context)
 {
     struct search *search = context;
     search->found = earlier_data_find(fs_real(), search->directory, &search->self);
-    release_search(search);
-    return NULL;
-}
-
-static bool has_ended(struct search *search)
-{
-    return atomic_load(&search->users) == 1;
 }
 
 static void begin_search(struct start_check *check)
@@ -155,20 +142,15 @@ static void begin_search(struct start_check *check)
     error_free(cluster_urls_parse(config->options->initial_advertise_peer_urls, &search->peer_urls));
     search->self = (struct earlier_data_owner){config->member->id, config->member->cluster_id, search->name,
                                                &search->peer_urls};
-    search->users = 2;
+    worker_init(&search->worker, free_search, search);
     check->state = FORMER_SEARCHING;
 
-    pthread_t thread;
-    if (thread_start(&thread, "etcd-search", run_search, search) == 0)
-        pthread_detach(thread);
-    else
-        run_search(search);
+    if (!call_succeeds(worker_start(&search->worker, "etcd-search", run_search))) run_search(search);
 
-    for (int64_t until = clock_monotonic() + SEARCH_WAIT; !has_ended(search) && clock_monotonic() < until;)
-        nanosleep(&(const struct timespec){.tv_nsec = MILLISECOND}, NULL);
-    /* Rely on the search alone only if it has ended by now. Later, it may find backups that this run has
+    /* Rely on the search alone only if it has ended in time. Later, it may find backups that this run has
      * written. */
-    check->is_alone = has_ended(search) && config->member->is_new && check->initial.count == 1;
+    check->is_alone =
+        worker_wait(&search->worker, SEARCH_WAIT) && config->member->is_new && check->initial.count == 1;
 }
 
 static void write_note(struct start_check *check)
@@ -262,7 +244,7 @@ static struct error *check_database(struct start_check *check)
 static void step(struct loop *loop, struct loop_timer *timer)
 {
     struct start_check *check = CONTAINER(timer, struct start_check, timer);
-    if (check->state == FORMER_SEARCHING && has_ended(check->search)) {
+    if (check->state == FORMER_SEARCHING && worker_wait(&check->search->worker, 0)) {
         check->former = check->search->found;
         check->state = check->former.revision <= 1 ? FORMER_NONE
                        : check->is_alone           ? FORMER_LOST
@@ -307,7 +289,7 @@ struct start_check *start_check_new(const struct start_check_config *config)
 void start_check_free(struct start_check *check)
 {
     loop_timer_clear(check->config.loop, &check->timer);
-    release_search(check->search);
+    if (check->search != NULL) worker_release(&check->search->worker);
     cluster_initial_deinit(&check->initial);
     free(check->note_path);
     free(check);

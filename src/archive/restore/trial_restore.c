@@ -3,37 +3,38 @@
 #include "archive/restore/restore.h"
 #include "base/background.h"
 #include "base/memory.h"
-#include "base/thread.h"
+#include "base/worker.h"
 #include "fs/space.h"
 #include "member/restore.h"
 
-#include <pthread.h>
-#include <stdatomic.h>
 #include <stdlib.h>
-
-enum { RUNNING, ENDED, ABANDONED };
 
 struct trial_restore {
     struct trial_restore_config config;
     struct arena *arena;
     struct error *result;
-    /* Both the thread and its owner may change the state. The second to do so frees the trial. */
-    atomic_int state;
+    struct worker worker;
 };
 
-static void free_trial(struct trial_restore *trial)
+static void free_trial(void *context)
 {
+    struct trial_restore *trial = context;
     error_free(trial->result);
     arena_free(trial->arena);
     free(trial);
 }
 
+static bool is_canceled(struct trial_restore *trial)
+{
+    return worker_sleep(&trial->worker, 0);
+}
+
 static bool goes_on(void *context, enum archive_step step, uint64_t done, uint64_t total)
 {
-    const struct trial_restore *trial = context;
+    struct trial_restore *trial = context;
     (void)step, (void)done, (void)total;
     return call_succeeds(space_require(trial->config.fs, trial->config.series, 0, trial->config.reserve)) &&
-           atomic_load(&trial->state) == RUNNING;
+           !is_canceled(trial);
 }
 
 static struct error *only_read(struct trial_restore *trial, const struct archive_place *place,
@@ -61,7 +62,7 @@ static struct error *prove(struct trial_restore *trial)
         error_free(fs_remove(config->fs, config->scratch));
     }
     if (config->scratch == NULL || error_is(error, ERROR_CANCELED) || error_is(error, ERROR_NO_SPACE)) {
-        if (atomic_load(&trial->state) != RUNNING) return error;
+        if (is_canceled(trial)) return error;
         error_free(error);
         error = only_read(trial, &restore.place, &restored);
     }
@@ -69,43 +70,39 @@ static struct error *prove(struct trial_restore *trial)
     return error != NULL || damage == NULL ? error : error_new(ERROR_CORRUPT, "%s", damage);
 }
 
-static void *run(void *context)
+static void run(void *context)
 {
     struct trial_restore *trial = context;
     background_thread();
     trial->result = prove(trial);
-    if (atomic_exchange(&trial->state, ENDED) == ABANDONED) free_trial(trial);
-    return NULL;
 }
 
 struct trial_restore *trial_restore_begin(const struct trial_restore_config *config)
 {
     struct trial_restore *trial = mem_zalloc(1, sizeof(*trial));
-    pthread_t thread;
     trial->config = *config;
     trial->arena = arena_new();
     trial->config.series = arena_printf(trial->arena, "%s", config->series);
     if (config->scratch != NULL) trial->config.scratch = arena_printf(trial->arena, "%s", config->scratch);
-    int failure = config->is_inline ? 0 : thread_start(&thread, "etcd-trial", run, trial);
-    if (!config->is_inline && failure == 0) {
-        pthread_detach(thread);
-        return trial;
-    }
-    trial->result = failure != 0 ? error_system(failure, "start a thread") : prove(trial);
-    atomic_store(&trial->state, ENDED);
+    worker_init(&trial->worker, free_trial, trial);
+
+    struct error *error = config->is_inline ? prove(trial) : worker_start(&trial->worker, "etcd-trial", run);
+    if (error != NULL) trial->result = error;
     return trial;
 }
 
 bool trial_restore_take_result(struct trial_restore *trial, struct error **result)
 {
-    if (atomic_load(&trial->state) != ENDED) return false;
+    if (!worker_wait(&trial->worker, 0)) return false;
     *result = trial->result;
     trial->result = NULL;
-    free_trial(trial);
+    worker_release(&trial->worker);
     return true;
 }
 
 void trial_restore_abandon(struct trial_restore *trial)
 {
-    if (trial != NULL && atomic_exchange(&trial->state, ABANDONED) == ENDED) free_trial(trial);
+    if (trial == NULL) return;
+    worker_stop(&trial->worker);
+    worker_release(&trial->worker);
 }

@@ -4,9 +4,9 @@
 #include "base/clock.h"
 #include "base/duration.h"
 #include "base/memory.h"
-#include "base/thread.h"
+#include "base/number.h"
+#include "base/worker.h"
 
-#include <pthread.h>
 #include <stdlib.h>
 #include <time.h>
 
@@ -24,26 +24,13 @@ struct shipper {
     struct folder_watch watch;
     bool has_noted_command;
 
-    pthread_mutex_t mutex; /* guards the fields below, and is held during `tell` */
-    pthread_cond_t has_changed;
-    bool is_stopping, is_abandoned, has_ended;
+    struct worker worker;
 };
 
-/* Requires the mutex. */
-static void wait_for(struct shipper *shipper, const bool *flag, int64_t longest)
+static void destroy(void *context)
 {
-    int64_t until = clock_read(CLOCK_MONOTONIC) + longest;
-    const struct timespec at = {.tv_sec = until / SECOND, .tv_nsec = until % SECOND};
-    while (!*flag &&
-           pthread_cond_clockwait(&shipper->has_changed, &shipper->mutex, CLOCK_MONOTONIC, &at) == 0)
-        continue;
-}
-
-static void destroy(struct shipper *shipper)
-{
+    struct shipper *shipper = context;
     ship_command_free(shipper->command);
-    pthread_cond_destroy(&shipper->has_changed);
-    pthread_mutex_destroy(&shipper->mutex);
     free(shipper->directory);
     free(shipper);
 }
@@ -57,13 +44,15 @@ static struct error *ship(void *context, const char *name, size_t waiting)
     return ship_command_run(shipper->command, name);
 }
 
-/* Updates the metrics, and reports when shipping fails or recovers. A successful round leaves nothing overdue. Requires
- * the mutex. */
+/* Updates the metrics, and reports when shipping fails or recovers. A successful round leaves nothing overdue. */
 static void end_round(struct shipper *shipper, const struct error *error)
 {
     bool had_failed = metric_gauge_read(&shipper->has_failed) != 0;
-    if (!shipper->is_abandoned && had_failed != (error != NULL))
+    if (had_failed != (error != NULL) && worker_enter(&shipper->worker)) {
         shipper->tell(shipper->context, error == NULL ? NULL : error->text);
+        worker_leave(&shipper->worker);
+    }
+
     metric_set(&shipper->has_failed, error != NULL);
     if (error == NULL) metric_set(&shipper->waiting, 0);
     if (error == NULL || metric_gauge_read(&shipper->waits_since) == 0)
@@ -91,61 +80,44 @@ static struct error *run_round(struct shipper *shipper, bool is_last)
                                                          clock_read(CLOCK_MONOTONIC)});
 }
 
-static void *run(void *context)
+static void run(void *context)
 {
     struct shipper *shipper = context;
-    pthread_mutex_lock(&shipper->mutex);
-    for (int64_t pause = 0; !shipper->has_ended;) {
-        wait_for(shipper, &shipper->is_stopping, pause);
-        bool is_last = shipper->is_stopping;
-        pthread_mutex_unlock(&shipper->mutex);
+    int64_t pause = 0;
+    for (bool is_last = false; !is_last;) {
+        is_last = worker_sleep(&shipper->worker, pause);
         struct error *error = run_round(shipper, is_last);
-        pthread_mutex_lock(&shipper->mutex);
         end_round(shipper, error);
-        pause = error == NULL || pause == 0 ? PAUSE_MIN : 2 * pause < PAUSE_MAX ? 2 * pause : PAUSE_MAX;
+        pause = error == NULL ? PAUSE_MIN : clamp_int64(2 * pause, PAUSE_MIN, PAUSE_MAX);
         error_free(error);
-        shipper->has_ended = is_last;
     }
-    bool is_abandoned = shipper->is_abandoned;
-    pthread_cond_broadcast(&shipper->has_changed);
-    pthread_mutex_unlock(&shipper->mutex);
-    if (is_abandoned) destroy(shipper);
-    return NULL;
 }
 
 struct error *shipper_new(struct ship_command *command, const char *directory, shipper_tell *tell,
                           void *context, struct shipper **out)
 {
     struct shipper *shipper = mem_zalloc(1, sizeof(*shipper));
-    pthread_t thread;
     shipper->command = command;
     shipper->directory = mem_strdup(directory);
     shipper->tell = tell;
     shipper->context = context;
-    pthread_mutex_init(&shipper->mutex, NULL);
-    pthread_cond_init(&shipper->has_changed, NULL);
-    int failure = thread_start(&thread, "etcd-ship", run, shipper);
-    if (failure != 0) {
-        destroy(shipper);
-        return error_system(failure, "start a thread");
-    }
-    pthread_detach(thread);
-    *out = shipper;
-    return NULL;
+    worker_init(&shipper->worker, destroy, shipper);
+
+    struct error *error = worker_start(&shipper->worker, "etcd-ship", run);
+    if (error != NULL) worker_release(&shipper->worker);
+    *out = error == NULL ? shipper : NULL;
+    return error;
 }
 
 void shipper_free(struct shipper *shipper)
 {
     if (shipper == NULL) return;
-    pthread_mutex_lock(&shipper->mutex);
-    shipper->is_stopping = true;
-    pthread_cond_broadcast(&shipper->has_changed);
-    wait_for(shipper, &shipper->has_ended, STOP_WAIT);
-    bool has_ended = shipper->has_ended;
-    shipper->is_abandoned = true;
+    worker_stop(&shipper->worker);
+    worker_wait(&shipper->worker, STOP_WAIT);
+
+    worker_abandon(&shipper->worker); /* a command that is killed now is not reported as a failure */
     ship_command_stop(shipper->command);
-    pthread_mutex_unlock(&shipper->mutex);
-    if (has_ended) destroy(shipper);
+    worker_release(&shipper->worker);
 }
 
 void shipper_write_metrics(struct shipper *shipper, struct metrics_writer *writer)
