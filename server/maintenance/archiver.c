@@ -353,9 +353,9 @@ struct error *archiver_new(const struct archiver_config *config, struct archiver
     struct archiver *archiver = mem_zalloc(1, sizeof(*archiver));
     archiver->config = *config;
     archiver->arena = arena_new();
-    archiver->directory = arena_printf(archiver->arena, "%s", options->backup_dir);
-    archiver->data_directory = arena_printf(archiver->arena, "%s", options->data_dir);
-    archiver->wal_directory = arena_printf(archiver->arena, "%s", options->wal_dir);
+    archiver->directory = arena_strdup(archiver->arena, options->backup_dir);
+    archiver->data_directory = arena_strdup(archiver->arena, options->data_dir);
+    archiver->wal_directory = arena_strdup(archiver->arena, options->wal_dir);
     archiver->series_file =
         arena_printf(archiver->arena, "%s/" MEMBER_ARCHIVE_SERIES_FILE, config->member_directory);
     metric_set(&archiver->health.fresh_at, clock_monotonic());

@@ -108,10 +108,10 @@ static struct backup_thread *new_thread(const struct backup_thread_config *confi
     struct backup_thread *thread = mem_zalloc(1, sizeof(*thread));
     thread->config = *config;
     thread->arena = arena_new();
-    thread->config.backup.place.directory = arena_printf(thread->arena, "%s", config->backup.place.directory);
-    thread->config.data_directory = arena_printf(thread->arena, "%s", config->data_directory);
-    thread->config.wal_directory = arena_printf(thread->arena, "%s", config->wal_directory);
-    thread->config.member_directory = arena_printf(thread->arena, "%s", config->member_directory);
+    thread->config.backup.place.directory = arena_strdup(thread->arena, config->backup.place.directory);
+    thread->config.data_directory = arena_strdup(thread->arena, config->data_directory);
+    thread->config.wal_directory = arena_strdup(thread->arena, config->wal_directory);
+    thread->config.member_directory = arena_strdup(thread->arena, config->member_directory);
     worker_init(&thread->worker, free_thread, thread);
     return thread;
 }
@@ -133,7 +133,7 @@ struct error *backup_thread_look(const struct backup_thread_config *config, stru
 {
     struct backup_thread *thread = new_thread(config);
     struct error *error = backend_read_begin(config->backend, &thread->reader);
-    if (error == NULL) error = backup_origin_read(thread->reader.tx, &thread->origin);
+    if (error == NULL) error = backup_origin_read(&thread->reader, &thread->origin);
     end_reader(thread);
     thread->work = look;
     return start(thread, error, started);
@@ -146,8 +146,7 @@ struct error *backup_thread_make(const struct backup_thread_config *config, stru
     if (error == NULL) thread->size = bolt_size(thread->reader.tx);
 
     struct changes_mark mark = {0};
-    int64_t compacted;
-    if (error == NULL) error = rows_read_mark(&thread->reader, &mark, &compacted);
+    if (error == NULL) error = rows_read_mark(&thread->reader, &mark, NULL);
     thread->config.backup.position = mark.position;
     thread->work = make;
     return start(thread, error, started);

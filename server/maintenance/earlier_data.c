@@ -14,24 +14,21 @@ static void take_member(void *context, struct bytes key, struct bytes value)
     struct cluster_member member = {0};
     (void)key;
 
-    struct error *error = cluster_member_parse(value, &member);
-    if (error == NULL) {
-        search->is_found |= strcmp(member.name, search->self->name) == 0 &&
-                            cluster_urls_equal(&member.peer_urls, search->self->peer_urls);
-        cluster_member_deinit(&member);
-    }
-    error_free(error);
+    if (!call_succeeds(cluster_member_parse(value, &member))) return;
+    search->is_found |= strcmp(member.name, search->self->name) == 0 &&
+                        cluster_urls_equal(&member.peer_urls, search->self->peer_urls);
+    cluster_member_deinit(&member);
 }
 
 static struct error *search_members(const struct backend_reader *reader, void *search)
 {
-    return rows_visit(reader, BUCKET_MEMBERS, take_member, search);
+    return buckets_visit(reader, BUCKET_MEMBERS, take_member, search);
 }
 
 static bool lists_self(struct fs *fs, const char *snapshot, const struct earlier_data_owner *self)
 {
     struct search search = {self, backup_has_member(fs, snapshot, self->member)};
-    error_free(rows_read_file(fs, snapshot, search_members, &search));
+    error_free(buckets_read_file(fs, snapshot, search_members, &search));
     return search.is_found;
 }
 
@@ -48,7 +45,7 @@ struct earlier_data earlier_data_find(struct fs *fs, const char *directory,
     struct earlier_data data = {0};
     struct arena *arena = arena_new();
     struct archive_series *all;
-    char **names;
+    struct fs_listing backups;
     size_t count;
 
     error_free(series_list(fs, directory, arena, &all, &count));
@@ -61,17 +58,15 @@ struct earlier_data earlier_data_find(struct fs *fs, const char *directory,
         take_state(&data, &end);
     }
 
-    error_free(fs_list(fs, directory, &names, &count));
-    for (size_t i = 0; i < count; i++) {
-        const char *path = arena_printf(arena, "%s/%s", directory, names[i]);
+    error_free(backup_list(fs, directory, arena, &backups));
+    for (size_t i = 0; i < backups.count; i++) {
         struct changes_mark mark = {0};
-        if (backup_time(names[i]) == 0 || !lists_self(fs, path, self)) continue;
-        error_free(rows_read_file_mark(fs, path, &mark));
+        if (!lists_self(fs, backups.paths[i], self)) continue;
+        error_free(rows_read_file_mark(fs, backups.paths[i], &mark));
         take_state(&data, &mark);
-        data.last_backup = backup_time(names[i]);
+        data.last_backup = backup_time(backups.names[i]);
     }
 
-    fs_names_free(names, count);
     arena_free(arena);
     return data;
 }

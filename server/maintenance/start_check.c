@@ -85,8 +85,8 @@ static struct error *list_missing(const struct start_check *check, const struct 
                                   struct buf *names)
 {
     struct member_scan scan = {check, .is_present = mem_zalloc(check->initial.count, sizeof(bool))};
-    struct error *error = rows_visit(reader, BUCKET_MEMBERS, take_member, &scan);
-    if (error == NULL) error = rows_visit(reader, BUCKET_MEMBERS_REMOVED, take_removed, &scan);
+    struct error *error = buckets_visit(reader, BUCKET_MEMBERS, take_member, &scan);
+    if (error == NULL) error = buckets_visit(reader, BUCKET_MEMBERS_REMOVED, take_removed, &scan);
 
     for (size_t i = 0; error == NULL && scan.has_self && !scan.has_removed && i < check->initial.count; i++)
         if (!scan.is_present[i])

@@ -1,6 +1,6 @@
 #include "shell/offline/etcdutl_archive.h"
 
-#include "archive/restore/inventory.h"
+#include "archive/format/named_point.h"
 #include "archive/restore/restore_checked.h"
 #include "archive/restore/verify.h"
 #include "base/duration.h"
@@ -77,15 +77,6 @@ struct steps {
     bool has_begun;
 };
 
-/* Turns progress on unless --progress was given. etcd lacks these commands, so no script expects its output
- * from them. */
-static struct steps steps_of(struct shell *shell, const struct invocation *line)
-{
-    struct flag_value *flag = flag_find(&line->flags, "progress");
-    if (!flag->changed) flag->boolean = true;
-    return (struct steps){.shell = shell, .line = line};
-}
-
 static void end_steps(struct steps *steps)
 {
     if (steps->has_begun) progress_end(&steps->progress);
@@ -122,6 +113,19 @@ struct restoring {
     char *scratch;     /* a temporary folder, or NULL */
 };
 
+/* Also turns progress on, unless --progress was given. etcd lacks these commands, so no script expects its output
+ * from them. */
+static void restoring_init(struct restoring *restoring, struct shell *shell, const struct invocation *line,
+                           struct archive_place place, unsigned accepted)
+{
+    struct flag_value *flag = flag_find(&line->flags, "progress");
+    if (!flag->changed) flag->boolean = true;
+
+    *restoring = (struct restoring){.restore = {place, .progress = {show_step, &restoring->steps}},
+                                    .steps = {.shell = shell, .line = line},
+                                    .accepted = accepted};
+}
+
 int etcdutl_read_target(struct shell *shell, const struct invocation *line, struct archive_target *target)
 {
     const char *point = flag_string(&line->flags, "point");
@@ -149,10 +153,7 @@ int etcdutl_read_target(struct shell *shell, const struct invocation *line, stru
 static int begin_restoring(struct shell *shell, const struct invocation *line, size_t first_word,
                            struct restoring *restoring)
 {
-    *restoring = (struct restoring){.restore.place = etcdutl_place(shell, line, first_word),
-                                    .steps = steps_of(shell, line)};
-    restoring->restore.progress = (struct archive_progress){show_step, &restoring->steps};
-    restoring->accepted = ACCEPTED_FOR_SCRIPTS;
+    restoring_init(restoring, shell, line, etcdutl_place(shell, line, first_word), ACCEPTED_FOR_SCRIPTS);
     if (restoring->restore.place.count == 0)
         return shell_fail(shell, SHELL_BAD_ARGUMENTS, "--from needs a directory");
     return flag_find(&line->flags, "point") == NULL
@@ -204,9 +205,10 @@ struct error *etcdutl_make_database(struct shell *shell, const struct invocation
                                     struct archive_target target, const char *path,
                                     struct archive_restored *restored)
 {
-    struct restoring restoring = {.restore = {etcdutl_place(shell, line, 0), .target = target},
-                                  .steps = steps_of(shell, line)};
-    restoring.restore.progress = (struct archive_progress){show_step, &restoring.steps};
+    struct restoring restoring;
+    restoring_init(&restoring, shell, line, etcdutl_place(shell, line, 0), 0);
+    restoring.restore.target = target;
+
     struct error *error =
         etcdutl_names_archive(line) ? make_database(&restoring, path) : copy_snapshot(&restoring, path);
     *restored = restoring.restored;
@@ -332,14 +334,7 @@ static void wait_for_writer(struct shell *shell, const struct archive_place *pla
 {
     int64_t start = clock_wall(), until = clock_monotonic() + CATCH_UP_MAX;
     for (bool waits = true; waits;) {
-        struct arena *arena = arena_new();
-        struct inventory inventory;
-        int64_t newest = 0;
-        struct error *error = inventory_read(place, arena, &inventory);
-        for (size_t i = 0; error == NULL && i < inventory.count; i++)
-            if (inventory.ends[i].time > newest) newest = inventory.ends[i].time;
-        error_free(error);
-        arena_free(arena);
+        int64_t newest = archive_measure(place).time;
         waits = newest < start && newest > start - CATCH_UP_MAX && clock_monotonic() < until &&
                 shell_sleep(shell, SECOND / 5);
     }
@@ -616,13 +611,11 @@ static struct verdict judge(struct restoring *restoring, int64_t age_max)
 
 static int verify_place(struct shell *shell, const struct invocation *line, const struct archive_place *place)
 {
-    struct restoring restoring = {.restore.place = *place,
-                                  .steps = steps_of(shell, line),
-                                  .accepted = ACCEPTED_FOR_SCRIPTS};
+    struct restoring restoring;
+    restoring_init(&restoring, shell, line, *place, ACCEPTED_FOR_SCRIPTS);
     if (flag_bool(&line->flags, "accept-doubts")) restoring.accepted |= ARCHIVE_DOUBT_RIVAL;
     struct archive_report report;
     struct verdict verdict = {0};
-    restoring.restore.progress = (struct archive_progress){show_step, &restoring.steps};
 
     bool has_age = flag_changed(&line->flags, "max-age");
     bool has_trial = has_age || flag_changed(&line->flags, "fetch-command") || has_rivals(&restoring);

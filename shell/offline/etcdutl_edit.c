@@ -15,13 +15,12 @@ static const struct flag directory_flags[] = {
 
 typedef struct error *edit_function(struct edit *edit, void *context);
 
-static struct error *give_back(struct shell *shell, const struct member_options *options)
+static struct error *give_back(const struct member_options *options)
 {
     struct datadir directory;
     datadir_init(&directory, options->data_directory, options->wal_directory);
-    const char *database = arena_printf(shell->arena, "%s", directory.database);
-    struct error *error = etcdutl_give_to_owner(directory.member, database);
-    if (error == NULL) error = etcdutl_give_to_owner(directory.wal, database);
+    struct error *error = etcdutl_give_to_owner(directory.member, directory.database);
+    if (error == NULL) error = etcdutl_give_to_owner(directory.wal, directory.database);
     datadir_deinit(&directory);
     return error;
 }
@@ -42,7 +41,7 @@ static int run_edit(struct shell *shell, const struct invocation *line, edit_fun
     while (etcdutl_wait_for_lock(&patience, &error));
     if (rescue_may_help(error)) error = rescue_advise(&options, error);
     if (error == NULL) error = edit_close(&edit, change(&edit, context));
-    if (error == NULL) error = give_back(shell, &options);
+    if (error == NULL) error = give_back(&options);
     return error == NULL ? SHELL_OK : etcdutl_fail(shell, SHELL_FAILED, error);
 }
 

@@ -169,7 +169,7 @@ static struct error *try_rescue(const struct examination *examination, struct re
     if (error != NULL && error->system != 0)
         return error_wrap(error, "the trial rescue failed (set TMPDIR to choose its directory)");
     if (error != NULL && !error_is(error, ERROR_NOT_FOUND)) return error;
-    if (error != NULL) finding->failure = arena_printf(arena, "%s", error->text);
+    if (error != NULL) finding->failure = arena_strdup(arena, error->text);
     error_free(error);
     /* A member that waits to be healed has nothing to rescue, and needs nothing to start. */
     bool needs_data = count > 1 || !sources[0]->must_heal;
@@ -660,7 +660,7 @@ static void plan_member(struct rescuing *rescuing, struct arena *arena)
         .name = name,
         .data_directory = flag_string(flags, "output"),
         .wal_directory = flag_string(flags, "output-wal-dir"),
-        .initial_cluster = arena_string(arena, buf_bytes(&members)),
+        .initial_cluster = arena_take_text(arena, &members),
         .initial_cluster_token =
             arena_printf(arena, "rescued-%" PRIx64 "-%" PRId64, first->log.cluster_id, client_now()),
         .initial_advertise_peer_urls = urls,
@@ -668,7 +668,6 @@ static void plan_member(struct rescuing *rescuing, struct arena *arena)
         .logger = &log_discard,
         .sha1 = etcdutl_sha1,
     };
-    buf_deinit(&members);
 }
 
 static void describe_rescue(struct buf *out, const struct rescuing *rescuing, size_t most)

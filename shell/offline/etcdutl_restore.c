@@ -64,9 +64,7 @@ static const char *urls_of(const struct job *job, const struct cluster_initial_m
 {
     struct buf urls = {0};
     cluster_urls_join(&urls, &member->peer_urls);
-    const char *text = TEXT("%s", buf_string(&urls));
-    buf_deinit(&urls);
-    return text;
+    return arena_take_text(job->shell->arena, &urls);
 }
 
 /* ---- the plan ---- */

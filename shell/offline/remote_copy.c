@@ -71,16 +71,13 @@ static void find_directories(struct copy *copy, const char *path, unsigned depth
         !S_ISDIR(status.st_mode))
         return;
 
-    char **names;
-    size_t count;
+    struct fs_listing files;
     bool is_found = has_series(path, copy->arena);
-    error_free(fs_list(fs_real(), path, &names, &count));
-    for (size_t i = 0; i < count; i++) is_found = is_found || backup_time(names[i]) != 0;
+    error_free(fs_list_in(fs_real(), path, copy->arena, &files));
+    for (size_t i = 0; i < files.count; i++) is_found = is_found || backup_time(files.names[i]) != 0;
 
     if (is_found) copy->directories[copy->count++] = path;
-    for (size_t i = 0; i < count && !is_found; i++)
-        find_directories(copy, arena_printf(copy->arena, "%s/%s", path, names[i]), depth + 1);
-    fs_names_free(names, count);
+    for (size_t i = 0; i < files.count && !is_found; i++) find_directories(copy, files.paths[i], depth + 1);
 }
 
 /* ---- comparing with the original ---- */
@@ -102,19 +99,17 @@ static bool is_copied(const struct copy *copy, const char *name)
 static bool shares_files(const struct copy *copy, const char *original)
 {
     struct archive_series *all;
-    char **names;
+    struct fs_listing backups;
     size_t count;
-    bool shares = false;
     error_free(series_list(fs_real(), original, copy->arena, &all, &count));
     for (size_t i = 0; i < count; i++)
-        shares =
-            shares || is_copied(copy, arena_printf(copy->arena, SERIES_FOLDER "/%s", basename(all[i].path)));
+        if (is_copied(copy, arena_printf(copy->arena, SERIES_FOLDER "/%s", basename(all[i].path))))
+            return true;
 
-    error_free(fs_list(fs_real(), original, &names, &count));
-    for (size_t i = 0; i < count; i++)
-        shares = shares || (backup_time(names[i]) != 0 && is_copied(copy, names[i]));
-    fs_names_free(names, count);
-    return shares;
+    error_free(backup_list(fs_real(), original, copy->arena, &backups));
+    for (size_t i = 0; i < backups.count; i++)
+        if (is_copied(copy, backups.names[i])) return true;
+    return false;
 }
 
 /* Checks that the copy has every shipped file. A test restore alone would also pass on one old backup, or on another

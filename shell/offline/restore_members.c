@@ -65,9 +65,7 @@ struct error *restore_members_read(const char *database, struct arena *arena, st
 static struct cluster_initial parsed(const char *list)
 {
     struct cluster_initial members = {0};
-    struct error *error = cluster_initial_parse(list, &members);
-    if (error == NULL) return members;
-    error_free(error);
+    if (call_succeeds(cluster_initial_parse(list, &members))) return members;
     cluster_initial_deinit(&members);
     return (struct cluster_initial){0};
 }

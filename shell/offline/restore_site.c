@@ -1,7 +1,9 @@
 #include "shell/offline/restore_site.h"
 
 #include "archive/format/rows.h"
+#include "base/cstring.h"
 #include "base/shell_word.h"
+#include "fs/files.h"
 #include "shell/offline/etcdutl.h"
 #include "tools/host/installer.h"
 
@@ -44,9 +46,7 @@ static const char *quoted(const struct restore_site *site, const char *word)
 {
     struct buf text = {0};
     shell_word_append(&text, word);
-    const char *copy = TEXT("%s", buf_string(&text));
-    buf_deinit(&text);
-    return copy;
+    return arena_take_text(site->arena, &text);
 }
 
 /* ---- the member's settings ---- */
@@ -164,20 +164,11 @@ static struct changes_position read_position(const char *data, struct restore_ma
  * here, as in another container. */
 static bool is_locked(const char *database)
 {
-    struct fs_file *file = NULL;
-    struct error *error = fs_open(fs_real(), database, FS_READ, &file);
-    if (error == NULL) {
-        error = fs_file_lock(file, FS_LOCK_SHARED);
-        error_free(fs_file_close(file));
-    }
-    bool is_held = error_is(error, ERROR_LOCKED);
-    error_free(error);
+    struct fs_file *file;
+    if (!call_succeeds(fs_open(fs_real(), database, FS_READ, &file))) return false;
+    bool is_held = !fs_file_try_lock(file, FS_LOCK_SHARED);
+    error_free(fs_file_close(file));
     return is_held;
-}
-
-static bool is_aside(const char *name)
-{
-    return bytes_starts_with(bytes_from_string(name), BYTES_LITERAL(ASIDE));
 }
 
 static void read_files(struct restore_site *site)
@@ -189,17 +180,13 @@ static void read_files(struct restore_site *site)
     site->revision = site->current = position.revision;
     site->is_unused = position.index > 0 && position.index == site->members.count;
 
-    char **names = NULL;
-    size_t count = 0;
-    error_free(fs_list(fs_real(), site->data, &names, &count));
-    for (size_t i = 0; i < count; i++) {
-        int64_t revision =
-            is_aside(names[i])
-                ? read_position(TEXT("%s/%s", site->data, names[i]), &(struct restore_marker){0}).revision
-                : 0;
+    struct fs_listing files;
+    error_free(fs_list_in(fs_real(), site->data, site->arena, &files));
+    for (size_t i = 0; i < files.count; i++) {
+        if (!string_starts_with(files.names[i], ASIDE)) continue;
+        int64_t revision = read_position(files.paths[i], &(struct restore_marker){0}).revision;
         if (revision > site->revision) site->revision = revision;
     }
-    fs_names_free(names, count);
 }
 
 static struct error *find_in_host(struct restore_site *site, const struct host *host)
@@ -357,20 +344,16 @@ static struct error *give_away(const struct restore_site *site, const char *fold
 static struct error *move_files(const struct restore_site *site, const char *pattern, const char *from,
                                 const char *to)
 {
-    char **names;
-    size_t count;
-    struct error *error = NULL;
-    TRY(fs_list(fs_real(), from, &names, &count));
-    for (size_t i = 0; i < count && error == NULL; i++) {
-        if (fnmatch(pattern, names[i], 0) != 0) continue;
-        error = datadir_make_folder(fs_real(), to);
-        if (error == NULL)
-            error = fs_rename(fs_real(), TEXT("%s/%s", from, names[i]), TEXT("%s/%s", to, names[i]));
+    struct fs_listing files;
+    TRY(fs_list_in(fs_real(), from, site->arena, &files));
+    for (size_t i = 0; i < files.count; i++) {
+        if (fnmatch(pattern, files.names[i], 0) != 0) continue;
+        TRY(datadir_make_folder(fs_real(), to));
+        TRY(fs_rename(fs_real(), files.paths[i], TEXT("%s/%s", to, files.names[i])));
     }
-    fs_names_free(names, count);
 
-    if (error == NULL && exists(to)) error = fs_sync_directory(fs_real(), to);
-    return error != NULL ? error : fs_sync_directory(fs_real(), from);
+    if (exists(to)) TRY(fs_sync_directory(fs_real(), to));
+    return fs_sync_directory(fs_real(), from);
 }
 
 static struct error *record(const struct restore_site *site, int64_t revision,

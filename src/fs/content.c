@@ -24,11 +24,9 @@ static void copy_readable(struct fs_content *content, size_t size)
     uint8_t *copy = mem_zalloc(size, 1);
     for (size_t offset = 0; offset < size; offset += BLOCK_SIZE) {
         size_t read = 0, wanted = size - offset < BLOCK_SIZE ? size - offset : BLOCK_SIZE;
-        struct error *error = fs_file_pread(content->file, copy + offset, wanted, offset, &read);
-        if (error == NULL) continue;
+        if (call_succeeds(fs_file_pread(content->file, copy + offset, wanted, offset, &read))) continue;
         memset(copy + offset, 0, wanted);
         content->unreadable += wanted;
-        error_free(error);
     }
     content->bytes = bytes_of(copy, size);
 }

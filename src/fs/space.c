@@ -6,10 +6,8 @@
 struct error *space_require(struct fs *fs, const char *directory, uint64_t size, uint64_t reserve)
 {
     uint64_t available;
-    struct error *error = fs_space(fs, directory, &available);
-    bool may_fit = error != NULL || (available >= size && available - size >= reserve);
-    error_free(error);
-    if (may_fit) return NULL;
+    if (!call_succeeds(fs_space(fs, directory, &available))) return NULL;
+    if (available >= size && available - size >= reserve) return NULL;
 
     struct buf text = {0};
     text_humanize_bytes(&text, available);
@@ -19,8 +17,9 @@ struct error *space_require(struct fs *fs, const char *directory, uint64_t size,
         buf_append_string(&text, " and a reserve of ");
         text_humanize_bytes(&text, reserve);
     }
-    error = error_new(ERROR_NO_SPACE, "no space left on device for %s: %s; remove files or enlarge the disk",
-                      directory, buf_string(&text));
+    struct error *error =
+        error_new(ERROR_NO_SPACE, "no space left on device for %s: %s; remove files or enlarge the disk",
+                  directory, buf_string(&text));
     buf_deinit(&text);
     return error;
 }

@@ -1,11 +1,14 @@
 #include "member/backup.h"
 
 #include "backend/backend.h"
+#include "base/cstring.h"
 #include "base/error_combine.h"
 #include "base/iso_time.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "bolt/bolt.h"
 #include "fs/space.h"
+#include "member/buckets.h"
 #include "member/datadir.h"
 #include "mvcc/revision.h"
 
@@ -47,6 +50,20 @@ static bool is_backup(const char *name)
     return backup_time(name) > 0;
 }
 
+struct error *backup_list(struct fs *fs, const char *directory, struct arena *arena,
+                          struct fs_listing *backups)
+{
+    size_t count = 0;
+    TRY(fs_list_in(fs, directory, arena, backups));
+    for (size_t i = 0; i < backups->count; i++) {
+        if (!is_backup(backups->names[i])) continue;
+        backups->names[count] = backups->names[i];
+        backups->paths[count++] = backups->paths[i];
+    }
+    backups->count = count;
+    return NULL;
+}
+
 static bool is_part(const char *name)
 {
     const char *rest = NULL;
@@ -55,55 +72,38 @@ static bool is_part(const char *name)
 
 /* ---- origins ---- */
 
-static struct error *open_bucket(const struct bolt_tx *tx, enum backend_bucket name,
-                                 struct bolt_bucket *bucket)
+static void add_member(void *members, struct bytes id, struct bytes value)
 {
-    bool found;
-    TRY(bolt_bucket(tx, bytes_from_string(backend_bucket_name(name)), bucket, &found));
-    return found ? NULL : error_new(ERROR_CORRUPT, "the bucket %s is missing", backend_bucket_name(name));
-}
-
-static struct error *read_members(const struct bolt_tx *tx, enum backend_bucket name, struct buf *members)
-{
-    struct bolt_bucket bucket;
-    struct bolt_cursor cursor;
-    TRY(open_bucket(tx, name, &bucket));
-    bolt_cursor_init(&cursor, &bucket);
-    TRY(bolt_cursor_first(&cursor));
-    while (cursor.valid) {
-        buf_printf(members, "\n%.*s\n", (int)cursor.key.size, (const char *)cursor.key.data);
-        TRY(bolt_cursor_next(&cursor));
-    }
-    return NULL;
+    (void)value;
+    buf_printf(members, "\n%.*s\n", (int)id.size, (const char *)id.data);
 }
 
 /* Reads the database's revision: that of the last row, or the compacted revision if it is higher. */
-static struct error *read_revision(const struct bolt_tx *tx, int64_t *revision)
+static struct error *read_revision(const struct backend_reader *reader, int64_t *revision)
 {
     struct mvcc_revision last = {0}, compacted = {0};
     struct bolt_bucket bucket;
     struct bolt_cursor cursor;
     struct bytes value;
     bool found;
-    TRY(open_bucket(tx, BUCKET_KEY, &bucket));
+    TRY(buckets_open(reader, BUCKET_KEY, &bucket));
     bolt_cursor_init(&cursor, &bucket);
     TRY(bolt_cursor_last(&cursor));
     if (cursor.valid) mvcc_row_key_parse(cursor.key, &last, NULL);
-    TRY(open_bucket(tx, BUCKET_META, &bucket));
+    TRY(buckets_open(reader, BUCKET_META, &bucket));
     TRY(bolt_get(&bucket, MVCC_META_SCHEDULED, &value, &found));
     if (found) mvcc_row_key_parse(value, &compacted, NULL);
     *revision = last.main > compacted.main ? last.main : compacted.main;
     return NULL;
 }
 
-struct error *backup_origin_read(const struct bolt_tx *tx, struct backup_origin *origin)
+struct error *backup_origin_read(const struct backend_reader *reader, struct backup_origin *origin)
 {
     *origin = (struct backup_origin){0};
-    TRY(read_members(tx, BUCKET_MEMBERS, &origin->members));
-    TRY(read_members(tx, BUCKET_MEMBERS_REMOVED, &origin->members));
-    const struct backend_reader reader = {.tx = (struct bolt_tx *)(uintptr_t)tx};
-    TRY(backend_reader_index(&reader, &origin->index));
-    return read_revision(tx, &origin->revision);
+    TRY(buckets_visit(reader, BUCKET_MEMBERS, add_member, &origin->members));
+    TRY(buckets_visit(reader, BUCKET_MEMBERS_REMOVED, add_member, &origin->members));
+    TRY(backend_reader_index(reader, &origin->index));
+    return read_revision(reader, &origin->revision);
 }
 
 void backup_origin_deinit(struct backup_origin *origin)
@@ -112,21 +112,9 @@ void backup_origin_deinit(struct backup_origin *origin)
 }
 
 /* Reads the members, revision and index of a backup. This touches only a few pages. */
-static struct error *origin_of_file(const struct backup_place *place, const char *name,
-                                    struct backup_origin *origin)
+static struct error *read_origin(const struct backend_reader *reader, void *origin)
 {
-    const struct bolt_options options = {.read_only = true};
-    char *path = mem_printf("%s/%s", place->directory, name);
-    struct bolt *bolt = NULL;
-    struct bolt_tx *tx = NULL;
-    *origin = (struct backup_origin){0};
-    struct error *error = bolt_open(place->fs, path, &options, &bolt);
-    if (error == NULL) error = bolt_begin_read(bolt, &tx);
-    if (error == NULL) error = backup_origin_read(tx, origin);
-    bolt_end_read(tx);
-    error_free(bolt_close(bolt));
-    free(path);
-    return error;
+    return backup_origin_read(reader, origin);
 }
 
 static bool have_common_member(const struct buf *one, const struct buf *other)
@@ -141,39 +129,39 @@ static bool have_common_member(const struct buf *one, const struct buf *other)
     return false;
 }
 
+static bool lists_member(const struct backup_origin *origin, uint64_t id)
+{
+    char line[32];
+    snprintf(line, sizeof(line), "\n%llx\n", (unsigned long long)id);
+    return bytes_contains(buf_bytes(&origin->members), line);
+}
+
 bool backup_has_member(struct fs *fs, const char *path, uint64_t id)
 {
-    char *directory = fs_parent(path);
-    struct backup_origin origin;
-    struct buf member = {0};
-    error_free(origin_of_file(&(const struct backup_place){fs, .directory = directory},
-                              strrchr(path, '/') + 1, &origin));
-    buf_printf(&member, "\n%llx\n", (unsigned long long)id);
-    bool has_it = have_common_member(&member, &origin.members);
-    buf_deinit(&member);
+    struct backup_origin origin = {0};
+    error_free(buckets_read_file(fs, path, read_origin, &origin));
+    bool is_listed = lists_member(&origin, id);
     backup_origin_deinit(&origin);
-    free(directory);
-    return has_it;
+    return is_listed;
 }
 
 /* Adds the member in the backup's .heir file to its members, so that the restored cluster treats it as its own. */
-static void add_heir(const struct backup_place *place, const char *name, struct backup_origin *origin)
+static void add_heir(struct fs *fs, const char *backup, struct backup_origin *origin)
 {
-    char *path = mem_printf("%s/%s" HEIR, place->directory, name);
+    char *path = mem_printf("%s" HEIR, backup);
     struct buf heir = {0};
-    error_free(fs_read_file(place->fs, path, HEIR_SIZE_MAX, &heir));
+    error_free(fs_read_file(fs, path, HEIR_SIZE_MAX, &heir));
     if (heir.size > 0) buf_printf(&origin->members, "\n%llx\n", strtoull(buf_string(&heir), NULL, 16));
     buf_deinit(&heir);
     free(path);
 }
 
 /* Writes the backup's .heir file. If that fails, the backup merely never expires. */
-static void write_heir(const struct backup_place *place, const char *name, uint64_t heir)
+static void write_heir(struct fs *fs, const char *backup, uint64_t heir)
 {
-    char *path = mem_printf("%s/%s" HEIR, place->directory, name),
-         *text = mem_printf("%llx\n", (unsigned long long)heir);
+    char *path = mem_printf("%s" HEIR, backup), *text = mem_printf("%llx\n", (unsigned long long)heir);
     struct fs_file *file;
-    error_free(fs_open(place->fs, path, FS_WRITE | FS_CREATE | FS_TRUNCATE, &file));
+    error_free(fs_open(fs, path, FS_WRITE | FS_CREATE | FS_TRUNCATE, &file));
     if (file != NULL) {
         error_free(fs_file_pwrite(file, text, strlen(text), 0));
         error_free(fs_file_close(file));
@@ -184,24 +172,18 @@ static void write_heir(const struct backup_place *place, const char *name, uint6
 
 void backup_hand_over(struct fs *fs, const char *directory, uint64_t member, uint64_t heir)
 {
-    const struct backup_place place = {fs, .directory = directory};
-    struct buf id = {0};
-    char **names;
-    size_t count;
-    buf_printf(&id, "\n%llx\n", (unsigned long long)member);
+    struct arena *arena = arena_new();
+    struct fs_listing backups;
+    error_free(backup_list(fs, directory, arena, &backups));
 
-    error_free(fs_list(fs, directory, &names, &count));
-    for (size_t i = 0; i < count; i++) {
-        struct backup_origin origin;
-        if (!is_backup(names[i])) continue;
-        error_free(origin_of_file(&place, names[i], &origin));
-        add_heir(&place, names[i], &origin);
-        if (have_common_member(&id, &origin.members)) write_heir(&place, names[i], heir);
+    for (size_t i = 0; i < backups.count; i++) {
+        struct backup_origin origin = {0};
+        error_free(buckets_read_file(fs, backups.paths[i], read_origin, &origin));
+        add_heir(fs, backups.paths[i], &origin);
+        if (lists_member(&origin, member)) write_heir(fs, backups.paths[i], heir);
         backup_origin_deinit(&origin);
     }
-
-    fs_names_free(names, count);
-    buf_deinit(&id);
+    arena_free(arena);
 }
 
 /* Whether a restore lies between two backups. Within one log each revision takes an entry, but a restore resets the
@@ -218,15 +200,15 @@ enum worth {
     IRREPLACEABLE, /* anything else, also a file that cannot be read at present */
 };
 
-static enum worth worth_beside(const struct backup_place *place, const char *name,
+static enum worth worth_beside(const struct backup_place *place, const char *path,
                                const struct backup_origin *newer)
 {
-    if (backup_time(name) <= place->former_until) return IRREPLACEABLE;
+    if (backup_time(path_base_name(path)) <= place->former_until) return IRREPLACEABLE;
 
-    struct backup_origin origin;
-    struct error *error = origin_of_file(place, name, &origin);
+    struct backup_origin origin = {0};
+    struct error *error = buckets_read_file(place->fs, path, read_origin, &origin);
     if (error == NULL && !have_common_member(&origin.members, &newer->members))
-        add_heir(place, name, &origin);
+        add_heir(place->fs, path, &origin);
     enum worth worth = IRREPLACEABLE;
     if (error_is(error, ERROR_CORRUPT) || (error == NULL && origin.members.size == 0 && origin.revision == 0))
         worth = WORTHLESS;
@@ -246,8 +228,9 @@ struct making {
     const struct backup_place *place;
     const struct snapshot_source *source;
     struct backup_made *made;
-    char *path, *part;
-    struct fs_file *file; /* `part`, locked; NULL after an error */
+    struct arena *arena;
+    const char *path, *part;
+    struct fs_file *file; /* the locked file at `part`; NULL after an error */
 };
 
 static bool goes_on(const struct making *making)
@@ -264,25 +247,15 @@ static void note_cleanup_error(const struct making *making, struct error *error)
         error_free(error);
 }
 
-/* Locks the file, and returns false if another process holds it. Returns true on a file system without
- * locks. */
-static bool lock(struct fs_file *file, enum fs_lock kind)
-{
-    struct error *error = fs_file_lock(file, kind);
-    bool is_used = error_is(error, ERROR_LOCKED);
-    error_free(error);
-    return !is_used;
-}
-
-static void remove_file(const struct making *making, const char *name, const char *suffix)
+static void remove_file(const struct making *making, const char *stem, const char *suffix)
 {
     struct fs *fs = making->place->fs;
-    char *path = mem_printf("%s/%s%s", making->place->directory, name, suffix);
+    char *path = mem_printf("%s%s", stem, suffix);
     struct fs_file *file;
     error_free(fs_open(fs, path, FS_WRITE, &file));
     if (file == NULL)
         note_cleanup_error(making, fs_remove(fs, path));
-    else if (is_part(name) && !lock(file, FS_LOCK_EXCLUSIVE))
+    else if (is_part(path_base_name(path)) && !fs_file_try_lock(file, FS_LOCK_EXCLUSIVE))
         error_free(fs_file_close(file));
     else
         note_cleanup_error(making, fs_remove_large(fs, path, file));
@@ -291,12 +264,11 @@ static void remove_file(const struct making *making, const char *name, const cha
 
 static void remove_parts(const struct making *making)
 {
-    char **names;
-    size_t count;
-    note_cleanup_error(making, fs_list(making->place->fs, making->place->directory, &names, &count));
-    for (size_t i = 0; i < count; i++)
-        if (is_part(names[i]) && goes_on(making)) remove_file(making, names[i], "");
-    fs_names_free(names, count);
+    struct fs_listing files;
+    note_cleanup_error(making,
+                       fs_list_in(making->place->fs, making->place->directory, making->arena, &files));
+    for (size_t i = 0; i < files.count; i++)
+        if (is_part(files.names[i]) && goes_on(making)) remove_file(making, files.paths[i], "");
 }
 
 /* Counts the days or the weeks that have a backup, from the newest backwards. */
@@ -329,129 +301,111 @@ static bool is_in_rotation(struct rotation *days, struct rotation *weeks, const 
     return is_daily || is_weekly;
 }
 
-/* Sets has_expired[i] for the backups that `newest` makes unnecessary. Those with a later time are neither counted nor
- * removed: one of the two clocks was wrong, and it is unknown which. An unusable file expires like a backup, but does not
- * count as one to keep. */
-static void find_expired(const struct making *making, const char *newest, char *const *names, size_t count,
-                         bool *has_expired)
+/* Returns a flag for each file: whether the backup at the path `newest` makes it unnecessary. Backups with a later
+ * time are neither counted nor removed: one of the two clocks was wrong, and it is unknown which. An unusable file
+ * expires like a backup, but does not count as one to keep. */
+static const bool *find_expired(const struct making *making, const char *newest,
+                                const struct fs_listing *files)
 {
+    bool *has_expired = arena_zalloc(making->arena, files->count + 1);
     const struct backup_place *place = making->place;
     struct backup_origin origin = {0};
     struct rotation days = {.wanted = place->daily}, weeks = {.wanted = place->weekly};
     size_t good = 1, all = 1;
-    struct error *error = place->keep == 0 ? NULL : origin_of_file(place, newest, &origin);
-    is_in_rotation(&days, &weeks, newest);
-    for (size_t i = count; place->keep != 0 && error == NULL && i-- > 0 && goes_on(making);) {
-        if (!is_backup(names[i]) || strcmp(names[i], newest) >= 0) continue;
-        enum worth worth = worth_beside(place, names[i], &origin);
+    struct error *error =
+        place->keep == 0 ? NULL : buckets_read_file(place->fs, newest, read_origin, &origin);
+    is_in_rotation(&days, &weeks, path_base_name(newest));
+
+    for (size_t i = files->count; place->keep != 0 && error == NULL && i-- > 0 && goes_on(making);) {
+        if (!is_backup(files->names[i]) || strcmp(files->paths[i], newest) >= 0) continue;
+        enum worth worth = worth_beside(place, files->paths[i], &origin);
         if (worth == IRREPLACEABLE) continue;
         all++;
         good += worth == SUPERSEDED;
-        has_expired[i] = worth == SUPERSEDED ? !is_in_rotation(&days, &weeks, names[i]) && good > place->keep
-                                             : all > place->keep;
+        has_expired[i] = worth == SUPERSEDED
+                             ? !is_in_rotation(&days, &weeks, files->names[i]) && good > place->keep
+                             : all > place->keep;
     }
     note_cleanup_error(making, error);
     backup_origin_deinit(&origin);
+    return has_expired;
 }
 
 /* Removes the backup before its digest file. A stray digest does less harm than a backup without one. */
-static void remove_backup(const struct making *making, const char *name)
+static void remove_backup(const struct making *making, const char *path)
 {
-    remove_file(making, name, "");
-    remove_file(making, name, BACKUP_DIGEST);
-    remove_file(making, name, HEIR);
+    remove_file(making, path, "");
+    remove_file(making, path, BACKUP_DIGEST);
+    remove_file(making, path, HEIR);
 }
 
-void backup_remove(struct fs *fs, const char *directory, const char *name)
+void backup_remove(struct fs *fs, const char *path)
 {
-    const struct backup_place place = {fs, .directory = directory};
+    const struct backup_place place = {.fs = fs};
     struct backup_made made = {0};
-    remove_backup(&(const struct making){.place = &place, .made = &made}, name);
+    remove_backup(&(const struct making){.place = &place, .made = &made}, path);
     error_free(made.cleanup_error);
 }
 
 static void remove_old(const struct making *making)
 {
     const struct backup_place *place = making->place;
-    char **names;
-    size_t count;
-    note_cleanup_error(making, fs_list(place->fs, place->directory, &names, &count));
-    bool *has_expired = mem_zalloc(count + 1, sizeof(bool));
-    find_expired(making, making->made->name, names, count, has_expired);
-    for (size_t i = count; i-- > 0 && goes_on(making);) {
-        char *path = mem_printf("%s/%s", place->directory, names[i]);
-        if (has_expired[i] && (place->stays == NULL || !place->stays(place, path)))
-            remove_backup(making, names[i]);
-        free(path);
-    }
-    free(has_expired);
-    fs_names_free(names, count);
+    struct fs_listing files;
+    note_cleanup_error(making, fs_list_in(place->fs, place->directory, making->arena, &files));
+
+    const bool *has_expired = find_expired(making, making->path, &files);
+    for (size_t i = files.count; i-- > 0 && goes_on(making);)
+        if (has_expired[i] && (place->stays == NULL || !place->stays(place, files.paths[i])))
+            remove_backup(making, files.paths[i]);
 }
 
 size_t backup_remove_staying(const struct backup_place *place, uint64_t bytes)
 {
     struct backup_made made = {0};
-    const struct making making = {.place = place, .made = &made};
-    char **names;
-    size_t count, removed = 0;
-    error_free(fs_list(place->fs, place->directory, &names, &count));
-    bool *has_expired = mem_zalloc(count + 1, sizeof(bool));
-    size_t newest = count;
-    while (newest > 0 && !is_backup(names[newest - 1])) newest--;
-    if (newest > 0) find_expired(&making, names[newest - 1], names, count, has_expired);
+    const struct making making = {.place = place, .made = &made, .arena = arena_new()};
+    struct fs_listing backups;
+    error_free(backup_list(place->fs, place->directory, making.arena, &backups));
+
+    size_t count = backups.count, removed = 0;
+    const bool *has_expired = count == 0 ? NULL : find_expired(&making, backups.paths[count - 1], &backups);
     for (size_t i = 0; i < count; i++) {
-        if (!has_expired[i]) continue;
-        struct error *lack = space_require(place->fs, place->directory, bytes, 0);
-        if (lack != NULL) remove_backup(&making, names[i]);
-        removed += lack != NULL;
-        error_free(lack);
+        if (!has_expired[i] || call_succeeds(space_require(place->fs, place->directory, bytes, 0))) continue;
+        remove_backup(&making, backups.paths[i]);
+        removed++;
     }
-    free(has_expired);
+
     error_free(made.cleanup_error);
-    fs_names_free(names, count);
+    arena_free(making.arena);
     return removed;
 }
 
 uint64_t backup_unfinished_bytes(struct fs *fs, const char *directory)
 {
-    char **names;
-    size_t count;
+    struct arena *arena = arena_new();
+    struct fs_listing files;
     uint64_t sum = 0;
-    error_free(fs_list(fs, directory, &names, &count));
-    for (size_t i = 0; i < count; i++) {
-        struct fs_file *file = NULL;
-        uint64_t size = 0;
-        char *path = mem_printf("%s/%s", directory, names[i]);
-        if (is_part(names[i])) error_free(fs_open(fs, path, FS_READ, &file));
-        free(path);
-        if (file == NULL) continue;
-        error_free(fs_file_size(file, &size));
-        error_free(fs_file_close(file));
-        sum += size;
-    }
-    fs_names_free(names, count);
+    error_free(fs_list_in(fs, directory, arena, &files));
+    for (size_t i = 0; i < files.count; i++)
+        if (is_part(files.names[i])) sum += fs_size_or_zero(fs, files.paths[i]);
+    arena_free(arena);
     return sum;
 }
 
 /* ---- new backups ---- */
 
-static struct error *write_digest(const struct backup_place *place, const char *name,
-                                  const uint8_t digest[SNAPSHOT_DIGEST_SIZE])
+static struct error *write_digest(const struct making *making, const uint8_t digest[SNAPSHOT_DIGEST_SIZE])
 {
-    struct buf line = {0};
+    struct buf hex = {0};
+    text_hex(&hex, bytes_of(digest, SNAPSHOT_DIGEST_SIZE));
+    const char *line =
+        arena_printf(making->arena, "%s  %s\n", arena_take_text(making->arena, &hex), making->made->name);
+    const char *path = arena_printf(making->arena, "%s" BACKUP_DIGEST, making->path);
+
     struct fs_file *file;
-    char *path = mem_printf("%s/%s" BACKUP_DIGEST, place->directory, name);
-    for (size_t i = 0; i < SNAPSHOT_DIGEST_SIZE; i++) buf_printf(&line, "%02x", digest[i]);
-    buf_printf(&line, "  %s\n", name);
-    struct error *error = fs_open(place->fs, path, FS_WRITE | FS_CREATE | FS_TRUNCATE, &file);
-    if (error == NULL) {
-        error = fs_file_pwrite(file, line.data, line.size, 0);
-        if (error == NULL) error = fs_file_sync(file);
-        error = error_first(error, fs_file_close(file));
-    }
-    buf_deinit(&line);
-    free(path);
-    return error;
+    TRY(fs_open(making->place->fs, path, FS_WRITE | FS_CREATE | FS_TRUNCATE, &file));
+    struct error *error = fs_file_pwrite(file, line, strlen(line), 0);
+    if (error == NULL) error = fs_file_sync(file);
+    return error_first(error, fs_file_close(file));
 }
 
 /* Creates the .part file for this time. Returns ERROR_EXISTS if another backup has or will have its name. */
@@ -461,12 +415,10 @@ static struct error *take_name(struct making *making, time_t seconds)
     bool exists = false;
     snprintf(making->made->name, sizeof(making->made->name), "etcd-%.16s.db",
              iso_time_of_seconds(seconds, 0, ISO_BASIC).text);
-    free(making->path);
-    free(making->part);
-    making->path = mem_printf("%s/%s", making->place->directory, making->made->name);
-    making->part = mem_printf("%s" PART, making->path);
+    making->path = arena_printf(making->arena, "%s/%s", making->place->directory, making->made->name);
+    making->part = arena_printf(making->arena, "%s" PART, making->path);
     TRY(fs_open(fs, making->part, FS_WRITE | FS_CREATE | FS_EXCLUSIVE, &making->file));
-    bool is_ours = lock(making->file, FS_LOCK_EXCLUSIVE);
+    bool is_ours = fs_file_try_lock(making->file, FS_LOCK_EXCLUSIVE);
     struct error *error = fs_exists(fs, making->path, &exists);
     if (error == NULL && is_ours && !exists) return NULL;
     if (is_ours) error_free(fs_remove(fs, making->part));
@@ -482,7 +434,7 @@ static struct error *reopen_for_reading(struct making *making)
     making->file = NULL;
     TRY(fs_file_close(written));
     TRY(fs_open(making->place->fs, making->part, FS_READ, &making->file));
-    if (lock(making->file, FS_LOCK_SHARED)) return NULL;
+    if (fs_file_try_lock(making->file, FS_LOCK_SHARED)) return NULL;
     return error_new(ERROR_LOCKED, "another process is removing %s", making->part);
 }
 
@@ -496,7 +448,7 @@ static struct error *fill_and_rename(struct making *making)
     /* The backup must not push the database out of the page cache. */
     fs_file_advise(making->file, 0, INT64_MAX, FS_DONT_NEED);
     if (!goes_on(making)) return error_new(ERROR_CANCELED, "it was canceled");
-    TRY(write_digest(making->place, making->made->name, digest));
+    TRY(write_digest(making, digest));
     return fs_rename(fs, making->part, making->path);
 }
 
@@ -524,31 +476,30 @@ static struct error *make(struct making *making, int64_t now)
 struct error *backup_make(const struct backup_place *place, const struct snapshot_source *source, int64_t now,
                           struct backup_made *made)
 {
-    struct making making = {.place = place, .source = source, .made = made};
+    struct making making = {.place = place, .source = source, .made = made, .arena = arena_new()};
     *made = (struct backup_made){.size = source->size + SNAPSHOT_DIGEST_SIZE};
     struct error *error = make(&making, now);
     if (error == NULL) remove_old(&making);
-    free(making.path);
-    free(making.part);
+    arena_free(making.arena);
     return error == NULL ? NULL : error_wrap(error, "backup in %s", place->directory);
 }
 
 struct error *backup_look(const struct backup_place *place, const struct backup_origin *origin,
                           int64_t *newest)
 {
-    char **names;
-    size_t count;
     bool exists;
-    const char *rest;
     *newest = 0;
     TRY(fs_exists(place->fs, place->directory, &exists));
     /* A process that was killed may have left a name that is not durable yet. */
     TRY(exists ? fs_sync_directory(place->fs, place->directory)
                : datadir_make_folder(place->fs, place->directory));
-    TRY(fs_list(place->fs, place->directory, &names, &count));
-    for (size_t i = count; i-- > 0 && *newest == 0;)
-        if (is_backup(names[i]) && worth_beside(place, names[i], origin) == SUPERSEDED)
-            *newest = time_of(names[i], &rest);
-    fs_names_free(names, count);
-    return NULL;
+
+    struct arena *arena = arena_new();
+    struct fs_listing backups;
+    struct error *error = backup_list(place->fs, place->directory, arena, &backups);
+    for (size_t i = backups.count; i-- > 0 && *newest == 0;)
+        if (worth_beside(place, backups.paths[i], origin) == SUPERSEDED)
+            *newest = backup_time(backups.names[i]);
+    arena_free(arena);
+    return error;
 }

@@ -16,9 +16,10 @@
 #define MEMBER_BACKUP_H
 
 #include "base/buf.h"
+#include "fs/files.h"
 #include "member/snapshot_file.h"
 
-struct bolt_tx;
+struct backend_reader;
 
 struct backup_place {
     struct fs *fs;
@@ -45,6 +46,9 @@ enum { BACKUP_NAME_SIZE = sizeof("etcd-20260102T030405Z.db") };
 
 /* The time in a file's name, in seconds since 1970; 0 if it is not the name of a backup. */
 int64_t backup_time(const char *name);
+/* Like fs_list_in, but lists only the backups, oldest first. */
+struct error *backup_list(struct fs *fs, const char *directory, struct arena *arena,
+                          struct fs_listing *backups) __attribute__((warn_unused_result));
 
 struct backup_made {
     char name[BACKUP_NAME_SIZE];
@@ -64,7 +68,7 @@ size_t backup_remove_staying(const struct backup_place *place, uint64_t bytes);
 /* Whether the cluster of the snapshot at `path` has or had this member. */
 bool backup_has_member(struct fs *fs, const char *path, uint64_t id);
 /* Removes one backup, and the small files beside it. */
-void backup_remove(struct fs *fs, const char *directory, const char *name);
+void backup_remove(struct fs *fs, const char *path);
 /* From now on, the backups of the cluster of `member` expire as if the cluster of `heir` had made them. */
 void backup_hand_over(struct fs *fs, const char *directory, uint64_t member, uint64_t heir);
 /* The size of the .part files. */
@@ -79,7 +83,7 @@ struct backup_origin {
 };
 
 /* Call backup_origin_deinit even after an error. */
-struct error *backup_origin_read(const struct bolt_tx *tx, struct backup_origin *origin)
+struct error *backup_origin_read(const struct backend_reader *reader, struct backup_origin *origin)
     __attribute__((warn_unused_result));
 void backup_origin_deinit(struct backup_origin *origin);
 

@@ -2,6 +2,7 @@
 
 #include "base/buf.h"
 #include "base/error_combine.h"
+#include "fs/files.h"
 #include "member/image.h"
 #include "raft/memory_storage.h"
 
@@ -36,12 +37,8 @@ static struct error *load(const struct member *member, const char *name, struct 
 static struct error *save(const struct member *member, const char *name, char *text)
 {
     struct fs *fs = member->wal_options.fs;
-    struct fs_file *file = NULL;
     char *path = path_of(member, name), *temporary = mem_printf("%s.tmp", path);
-    struct error *error = fs_open(fs, temporary, FS_WRITE | FS_CREATE | FS_TRUNCATE, &file);
-    if (error == NULL) error = fs_file_pwrite(file, text, strlen(text), 0);
-    if (error == NULL) error = fs_file_sync(file);
-    if (file != NULL) error_free(fs_file_close(file));
+    struct error *error = fs_write_file(fs, temporary, FS_CREATE | FS_TRUNCATE, bytes_from_string(text));
     if (error == NULL) error = fs_rename(fs, temporary, path);
     if (error == NULL) error = fs_sync_directory(fs, member->directory.member);
     free(temporary);

@@ -245,9 +245,7 @@ static bool has_other_history(struct backend *backend, const struct membership_s
      * member. */
     if (entries->count == 0 || (snapshot->index > 0 && sources->origin == 1)) return false;
 
-    struct error *error = member_newest_revision(backend, &newest);
-    error_free(error);
-    if (error != NULL) return false;
+    if (!call_succeeds(member_newest_revision(backend, &newest))) return false;
     (void)mvcc_row_key_parse(row_or_empty(backend, BUCKET_META, MVCC_META_SCHEDULED), &compacted, NULL);
     if (newest < sources->origin && compacted.main < sources->origin) return true;
     if (snapshot->term > CLUSTER_FIRST_TERM || !sources->compares_rows) return false;

@@ -53,8 +53,9 @@ bool loss_tracker_is_guessed(const struct loss_tracker *tracker, struct bytes ke
 void loss_tracker_add_loss(struct loss_tracker *tracker, enum rescue_loss_kind kind, uint64_t first,
                            uint64_t last)
 {
-    ARRAY_ADD(tracker->outcome->losses.items, tracker->outcome->losses.count,
-              ((struct rescue_loss){kind, first, last}));
+    struct rescue_outcome *outcome = tracker->outcome;
+    ARRAY_ADD_IN(outcome->arena, outcome->losses.items, outcome->losses.count,
+                 (struct rescue_loss){kind, first, last});
 }
 
 void loss_tracker_note(struct loss_tracker *tracker, const char *format, ...)
@@ -64,9 +65,10 @@ void loss_tracker_note(struct loss_tracker *tracker, const char *format, ...)
     va_start(arguments, format);
     buf_vprintf(&text, format, arguments);
     va_end(arguments);
-    const char *note = arena_string(tracker->outcome->arena, buf_bytes(&text));
-    ARRAY_ADD(tracker->outcome->notes.items, tracker->outcome->notes.count, note);
-    buf_deinit(&text);
+
+    struct rescue_outcome *outcome = tracker->outcome;
+    ARRAY_ADD_IN(outcome->arena, outcome->notes.items, outcome->notes.count,
+                 arena_take_text(outcome->arena, &text));
 }
 
 /* ---- entries ---- */

@@ -60,9 +60,7 @@ static struct error *grant_leases(struct backend *backend, const struct lease_id
 {
     const struct lessor_options options = {.min_ttl = 1};
     struct lessor *lessor = NULL;
-    struct error *error = lessor_open(backend, &options, &lessor);
-    if (error != NULL) {
-        error_free(error);
+    if (!call_succeeds(lessor_open(backend, &options, &lessor))) {
         TRY(member_clear_bucket(backend, BUCKET_LEASE));
         TRY(lessor_open(backend, &options, &lessor));
     }

@@ -1,6 +1,7 @@
 #include "rescue/rescue.h"
 
 #include "base/array.h"
+#include "fs/files.h"
 #include "rescue/mend.h"
 #include "rescue/password_resets.h"
 #include "rescue/replay.h"
@@ -382,15 +383,6 @@ static struct error *build_state(struct rebuild *rebuild, struct replay *replay)
     return write_state(rebuild, &empty_state);
 }
 
-static struct error *sync_file(struct fs *fs, const char *path)
-{
-    struct fs_file *file;
-    TRY(fs_open(fs, path, FS_WRITE, &file));
-    struct error *error = fs_file_sync(file);
-    error_free(fs_file_close(file)); /* only the result of the sync matters */
-    return error;
-}
-
 /* Builds the best result from the logs, and from the databases whose raft index is known. */
 static struct error *build_placed(struct rebuild *rebuild)
 {
@@ -455,7 +447,7 @@ static struct error *build(struct rebuild *rebuild)
     if (options->is_trial) return NULL;
     if (!options->is_repair) TRY(replay_drop_alarms(options, rebuild->path, &alarms));
     if (alarms > 0) loss_tracker_note(&rebuild->tracker, "The alarms of the former members were dropped.");
-    return sync_file(options->fs, rebuild->path);
+    return fs_sync_file(options->fs, rebuild->path);
 }
 
 struct error *rescue_build(const struct rescue_options *options, struct rescue_source *const *sources,
@@ -484,9 +476,7 @@ struct error *rescue_build(const struct rescue_options *options, struct rescue_s
 
 void rescue_outcome_deinit(struct rescue_outcome *outcome)
 {
-    free(outcome->losses.items);
     free(outcome->keys.items);
-    free(outcome->notes.items);
     arena_free(outcome->arena);
     *outcome = (struct rescue_outcome){0};
 }

@@ -4,6 +4,7 @@
 #include "base/search.h"
 #include "base/wire.h"
 #include "cluster/cluster.h"
+#include "fs/files.h"
 #include "wal/names.h"
 #include "wal/wal_salvage.h"
 
@@ -179,24 +180,24 @@ static struct error *read_segment(struct reading *reading, struct fs *fs, const 
     return NULL;
 }
 
-static struct error *read_segments(struct reading *reading, struct fs *fs, const char *directory,
-                                   char *const *names, size_t count)
+static struct error *read_segments(struct reading *reading, struct fs *fs, const struct fs_listing *files)
 {
     struct salvaged_log *log = reading->log;
     uint64_t expected = 0;
     bool has_room = false;
-    for (size_t i = 0; i < count; i++) {
+    for (size_t i = 0; i < files->count; i++) {
         uint64_t sequence, index;
-        if (!names_parse_pair(names[i], ".wal", &sequence, &index)) continue;
+        if (!names_parse_pair(files->names[i], ".wal", &sequence, &index)) continue;
         uint64_t last = salvaged_last_index(&log->entries);
         if (log->has_segments && sequence != expected)
-            note_fault(reading, arena_printf(reading->arena, "the segment before %s is missing", names[i]));
+            note_fault(reading,
+                       arena_printf(reading->arena, "the segment before %s is missing", files->names[i]));
         else if (log->has_segments && index > last + 1 && index > reading->snapshot_index + 1)
             note_fault(reading, arena_printf(reading->arena, "%s ends too early", reading->name));
         log->has_segments = true;
         expected = sequence + 1;
-        reading->name = names[i];
-        TRY(read_segment(reading, fs, arena_printf(reading->arena, "%s/%s", directory, names[i]), &has_room));
+        reading->name = files->names[i];
+        TRY(read_segment(reading, fs, files->paths[i], &has_room));
     }
     if (!has_room || log->entries.commit > salvaged_last_index(&log->entries)) log->has_sound_end = false;
     return NULL;
@@ -205,17 +206,13 @@ static struct error *read_segments(struct reading *reading, struct fs *fs, const
 struct error *salvaged_log_read(struct fs *fs, const char *directory, struct arena *arena,
                                 struct salvaged_log *log)
 {
-    char **names = NULL;
-    size_t count = 0;
+    struct fs_listing files;
     bool exists = false;
     *log = (struct salvaged_log){0};
     TRY(fs_exists(fs, directory, &exists));
     if (!exists) return NULL;
-    TRY(fs_list(fs, directory, &names, &count));
-    struct error *error =
-        read_segments(&(struct reading){.log = log, .arena = arena}, fs, directory, names, count);
-    fs_names_free(names, count);
-    return error;
+    TRY(fs_list_in(fs, directory, arena, &files));
+    return read_segments(&(struct reading){.log = log, .arena = arena}, fs, &files);
 }
 
 void salvaged_log_deinit(struct salvaged_log *log)

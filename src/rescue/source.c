@@ -5,6 +5,7 @@
 #include "base/array.h"
 #include "base/cstring.h"
 #include "base/duration.h"
+#include "fs/files.h"
 #include "member/backup.h"
 #include "member/marker_files.h"
 #include "member/member.h"
@@ -48,7 +49,7 @@ static struct error *read_file(struct examination *examination, const char *path
     struct rescue_source *source = examination->source;
     *file = arena_alloc(source->arena, sizeof(**file));
     TRY(state_file_read(examination->fs, path, source->arena, *file));
-    ARRAY_ADD(source->files.items, source->files.count, *file);
+    ARRAY_ADD_IN(source->arena, source->files.items, source->files.count, *file);
     return NULL;
 }
 
@@ -66,7 +67,7 @@ static void add_file_part(struct rescue_source *source, enum rescue_part_kind ki
         part.index = file->states[i].index;
         part.revision = file->states[i].revision;
     }
-    ARRAY_ADD(source->parts.items, source->parts.count, part);
+    ARRAY_ADD_IN(source->arena, source->parts.items, source->parts.count, part);
 }
 
 static struct error *read_snapshot(struct examination *examination, const char *path,
@@ -126,7 +127,7 @@ static struct error *read_archive(struct examination *examination, int64_t *time
     part.detail = keep_text(source, error);
     error = part.detail == NULL ? read_restored(examination, &restored, &part) : NULL;
     error_free(fs_remove_tree(examination->fs, examination->scratch));
-    ARRAY_ADD(source->parts.items, source->parts.count, part);
+    ARRAY_ADD_IN(source->arena, source->parts.items, source->parts.count, part);
     *time = restored.time;
     return error;
 }
@@ -144,20 +145,23 @@ static struct error *mention_packed(struct rescue_source *source, const char *na
 }
 
 /* Reads the archive and the newest backups of a folder. The newest of them comes first in source->files. */
-static struct error *read_backups(struct examination *examination, char *const *names, size_t count)
+static struct error *read_backups(struct examination *examination)
 {
     struct rescue_source *source = examination->source;
     int64_t archived = 0;
     const char *packed = NULL; /* the newest compressed backup, unless an intact one is newer */
+    struct fs_listing files;
+    TRY(fs_list_in(examination->fs, source->path, source->arena, &files));
     TRY(read_archive(examination, &archived));
-    for (size_t i = count, intact = 0; i > 0 && intact < BACKUPS_WANTED; i--) {
+
+    for (size_t i = files.count, intact = 0; i > 0 && intact < BACKUPS_WANTED; i--) {
         struct state_file *file;
-        if (packed == NULL && intact == 0 && string_ends_with(names[i - 1], ".db.gz")) packed = names[i - 1];
-        if (!string_ends_with(names[i - 1], ".db")) continue;
-        TRY(read_snapshot(examination, arena_printf(source->arena, "%s/%s", source->path, names[i - 1]),
-                          &file));
+        if (packed == NULL && intact == 0 && string_ends_with(files.names[i - 1], ".db.gz"))
+            packed = files.names[i - 1];
+        if (!string_ends_with(files.names[i - 1], ".db")) continue;
+        TRY(read_snapshot(examination, files.paths[i - 1], &file));
         intact += file->fault == NULL;
-        if (archived == 0 || source->files.count != 2 || backup_time(names[i - 1]) <= archived / SECOND)
+        if (archived == 0 || source->files.count != 2 || backup_time(files.names[i - 1]) <= archived / SECOND)
             continue;
         source->files.items[1] = source->files.items[0];
         source->files.items[0] = file;
@@ -168,7 +172,7 @@ static struct error *read_backups(struct examination *examination, char *const *
 static struct error *read_database(struct examination *examination)
 {
     struct rescue_source *source = examination->source;
-    const char *path = arena_printf(source->arena, "%s", examination->member.directory.database);
+    const char *path = arena_strdup(source->arena, examination->member.directory.database);
     struct state_file *file;
     if (exists(examination->fs, path)) {
         TRY(read_file(examination, path, &file));
@@ -183,7 +187,7 @@ static struct error *read_database(struct examination *examination)
         part.detail = arena_printf(source->arena,
                                    "it is a link to %s: if that volume is not mounted, mount it", target);
     free(target);
-    ARRAY_ADD(source->parts.items, source->parts.count, part);
+    ARRAY_ADD_IN(source->arena, source->parts.items, source->parts.count, part);
     /* Look for the set-aside database: a repair may have been interrupted between its two renames. */
     path = arena_printf(source->arena, "%s" RESCUE_DAMAGED_SUFFIX, path);
     return exists(examination->fs, path) ? read_file(examination, path, &file) : NULL;
@@ -204,42 +208,34 @@ static bool read_snap_file(struct examination *examination, const char *path, ui
                                      .path = path,
                                      .detail = keep_text(examination->source, error),
                                      .index = index};
-    ARRAY_ADD(examination->source->parts.items, examination->source->parts.count, part);
+    ARRAY_ADD_IN(examination->source->arena, examination->source->parts.items,
+                 examination->source->parts.count, part);
     raft_snapshot_deinit(&snapshot);
     buf_deinit(&content);
     return part.condition == RESCUE_INTACT;
 }
 
-static struct error *read_snap_names(struct examination *examination, char *const *names, size_t count)
+static struct error *read_snap_folder(struct examination *examination)
 {
     struct rescue_source *source = examination->source;
     bool has_intact = false;
-    for (size_t i = count; i > 0; i--) {
-        const char *path =
-            arena_printf(source->arena, "%s/%s", examination->member.directory.snap, names[i - 1]);
+    struct fs_listing files;
+    TRY(fs_list_in(examination->fs, examination->member.directory.snap, source->arena, &files));
+
+    for (size_t i = files.count; i > 0; i--) {
+        const char *path = files.paths[i - 1];
         struct state_file *file;
         uint64_t term, index;
-        if (snap_parse_database_name(names[i - 1], &index)) {
+        if (snap_parse_database_name(files.names[i - 1], &index)) {
             TRY(read_snapshot(examination, path, &file));
             if (file->fault == NULL && examination->received_index == 0) examination->received_index = index;
-        } else if (snap_parse_name(names[i - 1], &term, &index)) {
+        } else if (snap_parse_name(files.names[i - 1], &term, &index)) {
             if (index > source->snap_index) source->snap_index = index;
             if (term == CLUSTER_FIRST_TERM) salvaged_note_restore(&source->log.entries, index);
             has_intact = has_intact || read_snap_file(examination, path, index);
         }
     }
     return NULL;
-}
-
-static struct error *read_folder(struct examination *examination, const char *path,
-                                 struct error *(*read)(struct examination *, char *const *, size_t))
-{
-    char **names = NULL;
-    size_t count = 0;
-    TRY(fs_list(examination->fs, path, &names, &count));
-    struct error *error = read(examination, names, count);
-    fs_names_free(names, count);
-    return error;
 }
 
 /* ---- the members ---- */
@@ -258,13 +254,13 @@ static void take_members(struct rescue_source *source, const struct cluster *clu
     struct buf urls = {0};
     if (source->log.member_id == 0 && cluster_member_count(cluster) == 1) own = cluster_member_at(cluster, 0);
     for (size_t i = 0; i < cluster_removed_count(cluster); i++)
-        ARRAY_ADD(source->removed.items, source->removed.count, cluster_removed_at(cluster, i));
+        ARRAY_ADD_IN(source->arena, source->removed.items, source->removed.count,
+                     cluster_removed_at(cluster, i));
     if (source->voters == 0) take_voters(source, cluster);
     if (own == NULL || source->peer_urls != NULL) return;
     cluster_urls_join(&urls, &own->peer_urls);
-    source->peer_urls = arena_string(source->arena, buf_bytes(&urls));
+    source->peer_urls = arena_take_text(source->arena, &urls);
     if (own->name[0] != 0) source->name = arena_strdup(source->arena, own->name);
-    buf_deinit(&urls);
 }
 
 /* Takes the members from the snapshot and the log, which are more reliable than etcd 3.5's database
@@ -323,12 +319,10 @@ static struct error *check_pair(const struct examination *examination, const str
     const struct backend_options options = {.read_only = true, .verify_later = true};
     struct backend *backend;
     if (database == NULL || database->fault != NULL) return NULL;
-    struct error *error = backend_open(examination->fs, database->path, &options, &backend);
-    if (error == NULL)
-        return state_close_backend(backend,
-                                   membership_check_pair(backend, examination->source->log.member_id, log));
-    error_free(error); /* its rows can still be rescued */
-    return NULL;
+    /* If the database cannot be opened, its rows can still be rescued. */
+    if (!call_succeeds(backend_open(examination->fs, database->path, &options, &backend))) return NULL;
+    return state_close_backend(backend,
+                               membership_check_pair(backend, examination->source->log.member_id, log));
 }
 
 /* Returns the origin revision for membership_check_pair. etcd records none, but a log without a restore
@@ -400,8 +394,7 @@ static bool hides_damage(const struct examination *examination)
         node_state_free(state);
         error = state_close_backend(backend, error);
     }
-    error_free(error);
-    return error == NULL;
+    return call_succeeds(error);
 }
 
 static void add_log_part(struct examination *examination)
@@ -410,7 +403,7 @@ static void add_log_part(struct examination *examination)
     const struct salvaged_log *log = &source->log;
     struct rescue_part part = {
         .kind = RESCUE_LOG,
-        .path = arena_printf(source->arena, "%s", examination->member.directory.wal),
+        .path = arena_strdup(source->arena, examination->member.directory.wal),
         .detail = log->fault != NULL ? log->fault : source->log_refusal,
         .first_index = log->entries.count == 0 ? 0 : log->entries.items[0].index,
         .index = salvaged_last_index(&log->entries),
@@ -421,7 +414,7 @@ static void add_log_part(struct examination *examination)
     if (!log->has_segments) part.detail = "if the member has a --wal-dir, give it here too";
     if (log->fault != NULL && source->log_refusal == NULL)
         part.detail = arena_printf(source->arena, "%s; the member can start without that part", log->fault);
-    ARRAY_ADD(source->parts.items, source->parts.count, part);
+    ARRAY_ADD_IN(source->arena, source->parts.items, source->parts.count, part);
 }
 
 static void judge_start(struct examination *examination)
@@ -467,15 +460,14 @@ static struct error *read_directory(struct examination *examination)
     struct datadir *directory = &examination->member.directory;
     source->is_directory = true;
     examination->member.wal_options = (struct wal_options){.fs = examination->fs, .logger = &log_discard};
-    source->root = arena_printf(source->arena, "%s", directory->root);
-    source->member_folder = arena_printf(source->arena, "%s", directory->member);
+    source->root = arena_strdup(source->arena, directory->root);
+    source->member_folder = arena_strdup(source->arena, directory->member);
     source->is_renamed =
         strcmp(directory->root, directory->member) == 0 && strcmp(directory->member, ".") != 0;
     TRY(read_database(examination));
     TRY(salvaged_log_read(examination->fs, directory->wal, source->arena, &source->log));
     if (!source->log.has_segments) TRY(datadir_check_not_restoring(directory, examination->fs));
-    if (exists(examination->fs, directory->snap))
-        TRY(read_folder(examination, directory->snap, read_snap_names));
+    if (exists(examination->fs, directory->snap)) TRY(read_snap_folder(examination));
     judge_start(examination);
     return examination->mismatch;
 }
@@ -489,7 +481,7 @@ static const char *find_directory_around(const struct examination *examination)
     char *folder = fs_parent(source->path);
     bool is_inside = !source->is_directory && datadir_find(&directory, examination->fs, folder, NULL) &&
                      (strcmp(folder, directory.snap) == 0 || strcmp(folder, directory.wal) == 0);
-    const char *root = is_inside ? arena_printf(source->arena, "%s", directory.root) : NULL;
+    const char *root = is_inside ? arena_strdup(source->arena, directory.root) : NULL;
     datadir_deinit(&directory);
     free(folder);
     return root;
@@ -504,7 +496,7 @@ static struct error *read_source(struct examination *examination, const char *wa
     if (!found) return error_new(ERROR_NOT_FOUND, "%s does not exist", source->path);
     if (datadir_find(&examination->member.directory, examination->fs, source->path, wal))
         return read_directory(examination);
-    struct error *error = read_folder(examination, source->path, read_backups);
+    struct error *error = read_backups(examination);
     if (error == NULL || error->system != ENOTDIR) return error;
     error_free(error);
     return read_snapshot(examination, source->path, &file);
@@ -558,9 +550,6 @@ void rescue_source_free(struct rescue_source *source)
 {
     if (source == NULL) return;
     for (size_t i = 0; i < source->files.count; i++) state_file_deinit(source->files.items[i]);
-    free(source->files.items);
-    free(source->parts.items);
-    free(source->removed.items);
     salvaged_log_deinit(&source->log);
     arena_free(source->arena);
     free(source);

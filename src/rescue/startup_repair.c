@@ -88,12 +88,11 @@ struct error *rescue_repair(const struct member_options *options, const struct n
     struct rescue_source *source = NULL;
     struct member locked = {0};
     *is_repaired = false;
-    struct error *error = lock_log(options, &locked);
-    if (error != NULL) {
-        error_free(error); /* the normal start reports this error */
-        return member_close(&locked);
-    }
-    error = rescue_source_open(options->fs, options->data_directory, options->wal_directory, NULL, &source);
+    /* The normal start reports why the log cannot be opened. */
+    if (!call_succeeds(lock_log(options, &locked))) return member_close(&locked);
+
+    struct error *error =
+        rescue_source_open(options->fs, options->data_directory, options->wal_directory, NULL, &source);
     if (error == NULL && !source->has_usable_database && source->log_refusal == NULL &&
         source->fence == NULL && !source->lacks_volume && !source->has_old_database)
         error = rebuild(options, &rescue, source, is_repaired);

@@ -128,7 +128,7 @@ static void start(struct sim_maintainer *maintainer, size_t member)
     int64_t newest = 0;
 
     struct error *error = backend_read_begin(sim_member_backend(member_at(maintainer, member)), &reader);
-    if (error == NULL) error = backup_origin_read(reader.tx, &origin);
+    if (error == NULL) error = backup_origin_read(&reader, &origin);
     backend_read_end(&reader);
     error_free(error != NULL ? error : backup_look(&place, &origin, &newest));
     backup_origin_deinit(&origin);

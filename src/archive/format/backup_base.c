@@ -112,7 +112,7 @@ static bool prove(struct fs *fs, const struct archive_series *series, const stru
     struct evidence evidence = {.series = series, .backup = backup};
     if (!series->is_from_api && !backup_has_member(fs, backup->path, file->writer)) return false;
 
-    struct error *error = rows_read_file(fs, backup->path, read_backup, &evidence);
+    struct error *error = buckets_read_file(fs, backup->path, read_backup, &evidence);
     if (error == NULL)
         error = series_read_file(fs, series, file, &(struct changes_file){0}, take_block, &evidence);
     error_free(error); /* blocks read before any damage still count */

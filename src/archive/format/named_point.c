@@ -2,6 +2,7 @@
 
 #include "archive/format/point.h"
 #include "archive/format/series.h"
+#include "fs/files.h"
 #include "fs/space.h"
 #include "member/datadir.h"
 #include "member/snapshot_file.h"
@@ -34,20 +35,18 @@ struct error *named_point_list(struct fs *fs, const char *directory, struct aren
                                struct named_point **all, size_t *count)
 {
     const char *folder = arena_printf(arena, "%s/" NAMED_POINT_FOLDER, directory);
-    char **names = NULL;
-    size_t name_count = 0;
+    struct fs_listing files = {0};
     bool exists;
     *count = 0;
     TRY(fs_exists(fs, folder, &exists));
-    if (exists) TRY(fs_list(fs, folder, &names, &name_count));
-    *all = arena_alloc(arena, (name_count + 1) * sizeof(**all));
-    for (size_t i = 0; i < name_count; i++) {
-        char *name = arena_printf(arena, "%s", names[i]);
-        struct named_point point = {name, .path = arena_printf(arena, "%s/%s", folder, name)};
+    if (exists) TRY(fs_list_in(fs, folder, arena, &files));
+    *all = arena_alloc(arena, (files.count + 1) * sizeof(**all));
+    for (size_t i = 0; i < files.count; i++) {
+        char *name = arena_strdup(arena, files.names[i]);
+        struct named_point point = {name, .path = files.paths[i]};
         if (cut_number(name, ".db", &point.time) && cut_number(name, "", &point.revision) && is_name(name))
             (*all)[(*count)++] = point;
     }
-    fs_names_free(names, name_count);
     return NULL;
 }
 

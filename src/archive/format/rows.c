@@ -6,20 +6,12 @@
 
 #include <inttypes.h>
 
-static struct error *open_bucket(const struct backend_reader *reader, enum backend_bucket name,
-                                 struct bolt_bucket *bucket)
-{
-    bool found;
-    TRY(bolt_bucket(reader->tx, bytes_from_string(backend_bucket_name(name)), bucket, &found));
-    return found ? NULL : error_new(ERROR_CORRUPT, "the bucket %s is missing", backend_bucket_name(name));
-}
-
 /* Moves to the first row of this revision or a later one. */
 static struct error *seek(const struct backend_reader *reader, int64_t revision, struct bolt_cursor *cursor)
 {
     struct bolt_bucket bucket;
     struct mvcc_row_key key = mvcc_row_key_of((struct mvcc_revision){.main = revision}, false);
-    TRY(open_bucket(reader, BUCKET_KEY, &bucket));
+    TRY(buckets_open(reader, BUCKET_KEY, &bucket));
     bolt_cursor_init(cursor, &bucket);
     return bolt_cursor_seek(cursor, mvcc_row_key_bytes(&key));
 }
@@ -56,59 +48,28 @@ struct error *rows_read_mark(const struct backend_reader *reader, struct changes
     struct mvcc_revision scheduled = {0};
     struct bytes value;
     bool found;
-    TRY(open_bucket(reader, BUCKET_META, &meta));
+    TRY(buckets_open(reader, BUCKET_META, &meta));
     TRY(bolt_get(&meta, MVCC_META_SCHEDULED, &value, &found));
     if (found) mvcc_row_key_parse(value, &scheduled, NULL);
-    *compacted = scheduled.main;
+    if (compacted != NULL) *compacted = scheduled.main;
     *mark = (struct changes_mark){.position.revision = scheduled.main > 1 ? scheduled.main : 1};
     TRY(seek_last(reader, MVCC_MAIN_MAX, &cursor));
     if (revision_at(&cursor) > mark->position.revision) mark->position.revision = revision_at(&cursor);
     /* Leave the digest of a compacted revision unknown: the compaction may have removed its last row but kept
      * others. */
-    if (mark->position.revision > *compacted)
+    if (mark->position.revision > scheduled.main)
         TRY(rows_read_digest(reader, mark->position.revision, &mark->digest));
     return backend_reader_index(reader, &mark->position.index);
 }
 
-struct error *rows_visit(const struct backend_reader *reader, enum backend_bucket name,
-                         void (*visit)(void *context, struct bytes key, struct bytes value), void *context)
-{
-    struct bolt_bucket bucket;
-    struct bolt_cursor cursor;
-    TRY(open_bucket(reader, name, &bucket));
-    bolt_cursor_init(&cursor, &bucket);
-
-    TRY(bolt_cursor_first(&cursor));
-    while (cursor.valid) {
-        visit(context, cursor.key, cursor.value);
-        TRY(bolt_cursor_next(&cursor));
-    }
-    return NULL;
-}
-
-struct error *rows_read_file(struct fs *fs, const char *path,
-                             struct error *(*read)(const struct backend_reader *reader, void *job), void *job)
-{
-    const struct bolt_options options = {.read_only = true};
-    struct backend_reader reader = {0};
-    struct bolt *bolt;
-    TRY(bolt_open(fs, path, &options, &bolt));
-    struct error *error = bolt_begin_read(bolt, &reader.tx);
-    if (error == NULL) error = read(&reader, job);
-    bolt_end_read(reader.tx);
-    error_free(bolt_close(bolt));
-    return error;
-}
-
 static struct error *read_mark(const struct backend_reader *reader, void *mark)
 {
-    int64_t compacted;
-    return rows_read_mark(reader, mark, &compacted);
+    return rows_read_mark(reader, mark, NULL);
 }
 
 struct error *rows_read_file_mark(struct fs *fs, const char *path, struct changes_mark *mark)
 {
-    return rows_read_file(fs, path, read_mark, mark);
+    return buckets_read_file(fs, path, read_mark, mark);
 }
 
 /* ---- sums ---- */
@@ -159,10 +120,10 @@ static struct error *add_settings(const struct backend_reader *reader, struct ro
     struct bolt_bucket bucket;
     struct bytes scheduled, finished, enabled;
     bool is_scheduled, has_finished, is_known;
-    TRY(open_bucket(reader, BUCKET_META, &bucket));
+    TRY(buckets_open(reader, BUCKET_META, &bucket));
     TRY(bolt_get(&bucket, MVCC_META_SCHEDULED, &scheduled, &is_scheduled));
     TRY(bolt_get(&bucket, MVCC_META_FINISHED, &finished, &has_finished));
-    TRY(open_bucket(reader, BUCKET_AUTH, &bucket));
+    TRY(buckets_open(reader, BUCKET_AUTH, &bucket));
     TRY(bolt_get(&bucket, BYTES_LITERAL("authEnabled"), &enabled, &is_known));
     sums->is_compacting = is_scheduled && (!has_finished || bytes_compare(finished, scheduled) < 0);
     uint32_t sum = (is_scheduled ? bolt_salvage_row_checksum(MVCC_META_SCHEDULED, scheduled) : 0) +
@@ -209,7 +170,7 @@ static struct error *read_sums(const struct backend_reader *reader, void *sums)
 
 struct error *rows_read_file_sums(struct fs *fs, const char *path, struct rows_sums *sums)
 {
-    return rows_read_file(fs, path, read_sums, sums);
+    return buckets_read_file(fs, path, read_sums, sums);
 }
 
 /* ---- missed changes ---- */
@@ -243,7 +204,7 @@ struct error *rows_add_rest(const struct backend_reader *reader, struct buf *ent
         if (name != BUCKET_META)
             changes_add_operation(entries,
                                   &(const struct changes_operation){.kind = CHANGES_CLEAR, .bucket = name});
-        TRY(open_bucket(reader, name, &bucket));
+        TRY(buckets_open(reader, name, &bucket));
         bolt_cursor_init(&cursor, &bucket);
         TRY(bolt_cursor_first(&cursor));
         while (cursor.valid) {

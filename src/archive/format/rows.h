@@ -7,19 +7,13 @@
 
 #include "archive/format/changes.h"
 #include "fs/fs.h"
+#include "member/buckets.h"
 
-/* Reads the database's position and digest into *mark, and its compacted revision into *compacted (0: none). */
+/* Reads the database's position and digest into *mark, and its compacted revision into *compacted (0: none).
+ * `compacted` may be NULL. */
 struct error *rows_read_mark(const struct backend_reader *reader, struct changes_mark *mark,
                              int64_t *compacted) __attribute__((warn_unused_result));
 struct error *rows_read_file_mark(struct fs *fs, const char *path, struct changes_mark *mark)
-    __attribute__((warn_unused_result));
-/* Runs `read` on the database in a snapshot file. */
-struct error *rows_read_file(struct fs *fs, const char *path,
-                             struct error *(*read)(const struct backend_reader *reader, void *job), void *job)
-    __attribute__((warn_unused_result));
-/* Visits all rows of a bucket in order. */
-struct error *rows_visit(const struct backend_reader *reader, enum backend_bucket name,
-                         void (*visit)(void *context, struct bytes key, struct bytes value), void *context)
     __attribute__((warn_unused_result));
 /* The digest of the last row of this revision; 0 if it has none. */
 struct error *rows_read_digest(const struct backend_reader *reader, int64_t revision, uint32_t *digest)

@@ -4,6 +4,7 @@
 #include "base/duration.h"
 #include "base/iso_time.h"
 #include "base/memory.h"
+#include "fs/files.h"
 
 #include <assert.h>
 #include <ctype.h>
@@ -122,33 +123,23 @@ const char *series_link_path(const struct archive_series *series, const struct s
 
 /* ---- lists ---- */
 
-static struct error *list_folder(struct fs *fs, const char *folder, struct arena *arena,
-                                 struct archive_series **all, size_t *count)
-{
-    char **names;
-    size_t name_count;
-    TRY(fs_list(fs, folder, &names, &name_count));
-    *all = arena_alloc(arena, (name_count + 1) * sizeof(**all));
-    for (size_t i = 0; i < name_count; i++)
-        if (parse_series(names[i], &(*all)[*count]))
-            (*all)[(*count)++].path = arena_printf(arena, "%s/%s", folder, names[i]);
-    fs_names_free(names, name_count);
-    return NULL;
-}
-
 struct error *series_list(struct fs *fs, const char *directory, struct arena *arena,
                           struct archive_series **all, size_t *count)
 {
-    char *path = arena_printf(arena, "%s", directory);
+    char *path = arena_strdup(arena, directory);
     for (size_t size = strlen(path); size > 1 && path[size - 1] == '/';) path[--size] = '\0';
-    const char *folder = arena_printf(arena, "%s/" SERIES_FOLDER, path), *slash = strrchr(path, '/');
+    const char *folder = arena_printf(arena, "%s/" SERIES_FOLDER, path);
+    struct fs_listing files;
     bool exists;
     *all = NULL;
     *count = 0;
     TRY(fs_exists(fs, folder, &exists));
-    TRY(list_folder(fs, exists ? folder : path, arena, all, count));
-    if (*count == 0 && !exists && parse_series(slash == NULL ? path : slash + 1, *all))
-        (*all)[(*count)++].path = path;
+    TRY(fs_list_in(fs, exists ? folder : path, arena, &files));
+
+    *all = arena_alloc(arena, (files.count + 1) * sizeof(**all));
+    for (size_t i = 0; i < files.count; i++)
+        if (parse_series(files.names[i], &(*all)[*count])) (*all)[(*count)++].path = files.paths[i];
+    if (*count == 0 && !exists && parse_series(path_base_name(path), *all)) (*all)[(*count)++].path = path;
     return NULL;
 }
 
@@ -179,25 +170,22 @@ static void bound_open_files(struct archive_series *series)
 
 struct error *series_list_files(struct fs *fs, struct arena *arena, struct archive_series *series)
 {
-    char **names;
-    size_t count;
+    struct fs_listing files;
     series->base_count = series->change_count = series->link_count = 0;
-    TRY(fs_list(fs, series->path, &names, &count));
-    series->bases = arena_alloc(arena, (count + 1) * sizeof(*series->bases));
-    series->changes = arena_alloc(arena, (count + 1) * sizeof(*series->changes));
-    series->links = arena_alloc(arena, (count + 1) * sizeof(*series->links));
+    TRY(fs_list_in(fs, series->path, arena, &files));
+    series->bases = arena_alloc(arena, (files.count + 1) * sizeof(*series->bases));
+    series->changes = arena_alloc(arena, (files.count + 1) * sizeof(*series->changes));
+    series->links = arena_alloc(arena, (files.count + 1) * sizeof(*series->links));
 
-    for (size_t i = 0; i < count; i++) {
+    for (size_t i = 0; i < files.count; i++) {
         struct series_file file;
-        const char *path = arena_printf(arena, "%s/%s", series->path, names[i]);
-        if (parse_link(names[i], &series->links[series->link_count]))
-            series->links[series->link_count++].path = path;
-        if (!parse_file(names[i], &file)) continue;
-        file.path = path;
+        if (parse_link(files.names[i], &series->links[series->link_count]))
+            series->links[series->link_count++].path = files.paths[i];
+        if (!parse_file(files.names[i], &file)) continue;
+        file.path = files.paths[i];
         *(file.kind == SERIES_BASE ? &series->bases[series->base_count++]
                                    : &series->changes[series->change_count++]) = file;
     }
-    fs_names_free(names, count);
 
     qsort(series->changes, series->change_count, sizeof(*series->changes), compare_files);
     bound_open_files(series);
@@ -246,18 +234,10 @@ uint64_t series_size_of(struct fs *fs, const struct series_file *files, size_t c
         /* Prefer stat to open. A confined member opens files through another process, which is too slow for
          * thousands of files. */
         struct stat status;
-        if (fs == fs_real() && files[i].kind == SERIES_FINISHED && stat(files[i].path, &status) == 0) {
+        if (fs == fs_real() && files[i].kind == SERIES_FINISHED && stat(files[i].path, &status) == 0)
             sum += (uint64_t)status.st_size;
-            continue;
-        }
-
-        struct fs_file *file = NULL;
-        uint64_t size = 0;
-        if (files[i].path != NULL) error_free(fs_open(fs, files[i].path, FS_READ, &file));
-        if (file == NULL) continue;
-        error_free(fs_file_size(file, &size));
-        error_free(fs_file_close(file));
-        sum += size;
+        else if (files[i].path != NULL)
+            sum += fs_size_or_zero(fs, files[i].path);
     }
     return sum;
 }
@@ -274,11 +254,9 @@ void series_remove_parts(struct fs *fs, const struct archive_series *series)
             continue;
         char *path = mem_printf("%s/%s", series->path, names[i]);
         struct fs_file *file;
-        struct error *error = fs_open(fs, path, FS_WRITE, &file);
-        if (error == NULL) error = fs_file_lock(file, FS_LOCK_EXCLUSIVE);
-        if (file != NULL)
-            error_free(error_is(error, ERROR_LOCKED) ? fs_file_close(file) : fs_remove_large(fs, path, file));
-        error_free(error);
+        if (call_succeeds(fs_open(fs, path, FS_WRITE, &file)))
+            error_free(fs_file_try_lock(file, FS_LOCK_EXCLUSIVE) ? fs_remove_large(fs, path, file)
+                                                                 : fs_file_close(file));
         free(path);
     }
     fs_names_free(names, count);

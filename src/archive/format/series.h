@@ -34,6 +34,7 @@
 #define ARCHIVE_FORMAT_SERIES_H
 
 #include "archive/format/changes.h"
+#include "archive/format/point.h"
 #include "base/arena.h"
 #include "fs/fs.h"
 
@@ -84,6 +85,13 @@ struct archive_series {
 static inline uint64_t series_point_id(const struct archive_series *series)
 {
     return series->id + series->is_abandoned;
+}
+
+/* Returns the restore point, without a hash, for a position in the series. `series` is NULL for a snapshot file. */
+static inline struct archive_point series_point(const struct archive_series *series,
+                                                struct changes_position position)
+{
+    return (struct archive_point){series != NULL ? series_point_id(series) : 0, .position = position};
 }
 
 /* ---- listing; results are allocated in `arena` ---- */

@@ -3,6 +3,7 @@
 #include "archive/format/rows.h"
 #include "base/duration.h"
 #include "base/memory.h"
+#include "fs/files.h"
 #include "member/datadir.h"
 #include "member/snapshot_file.h"
 
@@ -46,7 +47,7 @@ static struct writer *writer_new(const struct writer_config *config, const struc
     writer->scratch = arena_new();
     writer->series = (struct archive_series){
         .path = series->path == NULL ? series_path(config->directory, series, writer->arena)
-                                     : arena_printf(writer->arena, "%s", series->path),
+                                     : arena_strdup(writer->arena, series->path),
         .created = series->created,
         .cluster = series->cluster,
         .id = series->id,
@@ -217,9 +218,8 @@ struct error *writer_finish_orphan(struct writer *writer)
  * the next block. */
 static bool is_in_place(struct writer *writer)
 {
-    struct series_file file = writer->open->file;
-    file.path = path_of(writer, &file);
-    return series_size_of(writer->config.fs, &file, 1) == writer->open->content.size;
+    const struct writer_file *open = writer->open;
+    return fs_size_or_zero(writer->config.fs, path_of(writer, &open->file)) == open->content.size;
 }
 
 size_t writer_block_size(const struct writer *writer)
@@ -462,7 +462,6 @@ static struct error *add_link(struct writer *writer, struct archive_series *earl
 {
     struct fs *fs = writer->config.fs;
     struct changes_mark end = {0};
-    struct fs_file *file;
     error_free(series_list_files(fs, writer->scratch, earlier));
     error_free(series_find_end(fs, earlier, &end));
     if (end.steady == 0) return NULL;
@@ -472,8 +471,7 @@ static struct error *add_link(struct writer *writer, struct archive_series *earl
     bool has_fallen = writer->tail.position.revision < end.position.revision;
     const struct series_link link = {NULL, earlier->id, end.steady,
                                      writer->config.has_other_history || has_fallen};
-    TRY(fs_open(fs, series_link_path(&writer->series, &link, writer->scratch), FS_WRITE | FS_CREATE, &file));
-    return fs_file_close(file);
+    return fs_create_file(fs, series_link_path(&writer->series, &link, writer->scratch));
 }
 
 static struct error *create_files(struct writer *writer, struct archive_series *all, size_t count,
@@ -515,7 +513,7 @@ struct error *writer_begin_base(struct writer *writer, struct fs_file **file)
     /* End the change file here, so that retention can remove it together with the previous base. */
     if (writer->series.base_count > 0) finish_or_leave(writer);
     series_remove_parts(writer->config.fs, &writer->series);
-    writer->part = arena_printf(writer->arena, "%s", writer_part_path(writer));
+    writer->part = arena_strdup(writer->arena, writer_part_path(writer));
     TRY(fs_open(writer->config.fs, writer->part, FS_WRITE | FS_CREATE | FS_EXCLUSIVE, file));
     error_free(fs_file_lock(*file, FS_LOCK_EXCLUSIVE));
     return NULL;

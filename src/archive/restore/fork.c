@@ -134,9 +134,7 @@ const char *fork_split(struct fs *fs, struct archive_series *series, struct arch
                             "ends at %s; the other at %s, with revision %" PRId64 " and --point %s",
                             moment_text(ends[last].time).text, moment_text(ends[!last].time).text,
                             ends[!last].position.revision,
-                            point_text((struct archive_point){series_point_id(other),
-                                                              .position = ends[!last].position})
-                                .text);
+                            point_text(series_point(other, ends[!last].position)).text);
         drop_branch(fs, series, is_in[!last], is_in[last]);
     }
     return text;

@@ -69,20 +69,17 @@ static struct series_file snapshot_of(const struct inventory *inventory, const c
 
 static struct error *add_backups(struct inventory *inventory, const char *directory)
 {
-    char **names;
-    size_t count;
-    struct error *error = fs_list(inventory->fs, directory, &names, &count);
+    struct fs_listing backups;
+    struct error *error = backup_list(inventory->fs, directory, inventory->arena, &backups);
     if (error != NULL && error->system == ENOTDIR)
         return error_wrap(error, "an archive is a directory; specify a snapshot file without --from");
     if (error != NULL) return error;
-    for (size_t i = 0; i < count; i++) {
-        int64_t seconds = backup_time(names[i]);
-        if (seconds > 0 && seconds < INT64_MAX / SECOND)
+    for (size_t i = 0; i < backups.count; i++) {
+        int64_t seconds = backup_time(backups.names[i]);
+        if (seconds < INT64_MAX / SECOND)
             ARRAY_ADD_IN(inventory->arena, inventory->backups, inventory->backup_count,
-                         snapshot_of(inventory, arena_printf(inventory->arena, "%s/%s", directory, names[i]),
-                                     seconds * SECOND));
+                         snapshot_of(inventory, backups.paths[i], seconds * SECOND));
     }
-    fs_names_free(names, count);
     return NULL;
 }
 

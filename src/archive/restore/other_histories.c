@@ -65,7 +65,7 @@ static struct error *read_digest(const struct backend_reader *reader, void *job)
 static uint32_t digest_in_backup(struct fs *fs, const char *path, int64_t revision)
 {
     struct changes_mark wanted = {.position.revision = revision};
-    error_free(rows_read_file(fs, path, read_digest, &wanted));
+    error_free(buckets_read_file(fs, path, read_digest, &wanted));
     return wanted.digest;
 }
 
@@ -193,9 +193,7 @@ void other_histories_find(const struct inventory *inventory, struct restore_plan
             continue;
 
         listed[rivals->count] = other;
-        rivals->points[rivals->count++] =
-            (struct archive_point){other.series != NULL ? series_point_id(other.series) : 0,
-                                   .position = other.end.position};
+        rivals->points[rivals->count++] = series_point(other.series, other.end.position);
         bool lacks_base = other.series != NULL && other.series->base_count == 0;
         restore_plan_note(&plan->notes, inventory->arena,
                           ARCHIVE_DOUBT_MOMENT | ARCHIVE_DOUBT_CHOICE |

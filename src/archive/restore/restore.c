@@ -5,6 +5,7 @@
 #include "archive/restore/restore_plan.h"
 #include "base/error_combine.h"
 #include "base/number.h"
+#include "fs/files.h"
 #include "lease/lessor.h"
 #include "member/restore.h"
 #include "member/snapshot_file.h"
@@ -40,10 +41,9 @@ const char *archive_find_note(const struct archive_notes *notes, unsigned kinds)
     return NULL;
 }
 
-static struct error *report(const struct restoring *restoring, enum archive_step step, uint64_t done,
-                            uint64_t total)
+struct error *archive_report_progress(const struct archive_progress *progress, enum archive_step step,
+                                      uint64_t done, uint64_t total)
 {
-    const struct archive_progress *progress = &restoring->restore->progress;
     if (progress->goes_on == NULL || progress->goes_on(progress->context, step, done, total)) return NULL;
     return error_new(ERROR_CANCELED, "it was canceled");
 }
@@ -76,7 +76,7 @@ static struct error *compact(struct restoring *restoring, struct mvcc_store *sto
     while (mvcc_compact_pending(store)) {
         TRY(mvcc_compact_step(store, COMPACTION_ROWS, &finished));
         TRY(backend_commit_active(restoring->backend));
-        TRY(report(restoring, ARCHIVE_COMPACTING, 0, 0));
+        TRY(archive_report_progress(&restoring->restore->progress, ARCHIVE_COMPACTING, 0, 0));
     }
     return backend_commit_active(restoring->backend);
 }
@@ -128,7 +128,7 @@ static struct error *load_and_compact(struct restoring *restoring)
     struct mvcc_store *store;
     if (restoring->is_compacted) return NULL;
     TRY(backend_commit_active(restoring->backend));
-    TRY(report(restoring, ARCHIVE_COMPACTING, 0, 0));
+    TRY(archive_report_progress(&restoring->restore->progress, ARCHIVE_COMPACTING, 0, 0));
     TRY(mvcc_open(restoring->backend, &options, &store));
     struct error *error = restoring->error != NULL ? restoring->error : compact(restoring, store);
     restoring->error = NULL;
@@ -213,7 +213,8 @@ static struct error *apply_entry(struct restoring *restoring, const struct chang
         return NULL;
     TRY(backend_commit_active(backend));
     backend_forget_pages(backend);
-    return report(restoring, ARCHIVE_REPLAYING, restoring->replay.bytes, restoring->plan.bytes);
+    return archive_report_progress(&restoring->restore->progress, ARCHIVE_REPLAYING, restoring->replay.bytes,
+                                   restoring->plan.bytes);
 }
 
 /* Applies one entry. Stops after the planned number, because the series may have grown since the plan was
@@ -230,7 +231,7 @@ static struct error *replay_changes(struct restoring *restoring)
 {
     const struct restore_plan *plan = &restoring->plan;
     if (plan->entries == 0) return NULL;
-    TRY(report(restoring, ARCHIVE_REPLAYING, 0, plan->bytes));
+    TRY(archive_report_progress(&restoring->restore->progress, ARCHIVE_REPLAYING, 0, plan->bytes));
     restoring->replay =
         (struct series_replay){restoring->restore->place.fs, plan->series, take_entry, .context = restoring};
     struct error *error = series_replay_run(&restoring->replay, plan->base);
@@ -245,15 +246,6 @@ static struct error *replay_changes(struct restoring *restoring)
 }
 
 /* ---- finishing ---- */
-
-static struct error *sync_output(const struct archive_restore *restore)
-{
-    struct fs_file *file;
-    TRY(fs_open(restore->place.fs, restore->output, FS_WRITE, &file));
-    struct error *error = fs_file_sync(file);
-    error_free(fs_file_close(file));
-    return error;
-}
 
 static struct error *finish(struct restoring *restoring)
 {
@@ -287,7 +279,7 @@ static struct error *open_base(struct restoring *restoring)
     const struct archive_restore *restore = restoring->restore;
     const struct series_file *base = restoring->plan.base;
     struct changes_mark mark;
-    TRY(report(restoring, ARCHIVE_COPYING, 0, 0));
+    TRY(archive_report_progress(&restoring->restore->progress, ARCHIVE_COPYING, 0, 0));
     error_free(fs_remove(restore->place.fs, restore->output));
     if (base->path != NULL) TRY(snapshot_file_copy(restore->place.fs, base->path, restore->output, false));
     TRY(backend_open(restore->place.fs, restore->output, &output_options, &restoring->backend));
@@ -308,7 +300,7 @@ static void describe(const struct restore_plan *plan, struct archive_restored *r
     assert(plan->series != NULL || plan->entries == 0);
     const struct archive_series *series = plan->series;
     *restored = (struct archive_restored){
-        .point = {series != NULL ? series_point_id(series) : 0, .position = plan->at.position},
+        .point = series_point(series, plan->at.position),
         .revision = plan->at.position.revision,
         .time = plan->at.time,
         .index = series != NULL && !series->is_from_api ? plan->at.position.index : 0,
@@ -344,7 +336,7 @@ static struct error *prepare_for_member(struct restoring *restoring)
     bool is_fatal;
     if (restoring->restore->purpose != ARCHIVE_FOR_MEMBER) return NULL;
     if (restoring->has_shrunk) TRY(backend_defragment(restoring->backend, &is_fatal));
-    return sync_output(restoring->restore);
+    return fs_sync_file(restoring->restore->place.fs, restoring->restore->output);
 }
 
 /* Plans and runs the restore. Retries with another base if the base is damaged, or the result does not match
@@ -403,7 +395,7 @@ static struct archive_extent extent_of(const struct inventory *inventory)
     }
     if (highest != NULL && highest->base_count > 0) extent.origin = 0;
     if (extent.origin == 0 && highest->bases[0].path != NULL)
-        error_free(rows_read_file(inventory->fs, highest->bases[0].path, read_compacted, &extent.origin));
+        error_free(buckets_read_file(inventory->fs, highest->bases[0].path, read_compacted, &extent.origin));
 
     for (size_t i = 0; i < inventory->backup_count; i++)
         extent.revision = max_int64(extent.revision, inventory->backups[i].position.revision);
@@ -416,9 +408,8 @@ struct archive_extent archive_measure(const struct archive_place *place)
 {
     struct arena *arena = arena_new();
     struct inventory inventory;
-    struct error *error = inventory_read(place, arena, &inventory);
-    const struct archive_extent extent = error == NULL ? extent_of(&inventory) : (struct archive_extent){0};
-    error_free(error);
+    struct archive_extent extent = {0};
+    if (call_succeeds(inventory_read(place, arena, &inventory))) extent = extent_of(&inventory);
     arena_free(arena);
     return extent;
 }

@@ -41,6 +41,10 @@ struct archive_progress {
     void *context;
 };
 
+/* Calls progress->goes_on, and returns ERROR_CANCELED if that asks to stop. */
+struct error *archive_report_progress(const struct archive_progress *progress, enum archive_step step,
+                                      uint64_t done, uint64_t total) __attribute__((warn_unused_result));
+
 enum archive_purpose {
     ARCHIVE_FOR_MEMBER,
     ARCHIVE_FOR_TRIAL,   /* as for a member, but neither defragmented nor synced */

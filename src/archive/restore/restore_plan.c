@@ -29,9 +29,8 @@ void restore_plan_note(struct archive_notes *notes, struct arena *arena, unsigne
     buf_vprintf(&text, format, arguments);
     va_end(arguments);
     notes->count += notes->count < ARCHIVE_NOTES_MAX;
-    notes->texts[notes->count - 1] = arena_string(arena, buf_bytes(&text));
+    notes->texts[notes->count - 1] = arena_take_text(arena, &text);
     notes->kinds[notes->count - 1] |= kinds;
-    buf_deinit(&text);
 }
 
 #define NOTE(inventory, plan, kind, ...)                                                                     \
@@ -46,8 +45,7 @@ static void add_rival(struct restore_plan *plan, const struct archive_series *se
                       struct changes_position position)
 {
     if (plan->rivals.count < ARCHIVE_RIVALS_MAX)
-        plan->rivals.points[plan->rivals.count++] =
-            (struct archive_point){series_point_id(series), .position = position};
+        plan->rivals.points[plan->rivals.count++] = series_point(series, position);
 }
 
 static bool has_point(struct archive_target target)
@@ -225,24 +223,20 @@ static void list_crossings(struct buf *text, const struct scan *scan, const stru
         const struct timeline_crossing *crossing = &timeline->crossings[i];
         if (crossing == chosen) continue;
         buf_printf(text, "%s--point %s has revision %" PRId64 ", %s %s", separator,
-                   point_text((struct archive_point){series_point_id(scan->replay.series),
-                                                     .position = crossing->position})
-                       .text,
+                   point_text(series_point(scan->replay.series, crossing->position)).text,
                    crossing->position.revision, crossing->after == 0 ? "the last, at" : "between",
                    moment_text(crossing->before).text);
         if (crossing->after != 0) buf_printf(text, " and %s", moment_text(crossing->after).text);
     }
 }
 
-static struct error *refuse_crossings(const struct scan *scan)
+static struct error *refuse_crossings(const struct scan *scan, struct arena *arena)
 {
     struct buf text = {0};
     list_crossings(&text, scan, NULL, "\n  ");
-    struct error *error =
-        error_new(ERROR_INVALID, "a clock was wrong, so %s matches several points in %s. In log order:%s",
-                  moment_text(scan->timeline.time).text, scan->replay.series->path, buf_string(&text));
-    buf_deinit(&text);
-    return error;
+    return error_new(ERROR_INVALID, "a clock was wrong, so %s matches several points in %s. In log order:%s",
+                     moment_text(scan->timeline.time).text, scan->replay.series->path,
+                     arena_take_text(arena, &text));
 }
 
 /* Whether `time` is after the series' end only because the writer lags. If another series reaches that time,
@@ -285,7 +279,7 @@ static struct error *try_crossing(const struct inventory *inventory, struct scan
     const struct archive_series *series = scan->replay.series;
     const struct timeline_crossing *crossing = timeline_choose(&scan->timeline);
     int64_t time = scan->timeline.time;
-    if (crossing == NULL) return scan->timeline.count == 0 ? NULL : refuse_crossings(scan);
+    if (crossing == NULL) return scan->timeline.count == 0 ? NULL : refuse_crossings(scan, inventory->arena);
 
     plan->is_beyond_end = crossing->after == 0 && crossing->before < time;
     if (crossing->is_lost ||
@@ -406,22 +400,19 @@ static bool are_rivals(const struct inventory *inventory, struct archive_target 
            (!is_one_cluster && llabs(a->at.time - b->at.time) > CLOCK_TOLERANCE);
 }
 
-static struct error *refuse_rivals(const struct restore_plan *a, const struct restore_plan *b)
+static struct error *refuse_rivals(const struct restore_plan *a, const struct restore_plan *b,
+                                   struct arena *arena)
 {
     struct buf text = {0};
     for (const struct restore_plan *plan = a; plan != NULL; plan = plan == a ? b : NULL)
         buf_printf(&text, "\n  %s: cluster %" PRIx64 ", revision %" PRId64 " at %s, --point %s",
                    plan->series->path, plan->series->cluster, plan->at.position.revision,
                    moment_text(plan->at.time).text,
-                   point_text(
-                       (struct archive_point){series_point_id(plan->series), .position = plan->at.position})
-                       .text);
-    struct error *error = error_new(
+                   point_text(series_point(plan->series, plan->at.position)).text);
+    return error_new(
         ERROR_INVALID,
         "two histories have such a state; choose a point, or specify the subdirectory of one history:%s",
-        buf_string(&text));
-    buf_deinit(&text);
-    return error;
+        arena_take_text(arena, &text));
 }
 
 /* Whether the clocks of two series agree: `other` must have the revision of `best` at about the same time. */
@@ -486,15 +477,12 @@ static struct error *choose_series(const struct inventory *inventory, struct arc
         if (are_rivals(inventory, target, best, other)) {
             add_rival(plan, best->series, best->at.position);
             add_rival(plan, other->series, other->at.position);
-            return refuse_rivals(best, other);
+            return refuse_rivals(best, other, inventory->arena);
         }
         if (target.time != 0 && !confirms(inventory, target.time, best, other))
             DOUBT(inventory, best, CLOCK,
                   "clocks disagree: by the clock of %s, it is --point %s, with revision %" PRId64,
-                  other->series->path,
-                  point_text(
-                      (struct archive_point){series_point_id(other->series), .position = other->at.position})
-                      .text,
+                  other->series->path, point_text(series_point(other->series, other->at.position)).text,
                   other->at.position.revision);
     }
 
@@ -630,9 +618,7 @@ static struct error *refuse_target(const struct inventory *inventory, struct arc
     else
         buf_append_string(&text, "the archive has no base snapshot to start from");
     describe_inventory(&text, inventory, target);
-    struct error *error = error_new(ERROR_NOT_FOUND, "%s", buf_string(&text));
-    buf_deinit(&text);
-    return error;
+    return error_new(ERROR_NOT_FOUND, "%s", arena_take_text(inventory->arena, &text));
 }
 
 struct error *restore_plan_choose(const struct inventory *inventory, struct archive_target target,

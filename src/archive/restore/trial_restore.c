@@ -82,8 +82,8 @@ struct trial_restore *trial_restore_begin(const struct trial_restore_config *con
     struct trial_restore *trial = mem_zalloc(1, sizeof(*trial));
     trial->config = *config;
     trial->arena = arena_new();
-    trial->config.series = arena_printf(trial->arena, "%s", config->series);
-    if (config->scratch != NULL) trial->config.scratch = arena_printf(trial->arena, "%s", config->scratch);
+    trial->config.series = arena_strdup(trial->arena, config->series);
+    if (config->scratch != NULL) trial->config.scratch = arena_strdup(trial->arena, config->scratch);
     worker_init(&trial->worker, free_trial, trial);
 
     struct error *error = config->is_inline ? prove(trial) : worker_start(&trial->worker, "etcd-trial", run);

@@ -33,7 +33,7 @@ static bool check(struct verification *verification, struct error *error)
     for (size_t i = 0; i < report->problem_count; i++)
         is_new = is_new && strcmp(report->problems[i], error->text) != 0;
     if (is_new)
-        ARRAY_ADD_IN(arena, report->problems, report->problem_count, arena_printf(arena, "%s", error->text));
+        ARRAY_ADD_IN(arena, report->problems, report->problem_count, arena_strdup(arena, error->text));
     error_free(error);
     return false;
 }
@@ -41,14 +41,10 @@ static bool check(struct verification *verification, struct error *error)
 static struct error *count_file(struct verification *verification, const struct series_file *file,
                                 size_t *count)
 {
-    const struct archive_progress *progress = verification->progress;
     uint64_t done = verification->done;
     ++*count;
     verification->done += series_size_of(verification->inventory.fs, file, 1);
-    if (progress->goes_on == NULL ||
-        progress->goes_on(progress->context, ARCHIVE_VERIFYING, done, verification->total))
-        return NULL;
-    return error_new(ERROR_CANCELED, "it was canceled");
+    return archive_report_progress(verification->progress, ARCHIVE_VERIFYING, done, verification->total);
 }
 
 /* ---- single files ---- */

@@ -8,37 +8,32 @@
 static size_t list_own(const struct writer_config *place, struct arena *arena,
                        struct redundant_backup **backups)
 {
-    char **names;
-    size_t name_count, count = 0;
-    error_free(fs_list(place->fs, place->directory, &names, &name_count));
-    *backups = arena_zalloc(arena, (name_count + 1) * sizeof(**backups));
+    struct fs_listing all;
+    size_t count = 0;
+    error_free(backup_list(place->fs, place->directory, arena, &all));
+    *backups = arena_zalloc(arena, (all.count + 1) * sizeof(**backups));
 
-    for (size_t i = 0; i < name_count; i++) {
-        const char *path = arena_printf(arena, "%s/%s", place->directory, names[i]);
-        if (backup_time(names[i]) == 0 || !backup_has_member(place->fs, path, place->id)) continue;
+    for (size_t i = 0; i < all.count; i++) {
+        const char *path = all.paths[i];
+        if (!backup_has_member(place->fs, path, place->id)) continue;
 
         struct redundant_backup *backup = &(*backups)[count++];
         backup->path = path;
-        backup->name = strrchr(path, '/') + 1;
-        backup->bytes = series_size_of(place->fs, &(const struct series_file){.path = path}, 1);
+        backup->bytes = fs_size_or_zero(place->fs, path);
         error_free(rows_read_file_mark(place->fs, path, &backup->mark));
     }
 
-    fs_names_free(names, name_count);
     return count;
 }
 
-static bool are_twins(struct fs *fs, const struct redundant_backup *a, const struct redundant_backup *b)
+static bool have_same_data(struct fs *fs, const struct redundant_backup *a, const struct redundant_backup *b)
 {
     if (a->mark.position.revision != b->mark.position.revision || a->mark.digest != b->mark.digest)
         return false;
 
     struct rows_sums first, second;
-    struct error *error = rows_read_file_sums(fs, a->path, &first);
-    if (error == NULL) error = rows_read_file_sums(fs, b->path, &second);
-    bool are_equal = error == NULL && first.whole == second.whole;
-    error_free(error);
-    return are_equal;
+    return call_succeeds(rows_read_file_sums(fs, a->path, &first)) &&
+           call_succeeds(rows_read_file_sums(fs, b->path, &second)) && first.whole == second.whole;
 }
 
 bool redundant_backups_remove_duplicate(const struct writer_config *place)
@@ -49,15 +44,13 @@ bool redundant_backups_remove_duplicate(const struct writer_config *place)
     bool exists = true;
 
     for (size_t i = 1; i < count && exists; i++) {
-        if (!are_twins(place->fs, &backups[i - 1], &backups[i])) continue;
+        if (!have_same_data(place->fs, &backups[i - 1], &backups[i])) continue;
 
         struct error *damage = snapshot_file_verify(place->fs, backups[i].path, false);
         if (damage == NULL || error_is(damage, ERROR_CORRUPT)) {
             const struct redundant_backup *spare = &backups[damage == NULL ? i - 1 : i];
-            backup_remove(place->fs, place->directory, spare->name);
-            struct error *error = fs_exists(place->fs, spare->path, &exists);
-            exists = exists || error != NULL;
-            error_free(error);
+            backup_remove(place->fs, spare->path);
+            if (!call_succeeds(fs_exists(place->fs, spare->path, &exists))) exists = true;
         }
         error_free(damage);
     }

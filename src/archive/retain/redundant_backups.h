@@ -9,7 +9,7 @@
 #include "archive/format/writer.h"
 
 struct redundant_backup {
-    const char *name, *path;
+    const char *path;
     uint64_t bytes;
     struct changes_mark mark;
 };

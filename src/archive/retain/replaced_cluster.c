@@ -1,16 +1,17 @@
 #include "archive/retain/replaced_cluster.h"
+#include "fs/files.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-#define NOTE "restored-as-%" PRIx64 "-"
+#define MARKER "restored-as-%" PRIx64 "-"
 
 /* Returns the steady time in the series' marker for `cluster`, or 0 if there is no marker. */
-static int64_t read_note(struct fs *fs, const struct archive_series *series, uint64_t cluster)
+static int64_t read_marker(struct fs *fs, const struct archive_series *series, uint64_t cluster)
 {
     char start[64], **names;
-    size_t count, size = (size_t)snprintf(start, sizeof(start), NOTE, cluster);
+    size_t count, size = (size_t)snprintf(start, sizeof(start), MARKER, cluster);
     int64_t steady = 0;
 
     error_free(fs_list(fs, series->path, &names, &count));
@@ -23,7 +24,7 @@ static int64_t read_note(struct fs *fs, const struct archive_series *series, uin
 bool replaced_cluster_is_marked(struct fs *fs, const struct archive_series *series, int64_t end_steady,
                                 uint64_t cluster)
 {
-    return end_steady != 0 && end_steady <= read_note(fs, series, cluster);
+    return end_steady != 0 && end_steady <= read_marker(fs, series, cluster);
 }
 
 static bool was_replaced(const struct writer_config *place, const struct archive_series *series)
@@ -36,19 +37,18 @@ static bool was_replaced(const struct writer_config *place, const struct archive
 
 /* Marks `series` as replaced by the writer's cluster. An existing marker is never replaced, because only the
  * cluster's first series directly followed the restore. */
-static void write_note(const struct writer *writer, const struct archive_series *series, struct arena *arena)
+static void write_marker(const struct writer *writer, const struct archive_series *series,
+                         struct arena *arena)
 {
     const struct writer_config *place = &writer->config;
     const struct series_link *link = series_link_to(&writer->series, series);
-    struct fs_file *file;
     if (link == NULL || series->cluster == place->cluster ||
-        read_note(place->fs, series, place->cluster) != 0)
+        read_marker(place->fs, series, place->cluster) != 0)
         return;
 
-    error_free(fs_open(place->fs,
-                       arena_printf(arena, "%s/" NOTE "%" PRId64, series->path, place->cluster, link->steady),
-                       FS_WRITE | FS_CREATE, &file));
-    if (file != NULL) error_free(fs_file_close(file));
+    const char *path =
+        arena_printf(arena, "%s/" MARKER "%" PRId64, series->path, place->cluster, link->steady);
+    error_free(fs_create_file(place->fs, path));
 }
 
 void replaced_cluster_mark(const struct writer *writer)
@@ -71,7 +71,7 @@ void replaced_cluster_mark(const struct writer *writer)
         for (size_t i = 0; i < count; i++)
             if (all[i].cluster == all[source].cluster ||
                 replaced_cluster_is_marked(fs, &all[i], ends[i].steady, all[source].cluster))
-                write_note(writer, &all[i], arena);
+                write_marker(writer, &all[i], arena);
     }
     arena_free(arena);
 }

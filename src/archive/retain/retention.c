@@ -291,11 +291,9 @@ struct error *retention_apply(const struct writer *writer, const struct retentio
 /* Returns how many more bytes must be freed. If the free space is unknown, it returns 0. */
 static uint64_t lacking(const struct retention_need *need)
 {
-    uint64_t free = UINT64_MAX;
-    struct error *error = fs_space(need->place->fs, need->place->directory, &free);
-    bool has_room = error != NULL || free >= need->bytes;
-    error_free(error);
-    if (has_room) return 0;
+    uint64_t free;
+    if (!call_succeeds(fs_space(need->place->fs, need->place->directory, &free)) || free >= need->bytes)
+        return 0;
     free += backup_unfinished_bytes(need->place->fs, need->place->directory);
     return free >= need->bytes ? 0 : need->bytes - free;
 }
@@ -348,7 +346,7 @@ static void remove_covered(struct survey *survey, const struct retention_need *n
 
     for (size_t i = 0; i < count && lacking(need) > old; i++) {
         loss->backups++;
-        backup_remove(place->fs, place->directory, backups[i].name);
+        backup_remove(place->fs, backups[i].path);
     }
 }
 

@@ -92,8 +92,7 @@ static struct error *split(const char *text, struct arena *arena, struct runner 
         if (isspace((unsigned char)*text)) continue;
         struct buf word = {0};
         struct error *error = take_word(&text, &word, &names_file);
-        runner->words[runner->count++] = arena_printf(arena, "%s", buf_string(&word));
-        buf_deinit(&word);
+        runner->words[runner->count++] = arena_take_text(arena, &word);
         if (error != NULL) return error;
     }
     if (runner->count == 0 || strchr(runner->words[0], '%') != NULL)
@@ -113,9 +112,7 @@ static char *expand(const struct runner *runner, const char *at, const char *nam
             buf_printf(&word, "%s%s%s", *at == 'f' ? "" : runner->directory, *at == 'p' ? "/" : "",
                        *at == 'd' ? "" : name);
     }
-    char *text = arena_printf(arena, "%s", buf_string(&word));
-    buf_deinit(&word);
-    return text;
+    return arena_take_text(arena, &word);
 }
 
 static char **expand_all(const struct runner *runner, const char *name, struct arena *arena)

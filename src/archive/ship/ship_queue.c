@@ -3,8 +3,10 @@
 #include "archive/format/named_point.h"
 #include "archive/format/series.h"
 #include "base/array.h"
+#include "base/cstring.h"
 #include "base/error_combine.h"
 #include "base/memory.h"
+#include "fs/files.h"
 #include "member/backup.h"
 #include "member/datadir.h"
 #include "member/snapshot_file.h"
@@ -22,9 +24,8 @@ struct queue {
     const struct shipping_round *round;
     struct arena *arena;
     const char *folder;
-    char **marks; /* the sorted names in DIR/.shipped */
-    bool *is_used;
-    size_t mark_count;
+    struct fs_listing marks; /* the files in DIR/.shipped */
+    bool *is_used;           /* for each marker: whether the shipped file still exists */
     struct item {
         const char *path;
         const struct archive_series *series; /* `series` and `file` are set only for a change file */
@@ -39,14 +40,14 @@ static char *mark_of(const char *directory, const char *path, struct arena *aren
 {
     size_t size = strlen(directory);
     while (size > 0 && directory[size - 1] == '/') size--;
-    char *mark = arena_printf(arena, "%s", path + size + strspn(path + size, "/"));
+    char *mark = arena_strdup(arena, path + size + strspn(path + size, "/"));
     for (char *slash = mark; (slash = strchr(slash, '/')) != NULL;) *slash = '+';
     return mark;
 }
 
 static const char *name_of(const char *mark, struct arena *arena)
 {
-    char *name = arena_printf(arena, "%s", mark);
+    char *name = arena_strdup(arena, mark);
     for (char *plus = name; (plus = strchr(plus, '+')) != NULL;) *plus = '/';
     return name;
 }
@@ -54,15 +55,13 @@ static const char *name_of(const char *mark, struct arena *arena)
 struct error *ship_queue_list_done(struct fs *fs, const char *directory, struct arena *arena,
                                    const char ***names, size_t *count)
 {
-    char **marks;
-    size_t mark_count;
+    struct fs_listing marks;
     *count = 0;
-    TRY(fs_list(fs, arena_printf(arena, "%s" FOLDER, directory), &marks, &mark_count));
+    TRY(fs_list_in(fs, arena_printf(arena, "%s" FOLDER, directory), arena, &marks));
 
-    *names = arena_alloc(arena, (mark_count + 1) * sizeof(**names));
-    for (size_t i = 0; i < mark_count; i++)
-        if (marks[i][0] != '.') (*names)[(*count)++] = name_of(marks[i], arena);
-    fs_names_free(marks, mark_count);
+    *names = arena_alloc(arena, (marks.count + 1) * sizeof(**names));
+    for (size_t i = 0; i < marks.count; i++)
+        if (marks.names[i][0] != '.') (*names)[(*count)++] = name_of(marks.names[i], arena);
     return NULL;
 }
 
@@ -101,12 +100,7 @@ static struct error *write_number(struct fs *fs, const char *directory, const ch
 {
     char *path = mem_printf("%s" FOLDER "/%s", directory, name),
          *text = mem_printf("1 %20" PRId64 "\n", number);
-    struct fs_file *file;
-    struct error *error = fs_open(fs, path, FS_WRITE | FS_CREATE, &file);
-    if (error == NULL) error = fs_file_pwrite(file, text, strlen(text), 0);
-    if (error == NULL) error = fs_file_sync(file);
-
-    if (file != NULL) error_free(fs_file_close(file));
+    struct error *error = fs_write_file(fs, path, FS_CREATE, bytes_from_string(text));
     free(text);
     free(path);
     return error;
@@ -140,24 +134,16 @@ struct error *ship_queue_use_command(struct fs *fs, const char *directory, uint3
 
 /* ---- finding the files to ship ---- */
 
-static int compare_names(const void *name, const void *item)
-{
-    return strcmp(name, *(char *const *)item);
-}
-
 static void enqueue_item(struct queue *queue, struct item item)
 {
     assert(item.file == NULL || item.file->kind == SERIES_FINISHED);
-    const char *path = item.path;
-    const char *mark = mark_of(queue->round->directory, path, queue->arena);
-    char **found = queue->mark_count == 0
-                       ? NULL
-                       : bsearch(mark, queue->marks, queue->mark_count, sizeof(char *), compare_names);
-    if (found != NULL) {
-        queue->is_used[found - queue->marks] = true;
-        return;
-    }
-    ARRAY_ADD(queue->items, queue->count, item);
+    const char *mark = mark_of(queue->round->directory, item.path, queue->arena);
+    const char **found =
+        bsearch(&mark, queue->marks.names, queue->marks.count, sizeof(mark), compare_strings);
+    if (found != NULL)
+        queue->is_used[found - queue->marks.names] = true;
+    else
+        ARRAY_ADD_IN(queue->arena, queue->items, queue->count, item);
 }
 
 static void enqueue(struct queue *queue, const char *path)
@@ -177,18 +163,15 @@ static void enqueue_series(struct queue *queue, const struct archive_series *ser
 
 static struct error *enqueue_backups(struct queue *queue)
 {
-    const struct shipping_round *round = queue->round;
-    char **names;
-    size_t count;
-    TRY(fs_list(round->fs, round->directory, &names, &count));
-    for (size_t i = 0; i < count; i++) {
-        if (backup_time(names[i]) == 0) continue;
-        enqueue(queue, arena_printf(queue->arena, "%s/%s", round->directory, names[i]));
-        const char *digest = arena_printf(queue->arena, "%s" BACKUP_DIGEST, names[i]);
-        if (bsearch(digest, names, count, sizeof(char *), compare_names) != NULL)
-            enqueue(queue, arena_printf(queue->arena, "%s/%s", round->directory, digest));
+    struct fs_listing files;
+    TRY(fs_list_in(queue->round->fs, queue->round->directory, queue->arena, &files));
+    for (size_t i = 0; i < files.count; i++) {
+        if (backup_time(files.names[i]) == 0) continue;
+        enqueue(queue, files.paths[i]);
+        const char *digest = arena_printf(queue->arena, "%s" BACKUP_DIGEST, files.paths[i]);
+        if (bsearch(&digest, files.paths, files.count, sizeof(digest), compare_strings) != NULL)
+            enqueue(queue, digest);
     }
-    fs_names_free(names, count);
     return NULL;
 }
 
@@ -198,8 +181,8 @@ static struct error *fill(struct queue *queue)
     struct archive_series *all;
     struct named_point *named;
     size_t count;
-    TRY(fs_list(round->fs, queue->folder, &queue->marks, &queue->mark_count));
-    queue->is_used = arena_zalloc(queue->arena, queue->mark_count + 1);
+    TRY(fs_list_in(round->fs, queue->folder, queue->arena, &queue->marks));
+    queue->is_used = arena_zalloc(queue->arena, queue->marks.count + 1);
     TRY(series_list(round->fs, round->directory, queue->arena, &all, &count));
     for (size_t i = 0; i < count; i++) {
         TRY(error_ignore(ERROR_NOT_FOUND, series_list_files(round->fs, queue->arena, &all[i])));
@@ -223,7 +206,7 @@ static struct error *check_whole(struct fs *fs, const struct item *item)
     struct error *error = NULL;
     if (strcmp(extension, BACKUP_DIGEST) != 0)
         error = snapshot_file_verify(fs, item->path, false);
-    else if (series_size_of(fs, &(const struct series_file){.path = item->path}, 1) == 0)
+    else if (fs_size_or_zero(fs, item->path) == 0)
         error = error_new(ERROR_CORRUPT, "it is empty");
     return error == NULL ? NULL : error_wrap(error, "%s", item->path);
 }
@@ -235,16 +218,13 @@ static struct error *ship(struct queue *queue, size_t i)
     const struct shipping_round *round = queue->round;
     const char *mark = mark_of(round->directory, queue->items[i].path, queue->arena);
     const char *name = name_of(mark, queue->arena);
-    struct fs_file *file;
     bool exists = true;
     struct error *error = round->ship(round->context, name, queue->count - i);
     if (error != NULL) error_free(fs_exists(round->fs, queue->items[i].path, &exists));
     if (error != NULL && exists) return error_wrap(error, "%s", name);
     error_free(error);
     if (!exists) return NULL;
-    TRY(fs_open(round->fs, arena_printf(queue->arena, "%s/%s", queue->folder, mark), FS_WRITE | FS_CREATE,
-                &file));
-    return fs_file_close(file);
+    return fs_create_file(round->fs, arena_printf(queue->arena, "%s/%s", queue->folder, mark));
 }
 
 static struct error *run(struct queue *queue, struct fs_file **lock)
@@ -252,19 +232,16 @@ static struct error *run(struct queue *queue, struct fs_file **lock)
     struct fs *fs = queue->round->fs;
     TRY(datadir_make_folder(fs, queue->folder));
     TRY(fs_open(fs, arena_printf(queue->arena, "%s/" LOCK, queue->folder), FS_WRITE | FS_CREATE, lock));
-    struct error *error = fs_file_lock(*lock, FS_LOCK_EXCLUSIVE); /* without lock support, ship anyway */
-    bool is_taken = error_is(error, ERROR_LOCKED);
-    error_free(error);
-    error = NULL;
+    bool is_taken = !fs_file_try_lock(*lock, FS_LOCK_EXCLUSIVE); /* without lock support, ship anyway */
     if (is_taken && queue->round->watch != NULL) *queue->round->watch = (struct folder_watch){0};
     if (is_taken) return NULL;
 
     TRY(fill(queue));
-    for (size_t i = 0; i < queue->mark_count; i++)
-        if (!queue->is_used[i] && queue->marks[i][0] != '.')
-            error_free(fs_remove(fs, arena_printf(queue->arena, "%s/%s", queue->folder, queue->marks[i])));
+    for (size_t i = 0; i < queue->marks.count; i++)
+        if (!queue->is_used[i] && queue->marks.names[i][0] != '.')
+            error_free(fs_remove(fs, queue->marks.paths[i]));
 
-    struct error *damage = NULL;
+    struct error *error = NULL, *damage = NULL;
     for (size_t i = 0; i < queue->count && error == NULL; i++) {
         struct error *flaw = check_whole(fs, &queue->items[i]);
         if (flaw == NULL) error = ship(queue, i);
@@ -301,8 +278,6 @@ struct error *ship_queue_run(const struct shipping_round *round)
     if (error != NULL && round->watch != NULL) *round->watch = (struct folder_watch){0};
 
     if (lock != NULL) error_free(fs_file_close(lock));
-    fs_names_free(queue.marks, queue.mark_count);
-    free(queue.items);
     arena_free(queue.arena);
     return error;
 }

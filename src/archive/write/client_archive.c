@@ -8,6 +8,7 @@
 #include "base/memory.h"
 #include "base/moment.h"
 #include "base/rng.h"
+#include "fs/files.h"
 #include "lease/lessor.h"
 #include "member/backup.h"
 #include "member/datadir.h"
@@ -419,16 +420,13 @@ static struct error *find_compaction(struct client_archive *archive)
 /* ---- bases ---- */
 
 /* Whether the directory seems to hold snapshot files, compressed or not, besides the archive. */
-static bool has_full_backups(const struct writer_config *place)
+static bool has_full_backups(const struct writer_config *place, struct arena *arena)
 {
-    char **names;
-    size_t count;
-    bool has_one = false;
-    error_free(fs_list(place->fs, place->directory, &names, &count));
-    for (size_t i = 0; i < count; i++)
-        has_one = has_one || strstr(names[i], ".db") != NULL || strstr(names[i], "snap") != NULL;
-    fs_names_free(names, count);
-    return has_one;
+    struct fs_listing files;
+    error_free(fs_list_in(place->fs, place->directory, arena, &files));
+    for (size_t i = 0; i < files.count; i++)
+        if (strstr(files.names[i], ".db") != NULL || strstr(files.names[i], "snap") != NULL) return true;
+    return false;
 }
 
 static struct error *ask_size(struct client_archive *archive)
@@ -436,7 +434,7 @@ static struct error *ask_size(struct client_archive *archive)
     TRY(archive->cluster.status(archive->cluster.context, &archive->view.database,
                                 &archive->view.position.index));
     archive->view.reserve =
-        has_full_backups(&archive->config.writer) ? backup_room(archive->view.database) : 0;
+        has_full_backups(&archive->config.writer, archive->arena) ? backup_room(archive->view.database) : 0;
     return NULL;
 }
 
@@ -582,12 +580,9 @@ static struct error *lock_directory(struct client_archive *archive)
     TRY(datadir_make_folder(place->fs, folder));
     TRY(fs_open(place->fs, arena_printf(archive->arena, "%s/%" PRIx64 ".lock", folder, place->cluster),
                 FS_WRITE | FS_CREATE, &archive->lock));
-    struct error *error = fs_file_lock(archive->lock, FS_LOCK_EXCLUSIVE);
-    bool is_taken = error_is(error, ERROR_LOCKED);
-    error_free(error);
-    return is_taken ? error_new(ERROR_LOCKED, "another process is already following this cluster into %s",
-                                place->directory)
-                    : NULL;
+    if (fs_file_try_lock(archive->lock, FS_LOCK_EXCLUSIVE)) return NULL;
+    return error_new(ERROR_LOCKED, "another process is already following this cluster into %s",
+                     place->directory);
 }
 
 /* Opens the cluster's newest series. The writer stays NULL if there is none to continue. */

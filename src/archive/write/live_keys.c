@@ -49,7 +49,7 @@ static void take_row(void *context, struct bytes row_key, struct bytes row_value
 
 static struct error *take_database(const struct backend_reader *reader, void *tally)
 {
-    return rows_visit(reader, BUCKET_KEY, take_row, tally);
+    return buckets_visit(reader, BUCKET_KEY, take_row, tally);
 }
 
 static bool take_entry(void *tally, const struct changes_entry *entry)
@@ -85,7 +85,8 @@ struct error *live_keys_of_series(struct fs *fs, const struct archive_series *se
 
     struct tally tally = {revision, .arena = arena_new()};
     struct series_replay replay = {fs, series, take_entry, .context = &tally};
-    struct error *error = base->path == NULL ? NULL : rows_read_file(fs, base->path, take_database, &tally);
+    struct error *error =
+        base->path == NULL ? NULL : buckets_read_file(fs, base->path, take_database, &tally);
     if (error == NULL) error = series_replay_run(&replay, base);
     *hash = end_tally(&tally);
     return error;

@@ -182,8 +182,7 @@ static struct error *read_checksum(const struct backend_reader *reader, void *jo
     struct changes_checksum *checksum = job;
     struct changes_mark mark;
     struct rows_sums sums;
-    int64_t compacted;
-    TRY(rows_read_mark(reader, &mark, &compacted));
+    TRY(rows_read_mark(reader, &mark, NULL));
     if (changes_compare(mark.position, checksum->position) == 0) return NULL;
     TRY(rows_read_sums(reader, &sums));
     if (!sums.is_compacting) *checksum = (struct changes_checksum){mark.position, sums.shared};
@@ -362,9 +361,8 @@ struct base {
 static struct error *read_base_mark(const struct backend_reader *reader, void *job)
 {
     struct base *base = job;
-    int64_t compacted;
     base->size = bolt_size(reader->tx);
-    return rows_read_mark(reader, &base->mark, &compacted);
+    return rows_read_mark(reader, &base->mark, NULL);
 }
 
 static struct error *read_base_part(const struct backend_reader *reader, void *job)
