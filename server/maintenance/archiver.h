@@ -39,7 +39,7 @@ struct error *archiver_new(const struct archiver_config *config, struct archiver
  * loop's thread after engine_stop, once nobody reads the metrics. Accepts NULL. */
 void archiver_free(struct archiver *archiver);
 
-/* Any thread. Accepts NULL. */
+/* Writes the metrics of the archive and of shipping. Any thread may call it. Accepts NULL. */
 void archiver_write_metrics(struct archiver *archiver, struct health_backups backups,
                             struct metrics_writer *writer);
 

@@ -42,7 +42,7 @@ void auto_maintenance_close(struct auto_maintenance *maintenance, void (*closed)
 /* Call this after the loop has ended. NULL is allowed. */
 void auto_maintenance_free(struct auto_maintenance *maintenance);
 
-/* Any thread. Accepts NULL. */
+/* Returns the figures of the full backups, for archiver_write_metrics. Any thread may call it. Accepts NULL. */
 struct health_backups auto_maintenance_backups(struct auto_maintenance *maintenance);
 /* Writes metrics for the features that are on. Any thread. */
 void auto_maintenance_write_metrics(struct auto_maintenance *maintenance, struct metrics_writer *writer);

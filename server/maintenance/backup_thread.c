@@ -37,7 +37,7 @@ static void free_thread(void *context)
     free(thread);
 }
 
-/* Requires the mutex. */
+/* Ends the read transaction, unless the thread is in the middle of a read. Requires the mutex. */
 static void end_reader(struct backup_thread *thread)
 {
     if (thread->reader.tx != NULL && !thread->is_reading) backend_read_end(&thread->reader);

@@ -34,11 +34,12 @@ struct error *backup_thread_look(const struct backup_thread_config *config, stru
 struct error *backup_thread_make(const struct backup_thread_config *config, struct backup_thread **thread)
     __attribute__((warn_unused_result));
 
-/* Ends the read transaction now. The work fails as soon as it can, and `ended` is still called. */
+/* Cancels the backup without waiting, and releases its view of the database, so that pages can be reused. The
+ * thread stops with an error at its next step, and still calls config.ended. */
 void backup_thread_cancel(struct backup_thread *thread);
-/* Waits for at most `timeout` nanoseconds. Returns true if `ended` has been called. */
+/* Waits for at most `timeout` nanoseconds. Returns whether the thread has ended. */
 bool backup_thread_wait(struct backup_thread *thread, int64_t timeout);
-/* After `ended`: frees the thread and returns the result of its work. `loss` may be NULL. */
+/* Frees the thread and returns the result of its work. Call it after config.ended. `loss` may be NULL. */
 struct error *backup_thread_finish(struct backup_thread *thread, struct backup_made *made,
                                    struct retention_loss *loss) __attribute__((warn_unused_result));
 /* Cancels the work without waiting for the thread to exit. Afterwards the thread uses neither the callbacks

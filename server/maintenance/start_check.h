@@ -28,7 +28,7 @@ struct start_check_config {
     const struct member *member;
     const struct options *options;
     const struct logger *logger;
-    const struct logger *reminder; /* keeps a condition alive without another line in the log */
+    const struct logger *reminder; /* repeats a warning to triage, without logging it again */
     /* Output: backups up to this time must be kept, because they hold data that the cluster has lost. While
      * it is not 0, the archive keeps its earlier series, too. */
     metric_gauge *former_until;
@@ -37,7 +37,7 @@ struct start_check_config {
 /* Call it before the node runs and before anything is written to --backup-dir. It waits only briefly for that directory. */
 struct start_check *start_check_new(const struct start_check_config *config)
     __attribute__((returns_nonnull, warn_unused_result));
-/* On the loop's thread, before the engine stops. */
+/* Call this on the loop's thread, before the engine stops. */
 void start_check_free(struct start_check *check);
 
 #endif

@@ -150,7 +150,7 @@ const struct command etcdutl_auth = {
 
 struct move {
     struct cluster_initial moved;
-    struct buf members; /* the list afterwards */
+    struct buf members; /* the member list after the change, for printing */
 };
 
 static struct error *move_members(struct edit *edit, void *context)

@@ -23,8 +23,8 @@ bool maintainer_step(struct maintainer *maintainer, const struct maintainer_view
     const struct maintainer_policy *policy = &maintainer->policy;
     /* Act as leader only after seeing the same term at two steps in a row. This also guards against a caller
      * that read the role and the term at different times. */
-    bool leads = view->leads != 0 && view->leads == maintainer->led;
-    maintainer->led = view->leads;
+    bool leads = view->leads != 0 && view->leads == maintainer->led_term;
+    maintainer->led_term = view->leads;
     if (!leads || (policy->free_percent == 0 && policy->backup_interval == 0)) return false;
     if (maintainer->asked_at != 0) return false; /* stalled: the last round is unfinished */
     maintainer->asked_at = view->clock;

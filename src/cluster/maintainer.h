@@ -56,8 +56,8 @@ struct maintainer {
     const char *obstacle; /* why the present backup was given up */
     int64_t last_backup;  /* seconds since 1970; 0: none */
     struct schedule_leader leader;
-    uint64_t led;     /* maintainer_view.leads at the last step */
-    int64_t asked_at; /* 0: no answers to maintainer_step are expected */
+    uint64_t led_term; /* the term that this member led at the last step; 0: none */
+    int64_t asked_at;  /* when the leader sent its pending question; 0: none is pending */
 };
 
 /* `last_backup` is the time of the newest backup in seconds since 1970; 0: none. */

@@ -25,7 +25,7 @@ struct backup_place {
     struct fs *fs;
     const char *directory;
     uint64_t keep;          /* number of backups to keep, including the new one; 0: all */
-    uint64_t reserve;       /* bytes that must stay free on its disk */
+    uint64_t reserve;       /* bytes that must stay free on the directory's disk */
     uint64_t daily, weekly; /* also keep the last backup of this many UTC days and weeks that have any */
     /* Keep the backups from before a restore, because it may have gone to the wrong moment. */
     bool spares_former_history;
@@ -36,7 +36,7 @@ struct backup_place {
 
 #define BACKUP_DIGEST ".sha256"
 
-/* The space that a backup of such a database takes, in whole blocks. */
+/* Returns the disk space needed to back up a database of this many bytes. */
 static inline uint64_t backup_room(uint64_t database)
 {
     return database + 2 * 4096;
@@ -71,13 +71,13 @@ bool backup_has_member(struct fs *fs, const char *path, uint64_t id);
 void backup_remove(struct fs *fs, const char *path);
 /* From now on, the backups of the cluster of `member` expire as if the cluster of `heir` had made them. */
 void backup_hand_over(struct fs *fs, const char *directory, uint64_t member, uint64_t heir);
-/* The size of the .part files. */
+/* Returns the total size of the unfinished backups, the .part files. */
 uint64_t backup_unfinished_bytes(struct fs *fs, const char *directory);
 
 /* Identifies a database's cluster and position. A database does not store its cluster id, so the ids of all
  * past and present members are used instead. */
 struct backup_origin {
-    struct buf members; /* their ids, each between two line feeds */
+    struct buf members; /* the members' hexadecimal ids, each between two line feeds */
     int64_t revision;
     uint64_t index; /* the raft index */
 };

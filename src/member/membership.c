@@ -299,7 +299,7 @@ struct error *membership_check_pair(struct backend *backend, uint64_t id,
 
 /* ---- keys of the v2 API ---- */
 
-/* Whether a committed entry writes such keys. */
+/* Whether a committed entry writes keys through the v2 API. */
 static bool find_v2_write(const struct membership_sources *sources, uint64_t committed)
 {
     const struct raft_entries *entries = sources->entries;

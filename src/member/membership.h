@@ -20,10 +20,10 @@
 
 struct backend;
 
-/* Borrowed for the call. */
+/* The snapshot and the log from which the members are derived. All pointers are borrowed. */
 struct membership_sources {
     const struct raft_snapshot *snapshot; /* index 0: none */
-    const struct raft_entries *entries;   /* the entries after it; NULL: none */
+    const struct raft_entries *entries;   /* the entries after the snapshot; NULL: none */
     const struct wal_options *wal;        /* used to find earlier snapshots; NULL: none */
     const char *wal_directory;
     const struct logger *logger;

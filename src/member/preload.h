@@ -14,7 +14,7 @@
 #include <pthread.h>
 #include <stdbool.h>
 
-/* Zero-initialised means that nothing is read. */
+/* The background thread and its result. preload_end accepts a zeroed struct, for which no thread was started. */
 struct preload {
     bool is_running;
     pthread_t thread;
@@ -22,7 +22,7 @@ struct preload {
     struct mvcc_stored_keys *keys;
 };
 
-/* The backend must not be changed or closed until preload_end. */
+/* Starts the thread if the database is large. The backend must not be changed or closed until preload_end. */
 void preload_begin(struct preload *preload, struct backend *backend);
 /* Waits for the thread, and gives the keys to the caller. NULL: the database is small, there was no thread,
  * or reading failed; mvcc_open will then read them and name the error. Further calls return NULL. */

@@ -19,7 +19,7 @@ struct replay {
      * entries write. At the end, the outcome's key list is filled in. Requires `writes`. */
     struct loss_tracker *tracker;
     bool keeps_rows;      /* compactions remove nothing */
-    uint64_t noted_index; /* see noted_revision */
+    uint64_t noted_index; /* the entry after which noted_revision is taken */
 
     /* Results */
     uint64_t index, applied, key_count;

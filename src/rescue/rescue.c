@@ -395,7 +395,7 @@ static struct error *build_placed(struct rebuild *rebuild)
     rebuild->until = options->is_repair ? selection->entries.commit : UINT64_MAX;
     TRY(build_state(rebuild, &replay));
     take_results(outcome, &replay);
-    state_file_deinit(&rebuild->reference); /* it may lock the file */
+    state_file_deinit(&rebuild->reference); /* release its lock on rebuild->path */
     if (replay.index < last && replay.index < rebuild->until) outcome->is_exact = false;
     if (!outcome->is_exact && options->is_repair) return NULL;
 

@@ -77,7 +77,7 @@ struct rescue_options {
     struct fs *fs;
     struct node_config node; /* the member's configuration, or member_offline_config() */
     uint64_t map_size;       /* address space for a database; 0: the backend's default */
-    bool is_trial;           /* only the outcome is wanted */
+    bool is_trial;           /* a dry run: report the outcome, but keep no database */
     /* The member will keep its log. So only committed entries are applied, alarms are kept, and the rescue
      * stops early if the result is not exact. */
     bool is_repair;

@@ -12,12 +12,12 @@
 struct salvaged_entry {
     uint64_t index, term;
     enum raft_entry_type type;
-    /* False if its checksum could not be checked, or if records that are lost may have replaced it. */
+    /* False if the entry's checksum could not be checked, or if lost records may have replaced the entry. */
     bool is_sure;
     struct bytes data;
 };
 
-/* Zero-initialised means empty. */
+/* The entries that could be read from one or more logs, possibly with gaps. A zeroed struct is empty. */
 struct salvaged_entries {
     struct salvaged_entry *items; /* sorted by index */
     size_t count;
@@ -36,7 +36,7 @@ struct salvaged_log {
     struct {
         struct fs_content *items;
         size_t count;
-    } segments; /* the entries point into them */
+    } segments; /* the content of the log's files, into which the entries point */
 };
 
 /* Reads the log in `directory`, which need not exist. Strings are allocated in `arena`. Call
@@ -53,7 +53,7 @@ bool salvaged_merge(struct salvaged_entries *entries, const struct salvaged_entr
 size_t salvaged_position(const struct salvaged_entries *entries, uint64_t index);
 /* Returns the entry with this index, or NULL. */
 const struct salvaged_entry *salvaged_find(const struct salvaged_entries *entries, uint64_t index);
-/* These are 0 if there are no entries. */
+/* These two describe the last entry, and return 0 if there is none. */
 uint64_t salvaged_last_index(const struct salvaged_entries *entries);
 uint64_t salvaged_last_term(const struct salvaged_entries *entries);
 /* Returns the last index that can be reached from `index` without a missing or uncertain entry. */

@@ -13,14 +13,14 @@ struct selection {
     const struct rescue_source *leading;
     struct salvaged_entries entries; /* all logs, merged */
     struct {
-        struct state *items; /* those of the leading source first; they share their rows with the sources */
+        struct state *items; /* the leading source's states come first; rows are borrowed */
         size_t count;
     } states;
-    size_t own_states;
+    size_t own_states; /* how many states are from the leading source */
     struct {
         const struct state_rows **items;
         size_t count;
-    } loose;
+    } loose;                      /* key rows from pages that belong to no usable state */
     const struct state *unplaced; /* the newest state without a raft index; its rows are in `loose` */
     bool begins_empty;            /* the history's first entry was applied to an empty database */
     bool has_last_entry;          /* the logs show that no later entry was acknowledged */

@@ -23,7 +23,7 @@ struct examination {
     struct rescue_source *source;
     struct fs *fs;
     const char *scratch;
-    struct member member;    /* only its directory, ids and file system */
+    struct member member;    /* not opened: only the directory, ids and file system are set */
     uint64_t received_index; /* the index of an intact database from the leader; 0: none */
     struct error *mismatch;  /* database and log do not belong together, so nothing may be built from both */
 };

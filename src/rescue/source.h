@@ -17,8 +17,8 @@ struct rescue_part {
     enum rescue_condition condition;
     const char *path;
     const char *detail;          /* what is damaged, or what cannot be told; may be NULL */
-    uint64_t first_index, index; /* the entries that it holds or stands for; 0: unknown */
-    int64_t revision;            /* the highest revision in it; 0: unknown, or it has no keys */
+    uint64_t first_index, index; /* the range of log entries that the part covers; 0: unknown */
+    int64_t revision;            /* the part's highest revision; 0: unknown, or no keys */
 };
 
 /* The source owns all its texts and arrays. */
@@ -35,7 +35,7 @@ struct rescue_source {
     size_t voters;                /* the number of voters in its cluster; 0: unknown */
     uint64_t *voter_ids;
     const char *fence; /* why the member must not rejoin its cluster, or NULL */
-    bool must_heal;    /* it starts, but has lost a part of its log (node/healing.c) */
+    bool must_heal;    /* the member starts, but has lost part of its log (node/healing.c) */
     bool is_removed;   /* the member was removed from its cluster; `fence` is set, too */
     bool has_rivals;   /* its archive has histories that the newest state does not continue */
     bool has_v2_keys;  /* a member refuses v2 keys, and a rescue leaves them out */

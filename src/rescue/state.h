@@ -36,12 +36,13 @@ struct state_holes {
     size_t count;
 };
 
+/* Whether a checksum confirms the state's rows. */
 enum state_proof { STATE_UNCHECKED, STATE_PROVEN, STATE_DISPROVEN };
 
 struct state {
     struct state_rows buckets[BUCKET_COUNT]; /* each sorted by key */
     bool is_incomplete[BUCKET_COUNT];
-    struct state_holes holes; /* the gaps in the bucket `key` */
+    struct state_holes holes; /* the ranges of revisions whose rows were lost to damage */
     enum state_proof proof;
     bool has_checksum;
     uint32_t checksum; /* what the rows should add up to */
@@ -63,8 +64,8 @@ struct state_file {
     struct fs_content content;
     struct state states[STATE_FILE_STATES];
     size_t state_count;
-    struct state_rows loose; /* the rows of keys in all its pages, unsorted */
-    const char *fault;       /* why a member must not use it, or NULL */
+    struct state_rows loose; /* key rows found by scanning every page, unsorted */
+    const char *fault;       /* why a member must not use the file, or NULL */
     const char *remark;      /* harmless damage, or NULL */
 };
 
@@ -76,7 +77,7 @@ void state_file_deinit(struct state_file *file);
 
 /* Whether all rows are there and, as far as anybody can tell, right. */
 bool state_is_whole(const struct state *state);
-/* The copy borrows the bytes of the rows. */
+/* Copies a state. The copy has its own arrays of rows, which point to the same bytes. */
 void state_copy(struct state *to, const struct state *from);
 void state_deinit(struct state *state);
 /* Writes a new database in the place of any file at `path`. */

@@ -190,7 +190,11 @@ static struct error *grow(const char *path, bool appends)
 
 static void a_path_is_followed_unless_a_link_on_it_is_planted(void **state)
 {
-    if (geteuid() != 0) skip();
+    if (geteuid() != 0) {
+        print_message("skipped: only root can create the files of other users\n");
+        skip();
+    }
+
     for (uint64_t seed = 1; seed <= 300; seed++) {
         struct rng rng;
         struct buf path = {0};

@@ -123,7 +123,7 @@ bool series_is_leftover(const struct archive_series *series, size_t i);
 /* Returns the index of the oldest base after which no change file is missing, or base_count if there is none.
  * Only file names are checked. */
 size_t series_first_whole_base(const struct archive_series *series);
-/* The link of `later` to `earlier`, or NULL. */
+/* Returns the link file in `later` that says where `earlier` had ended, or NULL. */
 const struct series_link *series_link_to(const struct archive_series *later,
                                          const struct archive_series *earlier);
 
@@ -156,7 +156,7 @@ struct series_end {
 struct error *series_read_end(struct fs *fs, const struct archive_series *series,
                               const struct series_file *file, struct series_end *end)
     __attribute__((warn_unused_result));
-/* The furthest mark of the series; its revision is 0 if there is none. */
+/* Finds the last mark of the series. The mark's revision is 0 if the series has none. */
 struct error *series_find_end(struct fs *fs, const struct archive_series *series, struct changes_mark *mark)
     __attribute__((warn_unused_result));
 

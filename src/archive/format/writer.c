@@ -17,7 +17,7 @@
 
 enum {
     FILE_SIZE_MAX = 16 << 20, /* writers and readers hold a whole file in memory */
-    OPEN_FILES_READ = 16,     /* format 1 left all files open; older ones are judged by their names */
+    OPEN_FILES_READ = 16,     /* only this many of the newest open files are read; format 1 left all open */
     LINKS_MAX = 8,
     FORMER_FILES_MAX = 16, /* the files of an earlier series that one call finishes */
 };

@@ -5,8 +5,8 @@
  * compressed: when the file is large or old, and at once if somebody has replaced, shortened or removed it. So no damage
  * to an open file loses a change while its writer lives.
  *
- * write/member_archive.h and write/client_archive.h decide what to write. One thread uses a writer, and any call may block in the
- * directory. After an error, the writer can be used again. `clock` is a reading of the monotonic clock.
+ * write/member_archive.h and write/client_archive.h decide what to write. One thread uses a writer, and any call may
+ * block in the directory. After an error, the writer can be used again. `clock` is a reading of the monotonic clock.
  */
 #ifndef ARCHIVE_FORMAT_WRITER_H
 #define ARCHIVE_FORMAT_WRITER_H
@@ -29,7 +29,7 @@ struct writer_config {
 
 struct writer {
     struct writer_config config;
-    struct archive_series series; /* with its files, as of the last writer_refresh */
+    struct archive_series series; /* the series and its files, as of the last writer_refresh */
     struct changes_mark tail;     /* how far the series reaches */
     bool has_tail;                /* this writer wrote the tail; on a tie, the lowest id counts */
     bool is_tail_torn;            /* unreadable bytes follow the tail, as after a power failure */
@@ -59,7 +59,7 @@ struct error *writer_open(const struct writer_config *config, const struct archi
  * change. The series can be restored once it has a base. */
 struct error *writer_create(const struct writer_config *config, uint32_t id, const struct changes_mark *start,
                             int64_t clock, struct writer **writer) __attribute__((warn_unused_result));
-/* Does not touch the directory. Accepts NULL. */
+/* Frees the writer, and leaves its open file unfinished. Accepts NULL. */
 void writer_free(struct writer *writer);
 
 /* Updates `series` and the tail. ERROR_NOT_FOUND: the series has been removed. */

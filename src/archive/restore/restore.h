@@ -18,11 +18,11 @@ struct archive_target {
     struct archive_point point;
     const char *name;        /* a named point (named_point.h) */
     bool stops_at_damage;    /* accept the last state before a damaged file */
-    bool leaves_out_backups; /* a newer full backup is only mentioned */
+    bool leaves_out_backups; /* never prefer a full backup to a series */
     bool doubts_history;     /* report other histories for a time or a revision, too */
 };
 
-/* Directories are read together, such as those of several members. */
+/* The backup directories that a restore reads as one, such as those of several members. */
 struct archive_place {
     struct fs *fs;
     const char *const *directories;
@@ -48,7 +48,7 @@ struct error *archive_report_progress(const struct archive_progress *progress, e
 enum archive_purpose {
     ARCHIVE_FOR_MEMBER,
     ARCHIVE_FOR_TRIAL,   /* as for a member, but neither defragmented nor synced */
-    ARCHIVE_FOR_READING, /* keeps all revisions since its base; there is no check, and nothing is compared */
+    ARCHIVE_FOR_READING, /* skips compactions and hashes, so that old revisions can be read */
 };
 
 struct archive_restore {
@@ -61,7 +61,7 @@ struct archive_restore {
 
 enum { ARCHIVE_NOTES_MAX = 16, ARCHIVE_RIVALS_MAX = 6 };
 
-/* What a note is about. */
+/* The kinds of notes, as bits. A note tells the operator why a restore may not be exact. */
 enum archive_doubt {
     ARCHIVE_DOUBT_REST = 1, /* the keys are exact, but leases, users and the compaction may not be */
     ARCHIVE_DOUBT_MOMENT =
@@ -94,7 +94,7 @@ struct archive_rivals {
 /* How far all histories in some directories reach. */
 struct archive_extent {
     int64_t revision;
-    int64_t time; /* the latest in any series */
+    int64_t time; /* the latest time in any series */
     /* The compacted revision, as set by a restore, at the start of the series that reaches highest; -1:
      * unknown. */
     int64_t origin;
@@ -107,10 +107,10 @@ struct archive_restored {
     uint64_t index;     /* the raft index; 0: unknown */
     uint32_t digest;    /* the revision's digest (changes.h); 0: unknown */
     const char *series; /* the series' folder; NULL: the source is a snapshot file */
-    const char *base;   /* the snapshot file that it was made from; NULL: none was needed */
-    uint64_t entries;   /* how many were replayed */
+    const char *base;   /* the snapshot that the replay began with; NULL: none was needed */
+    uint64_t entries;   /* the number of replayed entries */
     uint64_t keys, leases, users;
-    int64_t agreed; /* the revision at which it had the cluster's hash; 0: none was compared */
+    int64_t agreed; /* the revision at which the hash matched the cluster's; 0: not compared */
     struct archive_notes notes;
     struct archive_rivals rivals; /* also set after an error, if there are points to choose from */
     struct archive_extent extent;

@@ -13,8 +13,8 @@
 
 /* If two series date the same revision further apart than this, they have different histories. */
 #define CLOCK_TOLERANCE MINUTE
-/* A writer that has missed an election cannot time changes for a few seconds. The operator may accept that much
- * uncertainty. */
+/* A member that misses an election learns of changes a few seconds late, so their times are uncertain. Up to
+ * this much uncertainty the operator is asked; beyond it, the restore is refused. */
 #define DOUBT_MAX (10 * SECOND)
 
 enum { SERIES_SHOWN = 8 };
@@ -36,7 +36,7 @@ void restore_plan_note(struct archive_notes *notes, struct arena *arena, unsigne
 #define NOTE(inventory, plan, kind, ...)                                                                     \
     restore_plan_note(&(plan)->notes, (inventory)->arena, ARCHIVE_DOUBT_##kind, __VA_ARGS__)
 
-/* A note about which the operator must decide. */
+/* Like NOTE, but a checked restore then stops and asks the operator to choose a point. */
 #define DOUBT(inventory, plan, kind, ...)                                                                    \
     restore_plan_note(&(plan)->notes, (inventory)->arena, ARCHIVE_DOUBT_##kind | ARCHIVE_DOUBT_CHOICE,       \
                       __VA_ARGS__)
@@ -533,10 +533,11 @@ static struct error *find_named_point(const struct inventory *inventory, const c
     return error;
 }
 
-/* Whether the backup may be a later state of the plan's cluster. A member uses its id as its writer id, so
- * the backup must list the series' last writer as a member. */
-static bool continues(const struct inventory *inventory, const struct series_file *backup,
-                      const struct restore_plan *plan)
+/* Whether the full backup may be a later state of the cluster that wrote the plan's series. A backup has no
+ * cluster id. So this checks that it lists the member that wrote the series' last file, whose id is in that
+ * file's name. */
+static bool backup_continues_series(const struct inventory *inventory, const struct series_file *backup,
+                                    const struct restore_plan *plan)
 {
     const struct archive_series *series = plan->series;
     return series != NULL && !series->is_from_api && series->change_count > 0 &&
@@ -556,7 +557,7 @@ static void weigh_backups(const struct inventory *inventory, struct archive_targ
         (last->position.revision > plan->at.position.revision && last->time + SECOND > plan->at.time);
     if (plan->base == NULL) {
         use_snapshot(last, plan);
-    } else if (is_later && !target.leaves_out_backups && continues(inventory, last, plan)) {
+    } else if (is_later && !target.leaves_out_backups && backup_continues_series(inventory, last, plan)) {
         const struct changes_mark end = plan->at;
         use_snapshot(last, plan);
         NOTE(inventory, plan, MOMENT,

@@ -20,7 +20,7 @@ struct restore_plan {
     const struct series_file *base; /* NULL: there is no plan */
     struct changes_mark at;         /* where the replay ends */
     uint64_t bytes, entries;
-    uint64_t made_by;   /* the index of the entry that made its revision; 0: unknown */
+    uint64_t made_by;   /* the raft index that made the last revision; 0: unknown */
     bool is_beyond_end; /* the time lies just after the end of the series */
     bool is_in_doubt;   /* the next change was recorded late, and may predate the target time */
     struct archive_notes notes;

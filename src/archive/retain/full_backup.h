@@ -10,10 +10,10 @@
 #include "member/backup.h"
 
 struct full_backup {
-    struct backup_place place; /* leave its `stays` unset */
+    struct backup_place place; /* full_backup_make sets place.stays itself */
     uint64_t cluster;
     bool awaits_shipping;
-    uint64_t member, series;          /* ids; the series is the one that this member continues, or 0 */
+    uint64_t member, series;          /* the member's id, and the id of the series that it writes, or 0 */
     struct changes_position position; /* the position of the database */
 };
 

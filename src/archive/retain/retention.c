@@ -12,7 +12,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
-/* Files that are removed together: a base and its changes up to the next base, or up to the end of the series. */
+/* A unit of removal is one generation: a base, and its changes up to the next base or the end of the series. */
 struct unit {
     const struct archive_series *series;
     const struct series_file *next_base; /* NULL: this is the last unit of its series */
@@ -25,6 +25,7 @@ struct unit {
     bool is_own;
 };
 
+/* The series in the directory, divided into the units that could be removed. */
 struct survey {
     const struct writer_config *place;
     const struct retention_policy *policy;

@@ -49,11 +49,12 @@ struct error *retention_apply(const struct writer *writer, const struct retentio
                               int64_t proved, struct retention_state *state)
     __attribute__((warn_unused_result));
 
+/* What a lack of space may remove: only old generations, or the newest one too. */
 enum retention_extent { RETENTION_OLD, RETENTION_NEWEST };
 
 struct retention_need {
     const struct writer_config *place;
-    /* If neither this nor `series` is set, the space is for a new series. */
+    /* The writer that needs the space. If neither it nor `series` is set, the space is for a new series. */
     const struct writer *writer;
     const struct changes_position *position; /* the cluster's current position */
     const struct retention_policy *policy;

@@ -28,7 +28,7 @@ struct error *ship_command_start(const char *text, const char *directory, int64_
  * thread may call this at a time. */
 struct error *ship_command_run(struct ship_command *command, const char *name)
     __attribute__((warn_unused_result));
-/* A warning if the command seems to have lost its placeholders, or NULL. Static text. */
+/* Returns a static warning if the command has arguments but no placeholder, otherwise NULL. */
 const char *ship_command_warning(const struct ship_command *command);
 /* Returns a checksum of the command's text, which is never 0. */
 uint32_t ship_command_checksum(const struct ship_command *command);

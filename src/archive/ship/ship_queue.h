@@ -26,7 +26,7 @@ struct shipping_round {
      * one. */
     struct error *(*ship)(void *context, const char *name, size_t waiting);
     void *context;
-    struct folder_watch *watch; /* kept between rounds, so that an idle one lists no files; may be NULL */
+    struct folder_watch *watch; /* lets a round skip unchanged folders; may be NULL */
     int64_t clock;              /* the monotonic time, for `watch` */
 };
 
@@ -40,8 +40,9 @@ struct error *ship_queue_run(const struct shipping_round *round) __attribute__((
 struct error *ship_queue_list_done(struct fs *fs, const char *directory, struct arena *arena,
                                    const char ***names, size_t *count) __attribute__((warn_unused_result));
 
-/* ---- trials of the copy; a result is one of these, or the time at which it passed, in seconds since 1970 ---- */
+/* ---- trial restores of the remote copy ---- */
 
+/* A trial's result is one of these, or the time at which the trial passed, in seconds since 1970. */
 enum { SHIPPING_UNTRIED = 0, SHIPPING_TRIAL_FAILED = -1 };
 
 int64_t ship_queue_read_trial(struct fs *fs, const char *directory);

@@ -75,7 +75,7 @@ void backlog_take(struct backlog *backlog, struct backlog *newer)
     newer->tail = newer->since_revision = 0;
 }
 
-/* The first entries, up to an index or a size. */
+/* Returns the oldest entries, up to a raft index or a size, and sets *mark to the state after them. */
 static struct bytes first_entries(const struct backlog *backlog, uint64_t index, size_t size,
                                   struct changes_mark *mark)
 {

@@ -22,10 +22,10 @@ struct backlog {
 };
 
 void backlog_deinit(struct backlog *backlog);
-/* Drops all entries. */
+/* Drops all entries, and makes `mark` the state before the next entry. */
 void backlog_begin_at(struct backlog *backlog, const struct changes_mark *mark);
 void backlog_add_operation(struct backlog *backlog, const struct changes_operation *operation);
-/* An entry without operations only moves `to`. */
+/* Completes the entry whose operations were just added. An entry without operations only advances backlog.to. */
 void backlog_end_entry(struct backlog *backlog, const struct changes_entry *entry);
 /* Moves the entries of `newer` to the end of `backlog`. If there is a gap between the two, drops the old
  * entries first. */

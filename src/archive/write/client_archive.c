@@ -69,12 +69,12 @@ struct client_archive {
     struct fs_file *lock;
     uint64_t left_series; /* the id of a series that cannot be continued */
     uint64_t told_series;
-    /* The last revisions of the series. */
+    /* Hashes of the series' last revisions, by which a new session recognizes the same history. */
     struct remembered {
         int64_t revision;
         uint32_t digest, sum; /* hashes of the revision's last row and of all its rows; 0: unknown */
     } remembered[REMEMBERED];
-    uint64_t auth_revision, raft_index; /* as a session last saw them */
+    uint64_t auth_revision, raft_index; /* the cluster's values at the last poll */
     /* Readings of the monotonic clock, and the pause before the next retry. */
     int64_t checksum_at, retry_at, pause;
     int64_t returned_at;    /* when the last call from the owner returned */
@@ -384,7 +384,7 @@ static struct error *take_events(struct client_archive *archive, const Etcdserve
     return session->entries.size >= writer_block_size(archive->writer) ? flush(archive) : NULL;
 }
 
-/* The oldest revision from `low` to `high` that can be read; `high` if none can. */
+/* Finds the oldest revision from `low` to `high` that is not compacted; `high` if all are. */
 static struct error *find_oldest(struct client_archive *archive, int64_t low, int64_t high, int64_t *oldest)
 {
     struct poll poll;

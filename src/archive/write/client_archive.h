@@ -1,5 +1,6 @@
-/* client_archive: writes a continuous archive (series.h) of any etcd since 3.4, through its API. It reads no clock and has no
- * connection: its owner makes the calls, and passes on what the streams bring.
+/* client_archive: writes a continuous archive (series.h) of any etcd since 3.4, through its API. It is the core
+ * of `etcdctl backup follow`. It reads no clock and has no connection: its owner makes the calls, and passes on what
+ * the streams bring.
  *
  *     keys          a watch shows every change, and the rows are the same as in the members' databases
  *     bases         Maintenance.Snapshot
@@ -24,13 +25,13 @@
 /* The calls to the cluster, which the owner implements. They block. ERROR_NOT_FOUND means a compacted revision. */
 struct client_archive_source {
     void (*read_clocks)(void *context, int64_t *monotonic, int64_t *time);
-    /* A linearizable read at `at`; 0: the newest. */
+    /* Makes a linearizable read at revision `at` (0: the newest), and reports the cluster's revision and id. */
     struct error *(*poll)(void *context, int64_t at, int64_t *revision, uint64_t *cluster);
     struct error *(*status)(void *context, uint64_t *database_size, uint64_t *raft_index);
     struct error *(*hash)(void *context, int64_t revision, struct changes_checksum *checksum);
     /* Reads all keys at the revision, for the hash of live_keys.h. */
     struct error *(*hash_keys)(void *context, int64_t revision, uint32_t *hash);
-    /* The granted time to live; 0 or less: the lease is gone. */
+    /* Gets a lease's granted TTL, which is 0 or less if the lease is gone. */
     struct error *(*lease_ttl)(void *context, int64_t id, int64_t *ttl);
     struct error *(*list_leases)(void *context, struct arena *arena, int64_t **ids, size_t *count);
     struct error *(*auth_status)(void *context, uint64_t *revision, bool *is_enabled);
@@ -49,7 +50,7 @@ struct client_archive_source {
 };
 
 struct client_archive_config {
-    struct writer_config writer; /* without cluster and id */
+    struct writer_config writer; /* leave writer.cluster and writer.id unset */
     struct retention_policy retention;
     struct client_archive_source cluster;
     struct archive_health *health; /* borrowed */

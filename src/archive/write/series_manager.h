@@ -27,7 +27,7 @@ enum archive_event {
 };
 
 struct series_manager_config {
-    const struct writer_config *place; /* these two are borrowed */
+    const struct writer_config *place; /* `place` and `health` are borrowed */
     struct archive_health *health;
     struct retention_policy policy;
     bool has_inline_trials;
@@ -48,7 +48,7 @@ struct series_manager;
 struct series_manager *series_manager_new(const struct series_manager_config *config)
     __attribute__((returns_nonnull, warn_unused_result));
 void series_manager_free(struct series_manager *manager);
-/* Call it when the writer is replaced or dropped. */
+/* Resets what the manager knows of the series. Call it when the writer is replaced or dropped. */
 void series_manager_forget_series(struct series_manager *manager);
 /* Sets retention_policy.keeps_former. */
 void series_manager_keep_former(struct series_manager *manager, bool keeps_former);
