@@ -3,8 +3,8 @@
 #include "archive/ship/shipper.h"
 #include "archive/write/member_archive.h"
 #include "base/container.h"
+#include "base/detached_thread.h"
 #include "base/memory.h"
-#include "base/worker.h"
 #include "fs/output_file.h"
 #include "member/backup.h"
 #include "net/loop.h"
@@ -43,7 +43,7 @@ struct archiver {
     pthread_mutex_t fresh_mutex; /* guards `fresh`; the node takes it for each row */
     struct backlog fresh;
 
-    struct worker worker; /* its mutex guards the fields below */
+    struct detached_thread detached; /* its mutex guards the fields below */
     struct backend_reader reader;
     int64_t seen_at; /* when the thread last called enter() */
     bool is_reading_canceled;
@@ -108,10 +108,10 @@ static void begins_at(void *context, const struct changes_mark *mark)
 
 /* ---- the archiver's thread ---- */
 
-/* Like worker_enter, and also records that the thread does not hang. Returns false if the member has stopped. */
+/* Like detached_enter, and also records that the thread does not hang. Returns false if the member has stopped. */
 static bool enter(struct archiver *archiver)
 {
-    if (!worker_enter(&archiver->worker)) return false;
+    if (!detached_enter(&archiver->detached)) return false;
     archiver->seen_at = clock_monotonic();
     return true;
 }
@@ -140,7 +140,7 @@ static bool look(void *context, struct backlog *backlog, struct member_archive_v
         .is_corrupt = archiver_is_member_corrupt(node, archiver->config.member_id),
         .is_in_doubt = metric_gauge_read(&node->alarm_corrupt) != 0,
         .keeps_former = metric_gauge_read(archiver->config.former_until) != 0,
-        .is_stopping = archiver->worker.is_stopping,
+        .is_stopping = archiver->detached.is_stopping,
         .database = size,
         /* Leave disk space for the next full backup and, on a shared disk, for the member's own files. */
         .reserve = archiver->shares_disk ? 2 * size + OWN_DISK_RESERVE : backup_room(size),
@@ -149,7 +149,7 @@ static bool look(void *context, struct backlog *backlog, struct member_archive_v
     pthread_mutex_lock(&archiver->fresh_mutex);
     backlog_take(backlog, &archiver->fresh);
     pthread_mutex_unlock(&archiver->fresh_mutex);
-    worker_leave(&archiver->worker);
+    detached_leave(&archiver->detached);
     return true;
 }
 
@@ -164,7 +164,7 @@ static struct error *read_database(void *context,
     else if (archiver->reader.tx == NULL)
         error = backend_read_begin(archiver->config.backend, &archiver->reader);
     if (error == NULL) error = read(&archiver->reader, job);
-    worker_leave(&archiver->worker);
+    detached_leave(&archiver->detached);
     return error;
 }
 
@@ -174,7 +174,7 @@ static void end_reading(void *context)
     if (!enter(archiver)) return;
     cancel_reading(archiver);
     archiver->is_reading_canceled = false;
-    worker_leave(&archiver->worker);
+    detached_leave(&archiver->detached);
 }
 
 static struct revision_period period_of(void *context, int64_t revision)
@@ -203,7 +203,7 @@ static void has_series(void *context, const struct archive_series *series, const
     /* If this file cannot be written, a restart merely needs a new base snapshot. */
     error_free(output_file_write(archiver->series_file, OUTPUT_FILE_PRIVATE, bytes_from_string(text)));
     free(text);
-    worker_leave(&archiver->worker);
+    detached_leave(&archiver->detached);
 }
 
 void archiver_log_event(const struct logger *logger, const char *directory, enum archive_event event,
@@ -241,7 +241,7 @@ static void tell(void *context, enum archive_event event, const char *text)
     struct archiver *archiver = context;
     if (!enter(archiver)) return;
     archiver_log_event(archiver->config.logger, archiver->directory, event, text);
-    worker_leave(&archiver->worker);
+    detached_leave(&archiver->detached);
 }
 
 bool archiver_is_same_disk(const char *one, const char *other)
@@ -263,11 +263,11 @@ static void run(void *context)
             return;
         }
         if (!error_is(error, ERROR_CANCELED)) report(archiver, error == NULL ? NULL : error->text);
-        worker_leave(&archiver->worker);
+        detached_leave(&archiver->detached);
         error_free(error);
 
         if (is_last) return;
-        is_last = worker_sleep(&archiver->worker, next - clock_monotonic());
+        is_last = detached_sleep(&archiver->detached, next - clock_monotonic());
     }
 }
 
@@ -292,12 +292,12 @@ static void watch_thread(struct loop *loop, struct loop_timer *timer)
 {
     struct archiver *archiver = CONTAINER(timer, struct archiver, timer);
     loop_timer_set(loop, timer, clock_monotonic() + HANGS_AFTER / 10);
-    if (pthread_mutex_trylock(&archiver->worker.mutex) != 0) return;
+    if (pthread_mutex_trylock(&archiver->detached.mutex) != 0) return;
     if (clock_monotonic() - archiver->seen_at > HANGS_AFTER) {
         cancel_reading(archiver);
         report(archiver, "the directory is not responding");
     }
-    pthread_mutex_unlock(&archiver->worker.mutex);
+    pthread_mutex_unlock(&archiver->detached.mutex);
 }
 
 uint64_t archiver_remembered_series(const char *member_directory, uint64_t member_id)
@@ -362,7 +362,7 @@ struct error *archiver_new(const struct archiver_config *config, struct archiver
     archiver->seen_at = clock_monotonic();
     archiver->timer.run = watch_thread;
     pthread_mutex_init(&archiver->fresh_mutex, NULL);
-    worker_init(&archiver->worker, free_archiver, archiver);
+    detached_init(&archiver->detached, free_archiver, archiver);
     *out = archiver;
 
     if (prepared_command != NULL && ship_command_warning(prepared_command) != NULL)
@@ -376,7 +376,7 @@ struct error *archiver_new(const struct archiver_config *config, struct archiver
     archiver->archive = make_archive(archiver);
     revision_clock_listen(config->clock,
                           &(const struct revision_listener){row_changed, entry_applied, begins_at, archiver});
-    TRY(worker_start(&archiver->worker, "etcd-archive", run));
+    TRY(detached_start(&archiver->detached, "etcd-archive", run));
     loop_timer_set(config->loop, &archiver->timer, clock_monotonic());
     return NULL;
 }
@@ -385,13 +385,13 @@ void archiver_free(struct archiver *archiver)
 {
     if (archiver == NULL) return;
     loop_timer_clear(archiver->config.loop, &archiver->timer);
-    worker_stop(&archiver->worker);
-    worker_wait(&archiver->worker, STOP_WAIT);
+    detached_stop(&archiver->detached);
+    detached_wait(&archiver->detached, STOP_WAIT);
     shipper_free(archiver->shipper);
 
-    worker_abandon(&archiver->worker);
+    detached_abandon(&archiver->detached);
     cancel_reading(archiver);
-    worker_release(&archiver->worker);
+    detached_release(&archiver->detached);
 }
 
 /* ---- metrics ---- */

@@ -3,8 +3,8 @@
 #include "archive/format/rows.h"
 #include "base/arena.h"
 #include "base/background.h"
+#include "base/detached_thread.h"
 #include "base/memory.h"
-#include "base/worker.h"
 #include "bolt/bolt.h"
 #include "net/loop.h"
 #include "server/maintenance/archiver.h"
@@ -22,7 +22,7 @@ struct backup_thread {
     struct backup_made made;
     struct retention_loss loss;
 
-    struct worker worker; /* its mutex guards the fields below */
+    struct detached_thread detached; /* its mutex guards the fields below */
     struct backend_reader reader;
     bool is_reading, is_canceled;
 };
@@ -48,9 +48,9 @@ static void end_reader(struct backup_thread *thread)
 static bool goes_on(void *context)
 {
     struct backup_thread *thread = context;
-    pthread_mutex_lock(&thread->worker.mutex);
+    pthread_mutex_lock(&thread->detached.mutex);
     bool may = !thread->is_canceled && thread->config.goes_on(thread->config.context);
-    pthread_mutex_unlock(&thread->worker.mutex);
+    pthread_mutex_unlock(&thread->detached.mutex);
     return may;
 }
 
@@ -58,16 +58,16 @@ static struct error *read_image(void *context, uint64_t offset, void *data, size
 {
     struct backup_thread *thread = context;
     size_t read;
-    pthread_mutex_lock(&thread->worker.mutex);
+    pthread_mutex_lock(&thread->detached.mutex);
     bool may = thread->is_reading = !thread->is_canceled;
-    pthread_mutex_unlock(&thread->worker.mutex);
+    pthread_mutex_unlock(&thread->detached.mutex);
     if (!may) return error_new(ERROR_CANCELED, "it was canceled");
     struct error *error = bolt_image_read(thread->reader.tx, offset, data, size, &read);
-    pthread_mutex_lock(&thread->worker.mutex);
+    pthread_mutex_lock(&thread->detached.mutex);
     thread->is_reading = false;
     if (thread->is_canceled || offset + size == thread->size) end_reader(thread);
-    pthread_cond_signal(&thread->worker.has_changed);
-    pthread_mutex_unlock(&thread->worker.mutex);
+    pthread_cond_signal(&thread->detached.has_changed);
+    pthread_mutex_unlock(&thread->detached.mutex);
     return error;
 }
 
@@ -95,10 +95,10 @@ static void run(void *context)
         place->reserve = 0;
     thread->error = thread->work(thread);
 
-    if (!worker_enter(&thread->worker)) return; /* backup_thread_abandon has ended the reader */
+    if (!detached_enter(&thread->detached)) return; /* backup_thread_abandon has ended the reader */
     end_reader(thread);
     config->ended(config->context);
-    worker_leave(&thread->worker);
+    detached_leave(&thread->detached);
 }
 
 /* ---- functions for the owner's thread ---- */
@@ -112,17 +112,17 @@ static struct backup_thread *new_thread(const struct backup_thread_config *confi
     thread->config.data_directory = arena_strdup(thread->arena, config->data_directory);
     thread->config.wal_directory = arena_strdup(thread->arena, config->wal_directory);
     thread->config.member_directory = arena_strdup(thread->arena, config->member_directory);
-    worker_init(&thread->worker, free_thread, thread);
+    detached_init(&thread->detached, free_thread, thread);
     return thread;
 }
 
 /* Starts the thread, unless its preparation has ended with an error. */
 static struct error *start(struct backup_thread *thread, struct error *error, struct backup_thread **started)
 {
-    if (error == NULL) error = worker_start(&thread->worker, "etcd-backup", run);
+    if (error == NULL) error = detached_start(&thread->detached, "etcd-backup", run);
     if (error != NULL) {
         end_reader(thread);
-        worker_release(&thread->worker);
+        detached_release(&thread->detached);
         return error;
     }
     *started = thread;
@@ -154,35 +154,35 @@ struct error *backup_thread_make(const struct backup_thread_config *config, stru
 
 void backup_thread_cancel(struct backup_thread *thread)
 {
-    pthread_mutex_lock(&thread->worker.mutex);
+    pthread_mutex_lock(&thread->detached.mutex);
     thread->is_canceled = true;
     end_reader(thread);
-    pthread_mutex_unlock(&thread->worker.mutex);
+    pthread_mutex_unlock(&thread->detached.mutex);
 }
 
 bool backup_thread_wait(struct backup_thread *thread, int64_t timeout)
 {
-    return worker_wait(&thread->worker, timeout);
+    return detached_wait(&thread->detached, timeout);
 }
 
 struct error *backup_thread_finish(struct backup_thread *thread, struct backup_made *made,
                                    struct retention_loss *loss)
 {
-    pthread_mutex_lock(&thread->worker.mutex);
+    pthread_mutex_lock(&thread->detached.mutex);
     struct error *error = thread->error;
     *made = thread->made;
     if (loss != NULL) *loss = thread->loss;
     thread->error = thread->made.cleanup_error = NULL;
-    pthread_mutex_unlock(&thread->worker.mutex);
-    worker_release(&thread->worker);
+    pthread_mutex_unlock(&thread->detached.mutex);
+    detached_release(&thread->detached);
     return error;
 }
 
 void backup_thread_abandon(struct backup_thread *thread)
 {
     backup_thread_cancel(thread);
-    pthread_mutex_lock(&thread->worker.mutex);
-    while (thread->is_reading) pthread_cond_wait(&thread->worker.has_changed, &thread->worker.mutex);
-    pthread_mutex_unlock(&thread->worker.mutex);
-    worker_release(&thread->worker);
+    pthread_mutex_lock(&thread->detached.mutex);
+    while (thread->is_reading) pthread_cond_wait(&thread->detached.has_changed, &thread->detached.mutex);
+    pthread_mutex_unlock(&thread->detached.mutex);
+    detached_release(&thread->detached);
 }

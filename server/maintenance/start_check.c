@@ -2,9 +2,9 @@
 
 #include "archive/format/rows.h"
 #include "base/container.h"
+#include "base/detached_thread.h"
 #include "base/duration.h"
 #include "base/memory.h"
-#include "base/worker.h"
 #include "fs/output_file.h"
 #include "net/loop.h"
 #include "server/maintenance/earlier_data.h"
@@ -28,7 +28,7 @@ struct search {
     struct cluster_urls peer_urls;
     struct earlier_data_owner self;
     struct earlier_data found;
-    struct worker worker;
+    struct detached_thread detached;
 };
 
 struct start_check {
@@ -142,15 +142,15 @@ static void begin_search(struct start_check *check)
     error_free(cluster_urls_parse(config->options->initial_advertise_peer_urls, &search->peer_urls));
     search->self = (struct earlier_data_owner){config->member->id, config->member->cluster_id, search->name,
                                                &search->peer_urls};
-    worker_init(&search->worker, free_search, search);
+    detached_init(&search->detached, free_search, search);
     check->state = FORMER_SEARCHING;
 
-    if (!call_succeeds(worker_start(&search->worker, "etcd-search", run_search))) run_search(search);
+    if (!call_succeeds(detached_start(&search->detached, "etcd-search", run_search))) run_search(search);
 
     /* Rely on the search alone only if it has ended in time. Later, it may find backups that this run has
      * written. */
     check->is_alone =
-        worker_wait(&search->worker, SEARCH_WAIT) && config->member->is_new && check->initial.count == 1;
+        detached_wait(&search->detached, SEARCH_WAIT) && config->member->is_new && check->initial.count == 1;
 }
 
 static void write_note(struct start_check *check)
@@ -244,7 +244,7 @@ static struct error *check_database(struct start_check *check)
 static void step(struct loop *loop, struct loop_timer *timer)
 {
     struct start_check *check = CONTAINER(timer, struct start_check, timer);
-    if (check->state == FORMER_SEARCHING && worker_wait(&check->search->worker, 0)) {
+    if (check->state == FORMER_SEARCHING && detached_wait(&check->search->detached, 0)) {
         check->former = check->search->found;
         check->state = check->former.revision <= 1 ? FORMER_NONE
                        : check->is_alone           ? FORMER_LOST
@@ -289,7 +289,7 @@ struct start_check *start_check_new(const struct start_check_config *config)
 void start_check_free(struct start_check *check)
 {
     loop_timer_clear(check->config.loop, &check->timer);
-    if (check->search != NULL) worker_release(&check->search->worker);
+    if (check->search != NULL) detached_release(&check->search->detached);
     cluster_initial_deinit(&check->initial);
     free(check->note_path);
     free(check);

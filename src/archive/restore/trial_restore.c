@@ -2,8 +2,8 @@
 
 #include "archive/restore/restore.h"
 #include "base/background.h"
+#include "base/detached_thread.h"
 #include "base/memory.h"
-#include "base/worker.h"
 #include "fs/space.h"
 #include "member/restore.h"
 
@@ -13,7 +13,7 @@ struct trial_restore {
     struct trial_restore_config config;
     struct arena *arena;
     struct error *result;
-    struct worker worker;
+    struct detached_thread detached;
 };
 
 static void free_trial(void *context)
@@ -26,7 +26,7 @@ static void free_trial(void *context)
 
 static bool is_canceled(struct trial_restore *trial)
 {
-    return worker_sleep(&trial->worker, 0);
+    return detached_sleep(&trial->detached, 0);
 }
 
 static bool goes_on(void *context, enum archive_step step, uint64_t done, uint64_t total)
@@ -84,25 +84,26 @@ struct trial_restore *trial_restore_begin(const struct trial_restore_config *con
     trial->arena = arena_new();
     trial->config.series = arena_strdup(trial->arena, config->series);
     if (config->scratch != NULL) trial->config.scratch = arena_strdup(trial->arena, config->scratch);
-    worker_init(&trial->worker, free_trial, trial);
+    detached_init(&trial->detached, free_trial, trial);
 
-    struct error *error = config->is_inline ? prove(trial) : worker_start(&trial->worker, "etcd-trial", run);
+    struct error *error =
+        config->is_inline ? prove(trial) : detached_start(&trial->detached, "etcd-trial", run);
     if (error != NULL) trial->result = error;
     return trial;
 }
 
 bool trial_restore_take_result(struct trial_restore *trial, struct error **result)
 {
-    if (!worker_wait(&trial->worker, 0)) return false;
+    if (!detached_wait(&trial->detached, 0)) return false;
     *result = trial->result;
     trial->result = NULL;
-    worker_release(&trial->worker);
+    detached_release(&trial->detached);
     return true;
 }
 
 void trial_restore_abandon(struct trial_restore *trial)
 {
     if (trial == NULL) return;
-    worker_stop(&trial->worker);
-    worker_release(&trial->worker);
+    detached_stop(&trial->detached);
+    detached_release(&trial->detached);
 }

@@ -2,10 +2,10 @@
 
 #include "archive/ship/ship_queue.h"
 #include "base/clock.h"
+#include "base/detached_thread.h"
 #include "base/duration.h"
 #include "base/memory.h"
 #include "base/number.h"
-#include "base/worker.h"
 
 #include <stdlib.h>
 #include <time.h>
@@ -24,7 +24,7 @@ struct shipper {
     struct folder_watch watch;
     bool has_noted_command;
 
-    struct worker worker;
+    struct detached_thread detached;
 };
 
 static void destroy(void *context)
@@ -48,9 +48,9 @@ static struct error *ship(void *context, const char *name, size_t waiting)
 static void end_round(struct shipper *shipper, const struct error *error)
 {
     bool had_failed = metric_gauge_read(&shipper->has_failed) != 0;
-    if (had_failed != (error != NULL) && worker_enter(&shipper->worker)) {
+    if (had_failed != (error != NULL) && detached_enter(&shipper->detached)) {
         shipper->tell(shipper->context, error == NULL ? NULL : error->text);
-        worker_leave(&shipper->worker);
+        detached_leave(&shipper->detached);
     }
 
     metric_set(&shipper->has_failed, error != NULL);
@@ -85,7 +85,7 @@ static void run(void *context)
     struct shipper *shipper = context;
     int64_t pause = 0;
     for (bool is_last = false; !is_last;) {
-        is_last = worker_sleep(&shipper->worker, pause);
+        is_last = detached_sleep(&shipper->detached, pause);
         struct error *error = run_round(shipper, is_last);
         end_round(shipper, error);
         pause = error == NULL ? PAUSE_MIN : clamp_int64(2 * pause, PAUSE_MIN, PAUSE_MAX);
@@ -101,10 +101,10 @@ struct error *shipper_new(struct ship_command *command, const char *directory, s
     shipper->directory = mem_strdup(directory);
     shipper->tell = tell;
     shipper->context = context;
-    worker_init(&shipper->worker, destroy, shipper);
+    detached_init(&shipper->detached, destroy, shipper);
 
-    struct error *error = worker_start(&shipper->worker, "etcd-ship", run);
-    if (error != NULL) worker_release(&shipper->worker);
+    struct error *error = detached_start(&shipper->detached, "etcd-ship", run);
+    if (error != NULL) detached_release(&shipper->detached);
     *out = error == NULL ? shipper : NULL;
     return error;
 }
@@ -112,12 +112,12 @@ struct error *shipper_new(struct ship_command *command, const char *directory, s
 void shipper_free(struct shipper *shipper)
 {
     if (shipper == NULL) return;
-    worker_stop(&shipper->worker);
-    worker_wait(&shipper->worker, STOP_WAIT);
+    detached_stop(&shipper->detached);
+    detached_wait(&shipper->detached, STOP_WAIT);
 
-    worker_abandon(&shipper->worker); /* a command that is killed now is not reported as a failure */
+    detached_abandon(&shipper->detached); /* a command that is killed now is not reported as a failure */
     ship_command_stop(shipper->command);
-    worker_release(&shipper->worker);
+    detached_release(&shipper->detached);
 }
 
 void shipper_write_metrics(struct shipper *shipper, struct metrics_writer *writer)
