@@ -3,6 +3,7 @@
 #include "archive/format/named_point.h"
 #include "archive/restore/restore_checked.h"
 #include "archive/restore/verify.h"
+#include "base/arena_text.h"
 #include "base/duration.h"
 #include "base/json_writer.h"
 #include "base/memory.h"
@@ -53,9 +54,7 @@ bool etcdutl_names_archive(const struct invocation *line)
 struct archive_place etcdutl_place(struct shell *shell, const struct invocation *line, size_t first_word)
 {
     const struct flag_value *from = flag_find(&line->flags, "from");
-    const char *list = "";
-    for (size_t i = 0; i < from->list_size; i++)
-        list = arena_printf(shell->arena, "%s%s%s", list, i > 0 ? "," : "", from->list[i]);
+    const char *list = arena_join(shell->arena, (const char *const *)from->list, from->list_size, ",");
     struct archive_place place = archive_place_of(fs_real(), list, shell->arena);
     const char **directories =
         arena_alloc(shell->arena, (place.count + line->words.count + 1) * sizeof(char *));

@@ -1,5 +1,6 @@
 /* The commands `etcdutl doctor` and `etcdutl rescue`. Both rebuild a database (rescue/rescue.h), but doctor only reports
  * on it. */
+#include "base/arena_text.h"
 #include "base/shell_word.h"
 #include "base/temporary.h"
 #include "base/visible.h"
@@ -283,18 +284,14 @@ static const char *suggest_output(const struct rescue_source *first, struct aren
 static void say_rescue_command(struct buf *out, const struct sources *sources)
 {
     const struct flag_value *wals = flag_find(&sources->line->flags, "wal-dir");
+    struct arena *arena = sources->shell->arena;
     buf_append_string(out, "    etcdutl rescue");
-    for (size_t i = 0; i < sources->count; i++) {
-        buf_append_byte(out, ' ');
-        shell_word_append(out, sources->items[i]->path);
-    }
-    for (size_t i = 0; i < wals->list_size; i++) {
-        buf_append_string(out, " --wal-dir ");
-        shell_word_append(out, wals->list[i][0] == 0 ? "\"\"" : wals->list[i]);
-    }
-    buf_append_string(out, " --output ");
-    shell_word_append(out, suggest_output(sources->items[0], sources->shell->arena));
-    buf_append_byte(out, '\n');
+    for (size_t i = 0; i < sources->count; i++)
+        buf_printf(out, " %s", arena_shell_word(arena, sources->items[i]->path));
+    for (size_t i = 0; i < wals->list_size; i++)
+        buf_printf(out, " --wal-dir %s",
+                   arena_shell_word(arena, wals->list[i][0] == 0 ? "\"\"" : wals->list[i]));
+    buf_printf(out, " --output %s\n", arena_shell_word(arena, suggest_output(sources->items[0], arena)));
 }
 
 static void say_replace_command(struct buf *out, const struct rescue_source *source)
@@ -697,16 +694,13 @@ static void say_next_steps(struct buf *out, const struct rescuing *rescuing)
         "This is a new single-member cluster, %s at %s. Stop all former members, start this one with its "
         "usual options and the following, then add the others with `etcdctl member add`:",
         restore->name, restore->initial_advertise_peer_urls);
-    buf_append_string(out, "    --data-dir ");
-    shell_word_append(out, restore->data_directory);
-    if (restore->wal_directory[0] != 0) {
-        buf_append_string(out, " --wal-dir ");
-        shell_word_append(out, restore->wal_directory);
-    } else if (wal_of(&rescuing->sources, 0)[0] != 0) { /* the usual options name the old log */
-        buf_append_string(out, " --wal-dir ");
-        shell_word_append(out, arena_printf(rescuing->sources.shell->arena, "%s/member/wal",
-                                            restore->data_directory));
-    }
+
+    struct arena *arena = rescuing->sources.shell->arena;
+    const char *wal = restore->wal_directory;
+    if (wal[0] == 0 && wal_of(&rescuing->sources, 0)[0] != 0) /* the usual options name the old log */
+        wal = arena_printf(arena, "%s/member/wal", restore->data_directory);
+    buf_printf(out, "    --data-dir %s", arena_shell_word(arena, restore->data_directory));
+    if (wal[0] != 0) buf_printf(out, " --wal-dir %s", arena_shell_word(arena, wal));
     buf_append_byte(out, '\n');
 }
 

@@ -1,8 +1,8 @@
 #include "shell/offline/restore_site.h"
 
 #include "archive/format/rows.h"
+#include "base/arena_text.h"
 #include "base/cstring.h"
-#include "base/shell_word.h"
 #include "fs/files.h"
 #include "shell/offline/etcdutl.h"
 #include "tools/host/installer.h"
@@ -42,13 +42,6 @@ static const char *parent_of(const struct restore_site *site, const char *path)
     return copy;
 }
 
-static const char *quoted(const struct restore_site *site, const char *word)
-{
-    struct buf text = {0};
-    shell_word_append(&text, word);
-    return arena_take_text(site->arena, &text);
-}
-
 /* ---- the member's settings ---- */
 
 /* Ranks how likely `member` is the one to restore; 0: the options exclude it. A package that is merely installed ranks
@@ -74,8 +67,8 @@ static struct error *choose_member(const struct restore_site *site, const struct
         if (rank == 0 || rank < best) continue;
         *chosen = rank > best || site->data[0] != '\0' ? member : NULL;
         rivals = TEXT("%s\n  --name %s --data-dir %s  (%s)", rank > best ? "" : rivals,
-                      quoted(site, member->settings[HOST_NAME]),
-                      quoted(site, member->settings[HOST_DATA_DIR]), member->origin);
+                      arena_shell_word(site->arena, member->settings[HOST_NAME]),
+                      arena_shell_word(site->arena, member->settings[HOST_DATA_DIR]), member->origin);
         best = rank;
     }
     if (best > 0 && *chosen == NULL)
@@ -209,7 +202,7 @@ static struct error *find_in_host(struct restore_site *site, const struct host *
         return error_new(
             ERROR_INVALID,
             "%s has no log: give the member's --wal-dir. If it has no such option, give --wal-dir %s",
-            site->data, quoted(site, TEXT("%s/member/wal", site->data)));
+            site->data, arena_shell_word(site->arena, TEXT("%s/member/wal", site->data)));
 
     if (is_same_folder(site->wal, TEXT("%s/member/wal", site->data))) site->wal = "";
     read_files(site);

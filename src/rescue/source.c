@@ -2,6 +2,7 @@
 
 #include "archive/format/series.h"
 #include "archive/restore/restore.h"
+#include "base/arena_text.h"
 #include "base/array.h"
 #include "base/cstring.h"
 #include "base/duration.h"
@@ -82,7 +83,6 @@ static struct error *read_restored(struct examination *examination, const struct
                                    struct rescue_part *part)
 {
     struct state_file *file;
-    struct buf notes = {0};
     TRY(read_file(examination, examination->scratch, &file));
     file->path = file->states[0].path = part->path;
     file->states[0].is_current = false;
@@ -94,12 +94,11 @@ static struct error *read_restored(struct examination *examination, const struct
     part->revision = restored->revision;
     for (size_t i = 0; i < restored->rivals.count; i++) /* full backups are weighed with the other files */
         examination->source->has_rivals |= restored->rivals.points[i].series != 0;
-    for (size_t i = 0; i < restored->notes.count; i++)
-        buf_printf(&notes, "%s%s", i > 0 ? "; " : "", restored->notes.texts[i]);
-    if (notes.size > 0) part->detail = arena_string(examination->source->arena, buf_bytes(&notes));
+    if (restored->notes.count > 0)
+        part->detail =
+            arena_join(examination->source->arena, restored->notes.texts, restored->notes.count, "; ");
     part->condition =
         archive_find_note(&restored->notes, ARCHIVE_DOUBT_DAMAGE) != NULL ? RESCUE_DAMAGED : RESCUE_INTACT;
-    buf_deinit(&notes);
     return NULL;
 }
 

@@ -24,8 +24,8 @@ src/node                 base api raft bolt backend mvcc watch lease auth cluste
 src/member               base api raft fs wal bolt backend mvcc cluster node
 src/archive/format       base api fs bolt backend mvcc member
 src/archive/restore      base fs bolt mvcc lease member archive/format
-src/archive/ship         base member archive/format
-src/archive/retain       base member archive/format archive/ship
+src/archive/ship         base fs member archive/format
+src/archive/retain       base fs member archive/format archive/ship
 src/archive/write        base api fs bolt mvcc lease member archive/format archive/restore archive/retain
 src/rescue               base api raft fs wal bolt backend mvcc lease auth cluster node member archive/format archive/restore
                          archive/write

@@ -1,4 +1,5 @@
 #include "archive/retain/replaced_cluster.h"
+
 #include "fs/files.h"
 
 #include <inttypes.h>
