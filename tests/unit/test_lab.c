@@ -326,17 +326,14 @@ static void every_explanation_fits_its_two_lines(void **state)
             .index = 34,
             .log_term = 11,
             .outcome = {.verdict = i / LAB_LANGUAGES, .term = 11, .index = 34, .index_term = 10}};
-        struct buf text = {0};
         enum lab_verdict verdict = message.outcome.verdict;
         message.outcome.raises_term = verdict == LAB_VOTES || verdict == LAB_HAS_NEWER_LOG ||
                                       (verdict >= LAB_LACKS_PREVIOUS && verdict <= LAB_NOTHING_NEW);
         message.outcome.was = RAFT_LEADER;
         lab_set_language(i % LAB_LANGUAGES);
-        lab_explain(&message, &text);
+        struct lab_string why = lab_explain(&message);
         lab_set_language(LAB_ENGLISH);
-        if (paragraph_rows(&canvas, buf_string(&text)) > 2 || strchr(buf_string(&text), '{') != NULL)
-            fail_msg("%s", buf_string(&text));
-        buf_deinit(&text);
+        if (paragraph_rows(&canvas, why.text) > 2 || strchr(why.text, '{') != NULL) fail_msg("%s", why.text);
     }
 }
 
@@ -583,14 +580,12 @@ static void a_member_that_has_not_learnt_of_its_removal_is_outside(void **state)
 static void a_candidate_has_a_dot_for_each_voter_that_it_knows(void **state)
 {
     static const struct signs signs = {.vote = "y", .no = "n", .no_vote = "."};
-    struct buf dots = {0};
     (void)state;
     struct session *session = BEGIN("members 5", "timeout S1", "until leader S1 and settled", "cut S2",
                                     "run 6s", "remove S2", "run 3s");
     assert_true(holds(session, "voters 4"));
-    draw_votes(session_frame(session), &session_frame(session)->member[1], &signs, &dots);
-    assert_string_equal(buf_string(&dots), ".y...");
-    buf_deinit(&dots);
+    const struct lab_frame *frame = session_frame(session);
+    assert_string_equal(draw_votes(frame, &frame->member[1], &signs).text, ".y...");
     session_free(session);
 }
 

@@ -248,9 +248,7 @@ static void refute(const struct run *run, const struct lab_message *message, con
 {
     struct buf text = {0};
     history_write(player_history(run->player), run->before.event, &text);
-    lab_message_heading(message, "->", &text);
-    buf_append_string(&text, ": ");
-    lab_explain(message, &text);
+    buf_printf(&text, "%s: %s", lab_message_heading(message, "->").text, lab_explain(message).text);
     fprintf(stderr, "%s\n", buf_string(&text));
     buf_deinit(&text);
     fail_msg("seed %llu: %s", (unsigned long long)run->seed, why);
@@ -459,7 +457,7 @@ static void assert_explained(struct session *session, enum raft_message_type typ
     session_look_ahead(session);
     for (size_t i = 0; i < lab_messages_shown(frame) && text.size == 0; i++)
         if (frame->messages[i].type == type && frame->messages[i].to == to)
-            lab_explain(&frame->messages[i], &text);
+            buf_append_string(&text, lab_explain(&frame->messages[i]).text);
     if (strstr(buf_string(&text), words) == NULL) fail_msg("%s", buf_string(&text));
     buf_deinit(&text);
     session_free(session);

@@ -115,7 +115,7 @@ static void check_terms(const struct pupil *pupil)
     for (size_t i = 0; i < lab_messages_shown(frame); i++) {
         const struct lab_message *message = &frame->messages[i];
         struct buf text = {0};
-        lab_explain(message, &text);
+        buf_append_string(&text, lab_explain(message).text);
         const char *why = buf_string(&text), *at = strstr(why, " is already in term ");
         if (at == NULL) at = strstr(why, " leader of term ");
         bool is_later = bytes_starts_with(buf_bytes(&text), bytes_from_string(lab_text(SAY_WHEN_IT_ARRIVES)));

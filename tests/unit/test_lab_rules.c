@@ -164,8 +164,8 @@ static void a_member_that_contradicts_its_past_is_named_once(void **state)
                                     "timeout S2", "until settled", "transfer S1", "until leader S1");
     struct buf text = {0};
     assert_true(holds(session, "broken state-machine and broken completeness"));
-    lab_violation_text(session_frame(session), LAB_STATE_MACHINE, &text);
-    lab_violation_text(session_frame(session), LAB_COMPLETENESS, &text);
+    buf_append_string(&text, lab_violation_text(session_frame(session), LAB_STATE_MACHINE).text);
+    buf_append_string(&text, lab_violation_text(session_frame(session), LAB_COMPLETENESS).text);
     assert_non_null(
         strstr(buf_string(&text), "S1 has applied different entries at index 2 before and after"));
     assert_non_null(strstr(buf_string(&text), "without entry 2, which it had committed itself"));

@@ -62,19 +62,15 @@ void controller_be_strict(struct controller *controller)
     controller->is_strict = true;
 }
 
-void controller_tell_list(struct controller *controller, enum lab_text text, const char *const *values)
+void controller_set_status(struct controller *controller, const char *text, bool is_error)
 {
-    struct buf status = {0};
-    lab_say_list(&status, text, values);
-    snprintf(controller->status, sizeof(controller->status), "%s", buf_string(&status));
-    controller->status_is_error = false;
-    buf_deinit(&status);
+    snprintf(controller->status, sizeof(controller->status), "%.*s", MESSAGE_SIZE - 1, text);
+    controller->status_is_error = is_error;
 }
 
 void controller_warn(struct controller *controller, const char *text)
 {
-    snprintf(controller->status, sizeof(controller->status), "%s", text);
-    controller->status_is_error = true;
+    controller_set_status(controller, text, true);
 }
 
 const char *controller_error(const struct controller *controller)
@@ -133,9 +129,7 @@ static struct error *run_speed(struct controller *controller, const struct lab_w
         return NULL;
     }
 
-    char status[64];
-    snprintf(status, sizeof(status), "%g", controller->speed);
-    controller_tell(controller, SAY_SPEED, status);
+    controller_tell(controller, SAY_SPEED, lab_printf("%g", controller->speed).text);
     return NULL;
 }
 

@@ -74,8 +74,6 @@ static void say_wanted(const struct controller *controller, struct deviation dev
 void controller_deviation_text(const struct controller *controller, struct buf *out)
 {
     struct deviation deviation = controller_deviation(controller);
-    struct buf situation = {0};
-    lab_situation(session_frame(controller->session), &situation);
     if (deviation.condition == NULL)
         buf_append_string(out, controller->failure);
     else
@@ -85,8 +83,7 @@ void controller_deviation_text(const struct controller *controller, struct buf *
                 : deviation.reason == SAY_DETOUR_LIMIT ? SAY_LIMIT_FAILS
                                                        : SAY_PREMISE_FAILS,
                 deviation.condition);
-    lab_say(out, SAY_IN_BRACKETS, buf_string(&situation));
-    buf_deinit(&situation);
+    lab_say(out, SAY_IN_BRACKETS, lab_situation(session_frame(controller->session)).text);
 }
 
 uint32_t controller_deviation_checksum(const struct controller *controller)
@@ -134,13 +131,12 @@ static void list_actions(const struct panel *panel, struct buf *out)
 static void describe_deviation(const struct panel *panel, struct deviation deviation)
 {
     const struct controller *controller = panel->controller;
-    struct buf wanted = {0}, situation = {0}, actions = {0}, *out = add_paragraph(panel, STYLE_WARNING);
+    struct buf wanted = {0}, actions = {0}, *out = add_paragraph(panel, STYLE_WARNING);
     say_wanted(controller, deviation, &wanted);
-    lab_situation(panel->frame, &situation);
     list_actions(panel, &actions);
     lab_say(out, deviation.reason, buf_string(&wanted));
     out = add_paragraph(panel, STYLE_NORMAL);
-    lab_say(out, SAY_DETOUR_NOW, buf_string(&situation));
+    lab_say(out, SAY_DETOUR_NOW, lab_situation(panel->frame).text);
     if (actions.size > 0) lab_say(out, SAY_DETOUR_ACTIONS, buf_string(&actions));
     out = add_paragraph(panel, STYLE_ACCENT);
     lab_say(out, controller->follows_solutions ? SAY_DETOUR_GOES_ON : SAY_DETOUR_LEADS_BACK);
@@ -149,7 +145,6 @@ static void describe_deviation(const struct panel *panel, struct deviation devia
     if (is_in_task && actions.size > 0 && panel->frame->event > controller->opened)
         lab_say(out, SAY_DETOUR_OR_BACK);
     buf_deinit(&wanted);
-    buf_deinit(&situation);
     buf_deinit(&actions);
 }
 
@@ -186,17 +181,15 @@ static void describe_answer(const struct panel *panel)
 static void describe_result(const struct panel *panel)
 {
     const struct lesson_page *page = panel->page;
-    struct buf *out = add_paragraph(panel, STYLE_GOOD), situation = {0};
+    struct buf *out = add_paragraph(panel, STYLE_GOOD);
     buf_append_string(out, panel->controller->glyphs->ascii ? "+ " : "✓ ");
-    lab_situation(panel->frame, &situation);
     if (lesson_say(&page->done) != NULL && condition_holds(panel->frame, page->check) &&
         controller_may_say(panel->controller, &page->done, &page->then))
         say_phrase(panel, &page->done, out);
     else
-        lab_say(out, SAY_TASK_DONE, buf_string(&situation));
+        lab_say(out, SAY_TASK_DONE, lab_situation(panel->frame).text);
     if (session_history(panel->controller->session)->task[0] != 0)
         lab_say(add_paragraph(panel, STYLE_ACCENT), SAY_HAND_IN);
-    buf_deinit(&situation);
 }
 
 static void describe_page(const struct panel *panel)
@@ -270,7 +263,7 @@ static void describe_run(const struct panel *panel)
 
     for (enum lab_property i = 0; i < LAB_PROPERTIES && panel->picture->panel_count < 2; i++)
         if (panel->frame->violations[i].is_broken)
-            lab_violation_text(panel->frame, i, add_paragraph(panel, STYLE_BAD));
+            buf_append_string(add_paragraph(panel, STYLE_BAD), lab_violation_text(panel->frame, i).text);
     const struct lesson *lesson = panel->controller->lesson;
     if (lesson != NULL)
         lab_say(add_paragraph(panel, STYLE_GOOD), session_history(panel->controller->session)->task[0] != 0

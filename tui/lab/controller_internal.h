@@ -115,8 +115,10 @@ struct controller {
 };
 
 /* Shows a text in the bottom line until the next key. */
-#define controller_tell(controller, text, ...) controller_tell_list(controller, text, LAB_LIST(__VA_ARGS__))
-void controller_tell_list(struct controller *controller, enum lab_text text, const char *const *values);
+void controller_set_status(struct controller *controller, const char *text, bool is_error);
+/* Shows a text of the catalogue as the status. It takes the arguments of lab_format. */
+#define controller_tell(controller, ...)                                                                     \
+    controller_set_status(controller, lab_format(__VA_ARGS__).text, false)
 /* Passes a command to the session, without regard to the lesson. */
 struct error *controller_run(struct controller *controller, const char *line)
     __attribute__((warn_unused_result));

@@ -85,15 +85,13 @@ static void choose_from_list(struct controller *controller, uint32_t key)
 {
     enum overlay overlay = controller->overlay;
     controller->overlay = OVERLAY_NONE;
-    struct buf line = {0};
-    if (overlay == OVERLAY_LESSONS && key >= '0' && key <= '9') buf_printf(&line, "lesson %c", (char)key);
-    if (overlay == OVERLAY_RULES && key == 'F') buf_append_string(&line, "find");
+    if (overlay == OVERLAY_LESSONS && key >= '0' && key <= '9')
+        type(controller, lab_printf("lesson %c", (char)key).text);
+    if (overlay == OVERLAY_RULES && key == 'F') type(controller, "find");
     if (overlay == OVERLAY_RULES && key >= '1' && key < '1' + LAB_RULES) {
         bool is_off = (session_frame(controller->session)->rules_off >> (key - '1') & 1) != 0;
-        buf_printf(&line, "rule %s %s", lab_rule_name(key - '1'), is_off ? "on" : "off");
+        type(controller, lab_printf("rule %s %s", lab_rule_name(key - '1'), is_off ? "on" : "off").text);
     }
-    if (line.size > 0) type(controller, buf_string(&line));
-    buf_deinit(&line);
 }
 
 struct view *controller_pager(struct controller *controller)
@@ -197,9 +195,7 @@ void controller_press(struct controller *controller, uint32_t key)
                key - '0' <= controller_page_open(controller)->choices.count) {
         controller_choose(controller, key - '0');
     } else if (key >= '1' && key <= '0' + LAB_MEMBERS_MAX) {
-        char line[] = "select S1";
-        line[sizeof(line) - 2] = (char)key;
-        type(controller, line);
+        type(controller, lab_printf("select S%c", (char)key).text);
     } else {
         const struct lab_command *command = lab_command_of_key(key);
         if (command != NULL) type(controller, command->typed);

@@ -912,12 +912,11 @@ bool controller_shows_verdict(const struct controller *controller)
 
 void controller_choose(struct controller *controller, size_t choice)
 {
-    char line[64];
     return_to_anchor(controller);
     controller->choice = choice;
     controller->state = PAGE_ANSWERED;
-    snprintf(line, sizeof(line), "predicted %zu %zu", controller->page + 1, choice);
-    if (controller->lesson->is_homework) error_free(session_do(controller->session, line));
+    struct lab_string line = lab_printf("predicted %zu %zu", controller->page + 1, choice);
+    if (controller->lesson->is_homework) error_free(session_do(controller->session, line.text));
 }
 
 struct error *controller_go_on(struct controller *controller)
@@ -978,8 +977,7 @@ struct error *controller_show_task(struct controller *controller)
                     page->show.count == 0             ? SAY_NO_SOLUTION
                     : controller->lesson->is_homework ? SAY_SOLUTION_SHOWN
                                                       : SAY_NOTE_TOLD,
-                    buf_string(&lines));
-    buf_deinit(&lines);
+                    lab_string_take(&lines).text);
     if (page->show.count == 0) return NULL;
 
     if (controller->lesson->is_homework) TRY(controller_run(controller, "task"));

@@ -27,7 +27,6 @@ struct screencast {
     struct controller *controller;
     struct buf cast, transcript;
     struct canvas canvas, before;
-    struct buf line;
     int64_t time;    /* the position in the screencast */
     unsigned starts; /* history.starts when the transcript was last extended */
     uint64_t noted;
@@ -78,10 +77,9 @@ static void take_picture(struct screencast *screencast)
     for (int y = 0; y < canvas->height; y++)
         if (row_differs(canvas, &screencast->before, y)) append_row(&rows, canvas, y);
     if (rows.size > 0) {
-        buf_clear(&screencast->line);
-        text_json_quote(&screencast->line, buf_bytes(&rows), false);
-        buf_printf(&screencast->cast, "[%.3f, \"o\", %s]\n", (double)screencast->time / 1e9,
-                   buf_string(&screencast->line));
+        buf_printf(&screencast->cast, "[%.3f, \"o\", ", (double)screencast->time / 1e9);
+        text_json_quote(&screencast->cast, buf_bytes(&rows), false);
+        buf_append_string(&screencast->cast, "]\n");
         canvas_copy(&screencast->before, canvas);
     }
     buf_deinit(&rows);
@@ -105,28 +103,28 @@ static void write_new_events(struct screencast *screencast)
 
     for (uint64_t i = screencast->noted; i < frame->notes_in_all; i++) {
         struct lab_note note = session_note_at(screencast->session, i);
-        buf_clear(&screencast->line);
-        lab_note_text(frame, &note, &screencast->line);
         buf_printf(&screencast->transcript, "%9.3f  %s\n", (double)note.at / 1e9,
-                   buf_string(&screencast->line));
+                   lab_note_text(frame, &note).text);
     }
     screencast->noted = frame->notes_in_all;
 }
 
-static void tell_page(struct screencast *screencast)
+/* Adds the page's text to the transcript, and pauses the screencast long enough to read it. */
+static void write_page(struct screencast *screencast)
 {
-    buf_clear(&screencast->line);
-    controller_page_text(screencast->controller, &screencast->line);
-    buf_printf(&screencast->transcript, "\n%s\n", buf_string(&screencast->line));
+    struct buf text = {0};
+    controller_page_text(screencast->controller, &text);
+    buf_printf(&screencast->transcript, "\n%s\n", buf_string(&text));
+    screencast->time += 2 * SECOND + (int64_t)text.size * 40 * MILLISECOND;
+    buf_deinit(&text);
 }
 
-static void tell_picture(struct screencast *screencast)
+static void write_picture(struct screencast *screencast)
 {
     buf_printf(&screencast->transcript, "\n");
     for (int y = 0; y < screencast->canvas.height - 1; y++) {
-        buf_clear(&screencast->line);
-        canvas_row_text(&screencast->canvas, y, &screencast->line);
-        buf_printf(&screencast->transcript, "%s\n", buf_string(&screencast->line));
+        canvas_row_text(&screencast->canvas, y, &screencast->transcript);
+        buf_append_byte(&screencast->transcript, '\n');
     }
 }
 
@@ -148,9 +146,8 @@ static struct error *play_session(struct screencast *screencast)
     const struct lab_frame *frame = session_frame(screencast->session);
     screencast->end = frame->event;
     double speed = (double)frame->now / 1e9 / SCREENCAST_SECONDS;
-    char line[64];
-    snprintf(line, sizeof(line), "speed %g", speed < 0.2 ? 0.2 : speed > 10 ? 10 : speed);
-    TRY(controller_do(screencast->controller, line));
+    speed = speed < 0.2 ? 0.2 : speed > 10 ? 10 : speed;
+    TRY(controller_do(screencast->controller, lab_printf("speed %g", speed).text));
     TRY(controller_do(screencast->controller, "to 0"));
     TRY(controller_do(screencast->controller, "play"));
     for (int i = 0;
@@ -162,22 +159,13 @@ static struct error *play_session(struct screencast *screencast)
     return NULL;
 }
 
-/* Adds a pause to the screencast that is long enough to read the page's text. */
-static void let_read(struct screencast *screencast)
-{
-    buf_clear(&screencast->line);
-    controller_page_text(screencast->controller, &screencast->line);
-    screencast->time += 2 * 1000 * MILLISECOND + (int64_t)screencast->line.size * 40 * MILLISECOND;
-}
-
 static struct error *play_lesson(struct screencast *screencast)
 {
     for (int i = 0; i < FRAMES_MAX && controller_lesson(screencast->controller) != CONTROLLER_LESSON_OVER;
          i++) {
         take_picture(screencast);
         write_new_events(screencast);
-        tell_page(screencast);
-        let_read(screencast);
+        write_page(screencast);
         const struct lesson_page *page = controller_page_open(screencast->controller);
         bool has_task = controller_lesson(screencast->controller) == CONTROLLER_WAITS_FOR_TASK;
         if (has_task && page->show.count == 0) break;
@@ -273,7 +261,7 @@ struct error *lab_export(struct session *session, struct controller *controller,
 
     struct error *error = controller_lesson(controller) == CONTROLLER_NO_LESSON ? play_session(&screencast)
                                                                                 : play_lesson(&screencast);
-    tell_picture(&screencast);
+    write_picture(&screencast);
     svg_write(&screencast.canvas, &picture);
 
     struct buf *contents[] = {[EXPORT_SCREENCAST] = &screencast.cast,
@@ -287,6 +275,5 @@ struct error *lab_export(struct session *session, struct controller *controller,
 
     canvas_deinit(&screencast.canvas);
     canvas_deinit(&screencast.before);
-    buf_deinit(&screencast.line);
     return error;
 }

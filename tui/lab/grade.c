@@ -224,10 +224,8 @@ static void grade_run(const char *text, const struct grade_lessons *own, struct 
         error = replay(session, lesson, run);
         write_effort(session_frame(session), row);
     }
-    if (error == NULL && run->forbidden != NULL) {
-        if (row->cells[GRADE_COMMENT].size > 0) add_comment(row, "");
-        lab_say(&row->cells[GRADE_COMMENT], SAY_GRADE_OLD_RULE, run->forbidden);
-    }
+    if (error == NULL && run->forbidden != NULL)
+        add_comment(row, lab_format(SAY_GRADE_OLD_RULE, run->forbidden).text);
 
     buf_append_string(&row->cells[GRADE_TASK], run->task);
     grade_write_result(error, row);

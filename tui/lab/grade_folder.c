@@ -161,11 +161,8 @@ static void grade_all(struct listing *listing, const struct grade_lessons *given
     }
 
     for (size_t i = 0; i < table.count; i++) passed += table.rows[i].has_passed;
-    struct buf sum = {0};
-    lab_say(&sum, SAY_GRADE_SUM, LAB_NUMBER(passed), LAB_NUMBER(table.count - 1));
     print_table(table.rows, table.count, out);
-    fprintf(out, "\n%s\n", buf_string(&sum));
-    buf_deinit(&sum);
+    fprintf(out, "\n%s\n", lab_format(SAY_GRADE_SUM, LAB_NUMBER(passed), LAB_NUMBER(table.count - 1)).text);
     grade_table_deinit(&table);
 }
 

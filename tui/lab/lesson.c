@@ -222,9 +222,7 @@ static struct error *no_such_part(const char *name)
     for (enum lab_part i = 0; i < LAB_PARTS; i++)
         buf_printf(&all, "%s%s", i > 0 ? ", " : "", lab_part_value(i).name);
 
-    struct error *error = lab_error(ERROR_INVALID, SAY_NO_SUCH_PART, name, buf_string(&all));
-    buf_deinit(&all);
-    return error;
+    return lab_error(ERROR_INVALID, SAY_NO_SUCH_PART, name, lab_string_take(&all).text);
 }
 
 /* Checks a text's placeholders. One word in braces counts as a placeholder; a set such as {S1, S2} does not. */
@@ -777,10 +775,9 @@ struct error *lesson_begin_run(const struct lesson *homework, struct session *se
     bool has_name = strcmp(homework->name, task) == 0;
     if (!homework->is_homework || *task == 0 || (homework->is_installed && !has_name))
         return lab_error(ERROR_INVALID, SAY_GRADE_OTHER_TASK);
-    char start[64];
-    snprintf(start, sizeof(start), "members 3\nseed 1\nreset\nformat %d\n",
-             journal_format(&journal->options));
-    TRY(session_read(session, start));
+
+    int format = journal_format(&journal->options);
+    TRY(session_read(session, lab_printf("members 3\nseed 1\nreset\nformat %d\n", format).text));
     for (size_t i = 0; i < homework->start.count; i++) TRY(session_do(session, homework->start.lines[i]));
     TRY(session_do(session, "begin"));
     if (journal_begins_with(journal, session_journal(session)) && end >= session_frame(session)->event)

@@ -94,9 +94,7 @@ struct error *lab_parse_choice(const char *text, const char *const *choices, siz
         if (strcmp(text, choices[*choice]) == 0) return NULL;
     struct buf all = {0};
     for (size_t i = 0; choices[i] != NULL; i++) buf_printf(&all, "%s%s", i > 0 ? ", " : "", choices[i]);
-    struct error *error = lab_error(ERROR_INVALID, SAY_NONE_OF, text, buf_string(&all));
-    buf_deinit(&all);
-    return error;
+    return lab_error(ERROR_INVALID, SAY_NONE_OF, text, lab_string_take(&all).text);
 }
 
 struct error *lab_parse_message(const struct lab_frame *frame, const char *name, uint64_t *number)
@@ -208,7 +206,8 @@ static void add_meant_message(const struct lab_frame *frame, const char *name, s
     uint64_t number = 0;
     error_free(lab_parse_message(frame, name, &number));
     for (size_t i = 0; i < lab_messages_shown(frame); i++)
-        if (frame->messages[i].number == number) lab_message_name(&frame->messages[i], ">", meant);
+        if (frame->messages[i].number == number)
+            buf_append_string(meant, lab_message_name(&frame->messages[i], ">").text);
 }
 
 void lab_action_text(const struct lab_frame *frame, const char *line, char text[LAB_ANSWER])

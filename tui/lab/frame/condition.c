@@ -660,24 +660,21 @@ void condition_offer(struct candidates *candidates)
     candidates_offer(candidates, "count");
 }
 
-static void write_form(const struct condition *condition, struct buf *out)
+static struct lab_string usage_of(const struct condition *condition)
 {
-    buf_append_string(out, condition->name);
+    struct buf out = {0};
+    buf_append_string(&out, condition->name);
     for (const char *argument = condition->arguments; *argument != 0; argument++)
-        buf_printf(out, " %s", argument_names[(unsigned char)*argument]);
-    if (condition->measure != NULL) buf_append_string(out, " >= N");
+        buf_printf(&out, " %s", argument_names[(unsigned char)*argument]);
+    if (condition->measure != NULL) buf_append_string(&out, " >= N");
+    return lab_string_take(&out);
 }
 
 void condition_help(struct buf *out)
 {
-    struct buf form = {0};
-    for (size_t i = 0; i < CONDITIONS; i++) {
-        buf_clear(&form);
-        write_form(&conditions[i], &form);
-        buf_printf(out, "  %-24s %s\n", buf_string(&form), lab_text(conditions[i].help));
-    }
+    for (size_t i = 0; i < CONDITIONS; i++)
+        buf_printf(out, "  %-24s %s\n", usage_of(&conditions[i]).text, lab_text(conditions[i].help));
     buf_printf(out, "  %-24s %s\n", "count CONDITION >= N", lab_text(SAY_ABOUT_COUNT));
-    buf_deinit(&form);
 }
 
 /* ---- parsing ---- */
@@ -704,9 +701,7 @@ static char *next_word(char **rest)
 
 static bool begins_with_member(const char *text)
 {
-    char word[16];
-    snprintf(word, sizeof(word), "%.*s", (int)strcspn(text, " "), text);
-    return condition_is_member_name(word);
+    return condition_is_member_name(lab_printf("%.*s", (int)strcspn(text, " "), text).text);
 }
 
 /* Parses and removes a trailing comparison such as "<= 3". */
@@ -825,9 +820,7 @@ static void say_text(const struct part *part, struct buf *out)
         buf_append_string(out, LAB_NUMBER(index));
         if (term != 0) lab_say(out, SAY_OF_TERM, LAB_NUMBER(term));
     } else if (size > 1 && text[size - 1] == '=') {
-        char key[CONDITION_MAX];
-        snprintf(key, sizeof(key), "%.*s", (int)size - 1, text);
-        lab_say(out, SAY_ANY_VALUE, key);
+        lab_say(out, SAY_ANY_VALUE, lab_printf("%.*s", (int)size - 1, text).text);
     } else {
         buf_append_string(out, text);
     }
@@ -981,12 +974,8 @@ static struct error *check_part(const struct part *part, size_t most,
     }
 
     if (is_possible(*last, text)) return NULL;
-    struct buf form = {0};
-    write_form(part->condition, &form);
-    struct error *error =
-        lab_error(ERROR_INVALID, *last == 'E' ? SAY_NO_ENTRY : SAY_DOES_NOT_FIT, text, buf_string(&form));
-    buf_deinit(&form);
-    return error;
+    return lab_error(ERROR_INVALID, *last == 'E' ? SAY_NO_ENTRY : SAY_DOES_NOT_FIT, text,
+                     usage_of(part->condition).text);
 }
 
 struct error *condition_check(const char *text, size_t most, struct error *(*check_action)(const char *name))

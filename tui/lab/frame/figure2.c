@@ -22,9 +22,7 @@ static struct lab_field progress_field(const struct lab_frame *frame, size_t lea
         buf_printf(&list, "%s%s", i > 0 ? " " : "", has_none ? "-" : LAB_NUMBER(index));
     }
 
-    struct lab_field made = field(is_next ? "nextIndex" : "matchIndex", buf_string(&list));
-    buf_deinit(&list);
-    return made;
+    return field(is_next ? "nextIndex" : "matchIndex", lab_string_take(&list).text);
 }
 
 size_t lab_member_fields(const struct lab_frame *frame, size_t member,
@@ -58,9 +56,7 @@ static struct lab_field entries_field(const struct lab_message *message)
         buf_printf(&list, "%s%s", i > 0 ? " " : "", LAB_NUMBER(message->terms[i]));
     buf_append_string(&list, message->entries > LAB_BATCH_MAX ? " ...]" : "]");
 
-    struct lab_field made = field("entries", buf_string(&list));
-    buf_deinit(&list);
-    return made;
+    return field("entries", lab_string_take(&list).text);
 }
 
 size_t lab_message_fields(const struct lab_message *message, struct lab_field fields[LAB_FIELDS_MAX])

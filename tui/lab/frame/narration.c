@@ -112,7 +112,7 @@ const char *lab_property_text(enum lab_property property)
     return lab_text(properties[property].text);
 }
 
-void lab_violation_text(const struct lab_frame *frame, enum lab_property property, struct buf *out)
+struct lab_string lab_violation_text(const struct lab_frame *frame, enum lab_property property)
 {
     const struct lab_violation *violation = &frame->violations[property];
     const struct lab_value values[] = {{"member", lab_name(violation->member)},
@@ -124,8 +124,10 @@ void lab_violation_text(const struct lab_frame *frame, enum lab_property propert
     if (violation->member == violation->other && text == SAY_APPLIED_OTHER) text = SAY_APPLIED_ANEW;
     if (violation->member == violation->other && text == SAY_LEADER_LACKS) text = SAY_LEADER_LACKS_OWN;
     if (text == SAY_STALE_READ && violation->index != 0) text = SAY_APPLIED_TWICE;
-    lab_say(out, SAY_BROKEN, lab_property_title(property));
-    lab_fill(out, lab_text(text), values, ARRAY_COUNT(values));
+    struct buf out = {0};
+    lab_say(&out, SAY_BROKEN, lab_property_title(property));
+    lab_fill(&out, lab_text(text), values, ARRAY_COUNT(values));
+    return lab_string_take(&out);
 }
 
 /* ---- messages ---- */
@@ -185,17 +187,19 @@ static bool is_copy(const struct lab_message *message)
     return message->behaviour == LAB_PAPER && message->type == RAFT_PROP;
 }
 
-void lab_message_label(const struct lab_message *message, struct buf *out)
+struct lab_string lab_message_label(const struct lab_message *message)
 {
     enum lab_text text = message->reject ? kinds[message->type].no_label : kinds[message->type].label;
     if (message->type == RAFT_APP && message->entries != 1)
         text = message->entries == 0 ? SAY_LABEL_COMMIT : SAY_LABEL_APPEND_SEVERAL;
     if (is_paper_heartbeat(message)) text = SAY_LABEL_HEARTBEAT;
     if (is_copy(message)) text = SAY_WORD_ENTRY;
-    fill_message(out, text, message);
+    struct buf out = {0};
+    fill_message(&out, text, message);
+    return lab_string_take(&out);
 }
 
-void lab_message_word(const struct lab_message *message, struct buf *out)
+struct lab_string lab_message_word(const struct lab_message *message)
 {
     enum lab_text text = message->reject ? kinds[message->type].no_word : kinds[message->type].word;
     if (message->type == RAFT_APP && message->entries == 0) text = SAY_LABEL_COMMIT;
@@ -203,22 +207,26 @@ void lab_message_word(const struct lab_message *message, struct buf *out)
         text = message->entries == 1 ? SAY_LABEL_APPEND : SAY_LABEL_APPEND_SEVERAL;
     if (is_paper_heartbeat(message)) text = SAY_WORD_HEARTBEAT;
     if (is_copy(message)) text = SAY_WORD_ENTRY;
-    fill_message(out, text, message);
+    struct buf out = {0};
+    fill_message(&out, text, message);
+    return lab_string_take(&out);
 }
 
-void lab_message_name(const struct lab_message *message, const char *arrow, struct buf *out)
+struct lab_string lab_message_name(const struct lab_message *message, const char *arrow)
 {
-    buf_printf(out, "%s %s %s %s", lab_text(is_copy(message) ? SAY_COPY : kinds[message->type].name),
-               lab_name(message->from), arrow, lab_name(message->to));
+    return lab_printf("%s %s %s %s", lab_text(is_copy(message) ? SAY_COPY : kinds[message->type].name),
+                      lab_name(message->from), arrow, lab_name(message->to));
 }
 
-void lab_message_heading(const struct lab_message *message, const char *arrow, struct buf *out)
+struct lab_string lab_message_heading(const struct lab_message *message, const char *arrow)
 {
-    lab_message_name(message, arrow, out);
-    if (message->term != 0) fill_message(out, SAY_CARRIES_TERM, message);
-    if (message->type == RAFT_APP) fill_message(out, SAY_CARRIES_ENTRIES, message);
+    struct buf out = {0};
+    buf_append_string(&out, lab_message_name(message, arrow).text);
+    if (message->term != 0) fill_message(&out, SAY_CARRIES_TERM, message);
+    if (message->type == RAFT_APP) fill_message(&out, SAY_CARRIES_ENTRIES, message);
     if (message->type == RAFT_VOTE || message->type == RAFT_PRE_VOTE)
-        fill_message(out, message->index == 0 ? SAY_CARRIES_EMPTY_LOG : SAY_CARRIES_LAST_ENTRY, message);
+        fill_message(&out, message->index == 0 ? SAY_CARRIES_EMPTY_LOG : SAY_CARRIES_LAST_ENTRY, message);
+    return lab_string_take(&out);
 }
 
 /* Returns a remark on how the Raft paper handles this message differently; SAY_NOTHING if there is no difference. */
@@ -247,7 +255,7 @@ static enum lab_text difference_of(const struct lab_message *message)
     return of_etcd[verdict];
 }
 
-void lab_explain(const struct lab_message *message, struct buf *out)
+struct lab_string lab_explain(const struct lab_message *message)
 {
     static const struct {
         enum lab_text text;
@@ -258,11 +266,12 @@ void lab_explain(const struct lab_message *message, struct buf *out)
 #undef VERDICT
     };
 
+    struct buf out = {0};
     const struct lab_outcome *outcome = &message->outcome;
     /* Tell the user if the receiver's term will have risen by the time the message arrives. */
-    if (outcome->term > message->receiver_term && !outcome->raises_term) lab_say(out, SAY_WHEN_IT_ARRIVES);
+    if (outcome->term > message->receiver_term && !outcome->raises_term) lab_say(&out, SAY_WHEN_IT_ARRIVES);
     if (outcome->raises_term)
-        fill_message(out,
+        fill_message(&out,
                      outcome->was == RAFT_LEADER     ? SAY_STEPS_DOWN
                      : outcome->was == RAFT_FOLLOWER ? SAY_TAKES_TERM
                                                      : SAY_GIVES_UP,
@@ -271,8 +280,8 @@ void lab_explain(const struct lab_message *message, struct buf *out)
     /* If a rule that is off has changed the outcome, explain that instead of the verdict. */
     for (unsigned rule = 0; rule < LAB_RULES; rule++) {
         if ((outcome->rules_missed >> rule & 1) == 0) continue;
-        fill_message(out, rules[rule].missed, message);
-        return;
+        fill_message(&out, rules[rule].missed, message);
+        return lab_string_take(&out);
     }
 
     const char *source = verdicts[outcome->verdict].source;
@@ -280,23 +289,24 @@ void lab_explain(const struct lab_message *message, struct buf *out)
         source = "9.6";
     /* Joint consensus gets its own text, because its two majorities need not be a majority of all voters. */
     if (outcome->is_joint && (outcome->verdict == LAB_WINS || outcome->verdict == LAB_COMMITS)) {
-        fill_message(out, outcome->verdict == LAB_WINS ? SAY_WINS_JOINT : SAY_COMMITS_JOINT, message);
+        fill_message(&out, outcome->verdict == LAB_WINS ? SAY_WINS_JOINT : SAY_COMMITS_JOINT, message);
         source = "§6";
     } else {
         bool only_checks = outcome->verdict == LAB_LACKS_PREVIOUS && message->entries == 0;
-        fill_message(out, only_checks ? SAY_LACKS_CHECKED_ENTRY : verdicts[outcome->verdict].text, message);
-        if (outcome->is_joint && outcome->voters > 0) lab_say(out, SAY_TWO_MAJORITIES);
+        fill_message(&out, only_checks ? SAY_LACKS_CHECKED_ENTRY : verdicts[outcome->verdict].text, message);
+        if (outcome->is_joint && outcome->voters > 0) lab_say(&out, SAY_TWO_MAJORITIES);
     }
 
     if (difference_of(message) != SAY_NOTHING)
-        lab_say(out, difference_of(message));
+        lab_say(&out, difference_of(message));
     else if (source != NULL)
-        lab_say(out, strncmp(source, "§", strlen("§")) == 0 ? SAY_IN_PAPER : SAY_IN_THESIS, source);
+        lab_say(&out, strncmp(source, "§", strlen("§")) == 0 ? SAY_IN_PAPER : SAY_IN_THESIS, source);
+    return lab_string_take(&out);
 }
 
 /* ---- clients and events ---- */
 
-void lab_call_request(const struct lab_call *call, struct buf *out)
+struct lab_string lab_call_request(const struct lab_call *call)
 {
     static const struct {
         const char *command;
@@ -308,45 +318,39 @@ void lab_call_request(const struct lab_call *call, struct buf *out)
 
     for (size_t i = 0; i < sizeof(verbs) / sizeof(verbs[0]); i++) {
         size_t size = strlen(verbs[i].command);
-        if (strncmp(call->asked, verbs[i].command, size) != 0) continue;
-        buf_printf(out, "%s %s", lab_text(verbs[i].text), call->asked + size);
-        return;
+        if (strncmp(call->asked, verbs[i].command, size) == 0)
+            return lab_printf("%s %s", lab_text(verbs[i].text), call->asked + size);
     }
-    buf_append_string(out, call->asked);
+    return lab_printf("%s", call->asked);
 }
 
-void lab_call_answer(const struct lab_call *call, struct buf *out)
+struct lab_string lab_call_answer(const struct lab_call *call)
 {
     static const enum lab_text texts[] = {
         [LAB_CALL_WAITS] = SAY_CALL_WAITS,     [LAB_CALL_OK] = SAY_CALL_OK,
         [LAB_CALL_VALUE] = SAY_CALL_VALUE,     [LAB_CALL_NO_KEY] = SAY_CALL_NO_KEY,
         [LAB_CALL_TIMEOUT] = SAY_CALL_TIMEOUT, [LAB_CALL_STOPPED] = SAY_CALL_STOPPED,
         [LAB_CALL_FAILED] = SAY_CALL_FAILED,   [LAB_CALL_NO_LEADER] = SAY_CALL_NO_LEADER};
-    lab_say(out, texts[call->state], call->value);
+    return lab_format(texts[call->state], call->value);
 }
 
-void lab_note_text(const struct lab_frame *frame, const struct lab_note *note, struct buf *out)
+struct lab_string lab_note_text(const struct lab_frame *frame, const struct lab_note *note)
 {
     static const enum lab_text texts[] = {
 #define NOTE(name) SAY_NOTE_##name,
 #include "tui/lab/frame/notes.def"
 #undef NOTE
     };
-    if (note->kind == LAB_NOTE_BROKEN) {
-        lab_violation_text(frame, note->property, out);
-        return;
-    }
+    if (note->kind == LAB_NOTE_BROKEN) return lab_violation_text(frame, note->property);
 
-    struct buf asked = {0}, answer = {0};
-    lab_call_request(&note->call, &asked);
-    lab_call_answer(&note->call, &answer);
+    struct lab_string asked = lab_call_request(&note->call), answer = lab_call_answer(&note->call);
     const struct lab_value values[] = {{"member", lab_name(note->member)},
                                        {"peer", lab_name(note->peer)},
                                        {"term", LAB_NUMBER(note->term)},
                                        {"index", LAB_NUMBER(note->index)},
                                        {"text", note->text},
-                                       {"asked", buf_string(&asked)},
-                                       {"answer", buf_string(&answer)},
+                                       {"asked", asked.text},
+                                       {"answer", answer.text},
                                        {"message", lab_text(kinds[note->type].name)}};
 
     /* The server answers in English, so other languages get a short translated form where there is one. */
@@ -355,9 +359,9 @@ void lab_note_text(const struct lab_frame *frame, const struct lab_note *note, s
     enum lab_text text = is_quoted ? texts[note->kind] : SAY_NOTE_ANSWER_SHORT;
     if (note->kind == LAB_NOTE_REMOVED && frame->behaviour == LAB_PAPER) text = SAY_NOTE_SHUT_DOWN;
     if (note->kind == LAB_NOTE_SETTING && note->event == 0) text = SAY_NOTE_FIRST_SETTING;
-    lab_fill(out, lab_text(text), values, ARRAY_COUNT(values));
-    buf_deinit(&asked);
-    buf_deinit(&answer);
+    struct buf out = {0};
+    lab_fill(&out, lab_text(text), values, ARRAY_COUNT(values));
+    return lab_string_take(&out);
 }
 
 /* ---- summary of the cluster ---- */
@@ -370,44 +374,45 @@ static size_t part_of(const struct lab_frame *frame, size_t member)
     return first;
 }
 
-void lab_cuts(const struct lab_frame *frame, struct buf *out)
+struct lab_string lab_cuts(const struct lab_frame *frame)
 {
-    struct buf links = {0};
+    struct buf text = {0};
     bool has_parts = true;
     for (size_t a = 0; a < frame->members; a++)
         for (size_t b = a + 1; b < frame->members; b++) {
             has_parts = has_parts && lab_are_linked(frame, a, b) == (part_of(frame, a) == part_of(frame, b));
             if (!lab_are_linked(frame, a, b))
-                buf_printf(&links, "%sS%zu-S%zu", links.size > 0 ? " " : "", a + 1, b + 1);
+                buf_printf(&text, "%sS%zu-S%zu", text.size > 0 ? " " : "", a + 1, b + 1);
         }
-    if (!has_parts) buf_append_bytes(out, buf_bytes(&links));
-    for (size_t part = 0; part < frame->members && has_parts && links.size > 0; part++)
+    if (!has_parts || text.size == 0) return lab_string_take(&text);
+
+    buf_clear(&text);
+    for (size_t part = 0; part < frame->members; part++)
         for (size_t i = 0; i < frame->members; i++)
             if (part_of(frame, i) == part)
-                buf_printf(out, "%sS%zu", i == 0 ? "" : i == part ? " | " : " ", i + 1);
-    buf_deinit(&links);
+                buf_printf(&text, "%sS%zu", i == 0 ? "" : i == part ? " | " : " ", i + 1);
+    return lab_string_take(&text);
 }
 
-static void add_fact(struct buf *out, size_t start, enum lab_text text, const char *one, const char *other)
+static void add_fact(struct buf *out, enum lab_text text, const char *one, const char *other)
 {
-    if (out->size > start) lab_say(out, SAY_NEXT_FACT);
+    if (out->size > 0) lab_say(out, SAY_NEXT_FACT);
     lab_say(out, text, one, other);
 }
 
-void lab_situation(const struct lab_frame *frame, struct buf *out)
+struct lab_string lab_situation(const struct lab_frame *frame)
 {
-    size_t start = out->size;
-    struct buf cuts = {0};
+    struct buf out = {0};
+    struct lab_string cuts = lab_cuts(frame);
     for (int i = 0; i < (int)frame->members; i++)
         if (frame->member[i].life == LAB_UP && frame->member[i].role == RAFT_LEADER)
-            add_fact(out, start, SAY_FACT_LEADS, lab_name(i), LAB_NUMBER(frame->member[i].term));
-    if (out->size == start) lab_say(out, SAY_FACT_NO_LEADER);
+            add_fact(&out, SAY_FACT_LEADS, lab_name(i), LAB_NUMBER(frame->member[i].term));
+    if (out.size == 0) lab_say(&out, SAY_FACT_NO_LEADER);
     for (int i = 0; i < (int)frame->members; i++) {
         const struct lab_member *member = &frame->member[i];
         if (member->life != LAB_UP || member->role == RAFT_CANDIDATE || lab_is_called_outside(member))
-            add_fact(out, start, SAY_FACT_ROLE, lab_name(i), lab_role_name(member));
+            add_fact(&out, SAY_FACT_ROLE, lab_name(i), lab_role_name(member));
     }
-    lab_cuts(frame, &cuts);
-    if (cuts.size > 0) add_fact(out, start, SAY_FACT_CUT, buf_string(&cuts), NULL);
-    buf_deinit(&cuts);
+    if (cuts.text[0] != 0) add_fact(&out, SAY_FACT_CUT, cuts.text, NULL);
+    return lab_string_take(&out);
 }

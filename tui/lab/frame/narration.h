@@ -10,26 +10,26 @@
 bool lab_is_called_outside(const struct lab_member *member);
 const char *lab_role_name(const struct lab_member *member);
 /* A short label for an arrow: "append 5", "vote? t2". */
-void lab_message_label(const struct lab_message *message, struct buf *out);
+struct lab_string lab_message_label(const struct lab_message *message);
 /* The shortest label for a message, without indexes: "x=1", "vote?". */
-void lab_message_word(const struct lab_message *message, struct buf *out);
-/* Writes the message's name in the Raft paper, its sender and receiver, and what it carries. */
-void lab_message_heading(const struct lab_message *message, const char *arrow, struct buf *out);
-/* Writes only the message's name, sender and receiver. */
-void lab_message_name(const struct lab_message *message, const char *arrow, struct buf *out);
+struct lab_string lab_message_word(const struct lab_message *message);
+/* Returns the message's name in the Raft paper, its sender and receiver, and what it carries. */
+struct lab_string lab_message_heading(const struct lab_message *message, const char *arrow);
+/* Returns only the message's name, sender and receiver. */
+struct lab_string lab_message_name(const struct lab_message *message, const char *arrow);
 /* Explains what happens when the message arrives, and why. */
-void lab_explain(const struct lab_message *message, struct buf *out);
+struct lab_string lab_explain(const struct lab_message *message);
 
-/* Writes one line about an event. */
-void lab_note_text(const struct lab_frame *frame, const struct lab_note *note, struct buf *out);
-/* Writes a client's request, with its verb translated into the current language. */
-void lab_call_request(const struct lab_call *call, struct buf *out);
-/* Writes the state of a client's call in a word or two. */
-void lab_call_answer(const struct lab_call *call, struct buf *out);
+/* Returns one line about an event. */
+struct lab_string lab_note_text(const struct lab_frame *frame, const struct lab_note *note);
+/* Returns a client's request, with its verb translated into the current language. */
+struct lab_string lab_call_request(const struct lab_call *call);
+/* Returns the state of a client's call in a word or two. */
+struct lab_string lab_call_answer(const struct lab_call *call);
 /* Summarises who leads, who is down, and which links are cut. */
-void lab_situation(const struct lab_frame *frame, struct buf *out);
-/* Writes the network's partitions ("S1 S2 | S3"), or else the cut links ("S1-S3"). Writes nothing without a cut. */
-void lab_cuts(const struct lab_frame *frame, struct buf *out);
+struct lab_string lab_situation(const struct lab_frame *frame);
+/* Returns the network's partitions ("S1 S2 | S3"), or else the cut links ("S1-S3"). Empty without a cut. */
+struct lab_string lab_cuts(const struct lab_frame *frame);
 
 /* Returns the name of a rule in commands and conditions, such as "one-vote". */
 const char *lab_rule_name(enum lab_rule rule);
@@ -41,6 +41,6 @@ struct error *lab_no_property(const char *phrase) __attribute__((warn_unused_res
 const char *lab_property_title(enum lab_property property);
 const char *lab_property_label(enum lab_property property); /* a short form of the title */
 const char *lab_property_text(enum lab_property property);
-void lab_violation_text(const struct lab_frame *frame, enum lab_property property, struct buf *out);
+struct lab_string lab_violation_text(const struct lab_frame *frame, enum lab_property property);
 
 #endif

@@ -1,5 +1,7 @@
 #include "tui/lab/live/links.h"
 
+#include "tui/lab/words/words.h"
+
 #include <dirent.h>
 #include <errno.h>
 #include <linux/filter.h>
@@ -29,9 +31,8 @@ struct sockets {
 /* Reads all sockets of the system. Their owners are determined later. */
 static void read_table(pid_t pid, const char *name, struct sockets *sockets)
 {
-    char path[64], line[512];
-    snprintf(path, sizeof(path), "/proc/%d/net/%s", (int)pid, name);
-    FILE *file = fopen(path, "re");
+    char line[512];
+    FILE *file = fopen(lab_printf("/proc/%d/net/%s", (int)pid, name).text, "re");
     while (file != NULL && sockets->count < SOCKETS_MAX && fgets(line, sizeof(line), file) != NULL) {
         struct link_socket *found = &sockets->items[sockets->count];
         *found = (struct link_socket){.owner = LAB_NOBODY};
@@ -44,9 +45,8 @@ static void read_table(pid_t pid, const char *name, struct sockets *sockets)
 
 static void claim(const struct process *process, int owner, struct sockets *sockets)
 {
-    char path[64], target[64];
-    snprintf(path, sizeof(path), "/proc/%d/fd", (int)process->pid);
-    DIR *folder = opendir(path);
+    char target[64];
+    DIR *folder = opendir(lab_printf("/proc/%d/fd", (int)process->pid).text);
     const struct dirent *entry;
     while (folder != NULL && (entry = readdir(folder)) != NULL) {
         unsigned long inode;

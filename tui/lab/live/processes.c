@@ -18,9 +18,7 @@ enum { ARGUMENTS_MAX = 256 };
 
 static size_t read_proc(pid_t pid, const char *what, char *text, size_t size)
 {
-    char path[64];
-    snprintf(path, sizeof(path), "/proc/%d/%s", (int)pid, what);
-    int file = open(path, O_RDONLY | O_CLOEXEC);
+    int file = open(lab_printf("/proc/%d/%s", (int)pid, what).text, O_RDONLY | O_CLOEXEC);
     ssize_t got = file < 0 ? 0 : read(file, text, size - 1);
     if (file >= 0) close(file);
     text[got > 0 ? got : 0] = 0;
@@ -29,9 +27,7 @@ static size_t read_proc(pid_t pid, const char *what, char *text, size_t size)
 
 static void read_link(pid_t pid, const char *what, char *text)
 {
-    char path[64];
-    snprintf(path, sizeof(path), "/proc/%d/%s", (int)pid, what);
-    ssize_t got = readlink(path, text, PATH_MAX - 1);
+    ssize_t got = readlink(lab_printf("/proc/%d/%s", (int)pid, what).text, text, PATH_MAX - 1);
     text[got > 0 ? got : 0] = 0;
 }
 

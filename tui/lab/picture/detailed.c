@@ -4,65 +4,55 @@
 #include "tui/lab/picture/draw_internal.h"
 #include "tui/screen/bar.h"
 
-#include <stdio.h>
-
 enum { MEMBER_ROWS = 4, MESSAGE_ROWS_MIN = 3, MESSAGE_ROWS_MAX = 12, TIMER_COLUMNS = 10 };
 
-static void center(struct canvas *canvas, int x, int columns, int y, enum style style, struct buf *text)
+static void center(struct canvas *canvas, int x, int columns, int y, enum style style, const char *text)
 {
-    int width = canvas_text_width(canvas, buf_bytes(text));
+    int width = canvas_text_width(canvas, bytes_from_string(text));
     int indent = width < columns ? (columns - width) / 2 : 0;
-    canvas_put(canvas, x + indent, y, columns - indent - 1, style, buf_bytes(text));
-    buf_clear(text);
+    canvas_put(canvas, x + indent, y, columns - indent - 1, style, bytes_from_string(text));
 }
 
 /* ---- members ---- */
 
-/* Writes which members have answered a candidate, and how. */
-static void append_votes(const struct lab_frame *frame, const struct lab_member *member,
-                         const struct signs *signs, struct buf *out)
+/* Returns which members have answered a candidate, and how. */
+static struct lab_string named_votes(const struct lab_frame *frame, const struct lab_member *member,
+                                     const struct signs *signs)
 {
+    struct buf out = {0};
     for (size_t i = 0; i < frame->members; i++) {
         if (!lab_counts_vote(frame, member, i)) continue;
         const char *sign = member->votes[i] == RAFT_VOTE_YES  ? signs->yes
                            : member->votes[i] == RAFT_VOTE_NO ? signs->no
                                                               : "?";
-        buf_printf(out, "%sS%zu%s", out->size == 0 ? "" : " ", i + 1, sign);
+        buf_printf(&out, "%sS%zu%s", out.size == 0 ? "" : " ", i + 1, sign);
     }
+    return lab_string_take(&out);
 }
 
 /* The timers of real processes are unknown, so draw whom the member follows instead. */
 static void draw_live(const struct lab_member *member, struct canvas *canvas, int x, int columns, int y)
 {
-    struct buf text = {0};
-    if (member->role == RAFT_LEADER)
-        lab_say(&text, SAY_HEARTBEATS);
-    else if (member->leader != LAB_NOBODY)
-        lab_say(&text, SAY_FOLLOWS, lab_name(member->leader));
-    else
-        lab_say(&text, SAY_HEARS_NO_LEADER);
-    center(canvas, x, columns, y, member->leader == LAB_NOBODY ? STYLE_WARNING : STYLE_DIM, &text);
-    buf_deinit(&text);
+    bool has_leader = member->leader != LAB_NOBODY;
+    enum lab_text text = has_leader ? SAY_FOLLOWS : SAY_HEARS_NO_LEADER;
+    if (member->role == RAFT_LEADER) text = SAY_HEARTBEATS;
+    center(canvas, x, columns, y, has_leader ? STYLE_DIM : STYLE_WARNING,
+           lab_format(text, lab_name(member->leader)).text);
 }
 
 static void draw_timer(const struct lab_picture *picture, const struct lab_member *member,
                        struct canvas *canvas, int x, int columns, int y)
 {
     const struct signs *signs = signs_of(canvas);
-    struct buf text = {0};
     if (member->role == RAFT_CANDIDATE || member->role == RAFT_PRE_CANDIDATE) {
-        append_votes(picture->frame, member, signs, &text);
-        if (canvas_text_width(canvas, buf_bytes(&text)) >= columns) {
-            buf_clear(&text);
-            draw_votes(picture->frame, member, signs, &text);
-        }
-        center(canvas, x, columns, y, STYLE_WARNING, &text);
+        struct lab_string votes = named_votes(picture->frame, member, signs);
+        if (canvas_text_width(canvas, bytes_from_string(votes.text)) >= columns)
+            votes = draw_votes(picture->frame, member, signs);
+        center(canvas, x, columns, y, STYLE_WARNING, votes.text);
     } else if (member->role == RAFT_LEADER) {
-        if (member->transfer_to != LAB_NOBODY)
-            buf_printf(&text, "%s S%d", canvas->glyphs->arrow, member->transfer_to + 1);
-        else
-            lab_say(&text, SAY_HEARTBEATS);
-        center(canvas, x, columns, y, STYLE_GOOD, &text);
+        struct lab_string transfer = lab_printf("%s S%d", canvas->glyphs->arrow, member->transfer_to + 1);
+        center(canvas, x, columns, y, STYLE_GOOD,
+               member->transfer_to != LAB_NOBODY ? transfer.text : lab_text(SAY_HEARTBEATS));
     } else if (draw_time_left(picture->frame, member) >= 0) {
         int64_t left = member->waits - member->has_waited;
         int bar = columns >= TIMER_COLUMNS + 10 ? TIMER_COLUMNS : columns - 10;
@@ -71,7 +61,6 @@ static void draw_timer(const struct lab_picture *picture, const struct lab_membe
         bar_draw(canvas, start, y, bar, part < TIMER_SHORT ? STYLE_WARNING : STYLE_GRAPH, part);
         canvas_printf(canvas, start + bar, y, STYLE_DIM, " %.1f s", (double)left / 1e9);
     }
-    buf_deinit(&text);
 }
 
 /* Draws the member's keys and values, and the members that it cannot reach. */
@@ -99,25 +88,22 @@ static void draw_member(const struct lab_picture *picture, size_t number, struct
 {
     const struct lab_member *member = &picture->frame->member[number];
     bool is_selected = picture->member == (int)number;
-    struct buf text = {0};
-    buf_printf(&text, "%s%sS%zu %s", is_selected ? canvas->glyphs->cursor : "",
-               member->life == LAB_UP && member->role == RAFT_LEADER ? canvas->glyphs->leader : "",
-               number + 1, columns < 20 ? draw_short_role(member) : lab_role_name(member));
-    center(canvas, x, columns, y, is_selected ? STYLE_SELECTED : draw_role_style(member), &text);
-    if (member->life == LAB_DOWN || member->life == LAB_REMOVED) {
-        buf_deinit(&text);
-        return;
-    }
+    struct lab_string name =
+        lab_printf("%s%sS%zu %s", is_selected ? canvas->glyphs->cursor : "",
+                   member->life == LAB_UP && member->role == RAFT_LEADER ? canvas->glyphs->leader : "",
+                   number + 1, columns < 20 ? draw_short_role(member) : lab_role_name(member));
+    center(canvas, x, columns, y, is_selected ? STYLE_SELECTED : draw_role_style(member), name.text);
+    if (member->life == LAB_DOWN || member->life == LAB_REMOVED) return;
 
+    struct buf text = {0};
     lab_say(&text, SAY_TERM, LAB_NUMBER(member->term));
     if (member->vote != LAB_NOBODY) lab_say(&text, SAY_VOTED_FOR, lab_name(member->vote));
-    center(canvas, x, columns, y + 1, STYLE_NORMAL, &text);
+    center(canvas, x, columns, y + 1, STYLE_NORMAL, lab_string_take(&text).text);
     if (picture->frame->is_live)
         draw_live(member, canvas, x, columns, y + 2);
     else
         draw_timer(picture, member, canvas, x, columns, y + 2);
     draw_last_row(picture->frame, number, canvas, x, columns, y + 3);
-    buf_deinit(&text);
 }
 
 /* ---- messages ---- */
@@ -163,22 +149,17 @@ static void draw_message(const struct lab_picture *picture, const struct lab_mes
     canvas_text(canvas, to_right ? left + length - 1 : left, y, STYLE_GRAPH,
                 to_right ? signs->to_right : signs->to_left);
 
-    struct buf label = {0};
-    buf_append_byte(&label, ' ');
-    lab_message_label(message, &label);
-    buf_append_byte(&label, ' ');
-    int width = canvas_text_width(canvas, buf_bytes(&label));
+    struct lab_string label = lab_printf(" %s ", lab_message_label(message).text);
+    int width = canvas_text_width(canvas, bytes_from_string(label.text));
     int at = left + (length - width) / 2;
     if (width > length - 2) {
-        buf_consume(&label, 1);
-        label.size--;
+        label = lab_message_label(message);
         width = length - 1;
         at = left + !to_right;
     }
 
     bool is_explained = lab_explained(picture) == message;
-    canvas_put(canvas, at, y, width, is_explained ? STYLE_SELECTED : STYLE_NORMAL, buf_bytes(&label));
-    buf_deinit(&label);
+    canvas_left(canvas, at, y, width, is_explained ? STYLE_SELECTED : STYLE_NORMAL, label.text);
 }
 
 static void draw_messages(const struct lab_picture *picture, struct canvas *canvas, int column, int y,
@@ -236,11 +217,9 @@ static void draw_log_numbers(const struct lab_frame *frame, size_t number, struc
         known = LOG_COLUMNS;
     }
     for (size_t i = 0; i < LOG_COLUMNS; i++) {
-        char text[24];
         bool is_known = i < known && (i >= 2 || member->life == LAB_UP || member->life == LAB_FROZEN);
-        snprintf(text, sizeof(text), "%llu", (unsigned long long)values[i]);
         canvas_right(canvas, x, y, log_columns[i].width, is_known ? STYLE_NORMAL : STYLE_DIM,
-                     is_known ? text : canvas->glyphs->none);
+                     is_known ? LAB_NUMBER(values[i]) : canvas->glyphs->none);
         x += log_columns[i].width;
     }
 }

@@ -1,4 +1,5 @@
 #include "base/duration.h"
+#include "base/number.h"
 #include "tui/lab/frame/condition.h"
 #include "tui/lab/frame/figure2.h"
 #include "tui/lab/frame/modes.h"
@@ -48,14 +49,26 @@ double draw_way_gone(const struct lab_picture *picture, const struct lab_message
     return whole <= 0 || gone >= whole ? 1 : gone <= 0 ? 0 : (double)gone / (double)whole;
 }
 
-void draw_votes(const struct lab_frame *frame, const struct lab_member *member, const struct signs *signs,
-                struct buf *out)
+struct lab_string draw_votes(const struct lab_frame *frame, const struct lab_member *member,
+                             const struct signs *signs)
 {
+    struct buf out = {0};
     for (size_t i = 0; i < frame->members; i++)
         if (lab_counts_vote(frame, member, i))
-            buf_append_string(out, member->votes[i] == RAFT_VOTE_YES  ? signs->vote
-                                   : member->votes[i] == RAFT_VOTE_NO ? signs->no
-                                                                      : signs->no_vote);
+            buf_append_string(&out, member->votes[i] == RAFT_VOTE_YES  ? signs->vote
+                                    : member->votes[i] == RAFT_VOTE_NO ? signs->no
+                                                                       : signs->no_vote);
+    return lab_string_take(&out);
+}
+
+void draw_wrapped(struct canvas *canvas, struct area *area, enum style style, const char *text)
+{
+    while (*text != 0 && area->height > 0 && area->width > 1) {
+        bool is_last = --area->height == 0; /* the last row overflows, to show the truncation */
+        struct bytes line =
+            is_last ? bytes_from_string(text) : paragraph_next_line(canvas, &text, area->width);
+        canvas_put(canvas, area->x, area->y++, area->width, style, line);
+    }
 }
 
 void draw_add_place(struct lab_places *places, struct lab_place place)
@@ -175,7 +188,6 @@ const struct lab_message *lab_explained(const struct lab_picture *picture)
 static void draw_notes(const struct lab_picture *picture, struct canvas *canvas, int y, int rows)
 {
     const struct lab_frame *frame = picture->frame;
-    struct buf text = {0};
     int row = 0;
     for (size_t i = 0; i < frame->note_count && row < rows; i++) {
         const struct lab_note *note = &frame->notes[i];
@@ -184,52 +196,41 @@ static void draw_notes(const struct lab_picture *picture, struct canvas *canvas,
         enum style style = note->kind == LAB_NOTE_ANSWER   ? STYLE_ACCENT
                            : note->kind == LAB_NOTE_BROKEN ? STYLE_BAD
                                                            : STYLE_NORMAL;
-        buf_clear(&text);
-        lab_note_text(frame, note, &text);
         canvas_printf(canvas, 1, y + row, STYLE_DIM, "%8.3f", (double)note->at / 1e9);
-        canvas_put(canvas, 11, y + row++, canvas->width - 12, style, buf_bytes(&text));
+        canvas_left(canvas, 11, y + row++, canvas->width - 12, style, lab_note_text(frame, note).text);
     }
-    buf_deinit(&text);
 }
 
 static void draw_no_message(const struct lab_picture *picture, struct canvas *canvas, int y)
 {
     const struct lab_frame *frame = picture->frame;
-    struct buf text = {0};
     bool has_leader = condition_newest_leader(frame) != LAB_NOBODY;
     bool folds = picture->is_plain && !picture->shows_heartbeats && (has_leader || frame->message_count > 0);
     draw_rule(canvas, y,
               lab_text(frame->is_live ? SAY_MESSAGES_UNSEEN
                        : folds        ? SAY_HEARTBEATS_FOLDED
                                       : SAY_NO_MESSAGE_UNDER_WAY));
-    if (picture->is_plain && picture->panel_count > 0) {
+    if (picture->is_plain && picture->panel_count > 0)
         draw_notes(picture, canvas, y + 1, WHY_ROWS);
-    } else if (!frame->is_live && !picture->is_plain) {
-        lab_note_text(frame, &frame->last_event, &text);
-        canvas_put(canvas, 1, y + 1, canvas->width - 2, STYLE_DIM, buf_bytes(&text));
-    }
-    buf_deinit(&text);
+    else if (!frame->is_live && !picture->is_plain)
+        canvas_left(canvas, 1, y + 1, canvas->width - 2, STYLE_DIM,
+                    lab_note_text(frame, &frame->last_event).text);
 }
 
 static void draw_why(const struct lab_picture *picture, struct canvas *canvas, int y)
 {
     const struct lab_message *message = lab_explained(picture);
-    struct buf text = {0};
     if (message == NULL) {
         draw_no_message(picture, canvas, y);
         return;
     }
-    lab_message_heading(message, canvas->glyphs->arrow, &text);
-    if (!picture->is_plain)
-        lab_say(&text, SAY_ARRIVES_IN,
-                LAB_NUMBER(message->arrives > picture->clock
-                               ? (message->arrives - picture->clock + 500000) / 1000000
-                               : 0));
-    draw_rule(canvas, y, buf_string(&text));
-    buf_clear(&text);
-    lab_explain(message, &text);
-    paragraph_draw(canvas, y + 1, WHY_ROWS, STYLE_NORMAL, buf_string(&text));
-    buf_deinit(&text);
+
+    struct buf heading = {0};
+    int64_t milliseconds = max_int64(message->arrives - picture->clock + MILLISECOND / 2, 0) / MILLISECOND;
+    buf_append_string(&heading, lab_message_heading(message, canvas->glyphs->arrow).text);
+    if (!picture->is_plain) lab_say(&heading, SAY_ARRIVES_IN, LAB_NUMBER(milliseconds));
+    draw_rule(canvas, y, lab_string_take(&heading).text);
+    paragraph_draw(canvas, y + 1, WHY_ROWS, STYLE_NORMAL, lab_explain(message).text);
 }
 
 static int panel_rows(const struct lab_picture *picture, const struct canvas *canvas)

@@ -27,9 +27,12 @@ const char *draw_short_role(const struct lab_member *member);
 double draw_time_left(const struct lab_frame *frame, const struct lab_member *member);
 /* Returns the fraction of its path that the message has travelled. */
 double draw_way_gone(const struct lab_picture *picture, const struct lab_message *message);
-/* Writes a sign for each voter's answer to this candidate. */
-void draw_votes(const struct lab_frame *frame, const struct lab_member *member, const struct signs *signs,
-                struct buf *out);
+/* Returns a sign for each voter's answer to this candidate. */
+struct lab_string draw_votes(const struct lab_frame *frame, const struct lab_member *member,
+                             const struct signs *signs);
+/* Wraps the text into the area, and removes the rows that it has used from the area. */
+void draw_wrapped(struct canvas *canvas, struct area *area, enum style style, const char *text);
+/* Records where a member or a message was drawn, for mouse clicks. */
 void draw_add_place(struct lab_places *places, struct lab_place place);
 /* Draws a row of indexes and each member's log. `cell_width` is the minimum for an entry that shows its content. */
 void draw_logs(const struct lab_picture *picture, struct canvas *canvas, struct area area, int cell_width,

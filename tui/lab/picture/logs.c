@@ -128,15 +128,6 @@ static void draw_column(const struct lab_picture *picture, uint64_t index, bool 
     }
 }
 
-/* Says where a log ends if all its entries are off the screen, so that it does not look empty. */
-static void draw_short_log(const struct lab_member *member, struct canvas *canvas, int x, int y, int width)
-{
-    struct buf text = {0};
-    lab_say(&text, SAY_LOG_ENDS, LAB_NUMBER(member->last));
-    canvas_put(canvas, x, y, width, STYLE_DIM, buf_bytes(&text));
-    buf_deinit(&text);
-}
-
 /* Draws the name before a log. In the picture of variables, it also shows who is selected and who is down. */
 static void draw_name(const struct lab_picture *picture, int number, struct canvas *canvas, int x, int y)
 {
@@ -171,6 +162,10 @@ void draw_logs(const struct lab_picture *picture, struct canvas *canvas, struct 
         draw_name(picture, i, canvas, area.x + 1, y);
         draw_add_place(
             places, (struct lab_place){.x = area.x, .y = y, .width = area.width, .height = 1, .member = i});
-        if (member->last > 0 && member->last < columns.first) draw_short_log(member, canvas, left, y, room);
+
+        /* Say where a log ends if all its entries are off the screen, so that it does not look empty. */
+        if (member->last > 0 && member->last < columns.first)
+            canvas_left(canvas, left, y, room, STYLE_DIM,
+                        lab_format(SAY_LOG_ENDS, LAB_NUMBER(member->last)).text);
     }
 }

@@ -1,7 +1,6 @@
 /* The plain picture, for a lecture: the members in a ring with the messages between them, the client, and beside
  * them the logs and the properties. */
 #include "tui/lab/picture/draw_internal.h"
-#include "tui/lab/picture/paragraph.h"
 
 #include <math.h>
 #include <stdlib.h>
@@ -103,7 +102,7 @@ static void place_members(struct ring *ring)
 static enum style write_state(const struct ring *ring, const struct lab_member *member, struct buf *out)
 {
     if (member->role == RAFT_CANDIDATE || member->role == RAFT_PRE_CANDIDATE) {
-        draw_votes(ring->picture->frame, member, signs_of(ring->canvas), out);
+        buf_append_string(out, draw_votes(ring->picture->frame, member, signs_of(ring->canvas)).text);
         return STYLE_WARNING;
     }
     if (member->keys[0].key[0] != 0) {
@@ -120,15 +119,14 @@ static void draw_server(struct ring *ring, int number)
 {
     const struct lab_key *key = &ring->picture->frame->member[number].keys[0];
     struct area box = ring->boxes[number];
-    struct buf text = {0};
-    if (key->key[0] != 0) buf_printf(&text, "%s=%s", key->key, key->value);
 
     bool leads = ring->picture->frame->member[number].role == RAFT_LEADER;
     draw_box(ring, box, leads ? STYLE_GOOD : STYLE_NORMAL, leads);
     canvas_text(ring->canvas, box.x + 1, box.y,
                 ring->picture->member == number ? STYLE_SELECTED : STYLE_NORMAL, lab_name(number));
-    canvas_put(ring->canvas, box.x + 5, box.y + 1, BOX_WIDTH - 6, STYLE_ACCENT, buf_bytes(&text));
-    buf_deinit(&text);
+    if (key->key[0] != 0)
+        canvas_left(ring->canvas, box.x + 5, box.y + 1, BOX_WIDTH - 6, STYLE_ACCENT,
+                    lab_printf("%s=%s", key->key, key->value).text);
 }
 
 /* Draws a member as a box whose lower edge is its election timer. */
@@ -202,40 +200,30 @@ static void draw_client(struct ring *ring)
     canvas_printf(canvas, box.x + 1, box.y, STYLE_ACCENT, "%s ", lab_text(SAY_CLIENT));
     for (int i = 0; i < calls; i++) {
         const struct lab_call *call = &frame->calls[calls - 1 - i];
-        struct buf text = {0};
         int y = box.y + 1 + 2 * i;
-        buf_printf(&text, "%s%s", canvas->glyphs->arrow, lab_name(call->member));
-        int width = canvas_text_width(canvas, buf_bytes(&text));
-        canvas_put(canvas, box.x + box.width - 1 - width, y, width, STYLE_ACCENT, buf_bytes(&text));
-        buf_clear(&text);
-        lab_call_request(call, &text);
-        canvas_put(canvas, box.x + 1, y, box.width - 2 - width, STYLE_NORMAL, buf_bytes(&text));
-        buf_clear(&text);
-        lab_call_answer(call, &text);
+        struct lab_string target = lab_printf("%s%s", canvas->glyphs->arrow, lab_name(call->member));
+        int width = canvas_text_width(canvas, bytes_from_string(target.text));
+        canvas_left(canvas, box.x + box.width - 1 - width, y, width, STYLE_ACCENT, target.text);
+        canvas_left(canvas, box.x + 1, y, box.width - 2 - width, STYLE_NORMAL, lab_call_request(call).text);
+
         enum style style = call->state == LAB_CALL_WAITS    ? STYLE_WARNING
                            : call->state < LAB_CALL_TIMEOUT ? STYLE_GOOD
                                                             : STYLE_BAD;
-        canvas_put(canvas, box.x + 2, y + 1, box.width - 3, style, buf_bytes(&text));
-        buf_deinit(&text);
+        canvas_left(canvas, box.x + 2, y + 1, box.width - 3, style, lab_call_answer(call).text);
     }
 }
 
 /* Names the parts of the network, or the links that are cut. */
 static void draw_cuts(struct ring *ring)
 {
-    struct buf text = {0};
-    int x = ring->boxes[0].x + BOX_WIDTH + 1, width = ring->area.x + ring->area.width - x, row = 1;
-    lab_cuts(ring->picture->frame, &text);
-    if (text.size > 0)
-        canvas_printf(ring->canvas, x, ring->area.y, STYLE_BAD, "%s %s", signs_of(ring->canvas)->wall,
-                      lab_text(SAY_CUT));
-    for (const char *rest = buf_string(&text); *rest != 0 && row < corner_rows(ring) && width > 0; row++) {
-        struct bytes line = row + 1 < corner_rows(ring) ? paragraph_next_line(ring->canvas, &rest, width)
-                                                        : bytes_from_string(rest);
-        canvas_put(ring->canvas, x, ring->area.y + row, width, STYLE_BAD, line);
-    }
-    if (text.size > 0) ring->taken[ring->taken_count++] = (struct area){x, ring->area.y, width, row};
-    buf_deinit(&text);
+    struct lab_string cuts = lab_cuts(ring->picture->frame);
+    if (cuts.text[0] == 0) return;
+
+    int x = ring->boxes[0].x + BOX_WIDTH + 1, y = ring->area.y;
+    struct area rest = {x, y + 1, ring->area.x + ring->area.width - x, corner_rows(ring) - 1};
+    canvas_printf(ring->canvas, x, y, STYLE_BAD, "%s %s", signs_of(ring->canvas)->wall, lab_text(SAY_CUT));
+    draw_wrapped(ring->canvas, &rest, STYLE_BAD, cuts.text);
+    ring->taken[ring->taken_count++] = (struct area){x, y, rest.width, rest.y - y};
 }
 
 /* ---- links and messages ---- */
@@ -316,27 +304,23 @@ static const char *arrow(const struct ring *ring, const struct lab_message *mess
 /* Draws a message as a moving label with an arrow and its receiver. Returns false if there is no free space for it. */
 static bool draw_message(struct ring *ring, const struct lab_message *message, struct lab_places *places)
 {
-    struct buf text = {0};
     double part = 0.25 + 0.65 * draw_way_gone(ring->picture, message);
-    lab_message_word(message, &text);
-    buf_printf(&text, " %s%s", arrow(ring, message), lab_name(message->to));
-    struct area label = {.width = canvas_text_width(ring->canvas, buf_bytes(&text))};
+    struct lab_string words =
+        lab_printf("%s %s%s", lab_message_word(message).text, arrow(ring, message), lab_name(message->to));
+    struct area label = {.width = canvas_text_width(ring->canvas, bytes_from_string(words.text))};
     if (label.width > BOX_WIDTH) label.width = BOX_WIDTH;
 
-    bool has_room =
-        find_room(ring, between(ring->ports[message->from], ring->ports[message->to], part), &label);
-    if (has_room) {
-        enum style style = message == lab_explained(ring->picture) ? STYLE_SELECTED
-                           : message->reject                       ? STYLE_BAD
-                           : message->is_routine                   ? STYLE_DIM
-                                                                   : STYLE_TITLE;
-        canvas_middle(ring->canvas, label.x, label.y, label.width, style, buf_bytes(&text));
-        ring->taken[ring->taken_count++] = label;
-        draw_add_place(places,
-                       (struct lab_place){label.x, label.y, label.width, 1, LAB_NOBODY, message->number});
-    }
-    buf_deinit(&text);
-    return has_room;
+    if (!find_room(ring, between(ring->ports[message->from], ring->ports[message->to], part), &label))
+        return false;
+
+    enum style style = message == lab_explained(ring->picture) ? STYLE_SELECTED
+                       : message->reject                       ? STYLE_BAD
+                       : message->is_routine                   ? STYLE_DIM
+                                                               : STYLE_TITLE;
+    canvas_middle(ring->canvas, label.x, label.y, label.width, style, bytes_from_string(words.text));
+    ring->taken[ring->taken_count++] = label;
+    draw_add_place(places, (struct lab_place){label.x, label.y, label.width, 1, LAB_NOBODY, message->number});
+    return true;
 }
 
 static void draw_ring(struct ring *ring, struct lab_places *places)

@@ -14,18 +14,6 @@ static const struct {
 } variables[LAB_FIELDS_MAX] = {{"current", "Term", 7}, {"voted", "For", 6},  {"commit", "Index", 7},
                                {"last", "Applied", 8}, {"next", "Index", 6}, {"match", "Index", 6}};
 
-/* Wraps the text into the area, shrinks the area by the rows used, and frees the text. */
-static void draw_wrapped(struct canvas *canvas, struct area *area, enum style style, struct buf *text)
-{
-    for (const char *rest = buf_string(text); *rest != 0 && area->height > 0 && area->width > 1;) {
-        bool is_last = --area->height == 0; /* the last row overflows, to show the truncation */
-        struct bytes line =
-            is_last ? bytes_from_string(rest) : paragraph_next_line(canvas, &rest, area->width);
-        canvas_put(canvas, area->x, area->y++, area->width, style, line);
-    }
-    buf_deinit(text);
-}
-
 static void write_fields(const struct lab_field *fields, size_t count, struct buf *out)
 {
     for (size_t i = 0; i < count; i++) {
@@ -38,12 +26,10 @@ static void write_fields(const struct lab_field *fields, size_t count, struct bu
 static void draw_fired(const struct lab_frame *frame, struct canvas *canvas, struct area *area)
 {
     /* Draw the rules last to first. The later ones are more specific, so they matter more if rows run out. */
-    for (enum lab_step i = LAB_STEPS; i-- > 0;) {
-        struct buf text = {0};
+    for (enum lab_step i = LAB_STEPS; i-- > 0;)
         if ((frame->fired >> i & 1) != 0)
-            buf_printf(&text, "%s: %s", lab_name(frame->fired_by), lab_step_text(i));
-        draw_wrapped(canvas, area, STYLE_WARNING, &text);
-    }
+            draw_wrapped(canvas, area, STYLE_WARNING,
+                         lab_printf("%s: %s", lab_name(frame->fired_by), lab_step_text(i)).text);
 }
 
 void draw_figure_2(const struct lab_picture *picture, struct canvas *canvas, struct area area)
@@ -53,7 +39,7 @@ void draw_figure_2(const struct lab_picture *picture, struct canvas *canvas, str
     buf_printf(&text, "%s:", lab_name(picture->member));
     write_fields(fields, lab_member_fields(picture->frame, (size_t)picture->member, fields), &text);
 
-    draw_wrapped(canvas, &area, STYLE_DIM, &text);
+    draw_wrapped(canvas, &area, STYLE_DIM, lab_string_take(&text).text);
     draw_fired(picture->frame, canvas, &area);
 }
 
@@ -85,11 +71,11 @@ void variables_draw(const struct lab_picture *picture, struct canvas *canvas, st
     const struct lab_frame *frame = picture->frame;
     const struct signs *signs = signs_of(canvas);
     int table = area.width - TABLE_WIDTH, rows = HEADING_ROWS + (int)frame->members;
-    struct buf cuts = {0}, message = {0}, legend = {0};
+    struct buf message = {0};
 
-    lab_cuts(frame, &cuts);
-    if (cuts.size > 0) canvas_text(canvas, 0, area.y, STYLE_BAD, signs->wall);
-    draw_wrapped(canvas, &(struct area){2, area.y, table - 3, 1}, STYLE_BAD, &cuts);
+    struct lab_string cuts = lab_cuts(frame);
+    if (cuts.text[0] != 0) canvas_text(canvas, 0, area.y, STYLE_BAD, signs->wall);
+    draw_wrapped(canvas, &(struct area){2, area.y, table - 3, 1}, STYLE_BAD, cuts.text);
 
     /* Starting at column -1 drops the left margin of the logs. */
     draw_logs(picture, canvas, (struct area){.x = -1, .y = area.y + 1, .width = table + 1}, CELL_MIN, places);
@@ -110,10 +96,11 @@ void variables_draw(const struct lab_picture *picture, struct canvas *canvas, st
     int used = paragraph_rows(canvas, buf_string(&message));
     if (used > rest.height) used = rest.height;
     rest.height -= used;
-    draw_wrapped(canvas, &(struct area){1, rest.y + rest.height, rest.width, used}, STYLE_ACCENT, &message);
+    draw_wrapped(canvas, &(struct area){1, rest.y + rest.height, rest.width, used}, STYLE_ACCENT,
+                 lab_string_take(&message).text);
 
     if (rest.height > 2 || frame->fired == 0)
-        lab_say(&legend, SAY_LOGS_LEGEND, signs->yes, signs->commit, signs->match, signs->next);
-    draw_wrapped(canvas, &rest, STYLE_DIM, &legend);
+        draw_wrapped(canvas, &rest, STYLE_DIM,
+                     lab_format(SAY_LOGS_LEGEND, signs->yes, signs->commit, signs->match, signs->next).text);
     draw_fired(frame, canvas, &rest);
 }

@@ -32,13 +32,6 @@ static void print_error(struct error *error)
 
 /* ---- setting up the run ---- */
 
-static struct error *do_with_number(struct session *session, const char *command, uint64_t number)
-{
-    char line[64];
-    snprintf(line, sizeof(line), "%s %s", command, LAB_NUMBER(number));
-    return session_do(session, line);
-}
-
 static bool is_lesson(const char *name)
 {
     struct lesson *lesson = NULL;
@@ -78,8 +71,8 @@ static struct error *begin_run(struct session *session, const struct lab_options
     bool is_external = session_journal(session)->options.external != NULL;
     if (session_frame(session)->is_live) return NULL;
     if (!is_external) {
-        TRY(do_with_number(session, "members", options->members));
-        TRY(do_with_number(session, "seed", options->seed));
+        TRY(session_do(session, lab_printf("members %s", LAB_NUMBER(options->members)).text));
+        TRY(session_do(session, lab_printf("seed %s", LAB_NUMBER(options->seed)).text));
     }
     struct error *error = options->file[0] != 0     ? open_file(session, options->file, bookmark, warning)
                           : is_external             ? session_do(session, "run 60s")

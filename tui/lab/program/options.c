@@ -41,11 +41,8 @@ void lab_options_help(struct buf *out)
 {
     lab_say(out, SAY_USAGE);
     for (size_t i = 0; i < OPTIONS; i++) {
-        struct buf help = {0};
-        lab_say(&help, table[i].help, QUICKSTART_FOLDER);
         buf_printf(out, "      --%-10s ", table[i].flag.name);
-        paragraph_append(out, HELP_INDENT, buf_string(&help));
-        buf_deinit(&help);
+        paragraph_append(out, HELP_INDENT, lab_format(table[i].help, QUICKSTART_FOLDER).text);
     }
     lab_say(out, SAY_HEADING_LESSONS);
     lesson_list(out);

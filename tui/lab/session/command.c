@@ -324,14 +324,12 @@ static struct error *run_until(struct player *player, struct lab_words *words)
     if (holds) return NULL;
     const struct lab_frame *frame = player_frame(player);
     struct buf situation = {0};
-    lab_situation(frame, &situation);
+    buf_append_string(&situation, lab_situation(frame).text);
     if (frame->holds_timers && condition_leader(frame) == LAB_NOBODY) {
         lab_say(&situation, SAY_NEXT_FACT);
         lab_say(&situation, SAY_FACT_TIMERS_OFF);
     }
-    struct error *error = lab_error(ERROR_TIMEOUT, SAY_NOT_REACHED, words->rest, buf_string(&situation));
-    buf_deinit(&situation);
-    return error;
+    return lab_error(ERROR_TIMEOUT, SAY_NOT_REACHED, words->rest, lab_string_take(&situation).text);
 }
 
 /* ---- members ---- */

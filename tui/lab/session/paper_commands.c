@@ -202,9 +202,8 @@ struct error *paper_run_spoil(struct player *player, struct lab_words *words)
  * events. */
 static struct error *parse_time(const char *text, int64_t least, int64_t *time)
 {
-    char whole[LAB_LINE_MAX + sizeof("ms")];
-    snprintf(whole, sizeof(whole), "%s%s", text, text[strspn(text, "0123456789.")] == 0 ? "ms" : "");
-    TRY(lab_parse_time(whole, 0, time));
+    bool is_bare = text[strspn(text, "0123456789.")] == 0;
+    TRY(lab_parse_time(lab_printf("%s%s", text, is_bare ? "ms" : "").text, 0, time));
     return *time >= least
                ? NULL
                : lab_error(ERROR_INVALID, SAY_TIME_TOO_SHORT, text, LAB_NUMBER(least / MILLISECOND));

@@ -230,12 +230,6 @@ struct error *session_do(struct session *session, const char *line)
     return ask(session, REQUEST_DO, line);
 }
 
-const char *session_go_to_line(char line[LAB_TEXT], uint64_t event)
-{
-    snprintf(line, LAB_TEXT, "to %s", LAB_NUMBER(event));
-    return line;
-}
-
 struct error *session_go_until(struct session *session, uint64_t event, const char *condition)
 {
     session->shared->target = event;
@@ -291,11 +285,9 @@ struct error *session_do_keeping_rules(struct session *session, const char *line
     TRY(lab_command_find(line, &command));
     TRY(session_do(session, line));
     if (command->kind != LAB_SETUP || strcmp(command->name, "reset") == 0) return NULL;
-    for (enum lab_rule i = 0; i < LAB_RULES; i++) {
-        char action[JOURNAL_LINE_MAX];
-        snprintf(action, sizeof(action), "rule %s off", lab_rule_name(i));
-        if ((rules_off >> i & 1) != 0) TRY(session_do(session, action));
-    }
+    for (enum lab_rule i = 0; i < LAB_RULES; i++)
+        if ((rules_off >> i & 1) != 0)
+            TRY(session_do(session, lab_printf("rule %s off", lab_rule_name(i)).text));
     return NULL;
 }
 

@@ -7,12 +7,12 @@
 #define TUI_LAB_SESSION_SESSION_H
 
 #include "tui/lab/session/journal.h"
+#include "tui/lab/words/words.h"
 
 struct session;
 
-/* The command line that moves to an event, valid until the end of the block. */
-#define LAB_GO_TO(event) session_go_to_line((char[LAB_TEXT]){0}, event)
-const char *session_go_to_line(char line[LAB_TEXT], uint64_t event);
+/* The command line that moves to an event, valid until the end of the statement. */
+#define LAB_GO_TO(event) (lab_printf("to %s", LAB_NUMBER(event)).text)
 
 /* Limits for session_limit_reading. With five members, they allow about six simulated hours for a run in a file,
  * and 20 minutes for a run in a URL. */

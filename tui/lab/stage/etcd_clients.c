@@ -164,10 +164,8 @@ static struct error *ask_about(struct stage *stage, size_t leader, size_t member
                                enum node_operation operation, const ProtobufCMessage *message, uint64_t *id,
                                const char *what)
 {
-    char asked[LAB_ANSWER];
     TRY(id_of(stage, member, id));
-    snprintf(asked, sizeof(asked), "%s S%zu", what, member + 1);
-    ask(stage, leader, operation, message, asked);
+    ask(stage, leader, operation, message, lab_printf("%s S%zu", what, member + 1).text);
     return NULL;
 }
 
@@ -215,9 +213,7 @@ struct error *etcd_add_learner(struct stage *stage, size_t leader)
     add.n_peerurls = 1;
     add.peerurls = urls;
     add.islearner = true;
-    char asked[LAB_ANSWER];
-    snprintf(asked, sizeof(asked), "add S%zu", next + 1);
-    ask(stage, leader, NODE_MEMBER_ADD, &add.base, asked);
+    ask(stage, leader, NODE_MEMBER_ADD, &add.base, lab_printf("add S%zu", next + 1).text);
     return NULL;
 }
 
@@ -250,12 +246,11 @@ struct error *stage_compact(struct stage *stage, int64_t revision)
 {
     Etcdserverpb__CompactionRequest compact = ETCDSERVERPB__COMPACTION_REQUEST__INIT;
     size_t leader = 0;
-    char asked[LAB_ANSWER];
     TRY(stage_find_leader(stage, &leader));
     struct node_status status;
     node_status(sim_member_node(sim_cluster_member(stage->cluster, leader)), &status);
     compact.revision = revision != 0 ? revision : status.revision;
-    snprintf(asked, sizeof(asked), "compact %lld", (long long)compact.revision);
-    ask(stage, leader, NODE_COMPACT, &compact.base, asked);
+    ask(stage, leader, NODE_COMPACT, &compact.base,
+        lab_printf("compact %lld", (long long)compact.revision).text);
     return NULL;
 }

@@ -257,9 +257,9 @@ static struct error *configure(struct stage *stage, size_t leader, unsigned vote
 struct error *paper_add_learner(struct stage *stage, size_t leader)
 {
     struct paper_config config = config_of(stage, leader);
-    char text[LAB_TEXT];
-    snprintf(text, sizeof(text), "+S%zu", stage->paper->count + 1);
-    return configure(stage, leader, config.quorums[0], config.learners | 1u << stage->paper->count, text);
+    size_t next = stage->paper->count;
+    return configure(stage, leader, config.quorums[0], config.learners | 1u << next,
+                     lab_printf("+S%zu", next + 1).text);
 }
 
 static struct error *check_known(struct paper_config config, size_t member)

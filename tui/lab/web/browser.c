@@ -145,9 +145,7 @@ static struct error *search_on(void)
     for (enum lab_rule i = 0; i < LAB_RULES; i++)
         if ((session_history(controller->session)->search.rules_off >> i & 1) != 0)
             buf_printf(&line, " %s", lab_rule_name(i));
-    struct error *error = controller_do(controller, buf_string(&line));
-    buf_deinit(&line);
-    return error;
+    return controller_do(controller, lab_string_take(&line).text);
 }
 
 static struct error *advance(const char *nanoseconds)

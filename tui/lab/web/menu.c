@@ -101,11 +101,8 @@ static void add_puts_of_task(const struct controller *controller, const char *me
         bool is_offered = sign == NULL || sign[1] == 0 || strchr("<>=", word[0]) != NULL;
         for (size_t k = 0; k < i; k++) is_offered |= strcmp(word, words.items[k]) == 0;
         if (is_offered) continue;
-        char *label = mem_printf("%s %s", lab_text(SAY_KEY_PUT), word),
-             *line = mem_printf("put %s %s", word, member);
-        add_item(controller, out, label, "", line);
-        free(label);
-        free(line);
+        add_item(controller, out, lab_printf("%s %s", lab_text(SAY_KEY_PUT), word).text, "",
+                 lab_printf("put %s %s", word, member).text);
     }
 }
 
@@ -166,10 +163,9 @@ void menu_write(struct controller *controller, const char *target, struct buf *o
     for (size_t i = 0; i < lab_messages_shown(frame); i++) {
         if (frame->messages[i].number != strtoull(target, NULL, 10)) continue;
         items = message_items;
-        lab_message_name(&frame->messages[i], "→", &heading);
+        buf_append_string(&heading, lab_message_name(&frame->messages[i], "→").text);
         write_fields(fields, lab_message_fields(&frame->messages[i], fields), &details);
-        buf_append_string(&details, "\n\n");
-        lab_explain(&frame->messages[i], &details);
+        buf_printf(&details, "\n\n%s", lab_explain(&frame->messages[i]).text);
     }
 
     if (strcmp(target, "behaviour") == 0) {
@@ -223,10 +219,8 @@ void menu_write_actions_left(const struct controller *controller, struct buf *ou
     enum { PLENTY = 30 };
     if (controller_lesson(controller) != CONTROLLER_WAITS_FOR_TASK) return;
     unsigned left = controller_actions_left(controller, PLENTY);
-    struct buf text = {0};
-    if (left < PLENTY) lab_say(&text, SAY_WEB_ACTIONS_LEFT, LAB_NUMBER(left));
-    scene_take_string(out, "actionsLeft", &text);
-    buf_deinit(&text);
+    struct lab_string sentence = lab_format(SAY_WEB_ACTIONS_LEFT, LAB_NUMBER(left));
+    json_add_go_string(out, "actionsLeft", left < PLENTY ? sentence.text : "");
 }
 
 void menu_translate_action(char *line, size_t size)

@@ -68,8 +68,7 @@ static void write_member(struct writer *writer, const struct lab_frame *frame, s
     struct buf *out = &writer->part;
     json_add_go_string(out, "look", look_of(member));
     json_add_go_string(out, "role", lab_role_name(member));
-    lab_say(&writer->text, SAY_TERM, LAB_NUMBER(member->term));
-    scene_take_string(&writer->part, "termText", &writer->text);
+    json_add_go_string(&writer->part, "termText", lab_format(SAY_TERM, LAB_NUMBER(member->term)).text);
     for (size_t i = 0; i < 2 && member->keys[i].key[0] != 0; i++)
         buf_printf(&writer->text, "%s=%s ", member->keys[i].key, member->keys[i].value);
     scene_take_string(&writer->part, "keys", &writer->text);
@@ -120,14 +119,10 @@ static void write_message(struct writer *writer, const struct lab_message *messa
     json_add_int(&writer->part, "routine", message->is_routine);
     json_add_int(&writer->part, "no", message->reject);
     json_add_int(&writer->part, "reply", raft_message_type_is_response(message->type));
-    lab_message_word(message, &writer->text);
-    scene_take_string(&writer->part, "word", &writer->text);
-    lab_message_heading(message, "→", &writer->text);
-    scene_take_string(&writer->part, "heading", &writer->text);
-    lab_explain(message, &writer->text);
-    scene_take_string(&writer->part, "why", &writer->text);
-    lab_message_name(message, "→", &writer->text);
-    scene_take_string(&writer->part, "name", &writer->text);
+    json_add_go_string(&writer->part, "word", lab_message_word(message).text);
+    json_add_go_string(&writer->part, "heading", lab_message_heading(message, "→").text);
+    json_add_go_string(&writer->part, "why", lab_explain(message).text);
+    json_add_go_string(&writer->part, "name", lab_message_name(message, "→").text);
 
     struct lab_field fields[LAB_FIELDS_MAX];
     size_t count = lab_message_fields(message, fields);
@@ -142,8 +137,7 @@ static void write_message(struct writer *writer, const struct lab_message *messa
 static void write_figure_2(struct writer *writer, const struct lab_frame *frame)
 {
     struct buf *out = &writer->part;
-    lab_say(&writer->text, SAY_MENU_BEHAVIOUR, lab_behaviour_name(frame));
-    scene_take_string(out, "behaviour", &writer->text);
+    json_add_go_string(out, "behaviour", lab_format(SAY_MENU_BEHAVIOUR, lab_behaviour_name(frame)).text);
     json_add_uint(out, "committed", frame->committed);
     buf_printf(json_key(out, "longestTimeout"), "%g", (double)lab_longest_timeout(frame) / 1e6);
     json_add_int(out, "hasRoles", !frame->settings.is_without_raft);
@@ -202,23 +196,20 @@ static void write_rest(struct writer *writer, const struct lab_frame *frame)
         const struct lab_call *call = &frame->calls[i];
         json_open(out, NULL, '{');
         json_add_int(out, "member", call->member);
-        lab_call_request(call, &writer->text);
-        scene_take_string(out, "asked", &writer->text);
+        json_add_go_string(out, "asked", lab_call_request(call).text);
         json_add_go_string(out, "look",
                            call->state == LAB_CALL_WAITS    ? "waits"
                            : call->state < LAB_CALL_TIMEOUT ? "good"
                                                             : "bad");
-        lab_call_answer(call, &writer->text);
-        scene_take_string(&writer->part, "answer", &writer->text);
+        json_add_go_string(&writer->part, "answer", lab_call_answer(call).text);
         json_close(out, '}');
     }
     json_close(out, ']');
 
     json_open(out, "broken", '[');
-    for (enum lab_property i = 0; i < LAB_PROPERTIES && frame->is_checked; i++) {
-        if (frame->violations[i].is_broken) lab_violation_text(frame, i, &writer->text);
-        scene_take_string(&writer->part, NULL, &writer->text);
-    }
+    for (enum lab_property i = 0; i < LAB_PROPERTIES && frame->is_checked; i++)
+        json_add_go_string(out, NULL,
+                           frame->violations[i].is_broken ? lab_violation_text(frame, i).text : "");
     json_close(out, ']');
     write_modes(writer, frame);
     write_figure_2(writer, frame);
@@ -233,8 +224,7 @@ static void write_rest(struct writer *writer, const struct lab_frame *frame)
             menu_translate_action(note.text, sizeof(note.text));
         json_open(out, NULL, '[');
         buf_printf(json_key(out, NULL), "%.2f", (double)note.at / 1e6);
-        lab_note_text(frame, &note, &writer->text);
-        scene_take_string(out, NULL, &writer->text);
+        json_add_go_string(out, NULL, lab_note_text(frame, &note).text);
         json_close(out, ']');
     }
     json_close(out, ']');
@@ -329,10 +319,8 @@ void scene_write_words(struct buf *out)
 
     json_open(out, "summary", '[');
     for (enum lab_step i = 0; i < LAB_STEPS; i++) {
-        struct buf text = {0};
-        buf_printf(&text, "%s (%s)", lab_step_text(i), lab_step_source(i));
-        scene_add_row(out, LAB_LIST(lab_step_heading(i), buf_string(&text)));
-        buf_deinit(&text);
+        struct lab_string rule = lab_printf("%s (%s)", lab_step_text(i), lab_step_source(i));
+        scene_add_row(out, LAB_LIST(lab_step_heading(i), rule.text));
     }
     json_close(out, ']');
 }

@@ -152,6 +152,30 @@ void lab_say_list(struct buf *out, enum lab_text text, const char *const *values
     lab_fill(out, lab_text(text), named, count);
 }
 
+struct lab_string lab_printf(const char *format, ...)
+{
+    struct lab_string string;
+    va_list arguments;
+    va_start(arguments, format);
+    vsnprintf(string.text, sizeof(string.text), format, arguments);
+    va_end(arguments);
+    return string;
+}
+
+struct lab_string lab_string_take(struct buf *text)
+{
+    struct lab_string string = lab_printf("%s", buf_string(text));
+    buf_deinit(text);
+    return string;
+}
+
+struct lab_string lab_format_list(enum lab_text text, const char *const *values)
+{
+    struct buf said = {0};
+    lab_say_list(&said, text, values);
+    return lab_string_take(&said);
+}
+
 struct error *lab_error_list(enum error_kind kind, enum lab_text text, const char *const *values)
 {
     struct buf said = {0};

@@ -74,4 +74,16 @@ struct lab_value {
  * an inserted value would put an ideograph next to a letter or digit. */
 void lab_fill(struct buf *out, const char *phrase, const struct lab_value *values, size_t count);
 
+/* A short text that is returned by value, and needs no freeing. Longer text is cut off, so use a struct buf for paths
+ * and for a lesson's words. `f().text` is valid only until the end of the statement. */
+struct lab_string {
+    char text[1024];
+};
+struct lab_string lab_printf(const char *format, ...) __attribute__((format(printf, 1, 2)));
+/* Returns the buffer's content, and frees the buffer. */
+struct lab_string lab_string_take(struct buf *text);
+/* Like lab_say, but returns the text. */
+#define lab_format(text, ...) lab_format_list(text, LAB_LIST(__VA_ARGS__))
+struct lab_string lab_format_list(enum lab_text text, const char *const *values);
+
 #endif
