@@ -484,7 +484,7 @@ static struct error *run_on_cluster(struct controller *controller, const char *l
     /* A lesson may use "drop all" as a precaution, even if no message is in flight. */
     if (controller->is_strict && command->kind == LAB_CHANGE && strcmp(line, "drop all") != 0)
         TRY(grammar_check_command(line, session_frame(controller->session)));
-    if (strcmp(command->name, "find") == 0) show_searching(controller);
+    if (lab_command_is(command, "find")) show_searching(controller);
     const struct lab_frame *frame = session_frame(controller->session);
     uint64_t before = frame->event;
     struct error *error = run(controller->session, line);
@@ -545,12 +545,6 @@ static void tell_of_timeout(struct controller *controller)
         controller_tell(controller, SAY_ELECTION_IS_NEXT);
 }
 
-static bool is_one_of(const struct lab_command *command, const char *const *names)
-{
-    while (*names != NULL && strcmp(command->name, *names) != 0) names++;
-    return *names != NULL;
-}
-
 /* Tells the user why a command that should move in time has not moved. */
 static void tell_standstill(struct controller *controller, const char *line, uint64_t before)
 {
@@ -559,11 +553,11 @@ static void tell_standstill(struct controller *controller, const char *line, uin
     struct error *warning = grammar_check_time(line, before, frame);
     if (warning != NULL)
         controller_warn(controller, warning->text);
-    else if (is_one_of(controller->command, LAB_LIST("until")))
+    else if (lab_command_is(controller->command, "until"))
         controller_tell(controller, SAY_HOLDS_ALREADY);
-    else if (is_one_of(controller->command, LAB_LIST("run")))
+    else if (lab_command_is(controller->command, "run"))
         controller_tell(controller, SAY_NOTHING_MORE);
-    else if (is_one_of(controller->command, LAB_LIST("back", "previous")) && before == 0)
+    else if (lab_command_is(controller->command, "back,previous") && before == 0)
         controller_tell(controller, SAY_AT_BEGINNING);
     error_free(warning);
 }
@@ -572,10 +566,9 @@ static struct error *check_line(struct controller *controller, const struct lab_
                                 const char *line)
 {
     const struct lab_frame *frame = session_frame(controller->session);
-    if (is_one_of(command, LAB_LIST("format", "task", "predicted")))
+    if (lab_command_is(command, "format,task,predicted"))
         return lab_error(ERROR_INVALID, SAY_FOR_FILES, command->name);
-    if (frame->is_live &&
-        is_one_of(command, LAB_LIST("lesson", "go", "rules", "save", "variables", "summary", "questions")))
+    if (frame->is_live && lab_command_is(command, "lesson,go,rules,save,variables,summary,questions"))
         return lab_error(ERROR_INVALID, SAY_NOT_FOR_PROCESSES, command->name);
     TRY(grammar_check_command(line, frame));
     return command->kind == LAB_SETUP ? controller_check_saved(controller) : NULL;
@@ -588,7 +581,7 @@ static struct error *do_line(struct controller *controller, char *line)
     TRY(lab_command_find(line, &command));
 
     struct lab_modes modes;
-    if (strcmp(command->name, "default") == 0) { /* undo the first non-default setting (modes.h) */
+    if (lab_command_is(command, "default")) { /* undo the first non-default setting (modes.h) */
         TRY(grammar_check_command(line, NULL));
         lab_find_modes(session_frame(controller->session), &modes);
         if (modes.count == 0) return lab_error(ERROR_INVALID, SAY_NO_MODE);
@@ -598,19 +591,19 @@ static struct error *do_line(struct controller *controller, char *line)
 
     controller->command = command;
     /* Another command cancels a pending confirmation, except Enter when it only reopens the list of lessons. */
-    bool opens_list = controller->lesson == NULL && strcmp(command->name, "go") == 0;
+    bool opens_list = controller->lesson == NULL && lab_command_is(command, "go");
     if (command != controller->warned && !opens_list) controller->warned = NULL;
     if (command->kind != LAB_SCREEN) grammar_strip_comment(line);
     TRY(check_line(controller, command, line));
-    if (strcmp(command->name, "save") != 0) controller->refused_path[0] = 0;
+    if (!lab_command_is(command, "save")) controller->refused_path[0] = 0;
     if (command->kind == LAB_SCREEN) return do_on_screen(controller, command, line);
     uint32_t deviation_checksum = controller_deviation_checksum(controller);
     enum controller_lesson state = controller_lesson(controller);
     uint64_t before = session_frame(controller->session)->event;
     struct error *error = run_on_cluster(controller, line, session_do_keeping_rules);
-    if (error == NULL && strcmp(command->name, "behaviour") == 0 && controller_has_editions(controller))
+    if (error == NULL && lab_command_is(command, "behaviour") && controller_has_editions(controller))
         return controller_change_edition(controller);
-    if (error == NULL && is_one_of(command, LAB_LIST("figure", "logs"))) controller->shows_variables = true;
+    if (error == NULL && lab_command_is(command, "figure,logs")) controller->shows_variables = true;
 
     controller->follows_solutions = false;
     if (error == NULL && command->kind != LAB_TIME) controller_note_action(controller);
@@ -618,22 +611,21 @@ static struct error *do_line(struct controller *controller, char *line)
     if (command->kind == LAB_CHANGE) controller->solved.branch = session_history(controller->session)->branch;
     if (error == NULL && command->kind == LAB_SETUP)
         controller->has_unsaved_solution = controller->has_unsaved_run = false;
-    if (error == NULL && command->kind == LAB_CHANGE && strcmp(command->name, "rule") != 0 &&
+    if (error == NULL && command->kind == LAB_CHANGE && !lab_command_is(command, "rule") &&
         !session_frame(controller->session)->is_live)
         controller->has_unsaved_run = true;
     bool is_unfinished =
-        strcmp(command->name, "find") == 0 && session_history(controller->session)->search.was_stopped;
-    if (error == NULL && command->kind != LAB_TIME && strcmp(command->name, "branch") != 0 &&
-        !is_unfinished) {
+        lab_command_is(command, "find") && session_history(controller->session)->search.was_stopped;
+    if (error == NULL && command->kind != LAB_TIME && !lab_command_is(command, "branch") && !is_unfinished) {
         size_t number = command->kind == LAB_CHANGE ? session_journal(controller->session)->count : 0;
         controller_remember_action(controller, line, number, deviation_checksum,
                                    session_frame(controller->session));
         controller->has_unsaved_work |= !controller->solved.is_set;
     }
-    if (error == NULL && strcmp(command->name, "find") == 0) tell_search(controller);
-    if (error == NULL && strcmp(command->name, "timeout") == 0) tell_of_timeout(controller);
+    if (error == NULL && lab_command_is(command, "find")) tell_search(controller);
+    if (error == NULL && lab_command_is(command, "timeout")) tell_of_timeout(controller);
     /* `run` and `until` stop at the goal, as playing does: the next page may rely on that moment. */
-    bool runs = is_one_of(command, LAB_LIST("run", "until"));
+    bool runs = lab_command_is(command, "run,until");
     if (error == NULL) tell_standstill(controller, line, before);
     if (runs) controller_return_to_goal(controller, before);
     /* Update the lesson even after an error: the task may have been solved during a wait that timed out. */
@@ -642,7 +634,7 @@ static struct error *do_line(struct controller *controller, char *line)
     bool is_homework = controller->lesson != NULL && controller->lesson->is_homework;
     if (command->kind == LAB_TIME && !runs) controller_return_to_goal(controller, before);
     if (command->kind == LAB_TIME) controller_keep_on_lesson(controller, state, before);
-    if (is_homework && strcmp(command->name, "branch") == 0) controller_return_to_goal(controller, 0);
+    if (is_homework && lab_command_is(command, "branch")) controller_return_to_goal(controller, 0);
     return error;
 }
 

@@ -1,4 +1,5 @@
 /* Turns keys and clicks into commands. */
+#include "base/array.h"
 #include "base/memory.h"
 #include "tui/app/view.h"
 #include "tui/lab/controller_internal.h"
@@ -16,29 +17,22 @@ static void open_prompt(struct controller *controller, const char *initial)
     controller->has_prompt = true;
 }
 
-static void type(struct controller *controller, const char *typed)
+/* Enters the command line that a key stands for (command.h). */
+static void type_line(struct controller *controller, const char *typed)
 {
     const struct lab_message *message = controller_explained(controller);
     bool folds = controller->is_plain && !controller->shows_heartbeats;
-    if (message == NULL && strstr(typed, "%p") != NULL) {
+    if (message == NULL && strstr(typed, "{message}") != NULL) {
         controller_warn(controller, lab_text(SAY_NO_MESSAGE_UNDER_WAY));
         return;
     }
 
+    const struct lab_value values[] = {{"member", lab_name(controller->member)},
+                                       {"message", message != NULL ? LAB_NUMBER(message->number) : ""},
+                                       {"step", folds ? "next" : "step"},
+                                       {"back", folds ? "previous" : "back"}};
     struct buf line = {0};
-    for (; *typed != 0; typed++) {
-        if (typed[0] == '%' && typed[1] == 'm')
-            buf_printf(&line, "S%d", controller->member + 1);
-        else if (typed[0] == '%' && typed[1] == 'p' && message != NULL)
-            buf_append_string(&line, LAB_NUMBER(message->number));
-        else if (typed[0] == '%' && typed[1] == 's')
-            buf_append_string(&line, folds ? "next" : "step");
-        else if (typed[0] == '%' && typed[1] == 'b')
-            buf_append_string(&line, folds ? "previous" : "back");
-        else
-            buf_append_byte(&line, (uint8_t)*typed);
-        typed += *typed == '%';
-    }
+    lab_fill(&line, typed, values, ARRAY_COUNT(values));
 
     if (line.size > 0 && line.data[line.size - 1] == ' ')
         open_prompt(controller, buf_string(&line));
@@ -85,12 +79,14 @@ static void choose_from_list(struct controller *controller, uint32_t key)
 {
     enum overlay overlay = controller->overlay;
     controller->overlay = OVERLAY_NONE;
+
+    if (key == ':') open_prompt(controller, "");
     if (overlay == OVERLAY_LESSONS && key >= '0' && key <= '9')
-        type(controller, lab_printf("lesson %c", (char)key).text);
-    if (overlay == OVERLAY_RULES && key == 'F') type(controller, "find");
+        type_line(controller, lab_printf("lesson %c", (char)key).text);
+    if (overlay == OVERLAY_RULES && key == 'F') type_line(controller, "find");
     if (overlay == OVERLAY_RULES && key >= '1' && key < '1' + LAB_RULES) {
         bool is_off = (session_frame(controller->session)->rules_off >> (key - '1') & 1) != 0;
-        type(controller, lab_printf("rule %s %s", lab_rule_name(key - '1'), is_off ? "on" : "off").text);
+        type_line(controller, lab_printf("rule %s %s", lab_rule_name(key - '1'), is_off ? "on" : "off").text);
     }
 }
 
@@ -105,31 +101,19 @@ struct view *controller_pager(struct controller *controller)
     return controller->pager;
 }
 
-static void handle_help(struct controller *controller, uint32_t key)
+static void handle_overlay(struct controller *controller, uint32_t key)
 {
-    struct view *help = controller_pager(controller);
-    long page = view_pager.page(help);
-    switch (key) {
-    case INPUT_UP:
-    case INPUT_WHEEL_UP:
-        view_pager.move(help, -1);
-        break;
-    case INPUT_DOWN:
-    case INPUT_WHEEL_DOWN:
-        view_pager.move(help, 1);
-        break;
-    case INPUT_PAGE_UP:
-        view_pager.move(help, -page);
-        break;
-    case INPUT_PAGE_DOWN:
-    case ' ':
-        view_pager.move(help, page);
-        break;
-    default:
-        if (key == ':') open_prompt(controller, "");
+    struct view *pager = controller_pager(controller);
+    if (key == INPUT_UP || key == INPUT_WHEEL_UP)
+        view_pager.move(pager, -1);
+    else if (key == INPUT_DOWN || key == INPUT_WHEEL_DOWN)
+        view_pager.move(pager, 1);
+    else if (key == INPUT_PAGE_UP)
+        view_pager.move(pager, -view_pager.page(pager));
+    else if (key == INPUT_PAGE_DOWN || key == ' ')
+        view_pager.move(pager, view_pager.page(pager));
+    else
         choose_from_list(controller, key);
-        break;
-    }
 }
 
 static void handle_click(struct controller *controller, const struct input *input)
@@ -140,10 +124,10 @@ static void handle_click(struct controller *controller, const struct input *inpu
         for (size_t i = 0; i < controller->button_count; i++) {
             const struct button *button = &controller->buttons[i];
             if (input->x >= button->x && input->x < button->x + button->width)
-                type(controller, button->command->typed);
+                type_line(controller, button->command->typed);
         }
     } else if (input->y == places->time_line && input->x >= places->width) {
-        type(controller, "branch");
+        type_line(controller, "branch");
     } else if (input->y == places->time_line) {
         uint64_t end = session_journal(controller->session)->end;
         error_free(controller_do(controller, LAB_GO_TO(end * (uint64_t)input->x / (uint64_t)places->width)));
@@ -173,7 +157,7 @@ void controller_handle(struct controller *controller, const struct input *input)
     }
     uint32_t key = grammar_narrow_key(input->key);
     if (controller->overlay != OVERLAY_NONE) {
-        handle_help(controller, key);
+        handle_overlay(controller, key);
         return;
     }
     controller->status[0] = 0;
@@ -186,18 +170,18 @@ void controller_handle(struct controller *controller, const struct input *input)
 void controller_press(struct controller *controller, uint32_t key)
 {
     if (key == INPUT_CONTROL('C')) {
-        type(controller, "quit");
+        type_line(controller, "quit");
     } else if (key == ':') {
         open_prompt(controller, "");
     } else if (key == INPUT_WHEEL_DOWN || key == INPUT_WHEEL_UP) {
-        type(controller, key == INPUT_WHEEL_DOWN ? "%s" : "%b");
+        type_line(controller, key == INPUT_WHEEL_DOWN ? "{step}" : "{back}");
     } else if (controller_offers_choices(controller) && key >= '1' &&
                key - '0' <= controller_page_open(controller)->choices.count) {
         controller_choose(controller, key - '0');
     } else if (key >= '1' && key <= '0' + LAB_MEMBERS_MAX) {
-        type(controller, lab_printf("select S%c", (char)key).text);
+        type_line(controller, lab_printf("select S%c", (char)key).text);
     } else {
         const struct lab_command *command = lab_command_of_key(key);
-        if (command != NULL) type(controller, command->typed);
+        if (command != NULL) type_line(controller, command->typed);
     }
 }

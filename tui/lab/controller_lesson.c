@@ -370,7 +370,7 @@ unsigned controller_actions_left(const struct controller *controller, unsigned m
     unsigned left = 0;
     for (size_t i = 0; i < lab_command_count(); i++) {
         const struct lab_command *command = lab_command_at(i);
-        if (command->kind != LAB_CHANGE || strcmp(command->name, "begin") == 0) continue;
+        if (command->kind != LAB_CHANGE || lab_command_is(command, "begin")) continue;
         while (left < most && count_within_limits(controller, command->name, &after)) left++;
     }
     return left;

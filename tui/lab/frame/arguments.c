@@ -12,20 +12,16 @@
 
 void lab_words_split(const char *line, struct lab_words *words)
 {
+    struct bytes rest = bytes_trim(bytes_from_string(line), " "), command = bytes_split(&rest, ' ');
+    rest = bytes_trim_start(rest, " ");
+    snprintf(words->command, sizeof(words->command), "%.*s", (int)command.size, (const char *)command.data);
+    snprintf(words->rest, sizeof(words->rest), "%.*s", (int)rest.size, (const char *)rest.data);
+    memcpy(words->memory, words->rest, sizeof(words->memory));
+
     words->count = 0;
-    line += strspn(line, " ");
-    line += strcspn(line, " ");
-    line += strspn(line, " ");
-    size_t size = strlen(line);
-    while (size > 0 && line[size - 1] == ' ') size--;
-    snprintf(words->rest, sizeof(words->rest), "%.*s", (int)size, line);
-    snprintf(words->memory, sizeof(words->memory), "%s", line);
-    char *rest = words->memory;
-    while (words->count < LAB_WORDS_MAX && *(rest += strspn(rest, " ")) != 0) {
-        words->items[words->count++] = rest;
-        rest += strcspn(rest, " ");
-        if (*rest == ' ') *rest++ = 0;
-    }
+    for (char *next = words->memory, *word;
+         words->count < LAB_WORDS_MAX && (word = strsep(&next, " ")) != NULL;)
+        if (*word != 0) words->items[words->count++] = word;
 }
 
 const char *lab_word(const struct lab_words *words, size_t position)
@@ -56,27 +52,27 @@ struct error *lab_parse_member(const struct lab_frame *frame, const char *name, 
     return NULL;
 }
 
-static struct error *parse_group(const struct lab_frame *frame, const char *names, bool *group)
+static struct error *parse_group(const struct lab_frame *frame, const char *names, unsigned *group)
 {
     char copy[LAB_LINE_MAX], *rest = copy, *name;
     snprintf(copy, sizeof(copy), "%s", names);
     while ((name = strsep(&rest, ",")) != NULL) {
         size_t member;
         TRY(lab_parse_member(frame, name, &member));
-        group[member] = true;
+        *group |= 1u << member;
     }
     return NULL;
 }
 
 struct error *lab_parse_groups(const struct lab_frame *frame, const struct lab_words *words, size_t position,
-                               bool *one, bool *other)
+                               struct lab_groups *groups)
 {
     if (words->count <= position) return lab_error(ERROR_INVALID, SAY_NEEDS_MEMBERS);
-    memset(one, 0, LAB_MEMBERS_MAX * sizeof(*one));
-    memset(other, 0, LAB_MEMBERS_MAX * sizeof(*other));
-    TRY(parse_group(frame, lab_word(words, position), one));
-    if (words->count > position + 1) return parse_group(frame, lab_word(words, position + 1), other);
-    for (size_t i = 0; i < LAB_MEMBERS_MAX; i++) other[i] = !one[i];
+
+    *groups = (struct lab_groups){0};
+    TRY(parse_group(frame, lab_word(words, position), &groups->one));
+    if (words->count > position + 1) return parse_group(frame, lab_word(words, position + 1), &groups->other);
+    groups->other = ~groups->one;
     return NULL;
 }
 
@@ -144,12 +140,12 @@ static bool has_quoted_space(const struct lab_words *words)
     return false;
 }
 
-struct error *lab_parse_put(struct lab_words *words, struct lab_request *request)
+static struct error *parse_put(struct lab_words *words, struct lab_request *request)
 {
     if (has_quoted_space(words)) return lab_error(ERROR_INVALID, SAY_NO_SPACES);
     char *value = words->count > 0 ? strchr(words->items[0], '=') : NULL;
     const char *member = lab_word(words, value == NULL ? 0 : 1);
-    *request = (struct lab_request){.key = "x", .member = *member == 0 ? "leader" : member};
+    *request = (struct lab_request){.is_put = true, .key = "x", .member = *member == 0 ? "leader" : member};
     if (value == NULL) return NULL;
     *value = 0;
     request->key = words->items[0];
@@ -157,7 +153,7 @@ struct error *lab_parse_put(struct lab_words *words, struct lab_request *request
     return *request->key != 0 ? NULL : lab_error(ERROR_INVALID, SAY_EMPTY_KEY);
 }
 
-struct error *lab_parse_get(struct lab_words *words, struct lab_request *request)
+static struct error *parse_get(struct lab_words *words, struct lab_request *request)
 {
     bool has_member = words->count > 2 || (words->count == 2 && strcmp(words->items[1], "serializable") != 0);
     const char *how = lab_word(words, 1 + has_member);
@@ -170,7 +166,18 @@ struct error *lab_parse_get(struct lab_words *words, struct lab_request *request
     return lab_error(ERROR_INVALID, SAY_NO_WAY_TO_READ, how);
 }
 
+struct error *lab_parse_request(struct lab_words *words, struct lab_request *request)
+{
+    return strcmp(words->command, "put") == 0 ? parse_put(words, request) : parse_get(words, request);
+}
+
 /* ---- actions in the list of events ---- */
+
+struct lab_string lab_request_text(const struct lab_request *request)
+{
+    if (request->is_put) return lab_printf("put %s=%s", request->key, request->value);
+    return lab_printf("get %s%s", request->serializable ? "--serializable " : "", request->key);
+}
 
 static bool is_command(const char *line, const char *name)
 {

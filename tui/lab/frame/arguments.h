@@ -7,29 +7,44 @@
 
 #include "base/error.h"
 #include "tui/lab/frame/frame.h"
+#include "tui/lab/words/words.h"
 
 enum { LAB_LINE_MAX = 512, LAB_WORDS_MAX = LAB_LINE_MAX / 2 };
 
 struct lab_words {
+    char command[LAB_TEXT]; /* the first word of the line */
     size_t count;
     char *items[LAB_WORDS_MAX];
     char rest[LAB_LINE_MAX]; /* all arguments as they were typed */
     char memory[LAB_LINE_MAX];
 };
 
-/* Splits off the first word; the others become the arguments. */
+/* Splits a line into its command and arguments. */
 void lab_words_split(const char *line, struct lab_words *words);
 /* Returns the argument at this position, or "" if there are fewer. */
 const char *lab_word(const struct lab_words *words, size_t position);
+
+/* Two groups of members, as bit sets. They select the links between a member of one group and a member of the other. */
+struct lab_groups {
+    unsigned one, other;
+};
+
+#define LAB_ALL_LINKS ((struct lab_groups){~0u, ~0u})
+
+static inline bool lab_groups_have_link(struct lab_groups groups, size_t a, size_t b)
+{
+    return a != b && ((lab_has(groups.one, (int)a) && lab_has(groups.other, (int)b)) ||
+                      (lab_has(groups.one, (int)b) && lab_has(groups.other, (int)a)));
+}
 
 #define LAB_PARSER __attribute__((warn_unused_result))
 
 /* Parses S1, leader, follower or down (condition.h). */
 LAB_PARSER struct error *lab_parse_member(const struct lab_frame *frame, const char *name, size_t *member);
 /* Parses two groups such as "S1,S2 S3" from the argument at `position` on. The second group defaults to all other
- * members. Both arrays have LAB_MEMBERS_MAX elements. */
+ * members. */
 LAB_PARSER struct error *lab_parse_groups(const struct lab_frame *frame, const struct lab_words *words,
-                                          size_t position, bool *one, bool *other);
+                                          size_t position, struct lab_groups *groups);
 LAB_PARSER struct error *lab_parse_rule(const struct lab_words *words, size_t position, enum lab_rule *rule);
 /* Finds the word in a list that ends with NULL. */
 LAB_PARSER struct error *lab_parse_choice(const char *text, const char *const *choices, size_t *choice);
@@ -50,11 +65,11 @@ bool lab_action_needs_frame(const char *line);
 struct lab_request {
     const char *key, *value; /* value NULL: none was given */
     const char *member;
-    bool serializable;
+    bool is_put, serializable;
 };
-/* Parses "[KEY=VALUE] [MEMBER]". */
-LAB_PARSER struct error *lab_parse_put(struct lab_words *words, struct lab_request *request);
-/* Parses "[KEY] [MEMBER] [serializable]". */
-LAB_PARSER struct error *lab_parse_get(struct lab_words *words, struct lab_request *request);
+/* Parses "put [KEY=VALUE] [MEMBER]" or "get [KEY] [MEMBER] [serializable]". */
+LAB_PARSER struct error *lab_parse_request(struct lab_words *words, struct lab_request *request);
+/* Returns the request as the list of events shows it: "put x=1", "get --serializable x". A put needs a value. */
+struct lab_string lab_request_text(const struct lab_request *request);
 
 #endif

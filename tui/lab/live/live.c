@@ -50,6 +50,7 @@ struct live {
     bool cut[LAB_MEMBERS_MAX][LAB_MEMBERS_MAX];
     bool has_cut; /* at least one link is cut */
     uint64_t committed;
+    struct lab_frame frame; /* the state before the current command */
 };
 
 static struct lab_note *note(struct live *live, enum lab_note_kind kind, int member)
@@ -297,48 +298,28 @@ void live_observe(const struct live *live, struct lab_frame *frame)
 
 /* ---- links ---- */
 
-static struct error *change_links(struct live *live, const bool *one, const bool *other, bool cut)
+/* Runs `cut` or `heal`. */
+static struct error *run_links(struct live *live, struct lab_words *words)
 {
+    bool cuts = strcmp(words->command, "cut") == 0;
+    struct lab_groups groups = LAB_ALL_LINKS;
+    if (cuts || words->count > 0) TRY(lab_parse_groups(&live->frame, words, 0, &groups));
+
     live->has_cut = false;
     for (size_t a = 0; a < live->count; a++)
         for (size_t b = 0; b < live->count; b++) {
-            if (a != b && ((one[a] && other[b]) || (one[b] && other[a]))) live->cut[a][b] = cut;
+            if (lab_groups_have_link(groups, a, b)) live->cut[a][b] = cuts;
             live->has_cut = live->has_cut || live->cut[a][b];
         }
     return links_set(live->processes, live->count, live->cut);
-}
-
-static struct error *run_cut(struct live *live, struct lab_words *words)
-{
-    struct lab_frame frame;
-    bool one[LAB_MEMBERS_MAX], other[LAB_MEMBERS_MAX];
-    live_observe(live, &frame);
-    TRY(lab_parse_groups(&frame, words, 0, one, other));
-    return change_links(live, one, other, true);
-}
-
-static struct error *run_heal(struct live *live, struct lab_words *words)
-{
-    struct lab_frame frame;
-    bool one[LAB_MEMBERS_MAX], other[LAB_MEMBERS_MAX];
-    live_observe(live, &frame);
-    if (words->count > 0) {
-        TRY(lab_parse_groups(&frame, words, 0, one, other));
-    } else {
-        memset(one, true, sizeof(one));
-        memset(other, true, sizeof(other));
-    }
-    return change_links(live, one, other, false);
 }
 
 /* ---- members and clients ---- */
 
 static struct error *find_member(struct live *live, const char *name, struct live_member **member)
 {
-    struct lab_frame frame;
     size_t found;
-    live_observe(live, &frame);
-    TRY(lab_parse_member(&frame, name, &found));
+    TRY(lab_parse_member(&live->frame, name, &found));
     *member = &live->members[found];
     return NULL;
 }
@@ -400,38 +381,30 @@ static void send_request(struct live_member *member, enum client_rpc rpc, const 
     struct client_call_options options = call_options(member, CLIENT_TIME);
     call->live = member->live;
     call->member = (int)(member - member->live->members);
-    snprintf(call->asked, sizeof(call->asked), "%s", asked);
+    snprintf(call->asked, sizeof(call->asked), "%.*s", LAB_ANSWER - 1, asked);
     client_call(member->live->client, rpc, request, &options, on_answer, call);
 }
 
-static struct error *run_put(struct live *live, struct lab_words *words)
+/* Runs `put` or `get`. */
+static struct error *run_request(struct live *live, struct lab_words *words)
 {
-    Etcdserverpb__PutRequest put = ETCDSERVERPB__PUT_REQUEST__INIT;
     struct lab_request request;
     struct live_member *member;
-    char number[LAB_TEXT], asked[LAB_ANSWER];
-    TRY(lab_parse_put(words, &request));
+    TRY(lab_parse_request(words, &request));
     TRY(find_member(live, request.member, &member));
-    snprintf(number, sizeof(number), "%u", request.value == NULL ? ++live->numbers : 0);
-    put.key = message_binary(bytes_from_string(request.key));
-    put.value = message_binary(bytes_from_string(request.value == NULL ? number : request.value));
-    snprintf(asked, sizeof(asked), "put %s=%s", request.key, request.value == NULL ? number : request.value);
-    send_request(member, CLIENT_PUT, &put.base, asked);
-    return NULL;
-}
 
-static struct error *run_get(struct live *live, struct lab_words *words)
-{
+    Etcdserverpb__PutRequest put = ETCDSERVERPB__PUT_REQUEST__INIT;
     Etcdserverpb__RangeRequest range = ETCDSERVERPB__RANGE_REQUEST__INIT;
-    struct lab_request request;
-    struct live_member *member;
-    char asked[LAB_ANSWER];
-    TRY(lab_parse_get(words, &request));
-    TRY(find_member(live, request.member, &member));
-    range.key = message_binary(bytes_from_string(request.key));
-    range.serializable = request.serializable;
-    snprintf(asked, sizeof(asked), "%s %s", request.serializable ? "get --serializable" : "get", request.key);
-    send_request(member, CLIENT_RANGE, &range.base, asked);
+    put.key = range.key = message_binary(bytes_from_string(request.key));
+    if (request.is_put) {
+        char digits[LAB_DIGITS];
+        if (request.value == NULL) request.value = lab_digits(digits, ++live->numbers);
+        put.value = message_binary(bytes_from_string(request.value));
+        send_request(member, CLIENT_PUT, &put.base, lab_request_text(&request).text);
+    } else {
+        range.serializable = request.serializable;
+        send_request(member, CLIENT_RANGE, &range.base, lab_request_text(&request).text);
+    }
     return NULL;
 }
 
@@ -450,8 +423,8 @@ static const struct live_command {
     const char *name;
     struct error *(*run)(struct live *live, struct lab_words *words);
 } live_commands[] = {
-    {"crash", run_crash}, {"freeze", run_freeze},     {"restart", run_restart}, {"put", run_put},
-    {"get", run_get},     {"transfer", run_transfer}, {"cut", run_cut},         {"heal", run_heal},
+    {"crash", run_crash}, {"freeze", run_freeze},     {"restart", run_restart}, {"put", run_request},
+    {"get", run_request}, {"transfer", run_transfer}, {"cut", run_links},       {"heal", run_links},
 };
 
 static const struct live_command *find_command(const char *name)
@@ -472,17 +445,17 @@ struct error *live_do(struct live *live, const char *name, const char *line)
     lab_words_split(line, &words);
     const struct live_command *found = find_command(name);
     struct error *error = NULL;
-    struct lab_frame frame;
+
     char text[LAB_ANSWER];
-    live_observe(live, &frame);
-    lab_action_text(&frame, line, text);
+    live_observe(live, &live->frame);
+    lab_action_text(&live->frame, line, text);
     if (found != NULL)
         error = found->run(live, &words);
     else if (strcmp(name, "time") != 0)
         error = lab_error(ERROR_INVALID, SAY_NOT_FOR_PROCESSES, name);
     if (error == NULL && found != NULL) {
         memcpy(note(live, LAB_NOTE_ACTION, 0)->text, text, sizeof(text));
-        lab_notes_move_back(&live->notes, frame.notes_in_all);
+        lab_notes_move_back(&live->notes, live->frame.notes_in_all);
     }
     let_pass(live);
     return error;

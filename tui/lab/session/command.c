@@ -25,8 +25,8 @@
  * about as long as a session's request timeout. */
 enum { EVENTS_AHEAD_MAX = 5000000 };
 
-/* Columns of the list of commands: the keys, and where the explanation begins. */
-enum { HELP_KEYS = 7, HELP_INDENT = 32 };
+/* Columns of the list of commands: the widths of the keys and the usage, and where the explanation begins. */
+enum { HELP_KEYS = 7, HELP_USAGE = 23, HELP_INDENT = 2 + HELP_KEYS + HELP_USAGE };
 
 /* ---- commands that restart the cluster ---- */
 
@@ -227,16 +227,6 @@ static struct error *repeat(struct player *player, struct lab_words *words, bool
     return NULL;
 }
 
-static struct error *run_step(struct player *player, struct lab_words *words)
-{
-    return repeat(player, words, stage_step);
-}
-
-static struct error *run_next(struct player *player, struct lab_words *words)
-{
-    return repeat(player, words, stage_step_highlight);
-}
-
 static struct error *run_previous(struct player *player, struct lab_words *words)
 {
     uint64_t count;
@@ -255,16 +245,6 @@ static struct error *run_branch(struct player *player, struct lab_words *words)
     history_switch(history, (size_t)branch - 1);
     TRY(player_restart(player));
     return player_go(player, history->journal.end);
-}
-
-static struct error *run_message(struct player *player, struct lab_words *words)
-{
-    return repeat(player, words, stage_step_message);
-}
-
-static struct error *run_change(struct player *player, struct lab_words *words)
-{
-    return repeat(player, words, stage_step_change);
 }
 
 static struct error *run_back(struct player *player, struct lab_words *words)
@@ -344,10 +324,10 @@ static struct error *with_member(struct player *player, struct lab_words *words,
 
 static struct error *run_joint(struct player *player, struct lab_words *words)
 {
-    bool voters[LAB_MEMBERS_MAX], others[LAB_MEMBERS_MAX];
-    TRY(lab_parse_groups(player_frame(player), words, 0, voters, others));
+    struct lab_groups groups;
+    TRY(lab_parse_groups(player_frame(player), words, 0, &groups));
     if (words->count > 1) return lab_error(ERROR_INVALID, SAY_NEEDS_MEMBERS);
-    return stage_joint(player_stage(player), voters);
+    return stage_joint(player_stage(player), groups.one);
 }
 
 static struct error *run_transfer(struct player *player, struct lab_words *words)
@@ -362,53 +342,40 @@ static struct error *run_add(struct player *player, struct lab_words *words)
     return stage_add_learner(player_stage(player));
 }
 
-static struct error *run_pre_vote(struct player *player, struct lab_words *words)
+/* Runs `pre-vote` or `check-quorum`. */
+static struct error *run_safeguard(struct player *player, struct lab_words *words)
 {
-    bool on;
-    TRY(lab_parse_switch(lab_word(words, 0), player_frame(player)->pre_vote, &on));
-    if (on) TRY(check_etcd(player, "pre-vote"));
-    if (!is_paper(player)) stage_set_pre_vote(player_stage(player), on);
-    return NULL;
-}
-
-static struct error *run_check_quorum(struct player *player, struct lab_words *words)
-{
-    bool on;
-    TRY(lab_parse_switch(lab_word(words, 0), player_frame(player)->check_quorum, &on));
-    if (on) TRY(check_etcd(player, "check-quorum"));
-    if (!is_paper(player)) stage_set_check_quorum(player_stage(player), on);
+    const struct lab_frame *frame = player_frame(player);
+    bool on = strcmp(words->command, "pre-vote") == 0 ? frame->pre_vote : frame->check_quorum;
+    TRY(lab_parse_switch(lab_word(words, 0), on, &on));
+    if (on) TRY(check_etcd(player, words->command));
+    if (!is_paper(player)) stage_set_safeguard(player_stage(player), words->command, on);
     return NULL;
 }
 
 /* ---- links and messages ---- */
 
-static struct error *run_cut(struct player *player, struct lab_words *words)
+/* Runs `cut` or `heal`. */
+static struct error *run_links(struct player *player, struct lab_words *words)
 {
-    bool one[LAB_MEMBERS_MAX], other[LAB_MEMBERS_MAX];
-    TRY(lab_parse_groups(player_frame(player), words, 0, one, other));
-    stage_cut(player_stage(player), one, other, true);
-    return NULL;
-}
-
-static struct error *run_heal(struct player *player, struct lab_words *words)
-{
-    bool one[LAB_MEMBERS_MAX], other[LAB_MEMBERS_MAX];
-    if (words->count == 0) {
+    struct lab_groups groups;
+    bool cuts = strcmp(words->command, "cut") == 0;
+    if (!cuts && words->count == 0) {
         stage_heal(player_stage(player));
         return NULL;
     }
-    TRY(lab_parse_groups(player_frame(player), words, 0, one, other));
-    stage_cut(player_stage(player), one, other, false);
+    TRY(lab_parse_groups(player_frame(player), words, 0, &groups));
+    stage_cut(player_stage(player), groups, cuts);
     return NULL;
 }
 
 static struct error *run_slow(struct player *player, struct lab_words *words)
 {
-    bool one[LAB_MEMBERS_MAX], other[LAB_MEMBERS_MAX];
+    struct lab_groups groups;
     int64_t delay;
     TRY(lab_parse_time(lab_word(words, 0), 0, &delay));
-    TRY(lab_parse_groups(player_frame(player), words, 1, one, other));
-    stage_slow(player_stage(player), one, other, delay);
+    TRY(lab_parse_groups(player_frame(player), words, 1, &groups));
+    stage_slow(player_stage(player), groups, delay);
     return NULL;
 }
 
@@ -446,22 +413,13 @@ static struct error *run_delay(struct player *player, struct lab_words *words)
 
 /* ---- clients ---- */
 
-static struct error *run_put(struct player *player, struct lab_words *words)
+static struct error *run_request(struct player *player, struct lab_words *words)
 {
     struct lab_request request;
     size_t asked;
-    TRY(lab_parse_put(words, &request));
+    TRY(lab_parse_request(words, &request));
     TRY(lab_parse_member(player_frame(player), request.member, &asked));
-    return stage_put(player_stage(player), asked, request.key, request.value);
-}
-
-static struct error *run_get(struct player *player, struct lab_words *words)
-{
-    struct lab_request request;
-    size_t asked;
-    TRY(lab_parse_get(words, &request));
-    TRY(lab_parse_member(player_frame(player), request.member, &asked));
-    return stage_get(player_stage(player), asked, request.key, request.serializable);
+    return stage_request(player_stage(player), asked, request);
 }
 
 static struct error *run_compact(struct player *player, struct lab_words *words)
@@ -477,33 +435,38 @@ static struct error *run_compact(struct player *player, struct lab_words *words)
 /* A command without a key, for the `:` line and for files. */
 #define LINE(name, arguments, kind, run, help)                                                               \
     {                                                                                                        \
-        name, arguments, kind, {0}, NULL, NULL, SAY_NOTHING, help, run, false, NULL                          \
+        name, arguments, kind, {0}, NULL, NULL, SAY_NOTHING, help, run, false, NULL, NULL                    \
     }
 /* A command that exists only in the model of the Raft paper. */
 #define PAPER(name, arguments, kind, run, help)                                                              \
     {                                                                                                        \
-        name, arguments, kind, {0}, NULL, NULL, SAY_NOTHING, help, run, true, NULL                           \
+        name, arguments, kind, {0}, NULL, NULL, SAY_NOTHING, help, run, true, NULL, NULL                     \
     }
 /* A command with a key that types a line. With a label, the key is listed in the bottom line. */
 #define KEY(name, arguments, kind, run, first, second, shown, typed, label, help)                            \
     {                                                                                                        \
-        name, arguments, kind, {first, second}, shown, typed, label, help, run, false, NULL                  \
+        name, arguments, kind, {first, second}, shown, typed, label, help, run, false, NULL, NULL            \
+    }
+/* A command that takes N steps forward in time. */
+#define FORWARD(name, step, first, second, shown, typed, label, help)                                        \
+    {                                                                                                        \
+        name, "[N]", LAB_TIME, {first, second}, shown, typed, label, help, NULL, false, NULL, step           \
     }
 /* An action on one member, with a key that applies it to the selected member. */
 #define MEMBER(name, act, key, shown, label, help)                                                           \
     {                                                                                                        \
-        name, "MEMBER", LAB_CHANGE, {key}, shown, name " %m", label, help, NULL, false, act                  \
+        name, "MEMBER", LAB_CHANGE, {key}, shown, name " {member}", label, help, NULL, false, act, NULL      \
     }
 
 /* The bottom line and the help page list the commands in this order. */
 static const struct lab_command commands[] = {
     KEY("play", "", LAB_SCREEN, NULL, ' ', 0, "Space", "play", SAY_KEY_PLAY, SAY_HELP_PLAY),
-    KEY("step", "[N]", LAB_TIME, run_step, INPUT_RIGHT, 's', "→ s", "%s", SAY_KEY_STEP, SAY_HELP_STEP),
-    KEY("back", "[N]", LAB_TIME, run_back, INPUT_LEFT, 'b', "← b", "%b", SAY_KEY_BACK, SAY_HELP_BACK),
-    LINE("next", "[N]", LAB_TIME, run_next, SAY_HELP_NEXT),
+    FORWARD("step", stage_step, INPUT_RIGHT, 's', "→ s", "{step}", SAY_KEY_STEP, SAY_HELP_STEP),
+    KEY("back", "[N]", LAB_TIME, run_back, INPUT_LEFT, 'b', "← b", "{back}", SAY_KEY_BACK, SAY_HELP_BACK),
+    FORWARD("next", stage_step_highlight, 0, 0, NULL, NULL, SAY_NOTHING, SAY_HELP_NEXT),
     LINE("previous", "[N]", LAB_TIME, run_previous, SAY_HELP_PREVIOUS),
-    KEY("change", "[N]", LAB_TIME, run_change, 'n', 0, "n", "change", SAY_KEY_CHANGE, SAY_HELP_CHANGE),
-    KEY("message", "[N]", LAB_TIME, run_message, 'm', 0, "m", "message", SAY_NOTHING, SAY_HELP_MESSAGE),
+    FORWARD("change", stage_step_change, 'n', 0, "n", "change", SAY_KEY_CHANGE, SAY_HELP_CHANGE),
+    FORWARD("message", stage_step_message, 'm', 0, "m", "message", SAY_NOTHING, SAY_HELP_MESSAGE),
     KEY("until", "CONDITION", LAB_TIME, run_until, 'u', 0, "u", "until ", SAY_NOTHING, SAY_HELP_UNTIL),
     LINE("run", "[TIME]", LAB_TIME, run_run, SAY_HELP_RUN),
     KEY("to", "EVENT|end", LAB_TIME, run_to, INPUT_HOME, 0, "Home", "to 0", SAY_NOTHING, SAY_HELP_TO),
@@ -515,18 +478,19 @@ static const struct lab_command commands[] = {
 
     MEMBER("crash", stage_crash, 'k', "k", SAY_KEY_CRASH, SAY_HELP_CRASH),
     MEMBER("restart", stage_restart, 'r', "r", SAY_KEY_RESTART, SAY_HELP_RESTART),
-    KEY("cut", "A [B]", LAB_CHANGE, run_cut, 'c', 0, "c", "cut %m", SAY_KEY_CUT, SAY_HELP_CUT),
-    KEY("heal", "[A [B]]", LAB_CHANGE, run_heal, 'h', 0, "h", "heal", SAY_KEY_HEAL, SAY_HELP_HEAL),
-    KEY("put", "[KEY=VALUE] [MEMBER]", LAB_CHANGE, run_put, 'p', 0, "p", "put %m", SAY_KEY_PUT, SAY_HELP_PUT),
-    KEY("get", "[KEY] [MEMBER] [serializable]", LAB_CHANGE, run_get, 'g', 0, "g", "get x %m", SAY_KEY_GET,
-        SAY_HELP_GET),
-    KEY("get", "x MEMBER serializable", LAB_CHANGE, run_get, 'G', 0, "G", "get x %m serializable",
+    KEY("cut", "A [B]", LAB_CHANGE, run_links, 'c', 0, "c", "cut {member}", SAY_KEY_CUT, SAY_HELP_CUT),
+    KEY("heal", "[A [B]]", LAB_CHANGE, run_links, 'h', 0, "h", "heal", SAY_KEY_HEAL, SAY_HELP_HEAL),
+    KEY("put", "[KEY=VALUE] [MEMBER]", LAB_CHANGE, run_request, 'p', 0, "p", "put {member}", SAY_KEY_PUT,
+        SAY_HELP_PUT),
+    KEY("get", "[KEY] [MEMBER] [serializable]", LAB_CHANGE, run_request, 'g', 0, "g", "get x {member}",
+        SAY_KEY_GET, SAY_HELP_GET),
+    KEY("get", "x MEMBER serializable", LAB_CHANGE, run_request, 'G', 0, "G", "get x {member} serializable",
         SAY_NOTHING, SAY_HELP_GET_SERIALIZABLE),
     MEMBER("timeout", stage_time_out, 't', "t", SAY_KEY_TIMEOUT, SAY_HELP_TIMEOUT),
     MEMBER("wipe", stage_wipe, 'W', "W", SAY_NOTHING, SAY_HELP_WIPE),
     MEMBER("freeze", stage_freeze, 'z', "z", SAY_NOTHING, SAY_HELP_FREEZE),
     LINE("slow", "TIME A [B]", LAB_CHANGE, run_slow, SAY_HELP_SLOW),
-    KEY("transfer", "MEMBER", LAB_CHANGE, run_transfer, 'l', 0, "l", "transfer %m", SAY_NOTHING,
+    KEY("transfer", "MEMBER", LAB_CHANGE, run_transfer, 'l', 0, "l", "transfer {member}", SAY_NOTHING,
         SAY_HELP_TRANSFER),
     KEY("add", "", LAB_CHANGE, run_add, 'a', 0, "a", "add", SAY_NOTHING, SAY_HELP_ADD),
     MEMBER("promote", stage_promote, 'o', "o", SAY_NOTHING, SAY_HELP_PROMOTE),
@@ -534,15 +498,15 @@ static const struct lab_command commands[] = {
     LINE("joint", "S1,S4,S5", LAB_CHANGE, run_joint, SAY_HELP_JOINT),
     KEY("compact", "[REVISION]", LAB_CHANGE, run_compact, 'C', 0, "C", "compact", SAY_NOTHING,
         SAY_HELP_COMPACT),
-    KEY("drop", "MESSAGE|all|reply", LAB_CHANGE, run_drop, 'x', 0, "x", "drop %p", SAY_NOTHING,
+    KEY("drop", "MESSAGE|all|reply", LAB_CHANGE, run_drop, 'x', 0, "x", "drop {message}", SAY_NOTHING,
         SAY_HELP_DROP),
-    KEY("delay", "MESSAGE [TIME]", LAB_CHANGE, run_delay, 'y', 0, "y", "delay %p 100ms", SAY_NOTHING,
+    KEY("delay", "MESSAGE [TIME]", LAB_CHANGE, run_delay, 'y', 0, "y", "delay {message} 100ms", SAY_NOTHING,
         SAY_HELP_DELAY),
-    KEY("duplicate", "MESSAGE", LAB_CHANGE, run_duplicate, 'd', 0, "d", "duplicate %p", SAY_NOTHING,
+    KEY("duplicate", "MESSAGE", LAB_CHANGE, run_duplicate, 'd', 0, "d", "duplicate {message}", SAY_NOTHING,
         SAY_HELP_DUPLICATE),
-    KEY("pre-vote", "[on|off]", LAB_CHANGE, run_pre_vote, 'v', 0, "v", "pre-vote", SAY_NOTHING,
+    KEY("pre-vote", "[on|off]", LAB_CHANGE, run_safeguard, 'v', 0, "v", "pre-vote", SAY_NOTHING,
         SAY_HELP_PRE_VOTE),
-    KEY("check-quorum", "[on|off]", LAB_CHANGE, run_check_quorum, 'V', 0, "V", "check-quorum", SAY_NOTHING,
+    KEY("check-quorum", "[on|off]", LAB_CHANGE, run_safeguard, 'V', 0, "V", "check-quorum", SAY_NOTHING,
         SAY_HELP_CHECK_QUORUM),
 
     KEY("rules", "", LAB_SCREEN, NULL, 'X', 0, "X", "rules", SAY_KEY_RULES, SAY_HELP_RULES),
@@ -556,13 +520,13 @@ static const struct lab_command commands[] = {
     PAPER("state", "STATE...", LAB_CHANGE, paper_run_state, SAY_HELP_STATE),
     PAPER("spoil", "MEMBER WHAT...", LAB_CHANGE, paper_run_spoil, SAY_HELP_SPOIL),
     PAPER("timeouts", "MIN|off [MAX]", LAB_CHANGE, paper_run_timeouts, SAY_HELP_TIMEOUTS),
-    PAPER("heartbeat", "TIME", LAB_CHANGE, paper_run_heartbeat, SAY_HELP_HEARTBEAT),
-    PAPER("latency", "TIME", LAB_CHANGE, paper_run_latency, SAY_HELP_LATENCY),
+    PAPER("heartbeat", "TIME", LAB_CHANGE, paper_run_timing, SAY_HELP_HEARTBEAT),
+    PAPER("latency", "TIME", LAB_CHANGE, paper_run_timing, SAY_HELP_LATENCY),
     PAPER("incr", "[KEY] [MEMBER]", LAB_CHANGE, paper_run_increment, SAY_HELP_INCREMENT),
     PAPER("retry", "[MEMBER]", LAB_CHANGE, paper_run_retry, SAY_HELP_RETRY),
-    PAPER("serials", "[on|off]", LAB_CHANGE, paper_run_serials, SAY_HELP_SERIALS),
-    PAPER("no-op", "[on|off]", LAB_CHANGE, paper_run_no_op, SAY_HELP_NO_OP),
-    PAPER("early-exit", "[on|off]", LAB_CHANGE, paper_run_early_exit, SAY_HELP_EARLY_EXIT),
+    PAPER("serials", "[on|off]", LAB_CHANGE, paper_run_switch, SAY_HELP_SERIALS),
+    PAPER("no-op", "[on|off]", LAB_CHANGE, paper_run_switch, SAY_HELP_NO_OP),
+    PAPER("early-exit", "[on|off]", LAB_CHANGE, paper_run_switch, SAY_HELP_EARLY_EXIT),
     PAPER("raft", "[on|off]", LAB_CHANGE, paper_run_raft, SAY_HELP_RAFT),
 
     LINE("members", "N", LAB_SETUP, run_members, SAY_HELP_MEMBERS),
@@ -668,6 +632,7 @@ struct error *lab_command_act(struct player *player, const char *line)
     TRY(lab_command_find(line, &command));
     lab_words_split(line, &words);
     if (command->act_on_member != NULL) return with_member(player, &words, command->act_on_member);
+    if (command->step != NULL) return repeat(player, &words, command->step);
     return command->run(player, &words);
 }
 
@@ -694,45 +659,36 @@ void lab_command_complete(struct bytes before, struct buf *addition, struct buf 
     candidates_finish(&candidates, addition);
 }
 
-/* Appends the text, padded to `width` screen columns. Counting bytes would be wrong for the UTF-8 arrows. */
-static void append_column(struct buf *out, const char *text, size_t width, bool ascii)
+static void add_help_row(struct buf *out, const char *name, const char *text)
 {
-    const struct canvas canvas = {.glyphs = glyphs_get(ascii)};
-    size_t columns = (size_t)canvas_text_width(&canvas, bytes_from_string(text));
-    buf_append_string(out, text);
-    for (; columns < width; columns++) buf_append_byte(out, ' ');
+    buf_printf(out, "  %-*s", HELP_INDENT - 2, name);
+    paragraph_append(out, HELP_INDENT, text);
 }
 
 void lab_command_help(bool ascii, struct buf *out)
 {
+    const struct canvas canvas = {.glyphs = glyphs_get(ascii)};
     for (size_t i = 0; i < COMMANDS; i++) {
-        char line[64];
-        snprintf(line, sizeof(line), "%s %s", commands[i].name, commands[i].arguments);
-        buf_append_string(out, "  ");
-        append_column(out, commands[i].shown == NULL ? "" : commands[i].shown, HELP_KEYS, ascii);
-        append_column(out, line, HELP_INDENT - HELP_KEYS - 2, ascii);
+        /* Pad the keys by their width on the screen. Counting bytes would be wrong for the UTF-8 arrows. */
+        const char *keys = commands[i].shown == NULL ? "" : commands[i].shown;
+        int padding = HELP_KEYS - canvas_text_width(&canvas, bytes_from_string(keys));
+        struct lab_string usage = lab_printf("%s %s", commands[i].name, commands[i].arguments);
+        buf_printf(out, "  %s%*s%-*s", keys, padding, "", HELP_USAGE, usage.text);
+
         /* After a long command, the text begins on the next line. */
-        if (strlen(line) >= HELP_INDENT - HELP_KEYS - 2) buf_printf(out, "\n%*s", HELP_INDENT, "");
+        if (strlen(usage.text) >= HELP_USAGE) buf_printf(out, "\n%*s", HELP_INDENT, "");
         paragraph_append(out, HELP_INDENT, lab_text(commands[i].help));
     }
 
     lab_say(out, SAY_HEADING_RULES);
-    for (enum lab_rule i = 0; i < LAB_RULES; i++) {
-        buf_printf(out, "  %-*s", HELP_INDENT - 2, lab_rule_name(i));
-        paragraph_append(out, HELP_INDENT, lab_rule_text(i));
-    }
+    for (enum lab_rule i = 0; i < LAB_RULES; i++) add_help_row(out, lab_rule_name(i), lab_rule_text(i));
 
     lab_say(out, SAY_HEADING_STEPS);
-    for (enum lab_step i = 0; i < LAB_STEPS; i++) {
-        buf_printf(out, "  %-*s", HELP_INDENT - 2, lab_step_name(i));
-        paragraph_append(out, HELP_INDENT, lab_step_text(i));
-    }
+    for (enum lab_step i = 0; i < LAB_STEPS; i++) add_help_row(out, lab_step_name(i), lab_step_text(i));
 
     lab_say(out, SAY_HEADING_PROPERTIES);
-    for (enum lab_property i = 0; i < LAB_PROPERTIES; i++) {
-        buf_printf(out, "  %-*s", HELP_INDENT - 2, lab_property_name(i));
-        paragraph_append(out, HELP_INDENT, lab_property_text(i));
-    }
+    for (enum lab_property i = 0; i < LAB_PROPERTIES; i++)
+        add_help_row(out, lab_property_name(i), lab_property_text(i));
 
     lab_say(out, SAY_HEADING_CONDITIONS);
     condition_help(out);

@@ -1,13 +1,14 @@
 /* command: the table of all commands of the laboratory.
  *
  * It is used for the `:` line, the keys and the bottom line, the help page, session files and lessons. A key
- * types the `typed` line of its row, in which %m stands for the selected member and %p for the selected
- * message; %s and %b are the commands that step forward and back in the present picture. A line that ends in a space
- * stays on the prompt, so that the user can complete it. */
+ * types the `typed` line of its row, in which {member} and {message} stand for the selected ones; {step} and {back} are
+ * the commands that move in time in the present picture. A line that ends in a space stays on the prompt, so that the
+ * user can complete it. */
 #ifndef TUI_LAB_SESSION_COMMAND_H
 #define TUI_LAB_SESSION_COMMAND_H
 
 #include "base/buf.h"
+#include "base/cstring.h"
 #include "base/error.h"
 #include "tui/lab/frame/arguments.h"
 #include "tui/lab/words/words.h"
@@ -37,7 +38,14 @@ struct lab_command {
     struct error *(*run)(struct player *player, struct lab_words *words); /* NULL for LAB_SCREEN */
     bool needs_paper;
     struct error *(*act_on_member)(struct stage *stage, size_t member); /* if set, it replaces `run` */
+    bool (*step)(struct stage *stage);                                  /* if set, it replaces `run` */
 };
+
+/* Whether the command has one of the names, which are separated by commas: "cut,heal". */
+static inline bool lab_command_is(const struct lab_command *command, const char *names)
+{
+    return comma_list_has(names, command->name);
+}
 
 size_t lab_command_count(void);
 const struct lab_command *lab_command_at(size_t position);

@@ -82,15 +82,14 @@ struct word_count {
 /* Derives a command's minimum and maximum number of arguments from its usage text. Brackets mark optional ones. */
 static struct word_count count_words(const struct lab_command *command)
 {
-    static const char *const of_any_length[] = {"CONDITION", "FILE", "NAME", "..."};
     size_t least = 0, most = 0;
     for (const char *at = command->arguments; *at != 0; at += strspn(at, " ")) {
         least += least == most && *at != '[';
         most++;
         at += strcspn(at, " ");
     }
-    for (size_t i = 0; i < sizeof(of_any_length) / sizeof(of_any_length[0]); i++)
-        if (strstr(command->arguments, of_any_length[i]) != NULL) most = SIZE_MAX;
+    if (string_contains_any(command->arguments, LAB_LIST("CONDITION", "FILE", "NAME", "...")))
+        most = SIZE_MAX;
     return (struct word_count){least, most};
 }
 
@@ -104,11 +103,6 @@ static struct error *check_count(const struct lab_command *command, const struct
                      command->arguments);
 }
 
-static bool is_called(const struct lab_command *command, const char *name)
-{
-    return strcmp(command->name, name) == 0;
-}
-
 void grammar_strip_ignored(char *line)
 {
     struct lab_words words;
@@ -116,7 +110,7 @@ void grammar_strip_ignored(char *line)
     if (command == NULL) return;
     lab_words_split(line, &words);
     /* Without KEY=VALUE, `put` takes only one argument, the member. */
-    bool has_only_member = is_called(command, "put") && strchr(lab_word(&words, 0), '=') == NULL;
+    bool has_only_member = lab_command_is(command, "put") && strchr(lab_word(&words, 0), '=') == NULL;
     size_t most = has_only_member ? 1 : count_words(command).most;
     if (words.count <= most) return;
     for (size_t i = 0; i <= most; i++) {
@@ -126,27 +120,22 @@ void grammar_strip_ignored(char *line)
     *line = 0;
 }
 
-static bool is_about_links(const struct lab_command *command)
-{
-    return is_called(command, "cut") || is_called(command, "heal") || is_called(command, "slow");
-}
-
 static struct error *check_words(const struct lab_command *command, struct lab_words *words)
 {
-    if (is_called(command, "state")) return NULL; /* it has its own parser (state_parser.h) */
-    if (is_called(command, "put")) {
+    if (lab_command_is(command, "state")) return NULL; /* it has its own parser (state_parser.h) */
+    if (lab_command_is(command, "put")) {
         struct lab_request request;
-        TRY(lab_parse_put(words, &request));
+        TRY(lab_parse_request(words, &request));
         if (request.value == NULL && (words->count > 1 || !condition_is_member_name(request.member)))
             return lab_error(ERROR_INVALID, SAY_PUT_NEEDS);
     }
-    if (is_called(command, "get") && strchr(lab_word(words, 0), '=') != NULL)
+    if (lab_command_is(command, "get") && strchr(lab_word(words, 0), '=') != NULL)
         return lab_error(ERROR_INVALID, SAY_GET_WITH_VALUE);
-    if (is_called(command, "rule") && words->count > 0) {
+    if (lab_command_is(command, "rule") && words->count > 0) {
         enum lab_rule rule;
         TRY(lab_parse_rule(words, 0, &rule));
     }
-    if ((is_about_links(command) || is_called(command, "joint")) && strstr(words->rest, ", ") != NULL)
+    if (lab_command_is(command, "cut,heal,slow,joint") && strstr(words->rest, ", ") != NULL)
         return lab_error(ERROR_INVALID, SAY_SPACE_IN_GROUP);
     return check_count(command, words);
 }
@@ -156,19 +145,20 @@ static struct error *check_words(const struct lab_command *command, struct lab_w
 static struct error *check_links(const struct lab_command *command, const struct lab_words *words,
                                  const struct lab_frame *frame)
 {
-    bool one[LAB_MEMBERS_MAX], other[LAB_MEMBERS_MAX], has_link = false, has_whole_link = false,
-                                                       has_cut_link = false;
-    TRY(lab_parse_groups(frame, words, is_called(command, "slow"), one, other));
+    struct lab_groups groups;
+    bool has_link = false, has_whole_link = false, has_cut_link = false;
+    TRY(lab_parse_groups(frame, words, lab_command_is(command, "slow"), &groups));
     for (size_t a = 0; a < frame->members; a++)
         for (size_t b = 0; b < frame->members; b++) {
-            if (a == b || !one[a] || !other[b]) continue;
+            if (!lab_groups_have_link(groups, a, b)) continue;
             has_link = true;
             has_whole_link |= !frame->cut[a][b] || !frame->cut[b][a];
             has_cut_link |= frame->cut[a][b] || frame->cut[b][a];
         }
     if (!has_link) return lab_error(ERROR_INVALID, SAY_NO_LINK);
-    if (is_called(command, "heal") && !has_cut_link) return lab_error(ERROR_EXISTS, SAY_NOT_CUT);
-    return is_called(command, "cut") && !has_whole_link ? lab_error(ERROR_EXISTS, SAY_CUT_ALREADY) : NULL;
+    if (lab_command_is(command, "heal") && !has_cut_link) return lab_error(ERROR_EXISTS, SAY_NOT_CUT);
+    return lab_command_is(command, "cut") && !has_whole_link ? lab_error(ERROR_EXISTS, SAY_CUT_ALREADY)
+                                                             : NULL;
 }
 
 static struct error *check_damage(const struct lab_frame *frame)
@@ -210,11 +200,6 @@ static bool do_other_voters_leave(const struct lab_frame *frame, size_t member)
     return (frame->rules_off >> LAB_RULE_ONE_CHANGE & 1) != 0;
 }
 
-static bool is_request_about_member(const struct lab_command *command)
-{
-    return is_called(command, "remove") || is_called(command, "promote") || is_called(command, "transfer");
-}
-
 /* Explains why "restart leader" or "restart follower" fails, and names the frozen member that was probably meant. */
 static struct error *refuse_to_restart(const char *role, const struct lab_frame *frame)
 {
@@ -233,34 +218,35 @@ static struct error *check_member(const struct lab_command *command, const char 
                                   const struct lab_frame *frame)
 {
     size_t number, voters = lab_voter_count(frame);
-    if (is_called(command, "restart") && (strcmp(name, "leader") == 0 || strcmp(name, "follower") == 0))
+    if (lab_command_is(command, "restart") && (strcmp(name, "leader") == 0 || strcmp(name, "follower") == 0))
         return refuse_to_restart(name, frame);
     TRY(lab_parse_member(frame, name, &number));
     const struct lab_member *member = &frame->member[number];
 
     enum lab_text objection = SAY_NOTHING;
-    if (member->life == LAB_REMOVED || (member->is_outside && is_request_about_member(command)))
+    if (member->life == LAB_REMOVED ||
+        (member->is_outside && lab_command_is(command, "remove,promote,transfer")))
         objection = SAY_WAS_REMOVED;
-    else if (member->life == LAB_FROZEN && (is_called(command, "freeze") || is_called(command, "timeout")))
+    else if (member->life == LAB_FROZEN && lab_command_is(command, "freeze,timeout"))
         objection = SAY_IS_FROZEN;
-    else if (is_called(command, "crash") && member->life == LAB_DOWN)
+    else if (lab_command_is(command, "crash") && member->life == LAB_DOWN)
         objection = SAY_IS_DOWN_ALREADY;
-    else if (is_called(command, "timeout") && member->is_learner && !member->voters[number])
+    else if (lab_command_is(command, "timeout") && member->is_learner && !member->voters[number])
         objection = SAY_IS_LEARNER;
-    else if (is_called(command, "remove") && member->is_voter && voters == 1)
+    else if (lab_command_is(command, "remove") && member->is_voter && voters == 1)
         objection = SAY_IS_LAST_VOTER;
-    else if (is_called(command, "remove") && member->is_voter && do_other_voters_leave(frame, number))
+    else if (lab_command_is(command, "remove") && member->is_voter && do_other_voters_leave(frame, number))
         objection = SAY_WILL_BE_LAST_VOTER;
-    else if (is_called(command, "transfer") && (int)number == condition_newest_leader(frame))
+    else if (lab_command_is(command, "transfer") && (int)number == condition_newest_leader(frame))
         objection = SAY_IS_THE_LEADER;
-    else if (is_called(command, "promote") && member->is_voter)
+    else if (lab_command_is(command, "promote") && member->is_voter)
         objection = SAY_IS_VOTER;
     return objection == SAY_NOTHING ? NULL : lab_error(ERROR_INVALID, objection, lab_name((int)number));
 }
 
 static bool is_setting(const struct lab_command *command)
 {
-    return is_called(command, "pre-vote") || is_called(command, "check-quorum");
+    return lab_command_is(command, "pre-vote,check-quorum");
 }
 
 /* Fails if a setting would undo a freeze, request or timeout. Before the first event, settings restart all members. */
@@ -292,16 +278,16 @@ struct error *grammar_check_command(const char *line, const struct lab_frame *fr
     TRY(lab_command_find(line, &command));
     lab_words_split(line, &words);
     TRY(check_words(command, &words));
-    if (is_called(command, "until")) return grammar_check_condition(words.rest, count_members(frame));
+    if (lab_command_is(command, "until")) return grammar_check_condition(words.rest, count_members(frame));
     if (frame == NULL) return NULL;
     if (is_setting(command)) return check_setting(frame);
-    if (words.count == 0) return is_called(command, "heal") ? check_damage(frame) : NULL;
-    if (is_called(command, "drop") && strcmp(words.rest, "reply") != 0 && frame->message_count == 0 &&
+    if (words.count == 0) return lab_command_is(command, "heal") ? check_damage(frame) : NULL;
+    if (lab_command_is(command, "drop") && strcmp(words.rest, "reply") != 0 && frame->message_count == 0 &&
         !frame->is_live)
         return lab_error(ERROR_EXISTS, SAY_NO_MESSAGE_UNDER_WAY);
     if (strcmp(command->arguments, "MEMBER") == 0) return check_member(command, words.items[0], frame);
-    if (is_called(command, "get") && words.count == 1) return check_key(words.items[0], frame);
-    return is_about_links(command) ? check_links(command, &words, frame) : NULL;
+    if (lab_command_is(command, "get") && words.count == 1) return check_key(words.items[0], frame);
+    return lab_command_is(command, "cut,heal,slow") ? check_links(command, &words, frame) : NULL;
 }
 
 /* ---- warnings about commands that had no effect ---- */
@@ -310,8 +296,8 @@ struct error *grammar_check_time(const char *line, uint64_t before, const struct
 {
     const struct lab_command *command = NULL;
     TRY(lab_command_find(line, &command));
-    bool waits = is_called(command, "until");
-    if (frame->event != before || frame->is_live || (!waits && !is_called(command, "run"))) return NULL;
+    bool waits = lab_command_is(command, "until");
+    if (frame->event != before || frame->is_live || (!waits && !lab_command_is(command, "run"))) return NULL;
     for (size_t i = 0; waits && i < frame->call_count; i++)
         if (frame->calls[i].state == LAB_CALL_WAITS)
             return lab_error(ERROR_INVALID, SAY_WAITS_FOR_NOTHING, frame->calls[i].asked);
@@ -329,7 +315,7 @@ struct error *grammar_check_settings(const struct journal *journal)
     for (size_t i = journal->count; i-- > 0 && journal->actions[i].event > 0;) {
         const struct lab_command *command = NULL;
         TRY(lab_command_find(journal->actions[i].line, &command));
-        if (is_called(command, "restart") || is_called(command, "wipe") || is_called(command, "add")) break;
+        if (lab_command_is(command, "restart,wipe,add")) break;
         if (is_setting(command))
             return lab_error(ERROR_INVALID, SAY_SETTING_UNUSED, journal->actions[i].line);
     }

@@ -227,38 +227,23 @@ struct error *paper_run_timeouts(struct player *player, struct lab_words *words)
     return NULL;
 }
 
-struct error *paper_run_heartbeat(struct player *player, struct lab_words *words)
+struct error *paper_run_timing(struct player *player, struct lab_words *words)
 {
     struct lab_settings settings = stage_settings(player_stage(player));
-    TRY(parse_time(lab_word(words, 0), 10 * MILLISECOND, &settings.heartbeat));
+    if (strcmp(words->command, "latency") == 0)
+        TRY(parse_time(lab_word(words, 0), MILLISECOND, &settings.latency));
+    else
+        TRY(parse_time(lab_word(words, 0), 10 * MILLISECOND, &settings.heartbeat));
     return stage_set_settings(player_stage(player), &settings);
 }
 
-struct error *paper_run_latency(struct player *player, struct lab_words *words)
+struct error *paper_run_switch(struct player *player, struct lab_words *words)
 {
     struct lab_settings settings = stage_settings(player_stage(player));
-    TRY(parse_time(lab_word(words, 0), MILLISECOND, &settings.latency));
-    return stage_set_settings(player_stage(player), &settings);
-}
-
-struct error *paper_run_no_op(struct player *player, struct lab_words *words)
-{
-    struct lab_settings settings = stage_settings(player_stage(player));
-    TRY(lab_parse_switch(lab_word(words, 0), settings.has_no_op, &settings.has_no_op));
-    return stage_set_settings(player_stage(player), &settings);
-}
-
-struct error *paper_run_serials(struct player *player, struct lab_words *words)
-{
-    struct lab_settings settings = stage_settings(player_stage(player));
-    TRY(lab_parse_switch(lab_word(words, 0), settings.has_serials, &settings.has_serials));
-    return stage_set_settings(player_stage(player), &settings);
-}
-
-struct error *paper_run_early_exit(struct player *player, struct lab_words *words)
-{
-    struct lab_settings settings = stage_settings(player_stage(player));
-    TRY(lab_parse_switch(lab_word(words, 0), settings.steps_down_early, &settings.steps_down_early));
+    bool *on = strcmp(words->command, "no-op") == 0     ? &settings.has_no_op
+               : strcmp(words->command, "serials") == 0 ? &settings.has_serials
+                                                        : &settings.steps_down_early;
+    TRY(lab_parse_switch(lab_word(words, 0), *on, on));
     return stage_set_settings(player_stage(player), &settings);
 }
 

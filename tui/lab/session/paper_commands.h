@@ -26,13 +26,12 @@ struct error *paper_run_logs(struct player *player, struct lab_words *words);
 struct error *paper_run_state(struct player *player, struct lab_words *words);
 struct error *paper_run_spoil(struct player *player, struct lab_words *words);
 struct error *paper_run_timeouts(struct player *player, struct lab_words *words);
-struct error *paper_run_heartbeat(struct player *player, struct lab_words *words);
-struct error *paper_run_latency(struct player *player, struct lab_words *words);
-struct error *paper_run_no_op(struct player *player, struct lab_words *words);
-struct error *paper_run_serials(struct player *player, struct lab_words *words);
-struct error *paper_run_early_exit(struct player *player, struct lab_words *words);
 struct error *paper_run_raft(struct player *player, struct lab_words *words);
 struct error *paper_run_increment(struct player *player, struct lab_words *words);
 struct error *paper_run_retry(struct player *player, struct lab_words *words);
+/* Runs `heartbeat` or `latency`. */
+struct error *paper_run_timing(struct player *player, struct lab_words *words);
+/* Runs `no-op`, `serials` or `early-exit`. */
+struct error *paper_run_switch(struct player *player, struct lab_words *words);
 
 #endif

@@ -284,7 +284,7 @@ struct error *session_do_keeping_rules(struct session *session, const char *line
     unsigned rules_off = session->shared->frame.rules_off;
     TRY(lab_command_find(line, &command));
     TRY(session_do(session, line));
-    if (command->kind != LAB_SETUP || strcmp(command->name, "reset") == 0) return NULL;
+    if (command->kind != LAB_SETUP || lab_command_is(command, "reset")) return NULL;
     for (enum lab_rule i = 0; i < LAB_RULES; i++)
         if ((rules_off >> i & 1) != 0)
             TRY(session_do(session, lab_printf("rule %s off", lab_rule_name(i)).text));
@@ -313,12 +313,12 @@ static struct error *read_line(struct session *session, struct reading *reading,
                      session_journal(session)->count > lab_count(session_frame(session)->rules_off);
     bool keeps_all = has_state && before == 0 && session_journal(session)->count == actions;
     if (command->kind == LAB_SETUP && *warning == NULL && reading->first_action != 0 && !keeps_all &&
-        strcmp(command->name, "reset") != 0)
+        !lab_command_is(command, "reset"))
         *warning =
             lab_error(ERROR_INVALID, SAY_UNDOES_LINE, command->name, LAB_NUMBER(reading->first_action));
     if (command->kind == LAB_SETUP)
         reading->first_action = has_state ? number : 0;
-    else if (strcmp(command->name, "rule") == 0)
+    else if (lab_command_is(command, "rule"))
         reading->has_rules = true;
     else if (command->kind != LAB_OTHER && reading->first_action == 0)
         reading->first_action = number;
@@ -356,10 +356,10 @@ static bool is_outside_text(const char *line, enum place place, bool is_paper)
     if (command != NULL && command->needs_paper && (!is_paper || command->kind == LAB_SETUP)) return true;
     if (command == NULL || place == PLACE_LAST_OF_HOMEWORK) return command == NULL;
     struct error *malformed = grammar_check_command(line, NULL);
-    bool is_text = malformed != NULL || strcmp(command->name, "task") == 0;
+    bool is_text = malformed != NULL || lab_command_is(command, "task");
     error_free(malformed);
     return is_text ||
-           (place == PLACE_ABOVE && command->kind != LAB_SETUP && strcmp(command->name, "rule") != 0);
+           (place == PLACE_ABOVE && command->kind != LAB_SETUP && !lab_command_is(command, "rule"));
 }
 
 struct error *session_read_with_warning(struct session *session, const char *text,

@@ -38,12 +38,12 @@ struct stage_engine {
     struct error *(*time_out)(struct stage *stage, size_t member);
     bool (*drop)(struct stage *stage, uint64_t message);
 
-    void (*put)(struct stage *stage, size_t member, const char *key, const char *value);
-    void (*get)(struct stage *stage, size_t member, const char *key, bool serializable);
+    /* Sends a put or a get. `checked` is its number from safety_call, for safety_answer. */
+    void (*request)(struct stage *stage, size_t member, const struct lab_request *request, size_t checked);
     struct error *(*add_learner)(struct stage *stage, size_t leader);
     struct error *(*promote)(struct stage *stage, size_t leader, size_t member);
     struct error *(*remove)(struct stage *stage, size_t leader, size_t member);
-    struct error *(*joint)(struct stage *stage, size_t leader, const bool *voters);
+    struct error *(*joint)(struct stage *stage, size_t leader, unsigned voters);
 };
 
 extern const struct stage_engine etcd_engine, paper_engine;

@@ -1,33 +1,20 @@
 /* Simulated clients for members that run the server's code. Each client sends one request and records the answer. */
 #include "api/message.h"
 #include "base/container.h"
-#include "base/memory.h"
 #include "raft/core.h"
 #include "tui/lab/stage/etcd_engine.h"
 
 #include "rpc.pb-c.h"
 #include "tui/lab/words/words.h"
 
-#include <stdio.h>
-#include <stdlib.h>
-
 struct stage_call {
-    struct stage_call *next;
+    LIST_ENTRY(stage_call) link;
     struct node_request request;
-    struct buf raw;
-    struct arena *arena;
-    char asked[LAB_ANSWER];
+    struct arena *arena; /* owns the call and its request */
+    const char *asked;
     size_t number;
-    bool is_checked;
-    size_t checked; /* the number that safety_call has given to the call */
+    size_t checked; /* the number from safety_call, or SAFETY_UNCHECKED */
 };
-
-static void call_free(struct stage_call *call)
-{
-    buf_deinit(&call->raw);
-    arena_free(call->arena);
-    free(call);
-}
 
 /* ---- answers ---- */
 
@@ -86,19 +73,15 @@ void stage_on_reply(void *context, size_t member, struct node_request *request)
     struct stage_call *call = CONTAINER(request, struct stage_call, request);
     struct buf answer = {0};
     enum lab_call_state state = describe_answer(stage, call, &answer);
-    if (call->is_checked && request->error == API_OK && request->error_text == NULL)
+    if (request->error == API_OK && request->error_text == NULL)
         safety_answer(stage->safety, call->checked, state == LAB_CALL_VALUE ? buf_string(&answer) : NULL);
     stage_show_answer(stage, call->number, member, call->asked, state, buf_string(&answer));
 
     buf_deinit(&answer);
     blob_unref(request->response);
     while (request->response_rest.count > 0) blob_unref(blob_list_take_first(&request->response_rest));
-    for (struct stage_call **at = &stage->calls; *at != NULL; at = &(*at)->next)
-        if (*at == call) {
-            *at = call->next;
-            break;
-        }
-    call_free(call);
+    LIST_REMOVE(call, link);
+    arena_free(call->arena);
 }
 
 /* ---- requests ---- */
@@ -106,50 +89,38 @@ void stage_on_reply(void *context, size_t member, struct node_request *request)
 static void ask(struct stage *stage, size_t member, enum node_operation operation,
                 const ProtobufCMessage *message, const char *asked)
 {
-    struct stage_call *call = mem_zalloc(1, sizeof(*call));
-    call->arena = arena_new();
-    message_pack(&call->raw, message);
-    call->request = (struct node_request){
-        .operation = operation,
-        .message = message_copy(message, call->arena),
-        .raw = buf_bytes(&call->raw),
-    };
-    snprintf(call->asked, sizeof(call->asked), "%s", asked);
-    call->next = stage->calls;
-    stage->calls = call;
+    struct arena *arena = arena_new();
+    struct stage_call *call = arena_zalloc(arena, sizeof(*call));
+    struct buf raw = {0};
+    message_pack(&raw, message);
+    call->request.operation = operation;
+    call->request.message = message_copy(message, arena);
+    call->request.raw = arena_take_bytes(arena, &raw);
+
+    call->arena = arena;
+    call->asked = arena_strdup(arena, asked);
     call->number = stage->call_count++;
+    call->checked = SAFETY_UNCHECKED;
+    LIST_INSERT_HEAD(&stage->calls, call, link);
+
     stage_show_call(stage, call->number, member, call->asked);
     stage->is_asked[member] = true;
     sim_cluster_submit(stage->cluster, member, &call->request);
 }
 
-/* Includes the newest call in the linearizability check. */
-static void check_call(struct stage *stage, size_t member, const char *key, const char *value)
-{
-    stage->calls->is_checked = true;
-    stage->calls->checked = safety_call(stage->safety, (int)member, key, value);
-}
-
-void etcd_put(struct stage *stage, size_t member, const char *key, const char *value)
+void etcd_request(struct stage *stage, size_t member, const struct lab_request *request, size_t checked)
 {
     Etcdserverpb__PutRequest put = ETCDSERVERPB__PUT_REQUEST__INIT;
-    char asked[LAB_ANSWER];
-    put.key = message_binary(bytes_from_string(key));
-    put.value = message_binary(bytes_from_string(value));
-    snprintf(asked, sizeof(asked), "put %s=%s", key, value);
-    ask(stage, member, NODE_PUT, &put.base, asked);
-    check_call(stage, member, key, value);
-}
-
-void etcd_get(struct stage *stage, size_t member, const char *key, bool serializable)
-{
     Etcdserverpb__RangeRequest range = ETCDSERVERPB__RANGE_REQUEST__INIT;
-    range.key = message_binary(bytes_from_string(key));
-    range.serializable = serializable;
-    char asked[LAB_ANSWER];
-    snprintf(asked, sizeof(asked), "%s %s", serializable ? "get --serializable" : "get", key);
-    ask(stage, member, NODE_RANGE, &range.base, asked);
-    if (!serializable) check_call(stage, member, key, NULL);
+    put.key = range.key = message_binary(bytes_from_string(request->key));
+    if (request->is_put) {
+        put.value = message_binary(bytes_from_string(request->value));
+        ask(stage, member, NODE_PUT, &put.base, lab_request_text(request).text);
+    } else {
+        range.serializable = request->serializable;
+        ask(stage, member, NODE_RANGE, &range.base, lab_request_text(request).text);
+    }
+    LIST_FIRST(&stage->calls)->checked = checked;
 }
 
 static struct error *id_of(const struct stage *stage, size_t member, uint64_t *id)
@@ -191,14 +162,16 @@ struct error *etcd_remove(struct stage *stage, size_t leader, size_t member)
 
 bool stage_awaits_read(const struct stage *stage)
 {
-    for (const struct stage_call *call = stage->calls; call != NULL; call = call->next)
+    for (const struct stage_call *call = LIST_FIRST(&stage->calls); call != NULL;
+         call = LIST_NEXT(call, link))
         if (call->request.operation == NODE_RANGE) return true;
     return false;
 }
 
 bool stage_awaits_removal(const struct stage *stage, size_t member)
 {
-    for (const struct stage_call *call = stage->calls; call != NULL; call = call->next)
+    for (const struct stage_call *call = LIST_FIRST(&stage->calls); call != NULL;
+         call = LIST_NEXT(call, link))
         if (call->request.operation == NODE_MEMBER_REMOVE &&
             strstr(call->asked, lab_name((int)member)) != NULL)
             return true;
@@ -217,7 +190,7 @@ struct error *etcd_add_learner(struct stage *stage, size_t leader)
     return NULL;
 }
 
-struct error *etcd_joint(struct stage *stage, size_t leader, const bool *voters)
+struct error *etcd_joint(struct stage *stage, size_t leader, unsigned voters)
 {
     if (stage->options.snapshot_count != 0) return lab_error(ERROR_INVALID, SAY_JOINT_WITH_SNAPSHOTS);
     if (sim_cluster_is_paused(stage->cluster, leader))
@@ -229,7 +202,7 @@ struct error *etcd_joint(struct stage *stage, size_t leader, const bool *voters)
     uint64_t items[LAB_MEMBERS_MAX] = {0};
     struct raft_ids ids = {.items = items};
     for (size_t i = 0; i < LAB_MEMBERS_MAX; i++) {
-        if (!voters[i]) continue;
+        if (!lab_has(voters, (int)i)) continue;
         TRY(id_of(stage, i, &items[ids.count]));
         if (raft_members_find(&raft->members, items[ids.count++]) == NULL)
             return lab_error(ERROR_INVALID, SAY_NOT_IN_CLUSTER, lab_name((int)i));

@@ -134,22 +134,17 @@ static struct error *bootstrap(struct stage *stage)
     return NULL;
 }
 
-/* Tries to start the newly added member. This is retried after each event until a running member knows its address. */
-static void let_join(struct stage *stage)
-{
-    size_t newcomer = sim_cluster_members(stage->cluster) - 1;
-    struct error *error = sim_cluster_start(stage->cluster, newcomer);
-    stage->wants_to_join = error != NULL;
-    error_free(error);
-}
-
 static bool step(struct stage *stage, int64_t until)
 {
     const struct stage_external_run *external = stage->options.external;
     bool happened =
         external != NULL ? external->step(external->context) : sim_cluster_step(stage->cluster, until);
     if (!happened) return false; /* the external run has ended */
-    if (stage->wants_to_join) let_join(stage);
+
+    /* Try to start a newly added member after each event, until a running member knows its address. */
+    size_t newest = sim_cluster_members(stage->cluster) - 1;
+    if (stage->wants_to_join)
+        stage->wants_to_join = !call_succeeds(sim_cluster_start(stage->cluster, newest));
     return true;
 }
 
@@ -234,23 +229,12 @@ void stage_apply_safeguards(struct stage *stage)
     }
 }
 
-static void note_setting(struct stage *stage, const char *what, bool on)
+void stage_set_safeguard(struct stage *stage, const char *name, bool on)
 {
-    snprintf(stage_note(stage, LAB_NOTE_SETTING, 0)->text, LAB_ANSWER, "%s %s", what, on ? "on" : "off");
-}
-
-void stage_set_pre_vote(struct stage *stage, bool on)
-{
-    stage->options.pre_vote = on;
+    bool *option = strcmp(name, "pre-vote") == 0 ? &stage->options.pre_vote : &stage->options.check_quorum;
+    *option = on;
     stage_apply_safeguards(stage);
-    note_setting(stage, "pre-vote", on);
-}
-
-void stage_set_check_quorum(struct stage *stage, bool on)
-{
-    stage->options.check_quorum = on;
-    stage_apply_safeguards(stage);
-    note_setting(stage, "check-quorum", on);
+    snprintf(stage_note(stage, LAB_NOTE_SETTING, 0)->text, LAB_ANSWER, "%s %s", name, on ? "on" : "off");
 }
 
 const struct stage_engine etcd_engine = {
@@ -274,8 +258,7 @@ const struct stage_engine etcd_engine = {
     .freeze = freeze,
     .time_out = time_out,
     .drop = drop,
-    .put = etcd_put,
-    .get = etcd_get,
+    .request = etcd_request,
     .add_learner = etcd_add_learner,
     .promote = etcd_promote,
     .remove = etcd_remove,

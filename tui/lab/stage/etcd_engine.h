@@ -28,11 +28,10 @@ void etcd_describe(const struct stage *stage, const struct sim_packet *packet, s
 enum lab_life etcd_life(const struct stage *stage, size_t member);
 struct stage_member etcd_member(const struct stage *stage, size_t member);
 void etcd_observe(const struct stage *stage, struct lab_frame *frame);
-void etcd_put(struct stage *stage, size_t member, const char *key, const char *value);
-void etcd_get(struct stage *stage, size_t member, const char *key, bool serializable);
+void etcd_request(struct stage *stage, size_t member, const struct lab_request *request, size_t checked);
 struct error *etcd_promote(struct stage *stage, size_t leader, size_t member);
 struct error *etcd_remove(struct stage *stage, size_t leader, size_t member);
 struct error *etcd_add_learner(struct stage *stage, size_t leader);
-struct error *etcd_joint(struct stage *stage, size_t leader, const bool *voters);
+struct error *etcd_joint(struct stage *stage, size_t leader, unsigned voters);
 
 #endif

@@ -24,7 +24,8 @@ static void end_call(struct stage *stage, size_t number, enum lab_call_state sta
  * typed. */
 static bool is_known_to_check(const struct stage *stage, const struct paper_key *key)
 {
-    return key == NULL || (key->writer->call != 0 && stage->paper->calls[key->writer->call - 1].is_checked);
+    return key == NULL ||
+           (key->writer->call != 0 && stage->paper->calls[key->writer->call - 1].checked != SAFETY_UNCHECKED);
 }
 
 static void answer(struct stage *stage, size_t number)
@@ -42,7 +43,7 @@ static void answer(struct stage *stage, size_t number)
     bool reads = call->command->operation == PAPER_GET;
     const struct paper_key *key =
         reads ? paper_machine_find(&stage->paper->members[call->member].machine, call->command->key) : NULL;
-    if (call->is_checked && is_known_to_check(stage, key))
+    if (is_known_to_check(stage, key))
         safety_answer(stage->safety, call->checked, key != NULL ? key->value : NULL);
 
     if (key != NULL)
@@ -159,6 +160,7 @@ static struct paper_call *ask(struct stage *stage, size_t member, struct paper_c
     ARRAY_ADD(stage->paper->calls, stage->call_count,
               (struct paper_call){.command = command,
                                   .asked = asked,
+                                  .checked = SAFETY_UNCHECKED,
                                   .member = member,
                                   .arrives = stage_now(stage) + PAPER_REACTION,
                                   .expires = stage_now(stage) + REQUEST_TIMEOUT});
@@ -180,21 +182,14 @@ static struct paper_command *new_write(struct stage *stage, enum paper_operation
     return command;
 }
 
-void paper_put(struct stage *stage, size_t member, const char *key, const char *value)
+void paper_request(struct stage *stage, size_t member, const struct lab_request *request, size_t checked)
 {
-    struct paper_call *call =
-        ask(stage, member, new_write(stage, PAPER_PUT, key, value), mem_printf("put %s=%s", key, value));
-    call->is_checked = true;
-    call->checked = safety_call(stage->safety, (int)member, key, value);
-}
-
-void paper_get(struct stage *stage, size_t member, const char *key, bool serializable)
-{
-    struct paper_call *call = ask(stage, member, paper_command_new(PAPER_GET, key, NULL),
-                                  mem_printf("get %s%s", serializable ? "--serializable " : "", key));
-    call->is_local = serializable;
-    call->is_checked = !serializable;
-    if (call->is_checked) call->checked = safety_call(stage->safety, (int)member, key, NULL);
+    struct paper_command *command = request->is_put
+                                        ? new_write(stage, PAPER_PUT, request->key, request->value)
+                                        : paper_command_new(PAPER_GET, request->key, NULL);
+    struct paper_call *call = ask(stage, member, command, mem_strdup(lab_request_text(request).text));
+    call->is_local = request->serializable;
+    call->checked = checked;
 }
 
 struct error *stage_increment(struct stage *stage, size_t member, const char *key)
@@ -214,7 +209,6 @@ struct error *stage_retry(struct stage *stage, size_t member)
     const struct paper_call first = stage->paper->calls[number];
     if (!first.is_over) end_call(stage, number, LAB_CALL_TIMEOUT, "request timed out");
     struct paper_call *call = ask(stage, member, mem_dup(first.command, sizeof(*first.command)), first.asked);
-    call->is_checked = first.is_checked;
     call->checked = first.checked;
     stage_detect_changes(stage);
     return NULL;
@@ -288,14 +282,10 @@ struct error *paper_remove(struct stage *stage, size_t leader, size_t member)
     return configure(stage, leader, config.quorums[0] & others, config.learners & others, text);
 }
 
-struct error *paper_joint(struct stage *stage, size_t leader, const bool *voters)
+struct error *paper_joint(struct stage *stage, size_t leader, unsigned voters)
 {
     struct paper_config config = config_of(stage, leader);
-    unsigned wanted = 0;
-    for (size_t i = 0; i < LAB_MEMBERS_MAX; i++) {
-        if (!voters[i]) continue;
-        TRY(check_known(config, i));
-        wanted |= 1u << i;
-    }
-    return configure(stage, leader, wanted, config.learners | config.quorums[0], "joint");
+    for (size_t i = 0; i < LAB_MEMBERS_MAX; i++)
+        if (lab_has(voters, (int)i)) TRY(check_known(config, i));
+    return configure(stage, leader, voters, config.learners | config.quorums[0], "joint");
 }

@@ -73,16 +73,9 @@ static uint64_t highest_in_log(const struct paper_server *server)
 static bool complete(struct stage *stage)
 {
     struct lab_frame frame;
-    struct lab_given given = {.terms = 0};
     stage_observe(stage, &frame);
-    for (size_t i = 0; i < frame.members; i++) {
-        const struct paper_member *member = &stage->paper->members[i];
-        given.terms |= (unsigned)member->has_typed_term << i;
-        given.votes |= (unsigned)member->has_typed_vote << i;
-        given.commits |= (unsigned)member->has_typed_commit << i;
-    }
 
-    bool is_decided = lab_infer_state(&frame, given);
+    bool is_decided = lab_infer_state(&frame, stage->paper->given);
     for (size_t i = 0; i < frame.members; i++) {
         server_of(stage, i)->current_term = frame.member[i].term;
         server_of(stage, i)->voted_for = frame.member[i].vote;
@@ -115,23 +108,24 @@ static void renew_requests(struct stage *stage, size_t member)
 
 /* ---- typed states ---- */
 
-static void set_variables(struct paper_member *member, const struct typed_state *typed)
+static void set_variables(struct paper_server *server, struct lab_given *given,
+                          const struct typed_state *typed)
 {
-    struct paper_server *server = &member->server;
+    bool keeps_vote = lab_has(given->votes, server->id);
     uint64_t term = typed->has_term ? typed->term : server->current_term;
-    if (!typed->has_term && !member->has_typed_term) term = MAX(term, highest_in_log(server));
+    if (!typed->has_term && !lab_has(given->terms, server->id)) term = MAX(term, highest_in_log(server));
 
     bool is_new_term = term != server->current_term;
     server->current_term = term;
     paper_server_take_role(server, typed->has_role ? typed->role : server->role);
-    if (is_new_term && !member->has_typed_vote) server->voted_for = LAB_NOBODY;
-    if (server->role != RAFT_FOLLOWER && !member->has_typed_vote) server->voted_for = server->id;
+    if (is_new_term && !keeps_vote) server->voted_for = LAB_NOBODY;
+    if (server->role != RAFT_FOLLOWER && !keeps_vote) server->voted_for = server->id;
     if (typed->has_vote) server->voted_for = typed->vote;
 
     if (typed->has_commit) server->commit_index = typed->commit;
-    member->has_typed_term |= typed->has_term;
-    member->has_typed_vote |= typed->has_vote;
-    member->has_typed_commit |= typed->has_commit;
+    given->terms |= (unsigned)typed->has_term << server->id;
+    given->votes |= (unsigned)typed->has_vote << server->id;
+    given->commits |= (unsigned)typed->has_commit << server->id;
 }
 
 /* Recomputes a member's state machine and known leader after the member `changed` was edited. */
@@ -201,15 +195,15 @@ struct error *stage_set_state(struct stage *stage, const struct typed_state *typ
     if (member->life == LAB_FROZEN) paper_engine.freeze(stage, typed->member, !typed->has_life);
     if (member->life == LAB_DOWN && !is_down) TRY(paper_engine.start(stage, typed->member));
     bool has_acted = cluster->events > 0 || stage->paper->has_lost_data;
-    if (has_acted) member->has_typed_term = member->has_typed_vote = false;
+    if (has_acted) cluster->given = (struct lab_given){0}; /* the run has replaced the typed values */
     set_log(cluster, &member->server, typed);
-    set_variables(member, typed);
+    set_variables(&member->server, &cluster->given, typed);
     if (is_down) paper_engine.crash(stage, typed->member);
 
     for (size_t i = 0; i < cluster->count; i++)
         for (size_t k = 0; k < cluster->count; k++) share_commands(server_of(stage, i), server_of(stage, k));
     bool is_decided = has_acted || complete(stage);
-    for (size_t i = 0; i < stage->call_count; i++) cluster->calls[i].is_checked = false;
+    for (size_t i = 0; i < stage->call_count; i++) cluster->calls[i].checked = SAFETY_UNCHECKED;
     for (size_t i = 0; i < cluster->count; i++) rebuild(stage, i, typed->member);
     for (size_t i = 0; i < cluster->count && !has_acted; i++) infer_progress(stage, server_of(stage, i));
 

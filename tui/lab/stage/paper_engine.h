@@ -3,6 +3,7 @@
 #ifndef TUI_LAB_STAGE_PAPER_ENGINE_H
 #define TUI_LAB_STAGE_PAPER_ENGINE_H
 
+#include "tui/lab/frame/inference.h"
 #include "tui/lab/paper/state_machine.h"
 #include "tui/lab/stage/stage_internal.h"
 
@@ -17,7 +18,6 @@ struct paper_member {
     int64_t prompted_at;         /* when the command `timeout` takes effect; 0: it was not given */
     struct paper_message *inbox; /* messages that arrived while the member was frozen */
     size_t inbox_count;
-    bool has_typed_term, has_typed_vote, has_typed_commit;
 };
 
 /* A request of a client. */
@@ -29,8 +29,7 @@ struct paper_call {
     int64_t expires;
     bool is_local; /* a serializable read */
     bool is_over, has_lost_reply;
-    bool is_checked;
-    size_t checked; /* the number that safety_call has given to the call */
+    size_t checked; /* the number from safety_call, or SAFETY_UNCHECKED */
 };
 
 struct paper_cluster {
@@ -45,6 +44,7 @@ struct paper_cluster {
     size_t first_waiting;     /* the index of the oldest unfinished call */
     size_t requests;          /* counts the writes without their retries */
     bool loses_reply;
+    struct lab_given given;
     bool has_lost_data; /* a disk was damaged, so terms and votes must no longer be inferred */
     bool is_typed;      /* no event has run since the user typed a state */
     struct lab_flaw flaws[LAB_FLAWS_MAX];
@@ -72,11 +72,10 @@ void paper_on_apply(void *context, int member, uint64_t index);
 void paper_end_calls(struct stage *stage, size_t member);
 
 /* These implement struct stage_engine (engine.h). */
-void paper_put(struct stage *stage, size_t member, const char *key, const char *value);
-void paper_get(struct stage *stage, size_t member, const char *key, bool serializable);
+void paper_request(struct stage *stage, size_t member, const struct lab_request *request, size_t checked);
 struct error *paper_add_learner(struct stage *stage, size_t leader);
 struct error *paper_promote(struct stage *stage, size_t leader, size_t member);
 struct error *paper_remove(struct stage *stage, size_t leader, size_t member);
-struct error *paper_joint(struct stage *stage, size_t leader, const bool *voters);
+struct error *paper_joint(struct stage *stage, size_t leader, unsigned voters);
 
 #endif

@@ -253,6 +253,7 @@ void safety_applied_twice(struct safety *safety, int member, uint64_t index, con
 
 void safety_answer(struct safety *safety, size_t number, const char *value)
 {
+    if (number == SAFETY_UNCHECKED) return;
     struct call *call = &safety->calls[number];
     if (call->ended != NEVER) return; /* a retry was answered a second time */
     call->ended = ++safety->clock;

@@ -26,6 +26,9 @@ void safety_check_member(struct safety *safety, int member, const struct stage_m
                          const struct safety_source *source);
 void safety_member_down(struct safety *safety, int member);
 
+/* The number for a call that the linearizability check does not cover. safety_answer ignores such a call. */
+#define SAFETY_UNCHECKED SIZE_MAX
+
 /* Records the start of a put, or with `value` NULL of a linearizable get. Returns the number of the call. */
 size_t safety_call(struct safety *safety, int member, const char *key, const char *value);
 /* Records that a call has succeeded. `value` is what a get has read; NULL: no such key. */

@@ -313,35 +313,24 @@ struct error *stage_begin(struct stage *stage)
 
 /* ---- links ---- */
 
-static void for_links(struct stage *stage, const bool *one, const bool *other, const bool *cut,
-                      const int64_t *delay)
+void stage_cut(struct stage *stage, struct lab_groups groups, bool cut)
 {
-    struct sim_network *network = stage->network;
     for (size_t a = 0; a < LAB_MEMBERS_MAX; a++)
-        for (size_t b = 0; b < LAB_MEMBERS_MAX; b++) {
-            if (a == b || !((one[a] && other[b]) || (one[b] && other[a]))) continue;
-            struct sim_link *link = sim_network_link(network, a, b);
-            if (cut != NULL) link->cut = *cut;
-            if (delay != NULL) link->delay = *delay;
-        }
+        for (size_t b = 0; b < LAB_MEMBERS_MAX; b++)
+            if (lab_groups_have_link(groups, a, b)) sim_network_link(stage->network, a, b)->cut = cut;
 }
 
-void stage_cut(struct stage *stage, const bool *one, const bool *other, bool cut)
+void stage_slow(struct stage *stage, struct lab_groups groups, int64_t delay)
 {
-    for_links(stage, one, other, &cut, NULL);
-}
-
-void stage_slow(struct stage *stage, const bool *one, const bool *other, int64_t delay)
-{
-    for_links(stage, one, other, NULL, &delay);
+    for (size_t a = 0; a < LAB_MEMBERS_MAX; a++)
+        for (size_t b = 0; b < LAB_MEMBERS_MAX; b++)
+            if (lab_groups_have_link(groups, a, b)) sim_network_link(stage->network, a, b)->delay = delay;
 }
 
 void stage_heal(struct stage *stage)
 {
-    static const bool all[LAB_MEMBERS_MAX] = {true, true, true, true, true, true, true};
-    bool cut = false;
-    int64_t delay = stage->latency;
-    for_links(stage, all, all, &cut, &delay);
+    stage_cut(stage, LAB_ALL_LINKS, false);
+    stage_slow(stage, LAB_ALL_LINKS, stage->latency);
 }
 
 static struct error *no_message(uint64_t message)

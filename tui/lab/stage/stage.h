@@ -10,7 +10,7 @@
 #define TUI_LAB_STAGE_STAGE_H
 
 #include "base/error.h"
-#include "tui/lab/frame/frame.h"
+#include "tui/lab/frame/arguments.h"
 
 struct stage;
 struct sim_cluster;
@@ -119,32 +119,31 @@ STAGE_ACTION struct error *stage_thaw(struct stage *stage, size_t member);
 /* Makes the member start an election at its next tick. */
 STAGE_ACTION struct error *stage_time_out(struct stage *stage, size_t member);
 /* Cuts the links between the two groups in both directions, or restores them if `cut` is false. */
-void stage_cut(struct stage *stage, const bool *one, const bool *other, bool cut);
+void stage_cut(struct stage *stage, struct lab_groups groups, bool cut);
 void stage_heal(struct stage *stage);
-void stage_slow(struct stage *stage, const bool *one, const bool *other, int64_t delay);
+void stage_slow(struct stage *stage, struct lab_groups groups, int64_t delay);
 STAGE_ACTION struct error *stage_drop(struct stage *stage, uint64_t message);
 void stage_drop_all(struct stage *stage);
 STAGE_ACTION struct error *stage_duplicate(struct stage *stage, uint64_t message);
 STAGE_ACTION struct error *stage_delay(struct stage *stage, uint64_t message, int64_t time);
-/* These need the etcd engine. They affect members that start later, or all members before the first event. */
-void stage_set_pre_vote(struct stage *stage, bool on);
-void stage_set_check_quorum(struct stage *stage, bool on);
+/* Switches the safeguard `name`, which is "pre-vote" or "check-quorum". This needs the etcd engine. It affects members
+ * that start later, or all members before the first event. */
+void stage_set_safeguard(struct stage *stage, const char *name, bool on);
 /* Switches a rule of Raft on or off for all members at once. */
 void stage_set_rule(struct stage *stage, enum lab_rule rule, bool on);
 
 /* ---- clients: the answer becomes a note ---- */
 
-/* If `value` is NULL, the put writes the next number of a counter. */
-STAGE_ACTION struct error *stage_put(struct stage *stage, size_t member, const char *key, const char *value);
-STAGE_ACTION struct error *stage_get(struct stage *stage, size_t member, const char *key, bool serializable);
+/* Sends a put or a get. A put without a value writes the next number of a counter. */
+STAGE_ACTION struct error *stage_request(struct stage *stage, size_t member, struct lab_request request);
 /* Transfers the leadership. This needs the etcd engine. */
 STAGE_ACTION struct error *stage_transfer(struct stage *stage, size_t to);
 /* Asks the leader to add a learner, which is started at once. */
 STAGE_ACTION struct error *stage_add_learner(struct stage *stage);
 STAGE_ACTION struct error *stage_promote(struct stage *stage, size_t member);
 STAGE_ACTION struct error *stage_remove(struct stage *stage, size_t member);
-/* Asks the leader to make these members the voters, in one joint change. */
-STAGE_ACTION struct error *stage_joint(struct stage *stage, const bool *voters);
+/* Asks the leader to make the members in this bit set the voters, in one joint change. */
+STAGE_ACTION struct error *stage_joint(struct stage *stage, unsigned voters);
 /* Compacts the key space; revision 0 is the current one. This needs the etcd engine. */
 STAGE_ACTION struct error *stage_compact(struct stage *stage, int64_t revision);
 

@@ -43,22 +43,18 @@ void stage_show_answer(struct stage *stage, size_t number, size_t member, const 
     snprintf(note->text, sizeof(note->text), "%s: %s", asked, answer);
 }
 
-struct error *stage_put(struct stage *stage, size_t member, const char *key, const char *value)
-{
-    char number[LAB_TEXT];
-    TRY(stage_check_up(stage, member, SAY_NOBODY_ANSWERS));
-    snprintf(number, sizeof(number), "%u", stage->numbers + 1);
-    if (value == NULL) value = number;
-
-    stage->engine->put(stage, member, key, value);
-    if (strcmp(key, "x") == 0) stage->numbers = (unsigned)strtoul(value, NULL, 10);
-    return NULL;
-}
-
-struct error *stage_get(struct stage *stage, size_t member, const char *key, bool serializable)
+struct error *stage_request(struct stage *stage, size_t member, struct lab_request request)
 {
     TRY(stage_check_up(stage, member, SAY_NOBODY_ANSWERS));
-    stage->engine->get(stage, member, key, serializable);
+
+    struct lab_string number = lab_printf("%u", stage->numbers + 1);
+    if (request.is_put && request.value == NULL) request.value = number.text;
+    if (request.is_put && strcmp(request.key, "x") == 0)
+        stage->numbers = (unsigned)strtoul(request.value, NULL, 10);
+
+    size_t checked = SAFETY_UNCHECKED;
+    if (!request.serializable) checked = safety_call(stage->safety, (int)member, request.key, request.value);
+    stage->engine->request(stage, member, &request, checked);
     return NULL;
 }
 
@@ -97,7 +93,7 @@ struct error *stage_remove(struct stage *stage, size_t member)
     return stage->engine->remove(stage, leader, member);
 }
 
-struct error *stage_joint(struct stage *stage, const bool *voters)
+struct error *stage_joint(struct stage *stage, unsigned voters)
 {
     size_t leader = 0;
     TRY(stage_find_leader(stage, &leader));

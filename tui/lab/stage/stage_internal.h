@@ -14,6 +14,8 @@
 #include "tui/lab/stage/stage.h"
 #include "tui/lab/words/words.h"
 
+#include <sys/queue.h>
+
 enum { STAGE_FLIGHTS_MAX = 512, STAGE_ROWS_MAX = 32 };
 
 /* The set of events at which stepping stops. It is a bitmap, to keep checkpoints small. */
@@ -54,7 +56,7 @@ struct stage {
     struct safety *safety;     /* the checker; NULL for an external run */
     unsigned noted_violations; /* a bit for each property whose violation has a note */
     struct lab_tally tally;
-    struct stage_call *calls;
+    LIST_HEAD(, stage_call) calls;              /* unanswered requests to etcd, newest first */
     struct lab_call shown_calls[LAB_CALLS_MAX]; /* call n is at n % LAB_CALLS_MAX */
     size_t call_count;
     bool may_commit_twice; /* a rule was off or a disk was lost: an index may get another entry */

@@ -25,7 +25,7 @@ static bool searches; /* a search goes on at the next `advance` */
 static bool is_users_search(void *context)
 {
     (void)context;
-    return controller->command != NULL && strcmp(controller->command->name, "find") == 0;
+    return controller->command != NULL && lab_command_is(controller->command, "find");
 }
 
 /* Returns the path of the teacher's lesson with this name, which overrides an installed lesson; otherwise `name`. */
