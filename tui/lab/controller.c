@@ -22,7 +22,7 @@
 
 static const double speeds[] = {0.02, 0.05, 0.1, 0.2, 0.5, 1, 2, 5, 10};
 
-enum { SPEEDS = sizeof(speeds) / sizeof(speeds[0]) };
+enum { SPEEDS = ARRAY_COUNT(speeds) };
 
 struct controller *controller_new(struct session *session, const struct glyphs *glyphs)
 {
@@ -104,9 +104,8 @@ bool controller_has_quit(const struct controller *controller)
 
 /* ---- commands for the screen ---- */
 
-static struct error *run_play(struct controller *controller, const struct lab_words *words)
+static struct error *run_play(struct controller *controller)
 {
-    (void)words;
     controller->plays = !controller->plays;
     return NULL;
 }
@@ -184,13 +183,13 @@ static struct error *run_heartbeats(struct controller *controller, const struct 
     return NULL;
 }
 
-static void open_text(struct controller *controller, enum overlay overlay, enum lab_text title,
-                      struct buf *text)
+/* Opens an empty overlay, and returns the buffer for its text. */
+static struct buf *open_overlay(struct controller *controller, enum overlay overlay, enum lab_text title)
 {
     controller->overlay = overlay;
     controller->overlay_title = title;
-    buf_deinit(&controller->overlay_text);
-    controller->overlay_text = *text;
+    buf_clear(&controller->overlay_text);
+    return &controller->overlay_text;
 }
 
 static struct error *run_variables(struct controller *controller, const struct lab_words *words)
@@ -209,21 +208,18 @@ static struct error *run_scroll(struct controller *controller, const struct lab_
     return NULL;
 }
 
-static struct error *run_summary(struct controller *controller, const struct lab_words *words)
+static struct error *run_summary(struct controller *controller)
 {
     const struct lab_frame *frame = session_frame(controller->session);
-    struct buf text = {0};
-    (void)words;
+    struct buf *text = open_overlay(controller, OVERLAY_SUMMARY, SAY_WEB_SUMMARY);
 
     for (enum lab_step i = 0; i < LAB_STEPS; i++) {
         bool has_fired = (frame->fired >> i & 1) != 0;
-        if (i == 0 || lab_step_heading(i) != lab_step_heading(i - 1))
-            buf_printf(&text, "%s\n", lab_step_heading(i));
-        buf_printf(&text, "%2s%c ", has_fired ? lab_name(frame->fired_by) : "", has_fired ? '>' : '-');
-        paragraph_append(&text, 4, lab_step_text(i));
+        if (i == 0 || lab_steps[i].heading != lab_steps[i - 1].heading)
+            buf_printf(text, "%s\n", lab_text(lab_steps[i].heading));
+        buf_printf(text, "%2s%c ", has_fired ? lab_name(frame->fired_by) : "", has_fired ? '>' : '-');
+        paragraph_append(text, 4, lab_text(lab_steps[i].text));
     }
-
-    open_text(controller, OVERLAY_SUMMARY, SAY_WEB_SUMMARY, &text);
     return NULL;
 }
 
@@ -250,22 +246,19 @@ const char *controller_answer(const struct controller *controller, enum question
     }
 }
 
-static struct error *run_questions(struct controller *controller, const struct lab_words *words)
+static struct error *run_questions(struct controller *controller)
 {
-    struct buf text = {0};
-    (void)words;
+    struct buf *text = open_overlay(controller, OVERLAY_QUESTIONS, SAY_WEB_QUESTIONS);
 
     for (enum question i = 0; i < QUESTIONS; i++) {
         struct buf answer = {0};
         const char *question = controller_answer(controller, i, &answer);
         if (answer.size > 0) {
-            buf_printf(&text, "%s%s\n  ", text.size > 0 ? "\n" : "", question);
-            paragraph_append(&text, 2, buf_string(&answer));
+            buf_printf(text, "%s%s\n  ", text->size > 0 ? "\n" : "", question);
+            paragraph_append(text, 2, buf_string(&answer));
         }
         buf_deinit(&answer);
     }
-
-    open_text(controller, OVERLAY_QUESTIONS, SAY_WEB_QUESTIONS, &text);
     return NULL;
 }
 
@@ -299,10 +292,9 @@ struct error *controller_check_saved(struct controller *controller)
 static struct error *run_lesson(struct controller *controller, const struct lab_words *words)
 {
     if (words->count == 0) {
-        struct buf text = {0};
-        lab_say(&text, SAY_LESSONS_HOW);
-        lesson_list(&text);
-        open_text(controller, OVERLAY_LESSONS, SAY_KEY_LESSON, &text);
+        struct buf *text = open_overlay(controller, OVERLAY_LESSONS, SAY_KEY_LESSON);
+        lab_say(text, SAY_LESSONS_HOW);
+        lesson_list(text);
         return NULL;
     }
     char name[PATH_MAX];
@@ -315,25 +307,6 @@ static struct error *run_go(struct controller *controller, const struct lab_word
     return controller->lesson == NULL ? run_lesson(controller, words) : controller_go_on(controller);
 }
 
-static struct error *run_show(struct controller *controller, const struct lab_words *words)
-{
-    (void)words;
-    return controller_show_task(controller);
-}
-
-static struct error *run_hint(struct controller *controller, const struct lab_words *words)
-{
-    (void)words;
-    controller_hint(controller);
-    return NULL;
-}
-
-static struct error *run_again(struct controller *controller, const struct lab_words *words)
-{
-    (void)words;
-    return controller_reset_page(controller);
-}
-
 static struct error *run_page(struct controller *controller, const struct lab_words *words)
 {
     uint64_t page;
@@ -341,20 +314,19 @@ static struct error *run_page(struct controller *controller, const struct lab_wo
     return controller_turn_to(controller, page);
 }
 
-static struct error *run_rules(struct controller *controller, const struct lab_words *words)
+static struct error *run_rules(struct controller *controller)
 {
     const struct lab_frame *frame = session_frame(controller->session);
-    struct buf text = {0};
-    (void)words;
-    lab_say(&text, SAY_RULES_HOW);
+    struct buf *text = open_overlay(controller, OVERLAY_RULES, SAY_KEY_RULES);
+    lab_say(text, SAY_RULES_HOW);
     for (enum lab_rule i = 0; i < LAB_RULES; i++)
-        buf_printf(&text, "  %u  %s  %-15s %s\n", i + 1,
+        buf_printf(text, "  %u  %s  %-15s %s\n", i + 1,
                    lab_text((frame->rules_off >> i & 1) != 0 ? SAY_OFF : SAY_ON), lab_rule_name(i),
                    lab_rule_text(i));
-    lab_say(&text, SAY_PROPERTIES_ARE);
+    lab_say(text, SAY_PROPERTIES_ARE);
     for (enum lab_property i = 0; i < LAB_PROPERTIES; i++)
-        lab_say(&text, SAY_PROPERTY_IS, lab_property_title(i), lab_property_text(i));
-    open_text(controller, OVERLAY_RULES, SAY_KEY_RULES, &text);
+        lab_say(text, SAY_PROPERTY_IS, lab_text(lab_properties[i].title),
+                lab_text(lab_properties[i].definition));
     return NULL;
 }
 
@@ -422,49 +394,60 @@ static struct error *run_save(struct controller *controller, const struct lab_wo
     return NULL;
 }
 
-static struct error *run_help(struct controller *controller, const struct lab_words *words)
+static struct error *run_help(struct controller *controller)
 {
-    struct buf text = {0};
-    (void)words;
-    lab_command_help(controller->glyphs->ascii, &text);
-    open_text(controller, OVERLAY_HELP, SAY_HELP_TITLE, &text);
+    struct buf *text = open_overlay(controller, OVERLAY_HELP, SAY_HELP_TITLE);
+    lab_command_help(controller->glyphs->ascii, text);
     return NULL;
 }
 
-static struct error *run_quit(struct controller *controller, const struct lab_words *words)
+static struct error *run_quit(struct controller *controller)
 {
-    (void)words;
     TRY(controller_check_saved(controller));
     controller->has_quit = true;
     return NULL;
 }
 
-static const struct screen_command {
+/* The commands of kind LAB_SCREEN that take arguments. */
+static const struct {
     const char *name;
     struct error *(*run)(struct controller *controller, const struct lab_words *words);
-} screen_commands[] = {
-    {"play", run_play},           {"speed", run_speed},
-    {"select", run_select},       {"pick", run_pick},
-    {"lesson", run_lesson},       {"go", run_go},
-    {"show", run_show},           {"save", run_save},
-    {"picture", run_picture},     {"heartbeats", run_heartbeats},
-    {"hint", run_hint},           {"again", run_again},
-    {"rules", run_rules},         {"help", run_help},
-    {"quit", run_quit},           {"page", run_page},
+} with_arguments[] = {
+    {"speed", run_speed},         {"select", run_select},   {"pick", run_pick},
+    {"lesson", run_lesson},       {"go", run_go},           {"page", run_page},
+    {"save", run_save},           {"picture", run_picture}, {"heartbeats", run_heartbeats},
     {"variables", run_variables}, {"scroll", run_scroll},
-    {"summary", run_summary},     {"questions", run_questions},
+};
+
+/* The other commands of kind LAB_SCREEN. */
+static const struct {
+    const char *name;
+    struct error *(*run)(struct controller *controller);
+} without_arguments[] = {
+    {"play", run_play},
+    {"summary", run_summary},
+    {"questions", run_questions},
+    {"rules", run_rules},
+    {"help", run_help},
+    {"quit", run_quit},
+    {"show", controller_show_task},
+    {"hint", controller_hint},
+    {"again", controller_reset_page},
 };
 
 /* ---- running a command line ---- */
 
-static struct error *do_on_screen(struct controller *controller, const struct lab_command *command,
-                                  const char *line)
+static struct error *do_on_screen(struct controller *controller, const char *line)
 {
     struct lab_words words;
     lab_words_split(line, &words);
+    for (size_t i = 0; i < ARRAY_COUNT(with_arguments); i++)
+        if (strcmp(with_arguments[i].name, words.command) == 0)
+            return with_arguments[i].run(controller, &words);
+
     size_t i = 0;
-    while (strcmp(screen_commands[i].name, command->name) != 0) i++;
-    return screen_commands[i].run(controller, &words);
+    while (strcmp(without_arguments[i].name, words.command) != 0) i++;
+    return without_arguments[i].run(controller);
 }
 
 /* Draws the notice that a search is running. It stays on the screen until the search has ended. */
@@ -574,6 +557,29 @@ static struct error *check_line(struct controller *controller, const struct lab_
     return command->kind == LAB_SETUP ? controller_check_saved(controller) : NULL;
 }
 
+/* Records a successful command that does more than move in time, and tells the user its result. */
+static void finish_action(struct controller *controller, const char *line, uint32_t deviation_checksum)
+{
+    const struct lab_command *command = controller->command;
+    const struct history *history = session_history(controller->session);
+    const struct lab_frame *frame = session_frame(controller->session);
+    controller_note_action(controller);
+    if (command->kind == LAB_SETUP) controller->has_unsaved_solution = controller->has_unsaved_run = false;
+    if (command->kind == LAB_CHANGE && !lab_command_is(command, "rule") && !frame->is_live)
+        controller->has_unsaved_run = true;
+
+    bool is_unfinished = lab_command_is(command, "find") && history->search.was_stopped;
+    if (!lab_command_is(command, "branch") && !is_unfinished) {
+        size_t number = command->kind == LAB_CHANGE ? history->journal.count : 0;
+        controller_remember_action(controller, line, number, deviation_checksum, frame);
+        controller->has_unsaved_work |= !controller->solved.is_set;
+    }
+
+    if (lab_command_is(command, "figure,logs")) controller->shows_variables = true;
+    if (lab_command_is(command, "find")) tell_search(controller);
+    if (lab_command_is(command, "timeout")) tell_of_timeout(controller);
+}
+
 static struct error *do_line(struct controller *controller, char *line)
 {
     const struct lab_command *command = NULL;
@@ -596,40 +602,27 @@ static struct error *do_line(struct controller *controller, char *line)
     if (command->kind != LAB_SCREEN) grammar_strip_comment(line);
     TRY(check_line(controller, command, line));
     if (!lab_command_is(command, "save")) controller->refused_path[0] = 0;
-    if (command->kind == LAB_SCREEN) return do_on_screen(controller, command, line);
+    if (command->kind == LAB_SCREEN) return do_on_screen(controller, line);
+
     uint32_t deviation_checksum = controller_deviation_checksum(controller);
     enum controller_lesson state = controller_lesson(controller);
     uint64_t before = session_frame(controller->session)->event;
     struct error *error = run_on_cluster(controller, line, session_do_keeping_rules);
     if (error == NULL && lab_command_is(command, "behaviour") && controller_has_editions(controller))
         return controller_change_edition(controller);
-    if (error == NULL && lab_command_is(command, "figure,logs")) controller->shows_variables = true;
 
     controller->follows_solutions = false;
-    if (error == NULL && command->kind != LAB_TIME) controller_note_action(controller);
     /* If the action has started a new branch, the task stays solved there, because the past is shared. */
     if (command->kind == LAB_CHANGE) controller->solved.branch = session_history(controller->session)->branch;
-    if (error == NULL && command->kind == LAB_SETUP)
-        controller->has_unsaved_solution = controller->has_unsaved_run = false;
-    if (error == NULL && command->kind == LAB_CHANGE && !lab_command_is(command, "rule") &&
-        !session_frame(controller->session)->is_live)
-        controller->has_unsaved_run = true;
-    bool is_unfinished =
-        lab_command_is(command, "find") && session_history(controller->session)->search.was_stopped;
-    if (error == NULL && command->kind != LAB_TIME && !lab_command_is(command, "branch") && !is_unfinished) {
-        size_t number = command->kind == LAB_CHANGE ? session_journal(controller->session)->count : 0;
-        controller_remember_action(controller, line, number, deviation_checksum,
-                                   session_frame(controller->session));
-        controller->has_unsaved_work |= !controller->solved.is_set;
-    }
-    if (error == NULL && lab_command_is(command, "find")) tell_search(controller);
-    if (error == NULL && lab_command_is(command, "timeout")) tell_of_timeout(controller);
+    if (error == NULL && command->kind != LAB_TIME) finish_action(controller, line, deviation_checksum);
+    if (error == NULL) tell_standstill(controller, line, before);
+
     /* `run` and `until` stop at the goal, as playing does: the next page may rely on that moment. */
     bool runs = lab_command_is(command, "run,until");
-    if (error == NULL) tell_standstill(controller, line, before);
     if (runs) controller_return_to_goal(controller, before);
     /* Update the lesson even after an error: the task may have been solved during a wait that timed out. */
     controller_update_lesson(controller, true);
+
     /* If time has jumped past the task's goal, return to the first moment at which it held. */
     bool is_homework = controller->lesson != NULL && controller->lesson->is_homework;
     if (command->kind == LAB_TIME && !runs) controller_return_to_goal(controller, before);

@@ -87,9 +87,7 @@ void controller_choose(struct controller *controller, size_t choice);
 bool controller_shows_verdict(const struct controller *controller);
 /* Returns the number of the current page, from 1. */
 size_t controller_page(const struct controller *controller);
-/* Whether the last canvas had no room for all of the page's text. */
-bool controller_is_text_cut(const struct controller *controller);
-/* Returns a part of the picture (parts.h) that the last screen mentioned but did not draw; LAB_PARTS: none. */
-enum lab_part controller_missing_part(const struct controller *controller);
+/* Returns what the last controller_draw has drawn, and what it had no room for. */
+const struct lab_places *controller_places(const struct controller *controller);
 
 #endif

@@ -1,4 +1,5 @@
 /* Draws the screen: the cluster with the text of the page, and the bottom line. */
+#include "base/array.h"
 #include "base/crc32c.h"
 #include "base/memory.h"
 #include "tui/app/view.h"
@@ -40,8 +41,7 @@ void controller_phrase(const struct controller *controller, const struct lab_phr
         {"candidate", candidate == LAB_NOBODY ? lab_text(SAY_CANDIDATE) : lab_name(candidate)}};
     for (enum lab_part i = 0; i < LAB_PARTS; i++) values[2 + i] = lab_part_value(i);
 
-    if (lesson_say(phrase) != NULL)
-        lab_fill(out, lesson_say(phrase), values, sizeof(values) / sizeof(values[0]));
+    if (lesson_say(phrase) != NULL) lab_fill(out, lesson_say(phrase), values, ARRAY_COUNT(values));
 }
 
 static void say_phrase(const struct panel *panel, const struct lab_phrase *phrase, struct buf *out)
@@ -323,15 +323,12 @@ enum lab_text controller_enter_label(const struct controller *controller)
 
 static void draw_buttons(struct controller *controller, struct canvas *canvas, int y)
 {
-    static const char *const last[] = {"help", "quit"};
+    const struct lab_command *last[] = {lab_command_of_line("help"), lab_command_of_line("quit")};
     const struct lab_command *command = NULL;
     int x = 1, end = canvas->width;
     controller->button_count = 0;
-    for (size_t i = 0; i < 2; i++) {
-        command = lab_command_of_line(last[i]);
-        const char *label = lab_text(command->label);
-        end -= canvas_text_width(canvas, bytes_from_string(label)) + 4;
-    }
+    for (size_t i = 0; i < ARRAY_COUNT(last); i++)
+        end -= canvas_text_width(canvas, bytes_from_string(lab_text(last[i]->label))) + 4;
 
     if (controller_page_open(controller) != NULL) {
         bool waits = controller_lesson(controller) == CONTROLLER_WAITS_FOR_TASK;
@@ -348,17 +345,14 @@ static void draw_buttons(struct controller *controller, struct canvas *canvas, i
         command = lab_command_at(i);
         const char *label = lab_text(command->label);
         if (session_frame(controller->session)->is_live && !live_knows(command->name)) continue;
-        if (*label == 0 || strcmp(command->name, last[0]) == 0 || strcmp(command->name, last[1]) == 0)
-            continue;
+        if (*label == 0 || command == last[0] || command == last[1]) continue;
         int width = canvas_text_width(canvas, bytes_from_string(label)) +
                     canvas_text_width(canvas, bytes_of(command->shown, strcspn(command->shown, " "))) + 2;
         if (x + width + 2 <= end) x = draw_button(controller, canvas, x, y, command, label);
     }
 
-    for (size_t i = 0; i < 2; i++) {
-        command = lab_command_of_line(last[i]);
-        end = draw_button(controller, canvas, end, y, command, lab_text(command->label));
-    }
+    for (size_t i = 0; i < ARRAY_COUNT(last); i++)
+        end = draw_button(controller, canvas, end, y, last[i], lab_text(last[i]->label));
 }
 
 /* Draws the status message. A long error takes several rows instead of being cut, because its end says what to do. */
@@ -368,8 +362,7 @@ static void draw_status(const struct controller *controller, struct canvas *canv
     if (rows > STATUS_ROWS_MAX) rows = STATUS_ROWS_MAX;
     enum style style = controller->status_is_error ? STYLE_BAD : STYLE_GOOD;
     if (rows <= 1 || rows >= canvas->height) {
-        canvas_put(canvas, 1, canvas->height - 1, canvas->width - 2, style,
-                   bytes_from_string(controller->status));
+        canvas_left(canvas, 1, canvas->height - 1, canvas->width - 2, style, controller->status);
         return;
     }
     for (int y = canvas->height - rows; y < canvas->height; y++)
@@ -382,15 +375,13 @@ static void draw_bottom(struct controller *controller, struct canvas *canvas)
     int y = canvas->height - 1;
     canvas_fill(canvas, 0, y, canvas->width, STYLE_NORMAL, " ");
     if (controller->is_searching)
-        canvas_put(canvas, 1, y, canvas->width - 2, STYLE_WARNING,
-                   bytes_from_string(lab_text(SAY_SEARCHING)));
+        canvas_left(canvas, 1, y, canvas->width - 2, STYLE_WARNING, lab_text(SAY_SEARCHING));
     else if (controller->has_prompt)
         prompt_draw(&controller->prompt, canvas, y);
     else if (controller->status[0] != 0)
         draw_status(controller, canvas);
     else if (controller->places.is_text_cut && (canvas->width < 80 || canvas->height < 24))
-        canvas_put(canvas, 1, y, canvas->width - 2, STYLE_WARNING,
-                   bytes_from_string(lab_text(SAY_TOO_SMALL)));
+        canvas_left(canvas, 1, y, canvas->width - 2, STYLE_WARNING, lab_text(SAY_TOO_SMALL));
     else
         draw_buttons(controller, canvas, y);
 }

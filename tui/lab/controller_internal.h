@@ -194,6 +194,7 @@ struct error *controller_turn_to(struct controller *controller, uint64_t page)
 struct error *controller_change_edition(struct controller *controller) __attribute__((warn_unused_result));
 /* Carries out the page's own solution. */
 struct error *controller_show_task(struct controller *controller) __attribute__((warn_unused_result));
-void controller_hint(struct controller *controller);
+/* Shows the next hint. It never fails. */
+struct error *controller_hint(struct controller *controller);
 
 #endif

@@ -1,5 +1,6 @@
 /* Runs a lesson (lesson.h): turns its pages, plays their scenes, and checks their tasks. If the student's actions make
  * a page untrue, the lesson is "off track" until the page is reset. */
+#include "base/array.h"
 #include "base/memory.h"
 #include "tui/lab/controller_internal.h"
 #include "tui/lab/frame/condition.h"
@@ -32,15 +33,9 @@ size_t controller_page(const struct controller *controller)
     return controller->page + 1;
 }
 
-bool controller_is_text_cut(const struct controller *controller)
+const struct lab_places *controller_places(const struct controller *controller)
 {
-    return controller->places.is_text_cut;
-}
-
-enum lab_part controller_missing_part(const struct controller *controller)
-{
-    unsigned missing = controller->places.pointed & ~controller->places.parts;
-    return missing == 0 ? LAB_PARTS : (enum lab_part)__builtin_ctz(missing);
+    return &controller->places;
 }
 
 /* ---- checking a page's preconditions ---- */
@@ -419,6 +414,13 @@ void controller_update_lesson(struct controller *controller, bool may_derail)
         end_task(controller);
 }
 
+/* Whether the page's task is open, and neither a scene nor a dead end holds it up. */
+static bool is_task_open(const struct controller *controller)
+{
+    return controller_page_open(controller) != NULL && controller->state == PAGE_TASK &&
+           controller->dead_end.reason == SAY_NOTHING && controller->play_until == NULL;
+}
+
 /* Whether an action of the journal was replayed between the event `from` and the current event. */
 static bool has_repeated_action(const struct controller *controller, uint64_t from)
 {
@@ -432,10 +434,7 @@ static bool has_repeated_action(const struct controller *controller, uint64_t fr
 void controller_return_to_hidden_goal(struct controller *controller, uint64_t from)
 {
     uint64_t event;
-    if (controller_page_open(controller) == NULL || !controller->lesson->is_homework ||
-        controller->state != PAGE_TASK || controller->dead_end.reason != SAY_NOTHING ||
-        controller->play_until != NULL)
-        return;
+    if (!is_task_open(controller) || !controller->lesson->is_homework) return;
     if (!has_repeated_action(controller, from) ||
         !grade_passes(controller->lesson, controller->session, &event))
         return;
@@ -446,11 +445,10 @@ void controller_return_to_goal(struct controller *controller, uint64_t from)
 {
     const struct lesson_page *page = controller_page_open(controller);
     const struct journal_action *start = beginning(controller);
-    if (page == NULL || controller->state != PAGE_TASK || controller->dead_end.reason != SAY_NOTHING) return;
-    if (controller->lesson->is_homework && start == NULL) return;
+    if (!is_task_open(controller) || (controller->lesson->is_homework && start == NULL)) return;
+
     uint64_t earliest = controller->lesson->is_homework ? start->event : controller->opened;
     if (from < earliest) from = earliest;
-    if (controller->play_until != NULL) return;
     uint64_t now = session_frame(controller->session)->event;
     controller_return_to_hidden_goal(controller, from);
     if (controller->state == PAGE_TASK && go_back_to_goal(controller, page, from))
@@ -528,14 +526,6 @@ static struct error *run_all(struct controller *controller, const struct lesson_
     return NULL;
 }
 
-static struct error *run_with(struct controller *controller, const char *command, const char *argument)
-{
-    char *line = mem_printf("%s %s", command, argument);
-    struct error *error = controller_run(controller, line);
-    free(line);
-    return error;
-}
-
 /* Opens a page by replaying the student's run up to it. If there is no such run, opens the page `unsolved` instead. */
 static struct error *replay_student_run(struct controller *controller, size_t number, size_t unsolved)
 {
@@ -571,7 +561,7 @@ static struct error *replay_solutions(struct controller *controller, size_t numb
         const struct lesson_page *page = &lesson->pages[i];
         if (page->check != NULL && page->show.count == 0) return replay_student_run(controller, number, i);
         TRY(run_all(controller, &page->start));
-        if (page->play != NULL) TRY(run_with(controller, "until", page->play));
+        if (page->play != NULL) TRY(controller_run(controller, lab_printf("until %s", page->play).text));
         uint64_t opened = session_frame(controller->session)->event;
         if (page->check != NULL) TRY(run_all(controller, &page->show));
         end_solution(controller, page, opened);
@@ -599,7 +589,7 @@ static void return_to_anchor(struct controller *controller)
 
 static void skip_scene(struct controller *controller)
 {
-    error_free(run_with(controller, "until", controller->play_until));
+    error_free(controller_run(controller, lab_printf("until %s", controller->play_until).text));
     controller_update_lesson(controller, true);
 }
 
@@ -676,7 +666,7 @@ static struct error *begin_lesson(struct controller *controller, struct lesson *
 {
     take_lesson(controller, lesson);
     if (session_history(controller->session)->task[0] != 0 || lesson->is_homework)
-        TRY(run_with(controller, "task", lesson->is_homework ? lesson->name : ""));
+        TRY(controller_run(controller, lab_printf("task %s", lesson->is_homework ? lesson->name : "").text));
     if (!lesson_sets_up(lesson) && needs_etcd(controller, lesson))
         TRY(controller_run(controller, "behaviour etcd"));
     return replay_solutions(controller, 0, lesson_sets_up(lesson));
@@ -831,7 +821,7 @@ static bool is_of_installed(const struct lesson *lesson, const struct bookmark *
 {
     /* Checksums of lessons in earlier releases that had the same pages, with other preconditions. */
     static const uint32_t earlier[] = {0xd5c23821, 0xbf197821, 0xbf76d718, 0x13597b3f, 0xbb36971d};
-    for (size_t i = 0; i < sizeof(earlier) / sizeof(earlier[0]); i++)
+    for (size_t i = 0; i < ARRAY_COUNT(earlier); i++)
         if (bookmark->checksum == earlier[i]) return true;
     return bookmark->checksum == lesson->checksum;
 }
@@ -989,7 +979,7 @@ struct error *controller_show_task(struct controller *controller)
     return NULL;
 }
 
-void controller_hint(struct controller *controller)
+struct error *controller_hint(struct controller *controller)
 {
     const struct lesson_page *page = controller_page_open(controller);
     if (controller_lesson(controller) != CONTROLLER_WAITS_FOR_TASK)
@@ -998,4 +988,5 @@ void controller_hint(struct controller *controller)
         controller_tell(controller, page->show.count > 0 ? SAY_NO_MORE_HINTS : SAY_NO_MORE_HINTS_EXAM);
     else
         controller->hints++;
+    return NULL;
 }

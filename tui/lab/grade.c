@@ -1,6 +1,7 @@
 #include "tui/lab/grade.h"
 
 #include "base/array.h"
+#include "base/cstring.h"
 #include "base/memory.h"
 #include "tui/app/plain_text.h"
 #include "tui/lab/frame/condition.h"
@@ -25,10 +26,9 @@ struct run {
 static bool is_lesson(const char *text)
 {
     struct lesson *lesson = NULL;
-    struct error *error = lesson_parse(text, &lesson);
-    if (error == NULL) lesson_free(lesson);
-    error_free(error);
-    return error == NULL;
+    bool parses = call_succeeds(lesson_parse(text, &lesson));
+    lesson_free(lesson);
+    return parses;
 }
 
 /* Reads a student's file, and fails unless it looks like a saved run: it begins like the output of history_write,
@@ -39,8 +39,7 @@ static struct error *read_text(const char *path, struct buf *text)
     if (error != NULL && !error_is(error, ERROR_INVALID)) return error;
     const char *lines = buf_string(text);
     bool is_run = error == NULL &&
-                  (bytes_starts_with(buf_bytes(text), BYTES_LITERAL("members ")) ||
-                   bytes_starts_with(buf_bytes(text), BYTES_LITERAL("task ")) ||
+                  (string_starts_with(lines, "members ") || string_starts_with(lines, "task ") ||
                    history_start_in(lines) != NULL || (lines[0] != '<' && strstr(lines, "\ntask ") != NULL));
     bool is_text = call_succeeds(error);
     if (is_run) return NULL;
@@ -92,18 +91,11 @@ static void write_effort(const struct lab_frame *frame, struct grade_row *row)
     buf_printf(&row->cells[GRADE_SECONDS], "%.1f", (double)(frame->now - frame->tally.since) / 1e9);
 }
 
-static bool has_passed_now(const struct session *session, const struct lesson *lesson)
-{
-    struct error *error = judge(lesson, session_frame(session));
-    error_free(error);
-    return error == NULL;
-}
-
 /* Runs to the event `end`, but stops early if the homework is passed on the way. */
 static struct error *go_on(struct session *session, const struct lesson *lesson, uint64_t end)
 {
     TRY(session_go_until(session, end, lesson->pages[lesson->page_count - 1].check));
-    return has_passed_now(session, lesson) ? NULL : session_do(session, LAB_GO_TO(end));
+    return call_succeeds(judge(lesson, session_frame(session))) ? NULL : session_do(session, LAB_GO_TO(end));
 }
 
 /* Replays the run, and fails unless it solves the homework. Stops at the first success, because a student may have
@@ -114,7 +106,7 @@ static struct error *replay(struct session *session, const struct lesson *lesson
     for (size_t i = session_journal(session)->count;
          i < run->journal.count && run->journal.actions[i].event <= run->end; i++) {
         TRY(go_on(session, lesson, run->journal.actions[i].event));
-        if (has_passed_now(session, lesson)) return NULL;
+        if (call_succeeds(judge(lesson, frame))) return NULL;
         TRY(session_do(session, run->journal.actions[i].line));
         TRY(missing(SAY_GRADE_LIMIT, lesson_broken_limit(lesson, frame), frame));
         if (lesson_forbidden_rule(lesson, frame) < LAB_RULES)
@@ -133,9 +125,8 @@ bool grade_passes(const struct lesson *homework, const struct session *session, 
     struct error *error = session_new_replay(&again);
     if (error == NULL) error = lesson_begin_run(homework, again, homework->name, &run->journal, run->end);
     if (error == NULL) error = replay(again, homework, run);
-    bool passes = error == NULL;
+    bool passes = call_succeeds(error);
     if (passes) *event = session_frame(again)->event;
-    error_free(error);
     session_free(again);
     free(run);
     return passes;
@@ -273,7 +264,7 @@ void grade_file(const char *path, const char *name, const struct grade_lessons *
         struct buf run = {0};
         /* Pad the run with empty lines, so that errors have the line numbers of the whole file. */
         for (size_t i = 0; i < lines; i++) buf_append_byte(&run, '\n');
-        for (size_t i = 0; i < part.size; i++) lines += part.data[i] == '\n';
+        lines += bytes_count(part, '\n');
         buf_append_bytes(&run, part);
         grade_run(buf_string(&run), own, grade_add_row(table, name));
         replace_earlier_try(table, first);

@@ -2,6 +2,7 @@
 
 #include "tui/lab/installed.h"
 
+#include "base/array.h"
 #include "base/embed.h"
 #include "tui/app/plain_text.h"
 
@@ -30,7 +31,7 @@ static bool find(const char *name, char path[PATH_MAX])
     program[size > 0 ? size : 0] = 0;
     char *slash = strrchr(program, '/');
     if (slash != NULL) *slash = 0;
-    for (size_t i = 0; i < sizeof(places) / sizeof(places[0]); i++)
+    for (size_t i = 0; i < ARRAY_COUNT(places); i++)
         if ((size_t)snprintf(path, PATH_MAX, "%s/%s/%s", program, places[i], name) < PATH_MAX &&
             access(path, R_OK) == 0)
             return true;

@@ -319,11 +319,8 @@ static struct error *begin_page(struct lesson *lesson, unsigned line, const char
 /* Adds a line to the lesson's checksum. Skips solutions and texts, so that a handout or translation still matches. */
 static void add_to_checksum(struct lesson *lesson, const struct line_key *key, const char *value)
 {
-    static const char *const names[] = {"do", "play", "must", "right", "check", "limit", "lost"};
-    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
-        if (strcmp(key->name, names[i]) == 0)
-            lesson->checksum =
-                crc32c(crc32c(lesson->checksum, names[i], strlen(names[i])), value, strlen(value));
+    if (!comma_list_has("do,play,must,right,check,limit,lost", key->name)) return;
+    lesson->checksum = crc32c(crc32c(lesson->checksum, key->name, strlen(key->name)), value, strlen(value));
 }
 
 static struct error *take_line(struct lesson *lesson, unsigned line, char *name, char *value)
@@ -348,7 +345,7 @@ static struct error *take_line(struct lesson *lesson, unsigned line, char *name,
     note_warning(lesson, line, find_warning(lesson, key, owner + key->offset, language, value));
     TRY(take_value(key->kind, owner + key->offset, language, value));
     add_to_checksum(lesson, key, value);
-    ARRAY_ADD(lesson->sources, lesson->source_count, (struct lesson_source){value, line});
+    ARRAY_ADD_IN(lesson->arena, lesson->sources, lesson->source_count, (struct lesson_source){value, line});
     return lesson->format <= LESSON_FORMAT ? NULL : lab_error(ERROR_INVALID, SAY_NEWER_FORMAT, value);
 }
 
@@ -444,11 +441,10 @@ static const char *indented_key(struct lesson *lesson, struct bytes line)
     take_edition(lesson, &line);
     char *name = split_key(lesson->arena, line, &value);
     if (name == NULL) return NULL;
-    struct error *error = split_language(name, &language);
-    bool is_key = error == NULL && islower((unsigned char)*name) &&
-                  (find_key(page_keys, name) != NULL || find_key(lesson_keys, name) != NULL ||
-                   strcmp(name, "page") == 0);
-    error_free(error);
+    if (!call_succeeds(split_language(name, &language)) || !islower((unsigned char)*name)) return NULL;
+
+    bool is_key =
+        find_key(page_keys, name) != NULL || find_key(lesson_keys, name) != NULL || strcmp(name, "page") == 0;
     return is_key ? name : NULL;
 }
 
@@ -491,8 +487,7 @@ static bool ends_sentence(struct bytes text)
 static void continue_value(struct buf *value, const struct line_key *key, const struct reader *reader,
                            bool *is_list)
 {
-    struct bytes before = buf_bytes(value);
-    while (before.size > 0 && before.data[before.size - 1] == ' ') before.size--;
+    struct bytes before = bytes_trim_end(buf_bytes(value), " ");
     bool is_paragraph = reader->follows_empty_line || before.size == 0;
     bool is_item = looks_like_item(reader->text) && (*is_list || is_paragraph || ends_sentence(before));
     if (is_item || is_paragraph) *is_list = is_item;
@@ -537,10 +532,8 @@ static struct error *read_line(struct lesson *lesson, struct reader *reader)
         continue_value(&value, own_key, reader, &is_list);
     }
 
-    struct error *error =
-        !counts ? NULL : take_line(lesson, first.line, name, arena_string(lesson->arena, buf_bytes(&value)));
-    buf_deinit(&value);
-    return error;
+    char *text = arena_take_text(lesson->arena, &value);
+    return counts ? take_line(lesson, first.line, name, text) : NULL;
 }
 
 /* Whether a block of translations is incomplete, so that they cannot be matched to their originals. */
@@ -725,7 +718,6 @@ void lesson_free(struct lesson *lesson)
 {
     if (lesson == NULL) return;
     error_free(lesson->warning);
-    free(lesson->sources);
     buf_deinit(&lesson->handout);
     arena_free(lesson->arena);
     free(lesson);

@@ -1,5 +1,6 @@
 #include "tui/lab/lesson_check.h"
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "tui/lab/controller.h"
 #include "tui/lab/session/grammar.h"
@@ -34,11 +35,13 @@ static struct error *look(struct trial *trial, struct buf *out)
         buf_append_byte(out, '\n');
     }
 
-    enum lab_part missing = controller_missing_part(trial->controller);
-    if (missing != LAB_PARTS && controller_lesson(trial->controller) != CONTROLLER_PLAYS_SCENE)
-        return lab_error(ERROR_INVALID, SAY_PART_NOT_DRAWN, lab_part_value(missing).name);
+    const struct lab_places *places = controller_places(trial->controller);
+    unsigned missing = places->pointed & ~places->parts;
+    if (missing != 0 && controller_lesson(trial->controller) != CONTROLLER_PLAYS_SCENE)
+        return lab_error(ERROR_INVALID, SAY_PART_NOT_DRAWN,
+                         lab_part_value((enum lab_part)__builtin_ctz(missing)).name);
 
-    if (!controller_is_text_cut(trial->controller)) return NULL;
+    if (!places->is_text_cut) return NULL;
     const char *drawn = lab_text(SAY_LANGUAGE_TAG);
     lab_set_language(trial->user_language);
     return lab_error(ERROR_INVALID, SAY_NO_ROOM, drawn);
@@ -56,7 +59,7 @@ static struct error *check_members(struct trial *trial, const struct lesson_page
 {
     const struct lesson_lines own = {{page->play, page->check, page->lost}, 3};
     const struct lesson_lines *all[] = {&own, &page->must, &page->then, &page->limits};
-    for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++)
+    for (size_t i = 0; i < ARRAY_COUNT(all); i++)
         for (size_t k = 0; k < all[i]->count; k++) {
             const char *line = all[i]->lines[k];
             if (line != NULL)

@@ -107,17 +107,16 @@ static void say_assumption(const struct lab_frame *frame, struct buf *out)
     buf_append_byte(out, '\n');
 }
 
-static const char *names_of(unsigned members, struct buf *names)
+static struct lab_string names_of(unsigned members)
 {
-    buf_clear(names);
+    struct buf list = {0};
     for (int i = 0; i < LAB_MEMBERS_MAX; i++)
-        if (lab_has(members, i)) buf_printf(names, "%s%s", names->size > 0 ? " " : "", lab_name(i));
-    return buf_string(names);
+        if (lab_has(members, i)) buf_printf(&list, "%s%s", list.size > 0 ? " " : "", lab_name(i));
+    return lab_string_take(&list);
 }
 
 void lab_say_winners(const struct lab_frame *frame, struct buf *out)
 {
-    struct buf names = {0};
     say_assumption(frame, out);
     for (int i = 0; i < (int)frame->members; i++) {
         struct lab_electability chance = lab_electability_of(frame, (size_t)i);
@@ -129,10 +128,9 @@ void lab_say_winners(const struct lab_frame *frame, struct buf *out)
                                                        : SAY_CAN_WIN;
         unsigned named = chance.can_win_now ? chance.reachable : chance.voters;
         lab_say(out, text, lab_name(i),
-                names_of(chance.can_win ? named : voters_of(frame, i) & ~chance.voters, &names));
+                names_of(chance.can_win ? named : voters_of(frame, i) & ~chance.voters).text);
         buf_append_byte(out, '\n');
     }
-    buf_deinit(&names);
 }
 
 /* ---- safe entries ----
@@ -383,13 +381,12 @@ static unsigned holders_of_safe(const struct lab_frame *frame, const struct lab_
 void lab_say_safe(const struct lab_frame *frame, struct buf *out)
 {
     struct lab_safe safe = lab_safe_entries(frame);
-    struct buf names = {0};
     say_assumption(frame, out);
     lab_say(out,
             safe.last == 0   ? SAY_NONE_IS_SAFE
             : safe.last == 1 ? SAY_FIRST_IS_SAFE
                              : SAY_ARE_SAFE,
-            LAB_NUMBER(safe.last), names_of(holders_of_safe(frame, &safe), &names));
+            LAB_NUMBER(safe.last), names_of(holders_of_safe(frame, &safe)).text);
     if (safe.is_uncertain) lab_say(out, SAY_MORE_MAY_BE_SAFE);
     buf_append_byte(out, '\n');
 
@@ -405,8 +402,7 @@ void lab_say_safe(const struct lab_frame *frame, struct buf *out)
         bool wins_now =
             lab_electability_of(frame, (size_t)safe.rival[i]).can_win && !lab_has(holders, safe.rival[i]);
         lab_say(out, wins_now ? SAY_IS_UNSAFE : SAY_IS_UNSAFE_LATER, LAB_NUMBER(index),
-                LAB_NUMBER(log_term(frame, i, index)), names_of(holders, &names), lab_name(safe.rival[i]));
+                LAB_NUMBER(log_term(frame, i, index)), names_of(holders).text, lab_name(safe.rival[i]));
         buf_append_byte(out, '\n');
     }
-    buf_deinit(&names);
 }

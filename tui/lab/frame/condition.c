@@ -1,5 +1,6 @@
 #include "tui/lab/frame/condition.h"
 
+#include "base/array.h"
 #include "base/duration.h"
 #include "base/text.h"
 #include "tui/lab/frame/analysis.h"
@@ -222,10 +223,8 @@ static bool is_up(const struct query *query)
 
 static bool is_down(const struct query *query)
 {
-    if (query->member != LAB_NOBODY) return query->frame->member[query->member].life == LAB_DOWN;
-    for (size_t i = 0; i < query->frame->members; i++)
-        if (query->frame->member[i].life == LAB_DOWN) return true;
-    return false;
+    int member = query->member != LAB_NOBODY ? query->member : first_member(query->frame, LAB_DOWN);
+    return member != LAB_NOBODY && query->frame->member[member].life == LAB_DOWN;
 }
 
 static bool is_frozen(const struct query *query)
@@ -361,7 +360,7 @@ static bool is_broken(const struct query *query)
 {
     for (enum lab_property i = 0; i < LAB_PROPERTIES; i++)
         if (query->frame->violations[i].is_broken &&
-            (*query->text == 0 || strcmp(query->text, lab_property_name(i)) == 0))
+            (*query->text == 0 || strcmp(query->text, lab_properties[i].name) == 0))
             return true;
     return false;
 }
@@ -397,14 +396,21 @@ static bool has_uncommitted(const struct query *query)
     return false;
 }
 
+/* Returns the member's term, or the highest term if the condition names no member. */
+static uint64_t term_of(const struct query *query)
+{
+    uint64_t term = 0;
+    for (size_t i = 0; i < query->frame->members; i++)
+        if (concerns(query, i) && query->frame->member[i].term > term) term = query->frame->member[i].term;
+    return term;
+}
+
 /* Whether the candidates of one term share all votes, and none of them has a majority. */
 static bool is_split(const struct query *query)
 {
     const struct lab_frame *frame = query->frame;
-    uint64_t term = 0;
+    uint64_t term = term_of(query);
     size_t candidates = 0, votes = 0, most = 0;
-    for (size_t i = 0; i < frame->members; i++)
-        if (frame->member[i].term > term) term = frame->member[i].term;
     for (size_t i = 0; i < frame->members; i++) {
         size_t own = 0;
         for (size_t k = 0; k < frame->members; k++)
@@ -418,10 +424,7 @@ static bool is_split(const struct query *query)
 
 static bool has_term(const struct query *query)
 {
-    uint64_t wanted = strtoull(query->text, NULL, 10);
-    for (size_t i = 0; i < query->frame->members; i++)
-        if (query->frame->member[i].term >= wanted) return true;
-    return false;
+    return term_of(query) >= strtoull(query->text, NULL, 10);
 }
 
 static bool has_voters(const struct query *query)
@@ -482,7 +485,7 @@ static bool is_impossible(const struct query *query)
 static enum lab_step step_called(const char *name)
 {
     enum lab_step step = 0;
-    while (step < LAB_STEPS && strcmp(name, lab_step_name(step)) != 0) step++;
+    while (step < LAB_STEPS && strcmp(name, lab_steps[step].name) != 0) step++;
     return step;
 }
 
@@ -513,14 +516,6 @@ static uint64_t match_of(const struct query *query)
 static uint64_t members(const struct query *query)
 {
     return query->frame->members;
-}
-
-static uint64_t term_of(const struct query *query)
-{
-    uint64_t term = 0;
-    for (size_t i = 0; i < query->frame->members; i++)
-        if (concerns(query, i) && query->frame->member[i].term > term) term = query->frame->member[i].term;
-    return term;
 }
 
 static uint64_t commit_of(const struct query *query)
@@ -642,7 +637,7 @@ static const struct condition {
     QUANTITY("seconds", "", seconds, SECONDS),
 };
 
-enum { CONDITIONS = sizeof(conditions) / sizeof(conditions[0]) };
+enum { CONDITIONS = ARRAY_COUNT(conditions) };
 
 static const struct comparison {
     const char *sign;
@@ -688,6 +683,16 @@ struct part {
     struct query query;
     const char *member, *other; /* the members' names as typed; NULL: not given */
     bool is_about_nobody;       /* the part names a member that does not exist at present */
+    bool holds;
+    unsigned alternative; /* the operand of `or` to which the part belongs, from 1 */
+};
+
+/* A whole condition, parsed and evaluated. */
+struct expression {
+    char text[CONDITION_MAX];
+    struct part parts[CONDITION_MAX / 4]; /* " or " takes four characters */
+    size_t count;
+    unsigned satisfied; /* the first alternative that holds; 0: none */
 };
 
 static char *next_word(char **rest)
@@ -712,7 +717,7 @@ static struct error *read_comparison(struct part *part, char *rest, const char *
     const char *number = sign + strspn(sign, " ");
     size_t size = 0;
     for (; sign > rest && strchr("<=>", sign[-1]) != NULL; sign--) size++;
-    for (size_t i = 0; i < sizeof(comparisons) / sizeof(comparisons[0]); i++)
+    for (size_t i = 0; i < ARRAY_COUNT(comparisons); i++)
         if (strlen(comparisons[i].sign) == size && strncmp(comparisons[i].sign, sign, size) == 0)
             part->comparison = &comparisons[i];
     if (part->comparison == NULL || !text_parse_uint64(number, 10, &part->number, NULL))
@@ -728,7 +733,7 @@ static struct error *read_text(struct part *part, char kind, const char *text)
     for (enum lab_rule i = 0; i < LAB_RULES; i++)
         is_known = is_known || (kind == 'r' && strcmp(text, lab_rule_name(i)) == 0);
     for (enum lab_property i = 0; i < LAB_PROPERTIES; i++)
-        is_known = is_known || (kind == 'p' && strcmp(text, lab_property_name(i)) == 0);
+        is_known = is_known || (kind == 'p' && strcmp(text, lab_properties[i].name) == 0);
     part->query.text = text;
     if (!is_known) return kind == 'r' ? lab_no_rule(text, text) : lab_no_property(text);
     return isupper((unsigned char)kind) && *text == 0
@@ -857,7 +862,7 @@ static void say_part(const struct part *part, struct buf *out)
              lab_text(are_many                     ? condition->are
                       : is_denied && !is_about_any ? condition->is_not
                                                    : condition->is),
-             values, sizeof(values) / sizeof(values[0]));
+             values, ARRAY_COUNT(values));
     buf_deinit(&amount);
     buf_deinit(&who);
     buf_deinit(&text);
@@ -872,46 +877,42 @@ static char *split_at(char *text, const char *word)
     return next + strlen(word);
 }
 
-/* Evaluates a condition. Describes its parts in `out` (may be NULL): all of them, or those that do not hold. */
-static struct error *evaluate(const char *text, const struct lab_frame *frame, bool *holds, struct buf *out,
-                              bool says_all)
+/* Parses the condition `text`, and evaluates all its parts. */
+static struct error *evaluate(const char *text, const struct lab_frame *frame, struct expression *whole)
 {
-    char copy[CONDITION_MAX];
-    if ((size_t)snprintf(copy, sizeof(copy), "%s", text) >= sizeof(copy))
+    whole->count = whole->satisfied = 0;
+    if (snprintf(whole->text, CONDITION_MAX, "%s", text) >= CONDITION_MAX)
         return lab_error(ERROR_LIMIT, SAY_CONDITION_TOO_LONG, LAB_NUMBER(CONDITION_MAX - 1));
 
-    enum lab_text joiner = SAY_NOTHING;
-    *holds = false;
-    for (char *choice = copy, *choices; choice != NULL; choice = choices) {
+    unsigned alternative = 1;
+    for (char *choice = whole->text, *choices; choice != NULL; choice = choices, alternative++) {
         bool all_hold = true;
         choices = split_at(choice, " or ");
         for (char *one = choice, *others; one != NULL; one = others) {
-            struct part part;
+            struct part *part = &whole->parts[whole->count++];
             others = split_at(one, " and ");
-            TRY(read_part(one, frame, &part));
-            bool this_holds = part_holds(&part);
-            all_hold = all_hold && this_holds;
-            if (out == NULL || (this_holds && !says_all)) continue;
-            lab_say(out, joiner);
-            say_part(&part, out);
-            joiner = SAY_AND;
+            TRY(read_part(one, frame, part));
+            part->alternative = alternative;
+            part->holds = part_holds(part);
+            all_hold = all_hold && part->holds;
         }
-        *holds = *holds || all_hold;
-        if (joiner != SAY_NOTHING) joiner = SAY_OR;
+        if (all_hold && whole->satisfied == 0) whole->satisfied = alternative;
     }
     return NULL;
 }
 
 struct error *condition_test(const char *text, const struct lab_frame *frame, bool *holds)
 {
-    return evaluate(text, frame, holds, NULL, false);
+    struct expression whole;
+    TRY(evaluate(text, frame, &whole));
+    *holds = whole.satisfied != 0;
+    return NULL;
 }
 
 bool condition_holds(const struct lab_frame *frame, const char *text)
 {
-    bool holds = false;
-    error_free(condition_test(text, frame, &holds));
-    return holds;
+    struct expression whole;
+    return call_succeeds(evaluate(text, frame, &whole)) && whole.satisfied != 0;
 }
 
 /* ---- parts that can never change ---- */
@@ -981,39 +982,35 @@ static struct error *check_part(const struct part *part, size_t most,
 struct error *condition_check(const char *text, size_t most, struct error *(*check_action)(const char *name))
 {
     static const struct lab_frame empty;
-    char copy[CONDITION_MAX];
-    bool holds;
-    TRY(condition_test(text, &empty, &holds));
-    snprintf(copy, sizeof(copy), "%s", text);
-    for (char *choice = copy, *choices; choice != NULL; choice = choices) {
-        choices = split_at(choice, " or ");
-        for (char *one = choice, *others; one != NULL; one = others) {
-            struct part part;
-            others = split_at(one, " and ");
-            TRY(read_part(one, &empty, &part));
-            TRY(check_part(&part, most, check_action));
-        }
-    }
+    struct expression whole;
+    TRY(evaluate(text, &empty, &whole));
+    for (size_t i = 0; i < whole.count; i++) TRY(check_part(&whole.parts[i], most, check_action));
     return NULL;
 }
 
 /* ---- describing a condition in words ---- */
 
+static void say_parts(const char *text, const struct lab_frame *frame, bool only_missing, struct buf *out)
+{
+    struct expression whole;
+    if (!call_succeeds(evaluate(text, frame, &whole))) return;
+
+    unsigned previous = 0; /* the alternative of the last part that was written */
+    for (const struct part *part = whole.parts; part < whole.parts + whole.count; part++) {
+        if (only_missing ? part->holds : whole.satisfied != 0 && part->alternative != whole.satisfied)
+            continue;
+        if (previous != 0) lab_say(out, part->alternative == previous ? SAY_AND : SAY_OR);
+        say_part(part, out);
+        previous = part->alternative;
+    }
+}
+
 void condition_say_missing(const char *text, const struct lab_frame *frame, struct buf *out)
 {
-    bool holds;
-    error_free(evaluate(text, frame, &holds, out, false));
+    say_parts(text, frame, true, out);
 }
 
 void condition_say(const char *text, const struct lab_frame *frame, struct buf *out)
 {
-    char copy[CONDITION_MAX];
-    bool holds = false;
-    snprintf(copy, sizeof(copy), "%s", text);
-    for (char *choice = copy, *choices; choice != NULL && !holds; choice = choices) {
-        choices = split_at(choice, " or ");
-        error_free(condition_test(choice, frame, &holds));
-        if (holds) text = choice;
-    }
-    error_free(evaluate(text, frame, &holds, out, true));
+    say_parts(text, frame, false, out);
 }

@@ -1,6 +1,7 @@
 #include "tui/lab/frame/entry_text.h"
 
 #include "api/message.h"
+#include "base/array.h"
 #include "base/crc32c.h"
 #include "cluster/cluster.h"
 
@@ -56,9 +57,7 @@ static bool is_promotion(const struct raft_conf_change_single *single, struct by
                                            .node_id = single->node_id,
                                            .context = context};
     struct cluster_change change = {0};
-    struct error *error = cluster_change_parse(&asked, &change);
-    bool promotes = error == NULL && change.kind == CLUSTER_PROMOTE;
-    error_free(error);
+    bool promotes = call_succeeds(cluster_change_parse(&asked, &change)) && change.kind == CLUSTER_PROMOTE;
     cluster_change_deinit(&change);
     return promotes;
 }
@@ -93,8 +92,7 @@ static void describe_put(const Etcdserverpb__PutRequest *put, struct lab_entry *
     snprintf(pair, sizeof(pair), "%.*s=%.*s", (int)put->key.len, (char *)put->key.data, (int)put->value.len,
              (char *)put->value.data);
     lab_shorten(shown->text, LAB_TEXT, bytes_from_string(pair));
-    shown->checksums =
-        checksums(bytes_of(put->key.data, put->key.len), bytes_of(put->value.data, put->value.len));
+    shown->checksums = checksums(message_bytes(put->key), message_bytes(put->value));
 }
 
 static void text_of_request(const Etcdserverpb__InternalRaftRequest *request, char text[LAB_TEXT])
@@ -137,7 +135,7 @@ bool lab_is_other_entry_text(const char *text)
 {
     static const char *const patterns[] = {"new",   "cfg",          "sys",  "joint",       "leave",
                                            "other", "[-+~^]S[1-7]", "?*+1", "?*+1#[1-9]*", "?*[?]"};
-    for (size_t i = 0; i < sizeof(patterns) / sizeof(patterns[0]); i++)
+    for (size_t i = 0; i < ARRAY_COUNT(patterns); i++)
         if (fnmatch(patterns[i], text, 0) == 0) return true;
     return fnmatch("compact [0-9]*", text, 0) == 0 && fnmatch("compact *[!0-9]*", text, 0) != 0;
 }

@@ -96,34 +96,11 @@ size_t lab_message_fields(const struct lab_message *message, struct lab_field fi
 
 /* ---- rules ---- */
 
-static const struct {
-    enum lab_text heading, text;
-    const char *name, *source;
-} steps[LAB_STEPS] = {
+const struct lab_step_words lab_steps[LAB_STEPS] = {
 #define STEP(name, group, word, source) {SAY_STEPS_OF_##group, SAY_STEP_##name, word, source},
 #include "tui/lab/frame/steps.def"
 #undef STEP
 };
-
-const char *lab_step_heading(enum lab_step step)
-{
-    return lab_text(steps[step].heading);
-}
-
-const char *lab_step_text(enum lab_step step)
-{
-    return lab_text(steps[step].text);
-}
-
-const char *lab_step_source(enum lab_step step)
-{
-    return steps[step].source;
-}
-
-const char *lab_step_name(enum lab_step step)
-{
-    return steps[step].name;
-}
 
 const char *lab_behaviour_name(const struct lab_frame *frame)
 {

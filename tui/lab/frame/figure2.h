@@ -4,6 +4,7 @@
 #define TUI_LAB_FRAME_FIGURE2_H
 
 #include "tui/lab/frame/frame.h"
+#include "tui/lab/words/words.h"
 
 enum { LAB_FIELDS_MAX = 6 };
 
@@ -19,11 +20,13 @@ size_t lab_member_fields(const struct lab_frame *frame, size_t member,
 /* Fills in a message's fields, and returns their number. A message that is not in figure 2 has only its term. */
 size_t lab_message_fields(const struct lab_message *message, struct lab_field fields[LAB_FIELDS_MAX]);
 
-/* Returns the heading of the step's section in figure 2. The steps of a section are consecutive in the enum. */
-const char *lab_step_heading(enum lab_step step);
-const char *lab_step_text(enum lab_step step);
-const char *lab_step_source(enum lab_step step);
-const char *lab_step_name(enum lab_step step); /* the name that the condition `fired` takes */
+struct lab_step_words {
+    enum lab_text heading; /* the step's section in figure 2; the steps of a section are consecutive */
+    enum lab_text text;
+    const char *name;   /* the name that the condition `fired` takes */
+    const char *source; /* the section of the Raft paper, such as "§5.2" */
+};
+extern const struct lab_step_words lab_steps[LAB_STEPS];
 
 /* Returns the label of the Raft implementation in use, such as "the paper" or "etcd". */
 const char *lab_behaviour_name(const struct lab_frame *frame);

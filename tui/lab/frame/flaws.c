@@ -1,4 +1,5 @@
 /* Finds flaws in a state that the user has typed: reasons why Raft could never reach it. */
+#include "base/array.h"
 #include "tui/lab/frame/analysis.h"
 #include "tui/lab/frame/log_compare.h"
 #include "tui/lab/words/words.h"
@@ -290,5 +291,5 @@ void lab_flaw_text(const struct lab_flaw *flaw, struct buf *out)
                                        {"other", lab_name(flaw->other)},
                                        {"index", LAB_NUMBER(flaw->index)},
                                        {"term", LAB_NUMBER(flaw->term)}};
-    lab_fill(out, lab_text(texts[flaw->kind]), values, sizeof(values) / sizeof(values[0]));
+    lab_fill(out, lab_text(texts[flaw->kind]), values, ARRAY_COUNT(values));
 }

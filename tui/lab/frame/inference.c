@@ -2,6 +2,7 @@
  * FAR_FUTURE for a term. So no later choice can cure a flaw, and the search can prune at once. */
 #include "tui/lab/frame/inference.h"
 
+#include "base/array.h"
 #include "tui/lab/frame/analysis.h"
 #include "tui/lab/frame/log_compare.h"
 
@@ -236,7 +237,7 @@ static bool solve(struct inference *search, size_t next)
 static void list_choices(struct inference *search)
 {
     static const enum raft_role roles[] = {RAFT_LEADER, RAFT_CANDIDATE, RAFT_FOLLOWER};
-    for (size_t k = 0; k < sizeof(roles) / sizeof(roles[0]); k++)
+    for (size_t k = 0; k < ARRAY_COUNT(roles); k++)
         for (int i = 0; i < search->members; i++)
             if (search->typed[i].role == roles[k] && !lab_has(search->given.terms | search->others, i))
                 search->choices[search->count++] = (struct choice){TERM, i};

@@ -41,10 +41,7 @@ static const struct {
     [LAB_RULE_ONE_CHANGE] = {"one-change", SAY_RULE_ONE_CHANGE, SAY_NOTHING},
 };
 
-static const struct {
-    const char *name;
-    enum lab_text title, label, text, broken;
-} properties[LAB_PROPERTIES] = {
+const struct lab_property_words lab_properties[LAB_PROPERTIES] = {
     [LAB_ELECTION_SAFETY] = {"election", SAY_ELECTION_SAFETY, SAY_ELECTION_SAFETY_SHORT,
                              SAY_ELECTION_SAFETY_IS, SAY_TWO_LEADERS},
     [LAB_APPEND_ONLY] = {"append-only", SAY_APPEND_ONLY, SAY_APPEND_ONLY_SHORT, SAY_APPEND_ONLY_IS,
@@ -83,33 +80,14 @@ const char *lab_rule_text(enum lab_rule rule)
     return lab_text(rules[rule].text);
 }
 
-const char *lab_property_name(enum lab_property property)
-{
-    return properties[property].name;
-}
-
 struct error *lab_no_property(const char *phrase)
 {
     struct lab_guess guess = {.word = phrase, .phrase = phrase};
-    for (enum lab_property i = 0; i < LAB_PROPERTIES; i++) lab_guess_offer(&guess, lab_property_name(i));
+    for (enum lab_property i = 0; i < LAB_PROPERTIES; i++) lab_guess_offer(&guess, lab_properties[i].name);
     for (enum lab_property i = 0; i < LAB_PROPERTIES; i++)
-        if (lab_begins_with_name(phrase, lab_property_title(i))) guess.nearest = lab_property_name(i);
+        if (lab_begins_with_name(phrase, lab_text(lab_properties[i].title)))
+            guess.nearest = lab_properties[i].name;
     return lab_guess_error(&guess, SAY_NO_PROPERTY);
-}
-
-const char *lab_property_title(enum lab_property property)
-{
-    return lab_text(properties[property].title);
-}
-
-const char *lab_property_label(enum lab_property property)
-{
-    return lab_text(properties[property].label);
-}
-
-const char *lab_property_text(enum lab_property property)
-{
-    return lab_text(properties[property].text);
 }
 
 struct lab_string lab_violation_text(const struct lab_frame *frame, enum lab_property property)
@@ -120,12 +98,12 @@ struct lab_string lab_violation_text(const struct lab_frame *frame, enum lab_pro
                                        {"term", LAB_NUMBER(violation->term)},
                                        {"index", LAB_NUMBER(violation->index)},
                                        {"key", violation->key}};
-    enum lab_text text = properties[property].broken;
+    enum lab_text text = lab_properties[property].violation;
     if (violation->member == violation->other && text == SAY_APPLIED_OTHER) text = SAY_APPLIED_ANEW;
     if (violation->member == violation->other && text == SAY_LEADER_LACKS) text = SAY_LEADER_LACKS_OWN;
     if (text == SAY_STALE_READ && violation->index != 0) text = SAY_APPLIED_TWICE;
     struct buf out = {0};
-    lab_say(&out, SAY_BROKEN, lab_property_title(property));
+    lab_say(&out, SAY_BROKEN, lab_text(lab_properties[property].title));
     lab_fill(&out, lab_text(text), values, ARRAY_COUNT(values));
     return lab_string_take(&out);
 }
@@ -316,7 +294,7 @@ struct lab_string lab_call_request(const struct lab_call *call)
                  {"add ", SAY_ASKED_ADD},     {"promote ", SAY_MENU_PROMOTE},
                  {"remove ", SAY_MENU_REMOVE}};
 
-    for (size_t i = 0; i < sizeof(verbs) / sizeof(verbs[0]); i++) {
+    for (size_t i = 0; i < ARRAY_COUNT(verbs); i++) {
         size_t size = strlen(verbs[i].command);
         if (strncmp(call->asked, verbs[i].command, size) == 0)
             return lab_printf("%s %s", lab_text(verbs[i].text), call->asked + size);

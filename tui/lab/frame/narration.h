@@ -36,11 +36,14 @@ const char *lab_rule_name(enum lab_rule rule);
 /* Returns the error for an unknown rule `word`. `phrase` is that word and the rest of the line, for a suggestion. */
 struct error *lab_no_rule(const char *word, const char *phrase) __attribute__((warn_unused_result));
 const char *lab_rule_text(enum lab_rule rule);
-const char *lab_property_name(enum lab_property property);
+
+struct lab_property_words {
+    const char *name; /* the name that the condition `broken` takes */
+    enum lab_text title, short_title, definition, violation;
+};
+extern const struct lab_property_words lab_properties[LAB_PROPERTIES];
+/* Returns the error for an unknown property, with a suggestion. */
 struct error *lab_no_property(const char *phrase) __attribute__((warn_unused_result));
-const char *lab_property_title(enum lab_property property);
-const char *lab_property_label(enum lab_property property); /* a short form of the title */
-const char *lab_property_text(enum lab_property property);
 struct lab_string lab_violation_text(const struct lab_frame *frame, enum lab_property property);
 
 #endif

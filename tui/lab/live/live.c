@@ -1,6 +1,7 @@
 #include "tui/lab/live/live.h"
 
 #include "api/message.h"
+#include "base/array.h"
 #include "base/duration.h"
 #include "base/memory.h"
 #include "client/client.h"
@@ -155,8 +156,7 @@ static void on_keys(void *context, struct client_reply *reply)
     member->shown.key_count = (size_t)range->count;
     for (size_t i = 0; i < range->n_kvs && i < LAB_KEYS_MAX; i++) {
         const Mvccpb__KeyValue *pair = range->kvs[i];
-        member->shown.keys[i] =
-            lab_key_of(bytes_of(pair->key.data, pair->key.len), bytes_of(pair->value.data, pair->value.len));
+        member->shown.keys[i] = lab_key_of(message_bytes(pair->key), message_bytes(pair->value));
     }
 }
 
@@ -429,7 +429,7 @@ static const struct live_command {
 
 static const struct live_command *find_command(const char *name)
 {
-    for (size_t i = 0; i < sizeof(live_commands) / sizeof(live_commands[0]); i++)
+    for (size_t i = 0; i < ARRAY_COUNT(live_commands); i++)
         if (strcmp(live_commands[i].name, name) == 0) return &live_commands[i];
     return NULL;
 }

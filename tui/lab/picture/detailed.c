@@ -1,5 +1,7 @@
 /* The detailed picture: the members, each above its own line, with all messages between these lines; below them
  * the logs, with what the leader knows of each. */
+#include "base/array.h"
+#include "base/number.h"
 #include "tui/lab/frame/condition.h"
 #include "tui/lab/picture/draw_internal.h"
 #include "tui/screen/bar.h"
@@ -194,7 +196,7 @@ static const struct log_column {
                    {SAY_COLUMN_MATCH, 6},
                    {SAY_COLUMN_NEXT, 5}};
 
-enum { LOG_COLUMNS = sizeof(log_columns) / sizeof(log_columns[0]) };
+enum { LOG_COLUMNS = ARRAY_COUNT(log_columns) };
 
 static int log_numbers_width(void)
 {
@@ -230,9 +232,7 @@ int detailed_rows(const struct lab_frame *frame, int rows, int text)
 {
     int fixed = MEMBER_ROWS + 1 + (int)frame->members;
     int messages = rows - fixed - (text == 0 ? (rows - fixed) / 3 : text);
-    return fixed + (messages < MESSAGE_ROWS_MIN   ? MESSAGE_ROWS_MIN
-                    : messages > MESSAGE_ROWS_MAX ? MESSAGE_ROWS_MAX
-                                                  : messages);
+    return fixed + (int)clamp_int64(messages, MESSAGE_ROWS_MIN, MESSAGE_ROWS_MAX);
 }
 
 void detailed_draw(const struct lab_picture *picture, struct canvas *canvas, struct area area,

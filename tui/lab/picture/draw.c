@@ -82,9 +82,11 @@ static void draw_rule(struct canvas *canvas, int y, const char *title)
     if (title != NULL) canvas_printf(canvas, 1, y, STYLE_HEADING, " %s ", title);
 }
 
-int draw_property(const struct lab_frame *frame, enum lab_property property, const char *name,
+int draw_property(const struct lab_frame *frame, enum lab_property property, bool is_short,
                   struct canvas *canvas, int x, int y)
 {
+    const char *name =
+        lab_text(is_short ? lab_properties[property].short_title : lab_properties[property].title);
     bool is_broken = frame->violations[property].is_broken;
     int width = canvas_text(canvas, x, y, is_broken ? STYLE_BAD : STYLE_GOOD,
                             is_broken ? signs_of(canvas)->no : signs_of(canvas)->yes);
@@ -255,8 +257,7 @@ static void draw_properties(const struct lab_frame *frame, struct canvas *canvas
     int x = 2;
     canvas_text(canvas, 1, y, STYLE_NORMAL, " ");
     for (enum lab_property i = 0; i < LAB_PROPERTIES; i++)
-        x += draw_property(frame, i, canvas->width >= 120 ? lab_property_title(i) : lab_property_label(i),
-                           canvas, x, y);
+        x += draw_property(frame, i, canvas->width < 120, canvas, x, y);
 }
 
 /* Draws the beginners' picture. A terminal has one font size, so the sentence stands out by the space around it. */

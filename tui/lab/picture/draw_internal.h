@@ -38,7 +38,7 @@ void draw_add_place(struct lab_places *places, struct lab_place place);
 void draw_logs(const struct lab_picture *picture, struct canvas *canvas, struct area area, int cell_width,
                struct lab_places *places);
 /* Draws a safety property with a tick or a cross, and returns the width used. */
-int draw_property(const struct lab_frame *frame, enum lab_property property, const char *name,
+int draw_property(const struct lab_frame *frame, enum lab_property property, bool is_short,
                   struct canvas *canvas, int x, int y);
 
 /* Draws the selected member's variables, and the rules that have fired, as far as they fit. */

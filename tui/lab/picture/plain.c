@@ -4,6 +4,7 @@
 
 #include <math.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 enum {
     BOX_WIDTH = 14,
@@ -370,9 +371,7 @@ bool plain_draw(const struct lab_picture *picture, struct canvas *canvas, struct
                 struct lab_places *places)
 {
     const struct lab_frame *frame = picture->frame;
-    int width = area.width * 11 / 20 > RING_WIDTH_MIN ? area.width * 11 / 20 : RING_WIDTH_MIN;
-    if (width > 4 * area.height && width > RING_WIDTH_MIN)
-        width = 4 * area.height > RING_WIDTH_MIN ? 4 * area.height : RING_WIDTH_MIN;
+    int width = MAX(MIN(area.width * 11 / 20, 4 * area.height), RING_WIDTH_MIN);
     struct ring ring = {.picture = picture, .canvas = canvas, .area = {0, area.y, width, area.height}};
     struct area side = {width + 1, area.y, area.width - width - 1, area.height};
     if (picture->is_large && area.width > LARGE_WIDTH)
@@ -392,7 +391,7 @@ bool plain_draw(const struct lab_picture *picture, struct canvas *canvas, struct
     if (!has_properties) return false;
 
     for (enum lab_property i = 0; i < LAB_PROPERTIES; i++)
-        draw_property(frame, i, lab_property_title(i), canvas, side.x + LOG_LABEL,
+        draw_property(frame, i, false, canvas, side.x + LOG_LABEL,
                       area.y + area.height - LAB_PROPERTIES + (int)i);
     return true;
 }

@@ -29,7 +29,7 @@ static void draw_fired(const struct lab_frame *frame, struct canvas *canvas, str
     for (enum lab_step i = LAB_STEPS; i-- > 0;)
         if ((frame->fired >> i & 1) != 0)
             draw_wrapped(canvas, area, STYLE_WARNING,
-                         lab_printf("%s: %s", lab_name(frame->fired_by), lab_step_text(i)).text);
+                         lab_printf("%s: %s", lab_name(frame->fired_by), lab_text(lab_steps[i].text)).text);
 }
 
 void draw_figure_2(const struct lab_picture *picture, struct canvas *canvas, struct area area)

@@ -35,8 +35,7 @@ static void print_error(struct error *error)
 static bool is_lesson(const char *name)
 {
     struct lesson *lesson = NULL;
-    error_free(lesson_open(name, &lesson));
-    bool opens = lesson != NULL;
+    bool opens = call_succeeds(lesson_open(name, &lesson));
     lesson_free(lesson);
     return opens;
 }

@@ -1,5 +1,6 @@
 #include "tui/lab/program/options.h"
 
+#include "base/array.h"
 #include "base/cstring.h"
 #include "base/utf8_locale.h"
 #include "tui/lab/picture/paragraph.h"
@@ -35,7 +36,7 @@ static const struct option {
     {{"ascii", 0, FLAG_BOOL, "false", "", NULL}, SAY_OPTION_ASCII, DRAWS},
 };
 
-enum { OPTIONS = sizeof(table) / sizeof(table[0]), HELP_INDENT = 19 };
+enum { OPTIONS = ARRAY_COUNT(table), HELP_INDENT = 19 };
 
 void lab_options_help(struct buf *out)
 {
@@ -59,7 +60,7 @@ static enum lab_language language_of_locale(void)
 {
     static const char *const variables[] = {"LC_ALL", "LC_MESSAGES", "LANG"};
     enum lab_language language = LAB_ENGLISH;
-    for (size_t i = 0; i < sizeof(variables) / sizeof(variables[0]); i++) {
+    for (size_t i = 0; i < ARRAY_COUNT(variables); i++) {
         const char *value = getenv(variables[i]);
         if (value == NULL || value[0] == 0) continue;
         lab_language_parse(value, &language);

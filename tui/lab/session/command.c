@@ -570,7 +570,7 @@ static const struct lab_command commands[] = {
     KEY("quit", "", LAB_SCREEN, NULL, 'q', INPUT_F(10), "q F10", "quit", SAY_KEY_QUIT, SAY_HELP_QUIT),
 };
 
-enum { COMMANDS = sizeof(commands) / sizeof(commands[0]) };
+enum { COMMANDS = ARRAY_COUNT(commands) };
 
 /* Names that users know from other programs, each with the command to suggest instead. */
 static const char *const other_names[][2] = {{"q", "quit"},        {"exit", "quit"},     {"kill", "crash"},
@@ -605,7 +605,7 @@ struct error *lab_command_find(const char *line, const struct lab_command **comm
     snprintf(name, sizeof(name), "%.*s", (int)size, line);
     struct lab_guess guess = {.word = name, .phrase = line};
     for (size_t i = 0; i < COMMANDS; i++) lab_guess_offer(&guess, commands[i].name);
-    for (size_t i = 0; i < sizeof(other_names) / sizeof(other_names[0]); i++)
+    for (size_t i = 0; i < ARRAY_COUNT(other_names); i++)
         if (strcmp(name, other_names[i][0]) == 0) guess.nearest = other_names[i][1];
     return lab_guess_error(&guess, SAY_NO_COMMAND);
 }
@@ -653,8 +653,7 @@ void lab_command_complete(struct bytes before, struct buf *addition, struct buf 
         for (enum lab_rule i = 0; i < LAB_RULES; i++) candidates_offer(&candidates, lab_rule_name(i));
     } else {
         if (bytes_starts_with(before, BYTES_LITERAL("until "))) condition_offer(&candidates);
-        for (size_t i = 0; i < sizeof(members) / sizeof(members[0]); i++)
-            candidates_offer(&candidates, members[i]);
+        for (size_t i = 0; i < ARRAY_COUNT(members); i++) candidates_offer(&candidates, members[i]);
     }
     candidates_finish(&candidates, addition);
 }
@@ -684,11 +683,12 @@ void lab_command_help(bool ascii, struct buf *out)
     for (enum lab_rule i = 0; i < LAB_RULES; i++) add_help_row(out, lab_rule_name(i), lab_rule_text(i));
 
     lab_say(out, SAY_HEADING_STEPS);
-    for (enum lab_step i = 0; i < LAB_STEPS; i++) add_help_row(out, lab_step_name(i), lab_step_text(i));
+    for (enum lab_step i = 0; i < LAB_STEPS; i++)
+        add_help_row(out, lab_steps[i].name, lab_text(lab_steps[i].text));
 
     lab_say(out, SAY_HEADING_PROPERTIES);
     for (enum lab_property i = 0; i < LAB_PROPERTIES; i++)
-        add_help_row(out, lab_property_name(i), lab_property_text(i));
+        add_help_row(out, lab_properties[i].name, lab_text(lab_properties[i].definition));
 
     lab_say(out, SAY_HEADING_CONDITIONS);
     condition_help(out);

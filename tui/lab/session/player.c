@@ -300,9 +300,8 @@ static void run_line(void *context)
 
 bool player_would_reach(struct player *player, const char *condition)
 {
-    char *line = mem_printf("until %s", condition);
-    struct attempt attempt = {.player = player, .line = line};
+    struct lab_string line = lab_printf("until %s", condition);
+    struct attempt attempt = {.player = player, .line = line.text};
     try_ahead(run_line, &attempt);
-    free(line);
     return attempt.has_succeeded;
 }

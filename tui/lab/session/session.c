@@ -355,9 +355,7 @@ static bool is_outside_text(const char *line, enum place place, bool is_paper)
     /* Treat "figure 8" as prose, not as a command. Do the same for "S1 leads" if the run uses etcd's code. */
     if (command != NULL && command->needs_paper && (!is_paper || command->kind == LAB_SETUP)) return true;
     if (command == NULL || place == PLACE_LAST_OF_HOMEWORK) return command == NULL;
-    struct error *malformed = grammar_check_command(line, NULL);
-    bool is_text = malformed != NULL || lab_command_is(command, "task");
-    error_free(malformed);
+    bool is_text = !call_succeeds(grammar_check_command(line, NULL)) || lab_command_is(command, "task");
     return is_text ||
            (place == PLACE_ABOVE && command->kind != LAB_SETUP && !lab_command_is(command, "rule"));
 }

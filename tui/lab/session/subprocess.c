@@ -1,5 +1,6 @@
 #include "tui/lab/session/subprocess.h"
 
+#include "base/array.h"
 #include "base/duration.h"
 #include "tui/lab/words/words.h"
 
@@ -32,7 +33,7 @@ void subprocess_unshare(void *memory, size_t size)
 static void become_subprocess(const struct subprocess *subprocess, int channel, int errors)
 {
     static const int signals[] = {SIGTERM, SIGHUP, SIGWINCH, SIGCONT, SIGTSTP, SIGABRT};
-    for (size_t i = 0; i < sizeof(signals) / sizeof(signals[0]); i++) signal(signals[i], SIG_DFL);
+    for (size_t i = 0; i < ARRAY_COUNT(signals); i++) signal(signals[i], SIG_DFL);
     signal(SIGINT, SIG_IGN); /* Ctrl-C is handled by the parent */
     if (subprocess->end == NULL) prctl(PR_SET_PDEATHSIG, SIGKILL);
     int nowhere = open("/dev/null", O_RDWR);

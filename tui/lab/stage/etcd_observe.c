@@ -223,8 +223,7 @@ static void observe_keys(struct sim_member *member, struct lab_member *shown)
                                            arena, NULL);
     for (size_t i = 0; found != NULL && i < found->n_kvs && i < LAB_KEYS_MAX; i++) {
         const Mvccpb__KeyValue *pair = found->kvs[i];
-        shown->keys[i] =
-            lab_key_of(bytes_of(pair->key.data, pair->key.len), bytes_of(pair->value.data, pair->value.len));
+        shown->keys[i] = lab_key_of(message_bytes(pair->key), message_bytes(pair->value));
     }
 
     arena_free(arena);

@@ -1,4 +1,5 @@
 /* Copies the state of the simulated cluster into a frame (frame.h), for drawing and for conditions. */
+#include "base/array.h"
 #include "base/memory.h"
 #include "tui/lab/stage/stage_internal.h"
 
@@ -136,7 +137,7 @@ static void renumber(struct lab_frame *frame, uint64_t hidden)
         struct lab_member *member = &frame->member[i];
         uint64_t *indexes[] = {&member->first, &member->last, &member->commit, &member->applied,
                                &member->stored};
-        for (size_t k = 0; k < sizeof(indexes) / sizeof(indexes[0]); k++) shift(indexes[k], hidden);
+        for (size_t k = 0; k < ARRAY_COUNT(indexes); k++) shift(indexes[k], hidden);
         for (size_t k = 0; k < frame->members; k++) {
             shift(&member->progress[k].match, hidden);
             shift(&member->progress[k].next, hidden);

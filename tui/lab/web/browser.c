@@ -38,8 +38,7 @@ static const char *lesson_called(const char *name)
 static bool has_lesson(const char *name)
 {
     struct lesson *lesson = NULL;
-    error_free(lesson_open_installed(name, &lesson));
-    bool is_installed = lesson != NULL;
+    bool is_installed = call_succeeds(lesson_open_installed(name, &lesson));
     lesson_free(lesson);
     return is_installed || grade_lesson_called(&own, name) != NULL;
 }
@@ -412,7 +411,7 @@ const char *browser_call(const char *call)
     const char *argument = call + verb.size + (call[verb.size] == ' ');
     buf_clear(&out);
     json_open(&out, NULL, '{');
-    for (size_t i = 0; i < sizeof(verbs) / sizeof(verbs[0]); i++) {
+    for (size_t i = 0; i < ARRAY_COUNT(verbs); i++) {
         if (!bytes_equal(verb, bytes_from_string(verbs[i].verb))) continue;
         if (verbs[i].run != NULL)
             act(verbs[i].run, argument, &out);

@@ -1,5 +1,6 @@
 #include "tui/lab/web/menu.h"
 
+#include "base/array.h"
 #include "base/json_writer.h"
 #include "base/memory.h"
 #include "tui/lab/controller_internal.h"
@@ -125,9 +126,8 @@ static void add_items(const struct controller *controller, const struct item *it
         buf_clear(&text);
         lab_fill(&text, item->line, &it, 1);
         bool is_complete = text.data[text.size - 1] != ' ';
-        struct error *objection = is_complete ? grammar_check_command(buf_string(&text), frame) : NULL;
-        if (objection == NULL) add_item(controller, out, lab_text(item->label), item->key, buf_string(&text));
-        error_free(objection);
+        if (!is_complete || call_succeeds(grammar_check_command(buf_string(&text), frame)))
+            add_item(controller, out, lab_text(item->label), item->key, buf_string(&text));
     }
     json_close(out, ']');
     buf_deinit(&text);
@@ -227,7 +227,7 @@ void menu_translate_action(char *line, size_t size)
 {
     static const struct item *const menus[] = {member_items, message_items, cluster_items};
     size_t verb = strcspn(line, " ");
-    for (size_t i = 0; i < sizeof(menus) / sizeof(menus[0]); i++)
+    for (size_t i = 0; i < ARRAY_COUNT(menus); i++)
         for (const struct item *item = menus[i]; item->key != NULL; item++) {
             if (item->line == NULL || strcspn(item->line, " ") != verb ||
                 strncmp(item->line, line, verb) != 0)

@@ -1,9 +1,9 @@
 #include "tui/lab/web/page.h"
 
 #include "base/array.h"
+#include "base/cstring.h"
 #include "base/embed.h"
 #include "base/json_writer.h"
-#include "base/text.h"
 #include "fs/output_file.h"
 #include "tui/lab/installed.h"
 #include "tui/lab/web/recording.h"
@@ -49,23 +49,11 @@ static struct error *add_to_set(struct lesson_set *set, const char *name, bool m
 }
 
 /* Embeds a lesson under its original file name, because the lesson's name is derived from that. */
-static struct error *add_lesson(const struct lesson *lesson, bool hides_solutions, struct buf *out)
+static void add_lesson(struct lesson *lesson, bool hides_solutions, struct buf *out)
 {
-    const char *slash = strrchr(lesson->path, '/');
-    struct buf text = {0};
-    struct error *error = NULL;
-    json_open(out, NULL, '[');
-    buf_printf(&text, "%s/%s", lesson->is_installed ? "lessons" : "own",
-               slash != NULL ? slash + 1 : lesson->path);
-    scene_take_string(out, NULL, &text);
-    if (hides_solutions)
-        buf_append_bytes(&text, buf_bytes(&lesson->handout));
-    else
-        error = installed_read(lesson->path, &text);
-    scene_take_string(out, NULL, &text);
-    json_close(out, ']');
-    buf_deinit(&text);
-    return error;
+    const char *folder = lesson->is_installed ? "lessons" : "own";
+    struct lab_string path = lab_printf("%s/%s", folder, path_base_name(lesson->path));
+    scene_add_row(out, LAB_LIST(path.text, hides_solutions ? buf_string(&lesson->handout) : lesson->text));
 }
 
 /* Embeds all lessons. If `named` is not empty, the page is for students, so solutions are removed from homework and
@@ -84,9 +72,7 @@ static struct error *add_lessons(const struct words *named, struct buf *out)
     json_open(out, "files", '[');
     for (size_t i = 0; i < set.count; i++) {
         struct lesson *lesson = set.lessons[i];
-        if (error == NULL)
-            error =
-                add_lesson(lesson, named->count > 0 && (!lesson->is_installed || lesson->is_homework), out);
+        add_lesson(lesson, named->count > 0 && (!lesson->is_installed || lesson->is_homework), out);
         lesson_free(lesson);
     }
     json_close(out, ']');
@@ -107,8 +93,7 @@ static struct error *write_live(struct session *session, const struct controller
         controller_write_bookmark(controller, &text);
         scene_take_string(out, "run", &text);
     }
-    text_base64(&text, installed_web_assembly());
-    scene_take_string(out, "code", &text);
+    json_add_base64(out, "code", installed_web_assembly());
     buf_deinit(&text);
     return NULL;
 }
@@ -128,7 +113,7 @@ struct error *page_write(struct session *session, struct controller *controller,
                                       {"draw", page_draw_js},
                                       {"pose", options->is_recording ? "" : page_pose_js},
                                       {"engine", options->is_recording ? page_recording_js : page_live_js}};
-    lab_fill(&page, page_html, parts, sizeof(parts) / sizeof(parts[0]));
+    lab_fill(&page, page_html, parts, ARRAY_COUNT(parts));
     if (error == NULL) error = output_file_write(path, OUTPUT_FILE_PUBLIC, buf_bytes(&page));
     buf_deinit(&data);
     buf_deinit(&page);

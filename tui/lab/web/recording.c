@@ -1,5 +1,6 @@
 #include "tui/lab/web/recording.h"
 
+#include "base/array.h"
 #include "base/duration.h"
 #include "base/json_writer.h"
 #include "tui/lab/web/scene.h"
@@ -99,7 +100,7 @@ struct error *recording_write(struct session *session, struct controller *contro
     buf_printf(json_key(out, "parts"), "[%s]", buf_string(&recording.parts));
     buf_printf(json_key(out, "moments"), "[%s]", buf_string(&recording.moments));
     struct buf *all[] = {&recording.parts, &recording.moments, &recording.moment, &recording.last_moment};
-    for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++) buf_deinit(all[i]);
+    for (size_t i = 0; i < ARRAY_COUNT(all); i++) buf_deinit(all[i]);
     json_decref(recording.numbers);
     return error;
 }

@@ -1,5 +1,6 @@
 #include "tui/lab/web/scene.h"
 
+#include "base/array.h"
 #include "base/duration.h"
 #include "base/json_writer.h"
 #include "tui/lab/frame/condition.h"
@@ -309,18 +310,19 @@ void scene_write_words(struct buf *out)
 #undef WORD
     };
     json_open(out, "words", '{');
-    for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++)
+    for (size_t i = 0; i < ARRAY_COUNT(words); i++)
         json_add_go_string(out, words[i].name, lab_text(words[i].text));
     json_close(out, '}');
     json_open(out, "properties", '[');
     for (enum lab_property i = 0; i < LAB_PROPERTIES; i++)
-        scene_add_row(out, LAB_LIST(lab_property_title(i), lab_property_text(i)));
+        scene_add_row(out,
+                      LAB_LIST(lab_text(lab_properties[i].title), lab_text(lab_properties[i].definition)));
     json_close(out, ']');
 
     json_open(out, "summary", '[');
     for (enum lab_step i = 0; i < LAB_STEPS; i++) {
-        struct lab_string rule = lab_printf("%s (%s)", lab_step_text(i), lab_step_source(i));
-        scene_add_row(out, LAB_LIST(lab_step_heading(i), rule.text));
+        struct lab_string rule = lab_printf("%s (%s)", lab_text(lab_steps[i].text), lab_steps[i].source);
+        scene_add_row(out, LAB_LIST(lab_text(lab_steps[i].heading), rule.text));
     }
     json_close(out, ']');
 }

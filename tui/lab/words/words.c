@@ -1,5 +1,6 @@
 #include "tui/lab/words/words.h"
 
+#include "base/array.h"
 #include "shell/base/command.h"
 
 #include <ctype.h>
@@ -94,7 +95,7 @@ const char *lab_digits(char digits[LAB_DIGITS], uint64_t number)
 const char *lab_name(int member)
 {
     static const char *const names[] = {"S1", "S2", "S3", "S4", "S5", "S6", "S7"};
-    return member >= 0 && member < (int)(sizeof(names) / sizeof(names[0])) ? names[member] : "?";
+    return member >= 0 && member < (int)(ARRAY_COUNT(names)) ? names[member] : "?";
 }
 
 /* The value for the "{name}" with which the text begins; NULL: none. */
