@@ -1,12 +1,12 @@
 /* Random runs of the paper's behaviour, judged step by step. Arguments: the first seed, and the number of runs. */
 #include "tests/unit/expect.h"
 #include "tests/unit/figure2_checker.h"
-#include "tui/lab/frame/analysis.h"
 #include "tui/lab/frame/log_compare.h"
 #include "tui/lab/frame/narration.h"
+#include "tui/lab/frame/state_analysis.h"
 #include "tui/lab/paper/server.h"
 #include "tui/lab/session/player.h"
-#include "tui/lab/stage/wrap.h"
+#include "tui/lab/stage/linker_wrap.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -2,10 +2,10 @@
 #include "base/crc32c.h"
 #include "base/rng.h"
 #include "tests/unit/lab_fixture.h"
-#include "tui/lab/frame/analysis.h"
 #include "tui/lab/frame/figure2.h"
 #include "tui/lab/frame/modes.h"
 #include "tui/lab/frame/narration.h"
+#include "tui/lab/frame/state_analysis.h"
 #include "tui/lab/lesson.h"
 
 #include <stdio.h>

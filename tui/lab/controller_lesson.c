@@ -286,7 +286,7 @@ static void end_solution(struct controller *controller, const struct lesson_page
 }
 
 /* Runs the next commands of the page's own solution. An `until` command is played on the screen, not skipped. */
-static void show_on(struct controller *controller)
+static void continue_solution(struct controller *controller)
 {
     static const char until[] = "until ";
     const struct lesson_page *page = controller_page_open(controller);
@@ -399,7 +399,7 @@ void controller_update_lesson(struct controller *controller, bool may_derail)
     if (scene != NULL && holds(controller, scene)) {
         end_scene(controller);
         if (controller->shows)
-            show_on(controller);
+            continue_solution(controller);
         else
             present(controller);
     } else if (scene != NULL && may_derail && !session_would_reach(controller->session, scene)) {
@@ -973,7 +973,7 @@ struct error *controller_show_task(struct controller *controller)
     if (controller->lesson->is_homework) TRY(controller_run(controller, "task"));
     controller->shows = true;
     controller->shown = 0;
-    show_on(controller);
+    continue_solution(controller);
     controller_update_lesson(controller, false);
     set_up_if_off_track(controller, true);
     return NULL;

@@ -10,6 +10,7 @@
 
 enum { WIDTH = 80, HEIGHT = 24, STEPS_MAX = 1000 };
 
+/* One pass through a lesson, in one language. */
 struct trial {
     struct session *session;
     struct controller *controller;
@@ -26,7 +27,7 @@ static struct error *blame(struct trial *trial, const char *line, struct error *
     return error;
 }
 
-static struct error *look(struct trial *trial, struct buf *out)
+static struct error *check_screen(struct trial *trial, struct buf *out)
 {
     if (!trial->is_strict) return NULL;
     controller_draw(trial->controller, &trial->canvas, WIDTH, HEIGHT);
@@ -91,7 +92,7 @@ static struct error *solve(struct trial *trial, const struct lesson_page *page)
     struct controller *controller = trial->controller;
     for (size_t i = 0; i < page->hints.count; i++) {
         TRY(press(controller, 'i'));
-        TRY(look(trial, NULL));
+        TRY(check_screen(trial, NULL));
     }
 
     trial->has_ended = page->show.count == 0;
@@ -126,7 +127,7 @@ static struct error *play_page(struct trial *trial, const struct lesson_page *pa
         TRY(check_premises(trial));
         if (trial->is_strict && step == 0 && page->play != NULL && state != CONTROLLER_PLAYS_SCENE)
             return blame(trial, page->play, lab_error(ERROR_INVALID, SAY_NOTHING_PLAYED));
-        TRY(look(trial, trial->out));
+        TRY(check_screen(trial, trial->out));
         if (trial->is_strict && state == CONTROLLER_WAITS_FOR_ENTER && (has_waited || page->check == NULL))
             TRY(check_members(trial, page));
         has_waited |= state == CONTROLLER_WAITS_FOR_TASK;

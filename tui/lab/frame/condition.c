@@ -3,10 +3,10 @@
 #include "base/array.h"
 #include "base/duration.h"
 #include "base/text.h"
-#include "tui/lab/frame/analysis.h"
 #include "tui/lab/frame/entry_text.h"
 #include "tui/lab/frame/figure2.h"
 #include "tui/lab/frame/narration.h"
+#include "tui/lab/frame/state_analysis.h"
 #include "tui/screen/candidates.h"
 
 #include <ctype.h>

@@ -98,7 +98,7 @@ size_t lab_message_fields(const struct lab_message *message, struct lab_field fi
 
 const struct lab_step_words lab_steps[LAB_STEPS] = {
 #define STEP(name, group, word, source) {SAY_STEPS_OF_##group, SAY_STEP_##name, word, source},
-#include "tui/lab/frame/steps.def"
+#include "tui/lab/frame/figure2_rules.def"
 #undef STEP
 };
 

@@ -43,11 +43,11 @@ struct lab_settings {
 
 enum lab_flaw_kind {
 #define FLAW(name) LAB_FLAW_##name,
-#include "tui/lab/frame/flaws.def"
+#include "tui/lab/frame/impossible_states.def"
 #undef FLAW
 };
 
-/* A reason why a state cannot occur (analysis.h). */
+/* A reason why a state cannot occur (state_analysis.h). */
 struct lab_flaw {
     enum lab_flaw_kind kind;
     int member, other;
@@ -134,15 +134,15 @@ struct lab_member {
     enum raft_role role;
     uint64_t term;
     int vote, leader;                      /* votedFor and the known leader, or LAB_NOBODY */
-    int transfer_to;                       /* the member that it transfers leadership to */
+    int transfer_to;                       /* the target of a leadership transfer, or LAB_NOBODY */
     int64_t waits, has_waited;             /* length and elapsed part of the election or heartbeat timer */
     enum raft_vote votes[LAB_MEMBERS_MAX]; /* the answers that a candidate has received */
     bool voters[LAB_MEMBERS_MAX];          /* by the member's own configuration, which may be out of date */
     unsigned quorums[2]; /* bit sets: [0] voters, [1] old voters of a joint change; 0: unknown or none */
     uint64_t first, last, last_term, commit, applied;
-    uint64_t stored_term; /* etcd only: the term (and below, the vote) of a member that is down */
-    int stored_vote;
-    uint64_t stored; /* index of the last entry on its disk */
+    uint64_t stored_term; /* etcd only: the term on the disk of a member that is down */
+    int stored_vote;      /* etcd only: the vote on that disk */
+    uint64_t stored;      /* index of the last entry on the member's disk */
     struct {
         uint64_t match, next;
     } progress[LAB_MEMBERS_MAX]; /* a leader's view of the other members */

@@ -1,4 +1,4 @@
-/* log_compare: reads and compares the members' logs in a frame, for the analysis of states (analysis.h). */
+/* log_compare: reads and compares the members' logs in a frame, for the analysis of states (state_analysis.h). */
 #ifndef TUI_LAB_FRAME_LOG_COMPARE_H
 #define TUI_LAB_FRAME_LOG_COMPARE_H
 
@@ -6,7 +6,7 @@
 
 #include <string.h>
 
-/* A wildcard for a vote that inference.h has not chosen yet. */
+/* A wildcard for a vote that state_inference.h has not chosen yet. */
 enum { LAB_ANYBODY = -2 };
 
 static inline bool may_have_voted_for(const struct lab_member *voter, int candidate)

@@ -15,7 +15,7 @@ struct lab_modes {
     struct lab_mode {
         char text[2 * LAB_TEXT]; /* the label, with a space at each end */
         char undo[2 * LAB_TEXT]; /* the command that restores the default; it may restart the run */
-        const char *rule;        /* the name of the rule that is off; NULL: it is another setting */
+        const char *rule;        /* the name of the rule that is off; NULL: the mode is not about a rule */
     } items[LAB_MODES_MAX];
     size_t count;
 };

@@ -1,7 +1,7 @@
 /* outcome: what became of a message when it arrived.
  *
- * The stage watches the production code handle it (stage/hooks.h), and narration.h puts the result into
- * words. */
+ * The simulated cluster records how the receiver handled the message (stage/hooks.h), and narration.h puts the result
+ * into words. */
 #ifndef TUI_LAB_FRAME_OUTCOME_H
 #define TUI_LAB_FRAME_OUTCOME_H
 
@@ -22,7 +22,7 @@ enum lab_rule {
 
 enum lab_step {
 #define STEP(name, group, word, source) LAB_STEP_##name,
-#include "tui/lab/frame/steps.def"
+#include "tui/lab/frame/figure2_rules.def"
 #undef STEP
     LAB_STEPS
 };

@@ -36,7 +36,7 @@ struct lab_picture {
     bool is_welcome;                                /* the panel shows the greeting, not a lesson */
     size_t panel_count;
     const char *aside; /* a remark on the panel; NULL: none */
-    unsigned pointed;  /* a bit for each enum lab_part to which the panel points */
+    unsigned pointed;  /* a bit for each enum lab_part that the panel's text refers to */
 };
 
 /* Where members and messages were drawn, for resolving mouse clicks. */

@@ -1,4 +1,4 @@
-/* parts: the things in the picture to which a lesson can point.
+/* parts: the elements of the picture, such as a timer, that the text of a lesson can refer to.
  *
  * "{@commit}" in a text becomes the words for what the present frontend draws there. Both frontends say which parts
  * they have drawn (lab_places.parts; data-part in a browser), so a text that points to nothing is found. */

@@ -162,7 +162,7 @@ static void draw(void *context)
     screen_show(&program->canvas);
 }
 
-static void play_on(struct program *program)
+static void schedule_frame(struct program *program)
 {
     bool is_set = loop_timer_is_set(&program->frame_timer);
     if (is_set || !controller_plays(program->controller)) return;
@@ -178,7 +178,7 @@ static void on_frame(struct loop *loop, struct loop_timer *timer)
     /* Cap the elapsed time, so that the simulation does not jump after this process was suspended. */
     controller_advance(program->controller, passed < 4 * FRAME_TIME ? passed : 4 * FRAME_TIME);
     draw(program);
-    play_on(program);
+    schedule_frame(program);
 }
 
 /* Whether the user has pressed Escape or Ctrl-C. A search blocks the event loop, so this reads the keys itself, and
@@ -226,7 +226,7 @@ static void on_input(void *context, const struct input *input)
 static void on_draw(void *context)
 {
     draw(context);
-    play_on(context);
+    schedule_frame(context);
 }
 
 static void on_end(void *context, int status)

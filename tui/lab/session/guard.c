@@ -2,8 +2,8 @@
 
 #include "base/clock.h"
 #include "base/duration.h"
+#include "tui/lab/stage/linker_wrap.h"
 #include "tui/lab/stage/region.h"
-#include "tui/lab/stage/wrap.h"
 #include "tui/lab/words/words.h"
 
 #include <stdio.h>

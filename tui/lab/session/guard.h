@@ -1,7 +1,7 @@
 /* guard: runs a function that may fail an assertion, or may never end.
  *
  * With a rule of Raft switched off, the production code can reach states that it asserts to be impossible. The
- * function is then abandoned where it stands. That is safe because all its state is in one region (stage/region.h),
+ * function is then abandoned with longjmp. That is safe because all its state is in one region (stage/region.h),
  * which the caller replaces. Guards may be nested. For one thread only. */
 #ifndef TUI_LAB_SESSION_GUARD_H
 #define TUI_LAB_SESSION_GUARD_H
@@ -18,6 +18,7 @@ void guard_check_timeout(void);
 /* Sets the total number of events that guarded functions may run; 0: no limit. A function that exceeds this budget
  * is abandoned, and the limit is removed. Unlike a timeout, a budget behaves the same on every machine. */
 void guard_set_budget(uint64_t events);
+/* Charges this many events to the budget. */
 void guard_spend(uint64_t events);
 bool guard_is_over_budget(void);
 

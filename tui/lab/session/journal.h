@@ -46,7 +46,8 @@ struct search_progress {
     enum lab_behaviour behaviour;
     unsigned rules_off, runs, moves;
     struct search_state *states; /* the states found so far, for resuming; the history owns them */
-    size_t count, followed;
+    size_t count;
+    size_t followed; /* how many of the states have had all their moves tried */
 };
 
 /* All branches of a session, and its homework. The history outlives the simulated cluster that plays it. */
@@ -76,7 +77,7 @@ extern const char *const journal_logs[];
 extern const char *const journal_behaviours[];
 /* Selects etcd's code or the paper's model, and adjusts the options that depend on that choice. */
 void journal_set_behaviour(struct stage_options *options, enum lab_behaviour behaviour);
-/* The event after which two timelines differ. */
+/* Returns the event after which two timelines differ. */
 uint64_t journal_fork_point(const struct journal *one, const struct journal *other);
 
 /* Whether the timeline has the same options as `start`, and begins with all its actions. */

@@ -8,7 +8,7 @@
 
 enum { LOG_SEGMENT = 1 << 16 };
 
-int stage_place_of(const struct stage *stage, uint64_t id)
+int stage_member_of(const struct stage *stage, uint64_t id)
 {
     if (id == RAFT_NONE) return LAB_NOBODY;
     size_t found = sim_cluster_find(stage->cluster, id);
@@ -40,9 +40,9 @@ static void on_outcome(void *context, const struct raft_message *message, const 
                        uint64_t other)
 {
     struct stage *stage = context;
-    int member = stage_place_of(stage, message->to);
+    int member = stage_member_of(stage, message->to);
     stage->outcome = *outcome;
-    stage->outcome.other = stage_place_of(stage, other);
+    stage->outcome.other = stage_member_of(stage, other);
     if (member == LAB_NOBODY) return;
     stage_note_steps(stage, member, outcome->fired);
     if (stage_awaits_read(stage)) stage->is_asked[member] = true; /* raft's state does not show a read */

@@ -5,8 +5,8 @@
 
 #include "tui/lab/stage/stage_internal.h"
 
-/* The member with this raft id, or LAB_NOBODY. */
-int stage_place_of(const struct stage *stage, uint64_t id);
+/* Returns the member with this raft id, or LAB_NOBODY. */
+int stage_member_of(const struct stage *stage, uint64_t id);
 /* Returns NULL if the member is down. */
 struct raft *stage_raft(const struct stage *stage, size_t member);
 /* Saves a member's term, vote and stored log for display. Call this before the member goes down. */

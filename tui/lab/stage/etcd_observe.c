@@ -106,9 +106,9 @@ static void observe_roles(const struct stage *stage, const struct raft *raft, st
 
     shown->role = status.soft_state.role;
     shown->term = status.hard_state.term;
-    shown->vote = stage_place_of(stage, status.hard_state.vote);
-    shown->leader = stage_place_of(stage, status.soft_state.lead);
-    shown->transfer_to = stage_place_of(stage, status.lead_transferee);
+    shown->vote = stage_member_of(stage, status.hard_state.vote);
+    shown->leader = stage_member_of(stage, status.soft_state.lead);
+    shown->transfer_to = stage_member_of(stage, status.lead_transferee);
     shown->first = status.first_index;
     shown->last = status.last_index;
     shown->last_term = status.last_term;
@@ -120,7 +120,7 @@ static void observe_roles(const struct stage *stage, const struct raft *raft, st
     shown->has_waited = TICK * (leads ? status.heartbeat_elapsed : status.election_elapsed);
     for (size_t i = 0; i < raft_progress_count(raft); i++) {
         struct raft_progress_status progress = raft_progress_at(raft, i);
-        int place = stage_place_of(stage, progress.id);
+        int place = stage_member_of(stage, progress.id);
         if (place == LAB_NOBODY) continue;
         shown->voters[place] = progress.voter;
         shown->quorums[0] |= (unsigned)raft_ids_contain(&raft->members.config.voters, progress.id) << place;
@@ -145,7 +145,7 @@ static void observe_configuration(const struct stage *stage, struct lab_frame *f
     }
     for (size_t i = 0; newest != NULL && i < raft_progress_count(newest); i++) {
         struct raft_progress_status progress = raft_progress_at(newest, i);
-        int place = stage_place_of(stage, progress.id);
+        int place = stage_member_of(stage, progress.id);
         if (place == LAB_NOBODY) continue;
         frame->member[place].is_voter = progress.voter;
         frame->member[place].is_learner = progress.is_learner;
@@ -289,9 +289,9 @@ struct stage_member etcd_member(const struct stage *stage, size_t member)
         .is_up = true,
         .is_joint = raft_members_is_joint(&raft->members),
         .role = status.soft_state.role,
-        .leader = stage_place_of(stage, status.soft_state.lead),
+        .leader = stage_member_of(stage, status.soft_state.lead),
         .term = status.hard_state.term,
-        .vote = stage_place_of(stage, status.hard_state.vote),
+        .vote = stage_member_of(stage, status.hard_state.vote),
         .first = status.first_index,
         .last = status.last_index,
         .last_term = status.last_term,

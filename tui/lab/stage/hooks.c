@@ -4,7 +4,7 @@
 #include "node/hook_points.h"
 #include "tui/lab/stage/decision.h"
 #include "tui/lab/stage/joint.h"
-#include "tui/lab/stage/wrap.h"
+#include "tui/lab/stage/linker_wrap.h"
 
 HOOK(raft_step_from_peer);
 HOOK(raft_handle_vote_request);

@@ -1,7 +1,7 @@
 /* Lets the user edit the model of the Raft paper: type a member's state, corrupt a variable, or change a setting. */
 #include "base/memory.h"
-#include "tui/lab/frame/analysis.h"
-#include "tui/lab/frame/inference.h"
+#include "tui/lab/frame/state_analysis.h"
+#include "tui/lab/frame/state_inference.h"
 #include "tui/lab/frame/state_parser.h"
 #include "tui/lab/stage/paper_engine.h"
 

@@ -3,7 +3,7 @@
 #ifndef TUI_LAB_STAGE_PAPER_ENGINE_H
 #define TUI_LAB_STAGE_PAPER_ENGINE_H
 
-#include "tui/lab/frame/inference.h"
+#include "tui/lab/frame/state_inference.h"
 #include "tui/lab/paper/state_machine.h"
 #include "tui/lab/stage/stage_internal.h"
 
@@ -43,10 +43,10 @@ struct paper_cluster {
     struct paper_call *calls; /* all requests so far; stage.call_count is their number */
     size_t first_waiting;     /* the index of the oldest unfinished call */
     size_t requests;          /* counts the writes without their retries */
-    bool loses_reply;
-    struct lab_given given;
-    bool has_lost_data; /* a disk was damaged, so terms and votes must no longer be inferred */
-    bool is_typed;      /* no event has run since the user typed a state */
+    bool loses_reply;         /* the next reply to a client is dropped */
+    struct lab_given given;   /* which variables the user has typed */
+    bool has_lost_data;       /* a disk was damaged, so terms and votes must no longer be inferred */
+    bool is_typed;            /* no event has run since the user typed a state */
     struct lab_flaw flaws[LAB_FLAWS_MAX];
     size_t flaw_count;
 };

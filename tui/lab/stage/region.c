@@ -1,7 +1,7 @@
 #include "tui/lab/stage/region.h"
 
 #include "base/memory.h"
-#include "tui/lab/stage/wrap.h"
+#include "tui/lab/stage/linker_wrap.h"
 
 #include <assert.h>
 #include <stdlib.h>

@@ -28,7 +28,7 @@ struct stage_stops {
 /* A message in flight, which keeps its row on the screen. */
 struct stage_flight {
     uint64_t number;
-    size_t left, right; /* its sender and receiver, the lower number first */
+    size_t left, right; /* the sender and the receiver, the lower number first */
     int row;
     bool is_routine;
 };
@@ -47,8 +47,9 @@ struct stage {
     struct sim_cluster *cluster; /* NULL with the paper engine */
     struct paper_cluster *paper; /* NULL with the etcd engine */
     struct sim_network *network;
-    int64_t latency;                  /* the delay of a link that `slow` has not changed */
-    struct stage_steps firing, fired; /* the rules applied in the current event, and those on the screen */
+    int64_t latency;           /* the delay of a link that `slow` has not changed */
+    struct stage_steps firing; /* the rules applied in the current event */
+    struct stage_steps fired;  /* the rules that the screen shows as applied */
     struct stage_options options;
     struct node_limits limits; /* stored here because members that are added later need them */
     struct hooks hooks;

@@ -16,8 +16,8 @@
 #include <stdlib.h>
 
 static struct controller *controller; /* its session is owned by this file, too */
-static struct grade_lessons own;
-static bool searches; /* a search goes on at the next `advance` */
+static struct grade_lessons own;      /* the teacher's own lessons */
+static bool searches;                 /* a search goes on at the next `advance` */
 
 /* ---- lessons and runs ---- */
 
@@ -137,7 +137,7 @@ static struct error *choose(const char *number)
     return NULL;
 }
 
-static struct error *search_on(void)
+static struct error *continue_search(void)
 {
     struct buf line = {0};
     buf_append_string(&line, "find");
@@ -149,7 +149,7 @@ static struct error *search_on(void)
 
 static struct error *advance(const char *nanoseconds)
 {
-    if (searches) return search_on();
+    if (searches) return continue_search();
     controller_advance(controller, strtoll(nanoseconds, NULL, 10));
     return NULL;
 }

@@ -15,7 +15,7 @@
  *
  *     open LESSON          starts again with that lesson; without a name, with a cluster for experiments
  *     resume PATH          starts again where that run was saved; if it cannot be read, nothing changes
- *     follow PATH          the same for the run of a link, which must be short
+ *     follow PATH          like `resume`, for a run from a URL, which must be short
  *     do LINE, key CODE    as typed in the terminal
  *     choose NUMBER        a prediction
  *     advance NANOSECONDS  real time has passed, in which time plays or a search goes on

@@ -1,5 +1,5 @@
-/* menu: what the mouse can do in the live page. An item is [label, key, line, allowed by the task]: a click runs the
- * line, or leaves it on the command line if it ends in a space. */
+/* menu: the menus and buttons of the browser version. An item is [label, key, line, allowed by the task]: a click runs
+ * the line, or leaves it on the command line if it ends in a space. */
 #ifndef TUI_LAB_WEB_MENU_H
 #define TUI_LAB_WEB_MENU_H
 

@@ -51,8 +51,9 @@ struct lab_guess {
     const char *word;
     const char *phrase;  /* may be NULL; the word and those after it, as a name may be typed with spaces */
     const char *nearest; /* the best suggestion so far; NULL: no name is similar */
-    bool is_sure;
+    bool is_sure;        /* the phrase begins with `nearest`, so no other name can be better */
 };
+/* Makes `name` the suggestion if it is closer to the word than the names offered before. */
 void lab_guess_offer(struct lab_guess *guess, const char *name);
 /* Whether the phrase begins with the name, in any case and with spaces or hyphens between its words. */
 bool lab_begins_with_name(const char *phrase, const char *name);

@@ -128,20 +128,22 @@ static bool compare_member(struct stage *stage, size_t member)
         if (stage->safety != NULL) safety_member_down(stage->safety, (int)member);
         return before.is_up;
     }
+
     bool is_notable = known->role != before.role || known->term != before.term ||
                       known->vote != before.vote || known->last != before.last ||
                       known->last_term != before.last_term || known->commit != before.commit;
     bool has_changed = is_notable || known->stored != before.stored || known->applied != before.applied;
     if (has_changed && stage->safety != NULL) check_safety(stage, member, known);
     if (!before.is_up) return true;
+
     stage->is_notable = stage->is_notable || is_notable;
     if (known->is_joint != before.is_joint)
         stage_note(stage, known->is_joint ? LAB_NOTE_JOINT : LAB_NOTE_LEFT_JOINT, member);
     compare_role(stage, member, &before, known);
-    bool has_it = before.last < known->first ||
-                  (before.last <= known->last &&
-                   stage->engine->term_at(stage, member, before.last) == before.last_term);
-    if (!has_it) stage_note(stage, LAB_NOTE_CUT_LOG, member)->index = before.last;
+    bool keeps_last_entry = before.last < known->first ||
+                            (before.last <= known->last &&
+                             stage->engine->term_at(stage, member, before.last) == before.last_term);
+    if (!keeps_last_entry) stage_note(stage, LAB_NOTE_CUT_LOG, member)->index = before.last;
     if (is_without_raft(stage)) return has_changed;
 
     if (known->commit > stage->committed) {
@@ -255,6 +257,7 @@ bool stage_detect_changes(struct stage *stage)
     bool is_new = stage->answers.count > 0;
     for (size_t i = 0; i < stage->engine->members(stage); i++)
         if (compare_member(stage, i)) is_new = true;
+
     const struct lab_note *answer;
     for (size_t i = 0; (answer = lab_notes_at(&stage->answers, i)) != NULL; i++) {
         struct lab_note *note = stage_note(stage, answer->kind, (size_t)answer->member);
@@ -263,6 +266,7 @@ bool stage_detect_changes(struct stage *stage)
         note->index = answer->index;
     }
     lab_notes_deinit(&stage->answers);
+
     note_violations(stage);
     return compare_messages(stage) || is_new;
 }

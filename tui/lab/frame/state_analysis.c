@@ -1,5 +1,5 @@
 /* Computes who can win an election, and which entries are safe. */
-#include "tui/lab/frame/analysis.h"
+#include "tui/lab/frame/state_analysis.h"
 
 #include "base/memory.h"
 #include "tui/lab/frame/log_compare.h"

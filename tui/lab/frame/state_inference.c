@@ -1,10 +1,10 @@
 /* A backtracking search. An unassigned variable has a wildcard value that passes every check: LAB_ANYBODY for a vote,
  * FAR_FUTURE for a term. So no later choice can cure a flaw, and the search can prune at once. */
-#include "tui/lab/frame/inference.h"
+#include "tui/lab/frame/state_inference.h"
 
 #include "base/array.h"
-#include "tui/lab/frame/analysis.h"
 #include "tui/lab/frame/log_compare.h"
+#include "tui/lab/frame/state_analysis.h"
 
 enum { FAR_FUTURE = 1 << 30, CHECKS_MAX = 4000, VALUES_MAX = 128 };
 

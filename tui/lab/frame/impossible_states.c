@@ -1,7 +1,8 @@
-/* Finds flaws in a state that the user has typed: reasons why Raft could never reach it. */
+/* Checks whether a cluster state that the user has typed is impossible in Raft. Each reason, such as two leaders in one
+ * term, is called a flaw. state_analysis.h declares these functions. */
 #include "base/array.h"
-#include "tui/lab/frame/analysis.h"
 #include "tui/lab/frame/log_compare.h"
+#include "tui/lab/frame/state_analysis.h"
 #include "tui/lab/words/words.h"
 
 struct findings {
@@ -284,7 +285,7 @@ void lab_flaw_text(const struct lab_flaw *flaw, struct buf *out)
 {
     static const enum lab_text texts[] = {
 #define FLAW(name) SAY_FLAW_##name,
-#include "tui/lab/frame/flaws.def"
+#include "tui/lab/frame/impossible_states.def"
 #undef FLAW
     };
     const struct lab_value values[] = {{"member", lab_name(flaw->member)},
