@@ -1,9 +1,9 @@
 #include "shell/base/broadcast.h"
 
+#include "api/response.h"
 #include "base/array.h"
 #include "base/cstring.h"
 #include "base/thread.h"
-#include "client/messages.h"
 #include "shell/base/members.h"
 
 #include <inttypes.h>

@@ -159,6 +159,13 @@ void command_flags(const struct command_path *path, struct arena *arena, bool gl
     flag_set_init(set, arena, command->flags, command->name, inherited);
 }
 
+struct flag_set command_root_flags(const struct command *root, struct arena *arena)
+{
+    struct flag_set flags;
+    command_flags(&(struct command_path){.steps = {root}, .depth = 1}, arena, true, &flags);
+    return flags;
+}
+
 bool command_parse(const struct words *words, struct arena *arena, struct invocation *line)
 {
     struct command_path path;

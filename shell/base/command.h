@@ -144,6 +144,8 @@ size_t command_words_least(const struct command *command);
 size_t command_words_most(const struct command *command);
 /* All flags that apply to the command, with or without the global ones. */
 void command_flags(const struct command_path *path, struct arena *arena, bool globals, struct flag_set *set);
+/* The flags of the program itself, including the global ones. */
+struct flag_set command_root_flags(const struct command *root, struct arena *arena);
 
 /* Calls `visit` for each command, but not for groups, in the order of the table. */
 void command_visit(const struct command *root, void (*visit)(void *context, const struct command_path *path),

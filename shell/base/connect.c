@@ -449,9 +449,8 @@ static int open_session(struct shell *shell, const struct words *words, bool ane
     assert(shell->client == NULL && "not allowed while a command is running");
     struct arena *arena = arena_new(), *outer = shell->arena;
     struct invocation line = {.command = &command_root, .path = ""};
-    struct command_path path = {.steps = {&command_root}, .depth = 1};
     struct buf reason = {0};
-    command_flags(&path, arena, true, &line.flags);
+    line.flags = command_root_flags(&command_root, arena);
     if (anew) flag_set_take_defaults(&line.flags, &shell->session_flags);
     if (anew) set_given_endpoints(&line.flags, &shell->session_options);
     int status = SHELL_OK;
@@ -518,8 +517,7 @@ int shell_inherit(struct shell *shell, const struct shell *prepared, const struc
     shell->session_options = prepared->options;
     shell->session_options.logger = NULL;
     shell->session_arena = arena_new();
-    command_flags(&(struct command_path){.steps = {&command_root}, .depth = 1}, shell->session_arena, true,
-                  &shell->session_flags);
+    shell->session_flags = command_root_flags(&command_root, shell->session_arena);
     flag_set_take_defaults(&shell->session_flags, flags);
     keep_login(&shell->session_flags, &prepared->options);
     flag_find(&shell->session_flags, "context")->string =

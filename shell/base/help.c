@@ -154,9 +154,7 @@ void help_page(struct buf *out, const struct command_path *path, struct arena *a
 
 void help_global_options(struct buf *out, struct arena *arena)
 {
-    struct command_path path = {.steps = {&command_root}, .depth = 1};
-    struct flag_set flags;
-    command_flags(&path, arena, true, &flags);
+    struct flag_set flags = command_root_flags(&command_root, arena);
     buf_append_string(out, "Every command takes these options:\n\n");
     write_options(out, &flags, true, arena);
 }
@@ -353,9 +351,7 @@ static void upper_case(struct buf *out, const char *text)
 void help_man_page(struct buf *out, const struct help_manual *manual, struct arena *arena)
 {
     const char *name = manual->root->name;
-    struct command_path path = {.steps = {manual->root}, .depth = 1};
-    struct flag_set flags;
-    command_flags(&path, arena, true, &flags);
+    struct flag_set flags = command_root_flags(manual->root, arena);
     buf_printf(out, ".\\\" Made from %s's command table; do not edit.\n.TH ", name);
     upper_case(out, name);
     buf_append_string(out, " 1 \"\" \"" PACKAGE_NAME "\" \"User Commands\"\n");

@@ -40,9 +40,7 @@ static void bash_case(void *context, const struct command_path *path)
 
 static void bash_groups(struct script *script)
 {
-    struct command_path path = {.steps = {script->root}, .depth = 1};
-    struct flag_set flags;
-    command_flags(&path, script->arena, true, &flags);
+    struct flag_set flags = command_root_flags(script->root, script->arena);
     buf_append_string(script->out, "        '') words=\"");
     write_child_names(script->out, script->root);
     buf_append_string(script->out, "\" options=\"");
@@ -58,9 +56,7 @@ static void bash_groups(struct script *script)
 
 static void write_value_flags(struct script *script)
 {
-    struct command_path path = {.steps = {script->root}, .depth = 1};
-    struct flag_set flags;
-    command_flags(&path, script->arena, true, &flags);
+    struct flag_set flags = command_root_flags(script->root, script->arena);
     const char *between = "";
     for (size_t i = 0; i < flags.count; i++) {
         if (flags.values[i].flag->type == FLAG_BOOL) continue;
@@ -218,9 +214,7 @@ static void fish_command(void *context, const struct command_path *path)
 
 static void fish_script(struct script *script)
 {
-    struct command_path path = {.steps = {script->root}, .depth = 1};
-    struct flag_set flags;
-    command_flags(&path, script->arena, true, &flags);
+    struct flag_set flags = command_root_flags(script->root, script->arena);
     buf_printf(script->out, "# fish completion for %s\n", script->root->name);
     fish_flags(script, &flags, "", true);
     for (size_t i = 0; script->root->children[i] != NULL; i++) {

@@ -8,10 +8,10 @@
  *     a learner without a name has the URLs       ─▶ print how to start it, and wait
  *     a learner has the name                      ─▶ promote it
  */
+#include "api/response.h"
 #include "base/arena_text.h"
 #include "base/duration.h"
 #include "base/text.h"
-#include "client/messages.h"
 #include "shell/base/members.h"
 #include "shell/base/shell.h"
 #include "shell/commands/member.h"

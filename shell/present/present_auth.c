@@ -4,8 +4,6 @@
 #include "api/message.h"
 #include "base/text.h"
 
-#include <assert.h>
-
 static void status_simple(struct print_target *target, const void *message, const void *detail)
 {
     (void)detail;
@@ -20,18 +18,6 @@ const struct presentation present_auth_status = {
 
 /* ---- Answers that hold a header only: every one of these messages begins with it ---- */
 
-static void header_fields(struct print_target *target, const void *message, const void *detail)
-{
-    (void)detail;
-    const ProtobufCMessage *base = message;
-    const ProtobufCFieldDescriptor *field =
-        protobuf_c_message_descriptor_get_field_by_name(base->descriptor, "header");
-    assert(field != NULL);
-    print_header_fields(target,
-                        *(Etcdserverpb__ResponseHeader *const *)(const void *)((const uint8_t *)message +
-                                                                               field->offset));
-}
-
 #define SENTENCE(name, format, ...)                                                                          \
     static void name##_simple(struct print_target *target, const void *message, const void *detail)          \
     {                                                                                                        \
@@ -41,7 +27,7 @@ static void header_fields(struct print_target *target, const void *message, cons
         buf_printf(target->out, format "\n", ##__VA_ARGS__);                                                 \
     }                                                                                                        \
     const struct presentation present_##name = {                                                             \
-        {name##_simple, header_fields, print_message_json, print_message_protobuf, NULL},                    \
+        {name##_simple, print_header_only, print_message_json, print_message_protobuf, NULL},                \
     };
 
 SENTENCE(user_add, "User %s created", names->user)
@@ -82,7 +68,7 @@ static void role_revoke_permission_simple(struct print_target *target, const voi
 }
 
 const struct presentation present_role_revoke_permission = {
-    {role_revoke_permission_simple, header_fields, print_message_json, print_message_protobuf, NULL},
+    {role_revoke_permission_simple, print_header_only, print_message_json, print_message_protobuf, NULL},
 };
 
 /* ---- user get, user list, role list ---- */

@@ -2,6 +2,7 @@
 
 #include "api/json.h"
 #include "api/release.h"
+#include "api/response.h"
 #include "base/arena.h"
 #include "base/arena_text.h"
 #include "base/json_writer.h"
@@ -84,21 +85,17 @@ struct membership {
 
 static struct membership membership_of(const ProtobufCMessage *message)
 {
-    static const Etcdserverpb__ResponseHeader none = ETCDSERVERPB__RESPONSE_HEADER__INIT;
     const ProtobufCMessageDescriptor *type = message->descriptor;
-    const ProtobufCFieldDescriptor *header = protobuf_c_message_descriptor_get_field_by_name(type, "header");
     const ProtobufCFieldDescriptor *added = protobuf_c_message_descriptor_get_field_by_name(type, "member");
     const ProtobufCFieldDescriptor *members =
         protobuf_c_message_descriptor_get_field_by_name(type, "members");
     const char *fields = (const char *)message;
-    struct membership found = {
-        .header = *(const Etcdserverpb__ResponseHeader *const *)(fields + header->offset),
+    return (struct membership){
+        .header = response_header(message),
         .added = added == NULL ? NULL : *(const Etcdserverpb__Member *const *)(fields + added->offset),
         .members = *(Etcdserverpb__Member *const *const *)(fields + members->offset),
         .count = *(const size_t *)(fields + members->quantifier_offset),
     };
-    if (found.header == NULL) found.header = &none;
-    return found;
 }
 
 static void hex_member_json(struct buf *out, const char *name, const Etcdserverpb__Member *member)
@@ -149,7 +146,7 @@ static void member_list_json(struct print_target *target, const void *message, c
         members_json(target, message, detail);
         return;
     }
-    const Etcdserverpb__ResponseHeader *header = membership_of(message).header;
+    const Etcdserverpb__ResponseHeader *header = response_header(message);
     open_hex_header(out, header);
     json_add_uint(out, "raft_term", header->raft_term);
     json_close(out, '}');
@@ -173,10 +170,10 @@ const struct presentation present_member_list = {
 /* ---- Changes of members ---- */
 
 static void member_sentence(struct print_target *target, uint64_t member, const char *what,
-                            const Etcdserverpb__ResponseHeader *header)
+                            const void *message)
 {
     buf_printf(target->out, "Member %16llx %s cluster %16llx\n", (unsigned long long)member, what,
-               (unsigned long long)(header != NULL ? header->cluster_id : 0));
+               (unsigned long long)response_header(message)->cluster_id);
 }
 
 /* The settings to start the new member with. */
@@ -214,29 +211,26 @@ static void member_add_simple(struct print_target *target, const void *message, 
     const Etcdserverpb__MemberAddResponse *response = message;
     bool learner = response->member != NULL && response->member->islearner;
     member_sentence(target, response->member != NULL ? response->member->id : 0,
-                    learner ? "added as learner to" : "added to", response->header);
+                    learner ? "added as learner to" : "added to", message);
     member_settings(target, response, detail);
 }
 
 static void member_remove_simple(struct print_target *target, const void *message, const void *detail)
 {
     const struct member_detail *member = detail;
-    member_sentence(target, member->id, "removed from",
-                    ((const Etcdserverpb__MemberRemoveResponse *)message)->header);
+    member_sentence(target, member->id, "removed from", message);
 }
 
 static void member_update_simple(struct print_target *target, const void *message, const void *detail)
 {
     const struct member_detail *member = detail;
-    member_sentence(target, member->id, "updated in",
-                    ((const Etcdserverpb__MemberUpdateResponse *)message)->header);
+    member_sentence(target, member->id, "updated in", message);
 }
 
 static void member_promote_simple(struct print_target *target, const void *message, const void *detail)
 {
     const struct member_detail *member = detail;
-    member_sentence(target, member->id, "promoted in",
-                    ((const Etcdserverpb__MemberPromoteResponse *)message)->header);
+    member_sentence(target, member->id, "promoted in", message);
 }
 
 const struct presentation present_member_add = {
@@ -275,13 +269,12 @@ static const char *const status_header[] = {
 };
 enum { STATUS_COLUMNS = sizeof(status_header) / sizeof(status_header[0]) - 1 };
 
-static const Etcdserverpb__ResponseHeader no_header = ETCDSERVERPB__RESPONSE_HEADER__INIT;
 static const Etcdserverpb__DowngradeInfo no_downgrade = ETCDSERVERPB__DOWNGRADE_INFO__INIT;
 
 static void status_row(struct text_table *table, const char *endpoint,
                        const Etcdserverpb__StatusResponse *status)
 {
-    const Etcdserverpb__ResponseHeader *header = status->header != NULL ? status->header : &no_header;
+    const Etcdserverpb__ResponseHeader *header = response_header(&status->base);
     const Etcdserverpb__DowngradeInfo *downgrade =
         status->downgradeinfo != NULL ? status->downgradeinfo : &no_downgrade;
     int64_t used = status->dbsize > 0 ? status->dbsizeinuse * 100 / status->dbsize : 100;

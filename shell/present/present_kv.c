@@ -2,17 +2,12 @@
 
 #include "api/json.h"
 #include "api/message.h"
+#include "api/response.h"
 #include "base/arena.h"
 #include "base/json_writer.h"
 #include "shell/present/present_value.h"
 #include "shell/present/text_table.h"
 #include "shell/present/value_text.h"
-
-static const ProtobufCMessage *header_of(const Etcdserverpb__ResponseHeader *header)
-{
-    static const Etcdserverpb__ResponseHeader none = ETCDSERVERPB__RESPONSE_HEADER__INIT;
-    return header != NULL ? &header->base : &none.base;
-}
 
 static void put_simple(struct print_target *target, const void *message, const void *detail)
 {
@@ -53,7 +48,7 @@ static void get_json(struct print_target *target, const void *message, const voi
         return;
     }
     json_open(target->out, NULL, '{');
-    json_write(json_key(target->out, "header"), header_of(response->header), JSON_GO);
+    json_write(json_key(target->out, "header"), &response_header(message)->base, JSON_GO);
     json_open(target->out, "kvs", '[');
     for (size_t i = 0; i < response->n_kvs; i++) present_value_json(target, NULL, response->kvs[i]);
     json_close(target->out, ']');
@@ -238,7 +233,7 @@ static void watch_json(struct print_target *target, const void *message, const v
     struct buf *out = target->out;
     json_open(out, NULL, '{');
     enum json_dialect dialect = target->style.readable ? JSON_READABLE : JSON_GO;
-    json_write(json_key(out, "Header"), header_of(response->header), dialect);
+    json_write(json_key(out, "Header"), &response_header(message)->base, dialect);
     /* Without a header it is no response of the server, and Go has no list at all. */
     buf_append_string(json_key(out, "Events"), response->header != NULL ? "[" : "null");
     for (size_t i = 0; i < response->n_events; i++) event_json(target, response->events[i], dialect);
@@ -253,7 +248,7 @@ static void watch_protobuf(struct print_target *target, const void *message, con
 {
     Etcdserverpb__WatchResponse response = *(const Etcdserverpb__WatchResponse *)message;
     /* etcdctl does not print the fields that only matter for the stream. */
-    response.header = (Etcdserverpb__ResponseHeader *)(uintptr_t)header_of(response.header);
+    response.header = (Etcdserverpb__ResponseHeader *)(uintptr_t)response_header(message);
     response.watch_id = 0;
     response.fragment = false;
     response.cancel_reason = (char *)(uintptr_t)protobuf_c_empty_string;

@@ -1,6 +1,7 @@
 #include "shell/present/present_lease.h"
 
 #include "api/message.h"
+#include "api/response.h"
 #include "base/duration.h"
 #include "base/json_writer.h"
 #include "base/text.h"
@@ -9,9 +10,10 @@
 
 /* Go's client wraps these responses in structs that contain the header's members directly. As protobuf they
  * are just the header. */
-static void header_protobuf(struct print_target *target, const Etcdserverpb__ResponseHeader *header)
+static void header_protobuf(struct print_target *target, const void *message, const void *detail)
 {
-    if (header != NULL) message_pack(target->out, &header->base);
+    (void)detail;
+    message_pack(target->out, &response_header(message)->base);
 }
 
 /* ---- grant ---- */
@@ -44,14 +46,8 @@ static void grant_json(struct print_target *target, const void *message, const v
     json_close_line(target->out, '}');
 }
 
-static void grant_protobuf(struct print_target *target, const void *message, const void *detail)
-{
-    (void)detail;
-    header_protobuf(target, ((const Etcdserverpb__LeaseGrantResponse *)message)->header);
-}
-
 const struct presentation present_lease_grant = {
-    {grant_simple, grant_fields, grant_json, grant_protobuf, NULL}};
+    {grant_simple, grant_fields, grant_json, header_protobuf, NULL}};
 
 /* ---- revoke ---- */
 
@@ -62,14 +58,8 @@ static void revoke_simple(struct print_target *target, const void *message, cons
     buf_printf(target->out, "lease %016llx revoked\n", (unsigned long long)lease->lease);
 }
 
-static void revoke_fields(struct print_target *target, const void *message, const void *detail)
-{
-    (void)detail;
-    print_header_fields(target, ((const Etcdserverpb__LeaseRevokeResponse *)message)->header);
-}
-
 const struct presentation present_lease_revoke = {
-    {revoke_simple, revoke_fields, print_message_json, print_message_protobuf, NULL},
+    {revoke_simple, print_header_only, print_message_json, print_message_protobuf, NULL},
 };
 
 /* ---- timetolive ---- */
@@ -122,14 +112,8 @@ static void time_to_live_json(struct print_target *target, const void *message, 
     buf_append_string(out, response->n_keys == 0 ? "}\n" : "]}\n");
 }
 
-static void time_to_live_protobuf(struct print_target *target, const void *message, const void *detail)
-{
-    (void)detail;
-    header_protobuf(target, ((const Etcdserverpb__LeaseTimeToLiveResponse *)message)->header);
-}
-
 const struct presentation present_lease_time_to_live = {
-    {time_to_live_simple, time_to_live_fields, time_to_live_json, time_to_live_protobuf, NULL},
+    {time_to_live_simple, time_to_live_fields, time_to_live_json, header_protobuf, NULL},
 };
 
 /* ---- list ---- */
@@ -165,13 +149,7 @@ static void list_json(struct print_target *target, const void *message, const vo
     buf_append_string(target->out, "]}\n");
 }
 
-static void list_protobuf(struct print_target *target, const void *message, const void *detail)
-{
-    (void)detail;
-    header_protobuf(target, ((const Etcdserverpb__LeaseLeasesResponse *)message)->header);
-}
-
-const struct presentation present_lease_list = {{list_simple, list_fields, list_json, list_protobuf, NULL}};
+const struct presentation present_lease_list = {{list_simple, list_fields, list_json, header_protobuf, NULL}};
 
 static const char *seconds_text(int64_t seconds, struct arena *arena)
 {
@@ -208,7 +186,7 @@ static void list_table(struct print_target *target, const void *message, const v
 }
 
 const struct presentation present_lease_table = {
-    {list_table, list_fields, list_json, list_protobuf, list_table}};
+    {list_table, list_fields, list_json, header_protobuf, list_table}};
 
 /* ---- keep-alive ---- */
 
@@ -239,12 +217,6 @@ static void keep_alive_json(struct print_target *target, const void *message, co
     json_close_line(target->out, '}');
 }
 
-static void keep_alive_protobuf(struct print_target *target, const void *message, const void *detail)
-{
-    (void)detail;
-    header_protobuf(target, ((const Etcdserverpb__LeaseKeepAliveResponse *)message)->header);
-}
-
 const struct presentation present_lease_keep_alive = {
-    {keep_alive_simple, keep_alive_fields, keep_alive_json, keep_alive_protobuf, NULL},
+    {keep_alive_simple, keep_alive_fields, keep_alive_json, header_protobuf, NULL},
 };

@@ -1,6 +1,7 @@
 #include "shell/present/present_usage.h"
 
 #include "api/message.h"
+#include "api/response.h"
 #include "api/usage.h"
 #include "base/json_writer.h"
 #include "base/text.h"
@@ -33,11 +34,6 @@ static struct bytes whole_path(const struct report *report, struct bytes path)
     buf_append_bytes(&whole, report->detail->prefix);
     buf_append_bytes(&whole, path);
     return arena_take_bytes(report->arena, &whole);
-}
-
-static int64_t revision_of(const struct report *report)
-{
-    return report->response->header != NULL ? report->response->header->revision : 0;
 }
 
 /* ---- for people ---- */
@@ -103,7 +99,7 @@ static void usage_simple(struct print_target *target, const void *response, cons
         print_row(out, &report, &report.others, BYTES_EMPTY, "(smaller ones)");
 
     print_numbers(out, &report, &report.total);
-    buf_printf(out, "total at revision %" PRId64, revision_of(&report));
+    buf_printf(out, "total at revision %" PRId64, response_header(response)->revision);
     if (report.detail->knows_growth) buf_printf(out, ", growth since %" PRId64, report.response->since);
     buf_append_string(out, report.response->n_keys > 0 ? "\n\n" : "\n");
 
@@ -137,7 +133,7 @@ static void usage_json(struct print_target *target, const void *response, const 
     struct report report = report_of(response, detail);
     struct buf *out = target->out;
     json_open(out, NULL, '{');
-    json_add_int(out, "revision", revision_of(&report));
+    json_add_int(out, "revision", response_header(response)->revision);
     if (report.detail->knows_growth) json_add_int(out, "since", report.response->since);
 
     json_open(out, "prefixes", '[');

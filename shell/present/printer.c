@@ -2,6 +2,7 @@
 
 #include "api/json.h"
 #include "api/message.h"
+#include "api/response.h"
 #include "base/json_writer.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -144,6 +145,12 @@ void print_header_fields(struct print_target *target, const Etcdserverpb__Respon
     print_field_id(target, "MemberID", header->member_id);
     if (header->revision > 0) print_field_int(target, "Revision", header->revision);
     print_field_uint(target, "RaftTerm", header->raft_term);
+}
+
+void print_header_only(struct print_target *target, const void *response, const void *detail)
+{
+    (void)detail;
+    print_header_fields(target, response_header(response));
 }
 
 void print_kv_fields(struct print_target *target, const char *prefix, const Mvccpb__KeyValue *kv)

@@ -74,6 +74,8 @@ struct presentation {
 /* Print the message in the form of Go's encoding/json, and as protobuf. Most presentations use them. */
 print_fn print_message_json;
 print_fn print_message_protobuf;
+/* Prints the fields format of a response that has nothing but a header. */
+print_fn print_header_only;
 
 /* The columns that UTF-8 text takes on a terminal. */
 size_t print_text_width(struct bytes text);

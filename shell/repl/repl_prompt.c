@@ -1,12 +1,12 @@
 /* The banner and the prompt: the members that commands go to, the user, and active alarms. */
 #include "shell/repl/repl_internal.h"
 
+#include "api/response.h"
 #include "base/array.h"
 #include "base/duration.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "base/visible.h"
-#include "client/messages.h"
 #include "shell/base/members.h"
 
 #include <stdlib.h>

@@ -1,9 +1,9 @@
 #include "shell/transfer/undo_journal.h"
 
 #include "api/message.h"
+#include "api/response.h"
 #include "base/array.h"
 #include "base/list.h"
-#include "client/messages.h"
 #include "shell/transfer/key_reader.h"
 
 #include <stdlib.h>

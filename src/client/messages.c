@@ -1,17 +1,5 @@
 #include "client/messages.h"
 
-#include <assert.h>
-
-const Etcdserverpb__ResponseHeader *response_header(const ProtobufCMessage *response)
-{
-    static const Etcdserverpb__ResponseHeader none = ETCDSERVERPB__RESPONSE_HEADER__INIT;
-    const ProtobufCFieldDescriptor *field = &response->descriptor->fields[0];
-    assert(field->descriptor == none.base.descriptor);
-    const Etcdserverpb__ResponseHeader *const *header =
-        (const void *)((const char *)response + field->offset);
-    return *header != NULL ? *header : &none;
-}
-
 Etcdserverpb__RequestOp request_op(ProtobufCMessage *request)
 {
     Etcdserverpb__RequestOp operation = ETCDSERVERPB__REQUEST_OP__INIT;

@@ -1,13 +1,10 @@
-/* messages: reads the header of any response, and builds the operations of a transaction. */
+/* messages: builds the operations of a transaction. */
 #ifndef CLIENT_MESSAGES_H
 #define CLIENT_MESSAGES_H
 
 #include "api/message.h"
 
 #include "rpc.pb-c.h"
-
-/* Returns the header, which must be the first field of the response. A missing header reads as zeros. */
-const Etcdserverpb__ResponseHeader *response_header(const ProtobufCMessage *response);
 
 /* Wraps a range, put or delete request, which is borrowed, as an operation of a transaction. */
 Etcdserverpb__RequestOp request_op(ProtobufCMessage *request);

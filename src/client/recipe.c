@@ -3,9 +3,9 @@
 
 #include "api/keys.h"
 #include "api/message.h"
+#include "api/response.h"
 #include "api/txn.h"
 #include "base/memory.h"
-#include "client/messages.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

@@ -17,9 +17,9 @@
 #include "client/internal.h"
 
 #include "api/message.h"
+#include "api/response.h"
 #include "base/container.h"
 #include "base/duration.h"
-#include "client/messages.h"
 #include "rpc.pb-c.h"
 
 #include <assert.h>
