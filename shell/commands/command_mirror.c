@@ -1,9 +1,9 @@
 /* make-mirror: copies a prefix to another cluster, then follows its changes. */
 #include "api/keys.h"
 #include "api/message.h"
+#include "api/txn.h"
 #include "base/duration.h"
 #include "client/key_pager.h"
-#include "client/messages.h"
 #include "shell/base/progress.h"
 #include "shell/base/shell.h"
 #include "shell/base/time_flag.h"
@@ -122,41 +122,34 @@ static struct client_error *find_revision(struct mirror *mirror, int64_t *revisi
 
 /* ---- Following ---- */
 
-static struct client_error *commit(struct mirror *mirror, Etcdserverpb__RequestOp **operations, size_t *count)
+static struct client_error *commit(struct mirror *mirror, struct txn_builder *txn)
 {
-    if (*count == 0) return NULL;
-    Etcdserverpb__TxnRequest request = ETCDSERVERPB__TXN_REQUEST__INIT;
-    request.n_success = *count;
-    request.success = operations;
-    *count = 0;
-    return send(mirror, CLIENT_TXN, &request.base);
-}
-
-static Etcdserverpb__RequestOp *operation_of(struct mirror *mirror, const Mvccpb__Event *event)
-{
-    struct bytes key = message_bytes(mapped_key(mirror, event->kv->key));
-    if (event->type == MVCCPB__EVENT__EVENT_TYPE__DELETE) return request_op_delete(key, mirror->arena);
-    return request_op_put(key, message_bytes(event->kv->value), 0, mirror->arena);
+    if (txn->request.n_success == 0) return NULL;
+    struct client_error *error = send(mirror, CLIENT_TXN, &txn->request.base);
+    *txn = txn_builder_in(mirror->arena);
+    return error;
 }
 
 /* Applies the changes of one revision in one transaction, as far as the limit allows. */
 static struct client_error *apply(struct mirror *mirror, const Etcdserverpb__WatchResponse *response)
 {
-    Etcdserverpb__RequestOp **operations =
-        arena_alloc(mirror->arena, (response->n_events + 1) * sizeof(Etcdserverpb__RequestOp *));
-    size_t count = 0;
+    struct txn_builder txn = txn_builder_in(mirror->arena);
     int64_t last = 0;
     struct client_error *error = NULL;
     for (size_t i = 0; i < response->n_events && error == NULL; i++) {
         const Mvccpb__Event *event = response->events[i];
         if (event->kv == NULL) continue;
         bool next_revision = last != 0 && event->kv->mod_revision > last;
-        if (next_revision || count >= mirror->operations_max) error = commit(mirror, operations, &count);
+        if (next_revision || txn.request.n_success >= mirror->operations_max) error = commit(mirror, &txn);
         last = event->kv->mod_revision;
-        operations[count++] = operation_of(mirror, event);
+        struct bytes key = message_bytes(mapped_key(mirror, event->kv->key));
+        if (event->type == MVCCPB__EVENT__EVENT_TYPE__DELETE)
+            txn_delete(&txn, TXN_THEN, key);
+        else
+            txn_put(&txn, TXN_THEN, key, message_bytes(event->kv->value), 0);
         mirror->total++;
     }
-    return error != NULL ? error : commit(mirror, operations, &count);
+    return error != NULL ? error : commit(mirror, &txn);
 }
 
 static struct client_error *follow(struct mirror *mirror, int64_t revision)

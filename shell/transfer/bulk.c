@@ -1,9 +1,9 @@
 #include "shell/transfer/bulk.h"
 
 #include "api/message.h"
+#include "api/txn.h"
 #include "base/array.h"
 #include "base/duration.h"
-#include "client/messages.h"
 
 #include <time.h>
 
@@ -120,28 +120,22 @@ struct client_error *bulk_range(struct bulk_client bulk, Etcdserverpb__RangeRequ
 
 /* ---- Single keys ---- */
 
-/* Reads the keys in one call. answers[i] is NULL if the server has left it out. */
+/* Reads the keys in one call. found[i] stays NULL if keys[i] does not exist. */
 static struct client_error *read_keys(struct bulk_client bulk, const struct bytes *keys, size_t count,
-                                      int64_t revision, struct arena *arena,
-                                      Etcdserverpb__RangeResponse **answers)
+                                      int64_t revision, struct arena *arena, const Mvccpb__KeyValue **found)
 {
-    Etcdserverpb__RequestOp *operations[LOOKUPS_MAX];
-    for (size_t i = 0; i < count; i++) {
-        Etcdserverpb__RangeRequest *range = arena_alloc(arena, sizeof(*range));
-        etcdserverpb__range_request__init(range);
-        range->key = message_binary(keys[i]);
-        range->revision = revision;
-        if (count == 1) return bulk_range(bulk, range, arena, answers);
-        operations[i] = request_op_new(&range->base, arena);
+    struct txn_builder txn = txn_builder_in(arena);
+    for (size_t i = 0; i < count; i++) txn_get(&txn, TXN_THEN, keys[i])->revision = revision;
+    if (count == 1) {
+        Etcdserverpb__RangeResponse *range;
+        struct client_error *error = bulk_range(bulk, txn.request.success[0]->request_range, arena, &range);
+        if (error == NULL && range->n_kvs > 0) found[0] = range->kvs[0];
+        return error;
     }
-    Etcdserverpb__TxnRequest request = ETCDSERVERPB__TXN_REQUEST__INIT;
-    request.n_success = count;
-    request.success = operations;
-    Etcdserverpb__TxnResponse *response = NULL;
-    struct client_error *error = bulk_call(bulk, CLIENT_TXN, &request.base, arena, &response);
-    for (size_t i = 0; error == NULL && i < count && i < response->n_responses; i++)
-        if (response->responses[i]->response_case == ETCDSERVERPB__RESPONSE_OP__RESPONSE_RESPONSE_RANGE)
-            answers[i] = response->responses[i]->response_range;
+
+    const Etcdserverpb__TxnResponse *response;
+    struct client_error *error = bulk_call(bulk, CLIENT_TXN, &txn.request.base, arena, &response);
+    for (size_t i = 0; error == NULL && i < count; i++) found[i] = txn_first_kv(response, i);
     return error;
 }
 
@@ -155,9 +149,9 @@ struct client_error *bulk_look_up(struct bulk_client bulk, const struct bytes *k
 
     for (size_t at = 0; at < count && error == NULL;) {
         size_t size = count - at < most ? count - at : most;
-        Etcdserverpb__RangeResponse *answers[LOOKUPS_MAX] = {NULL};
+        const Mvccpb__KeyValue *kvs[LOOKUPS_MAX] = {NULL};
         arena_reset(arena);
-        error = read_keys(bulk, keys + at, size, revision, arena, answers);
+        error = read_keys(bulk, keys + at, size, revision, arena, kvs);
         bool shrinks = bulk_is_too_large(error) && size > 1;
         /* Retry here, because the client does not know that this transaction is read-only. */
         if (shrinks || (error != NULL && error->code == GRPC_UNAVAILABLE && ++attempts < LOOKUP_ATTEMPTS)) {
@@ -167,9 +161,8 @@ struct client_error *bulk_look_up(struct bulk_client bulk, const struct bytes *k
             continue;
         }
         for (size_t i = 0; i < size && error == NULL; i++) {
-            bool exists = answers[i] != NULL && answers[i]->n_kvs > 0;
-            const struct record record = exists ? record_of(answers[i]->kvs[0]) : (struct record){0};
-            found(context, at + i, exists ? &record : NULL);
+            const struct record record = kvs[i] != NULL ? record_of(kvs[i]) : (struct record){0};
+            found(context, at + i, kvs[i] != NULL ? &record : NULL);
         }
         at += size;
         attempts = 0;

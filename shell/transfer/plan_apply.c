@@ -2,9 +2,9 @@
 #include "shell/transfer/plan.h"
 
 #include "api/message.h"
+#include "api/txn.h"
 #include "base/duration.h"
 #include "base/list.h"
-#include "client/messages.h"
 #include "shell/base/progress.h"
 #include "shell/present/value_text.h"
 #include "shell/transfer/dry_run.h"
@@ -58,12 +58,10 @@ static struct client_error *hold_lease(struct run *run, const struct record *rec
     HASH_FIND(hh, run->leases, &record->lease, sizeof(record->lease), held);
     if (held != NULL) return NULL;
     Etcdserverpb__LeaseGrantRequest request = ETCDSERVERPB__LEASE_GRANT_REQUEST__INIT;
-    Etcdserverpb__LeaseGrantResponse *response = NULL;
     request.id = record->lease;
     /* A lease that had already ended when its key was exported gets the minimum TTL. */
     request.ttl = record->ttl > 0 ? record->ttl : 1;
-    struct client_error *error =
-        bulk_call(run->bulk, CLIENT_LEASE_GRANT, &request.base, run->arena, &response);
+    struct client_error *error = bulk_call(run->bulk, CLIENT_LEASE_GRANT, &request.base, run->arena, NULL);
     if (error != NULL && !client_error_is(error, API_ERROR_LEASE_EXIST)) return error;
     client_error_free(error);
     held = arena_zalloc(run->plan->shell->arena, sizeof(*held));
@@ -122,22 +120,10 @@ static void choose_batch(struct run *run)
     }
 }
 
-static Etcdserverpb__Compare *guard_of(const struct plan_change *change, struct arena *arena)
+static Etcdserverpb__PutRequest *add_put(struct txn_builder *txn, const struct plan_change *change)
 {
-    Etcdserverpb__Compare *compare = arena_alloc(arena, sizeof(*compare));
-    etcdserverpb__compare__init(compare);
-    compare->target = ETCDSERVERPB__COMPARE__COMPARE_TARGET__MOD;
-    compare->target_union_case = ETCDSERVERPB__COMPARE__TARGET_UNION_MOD_REVISION;
-    compare->key = message_binary(change->key);
-    compare->mod_revision = revision_of(change->before);
-    return compare;
-}
-
-static Etcdserverpb__RequestOp *operation_of(const struct plan_change *change, struct arena *arena)
-{
-    if (change->after == NULL) return request_op_delete(change->key, arena);
     int64_t lease = change->loses_lease ? 0 : change->after->lease;
-    return request_op_put(change->key, change->after->value, lease, arena);
+    return txn_put(txn, TXN_THEN, change->key, change->after->value, lease);
 }
 
 static void note_applied(struct run *run, const Etcdserverpb__ResponseHeader *header)
@@ -154,21 +140,24 @@ static void note_applied(struct run *run, const Etcdserverpb__ResponseHeader *he
 
 static struct client_error *send_batch(struct run *run, bool *succeeded)
 {
-    Etcdserverpb__TxnRequest request = ETCDSERVERPB__TXN_REQUEST__INIT;
-    request.compare = arena_alloc(run->arena, run->count * sizeof(*request.compare));
-    request.success = arena_alloc(run->arena, run->count * sizeof(*request.success));
+    struct txn_builder txn = txn_builder_in(run->arena);
     for (size_t i = 0; i < run->count; i++) {
         const struct plan_change *change = run->batch[i];
         if (run->plan->grants_leases && change->after != NULL && change->after->lease != 0) {
             struct client_error *error = hold_lease(run, change->after);
             if (error != NULL) return error;
         }
-        request.compare[request.n_compare++] = guard_of(change, run->arena);
-        if (change->after != change->before)
-            request.success[request.n_success++] = operation_of(change, run->arena);
+
+        txn_if_modified_at(&txn, change->key, revision_of(change->before));
+        if (change->after == change->before) continue;
+        if (change->after == NULL)
+            txn_delete(&txn, TXN_THEN, change->key);
+        else
+            add_put(&txn, change);
     }
+
     Etcdserverpb__TxnResponse *response = NULL;
-    struct client_error *error = bulk_call(run->bulk, CLIENT_TXN, &request.base, run->arena, &response);
+    struct client_error *error = bulk_call(run->bulk, CLIENT_TXN, &txn.request.base, run->arena, &response);
     *succeeded = error == NULL && response->succeeded;
     if (*succeeded) note_applied(run, response->header);
     return error;
@@ -218,7 +207,9 @@ static struct client_error *put_alone(struct run *run)
 {
     struct client_error *error = reread_batch(run);
     if (error != NULL || run->batch[0]->state != PLAN_PENDING) return error;
-    const Etcdserverpb__PutRequest *put = operation_of(run->batch[0], run->arena)->request_put;
+
+    struct txn_builder txn = txn_builder_in(run->arena);
+    const Etcdserverpb__PutRequest *put = add_put(&txn, run->batch[0]);
     Etcdserverpb__PutResponse *response = NULL;
     error = bulk_call(run->bulk, CLIENT_PUT, &put->base, run->arena, &response);
     if (error == NULL) note_applied(run, response->header);

@@ -32,6 +32,14 @@ Etcdserverpb__Compare *txn_if_created_before(struct txn_builder *txn, struct byt
     return compare;
 }
 
+void txn_if_modified_at(struct txn_builder *txn, struct bytes key, int64_t revision)
+{
+    Etcdserverpb__Compare *compare = add_compare(txn, key);
+    compare->target = ETCDSERVERPB__COMPARE__COMPARE_TARGET__MOD;
+    compare->target_union_case = ETCDSERVERPB__COMPARE__TARGET_UNION_MOD_REVISION;
+    compare->mod_revision = revision;
+}
+
 void txn_if_without_lease(struct txn_builder *txn, struct bytes key)
 {
     Etcdserverpb__Compare *compare = add_compare(txn, key);

@@ -30,6 +30,8 @@ static inline struct txn_builder txn_builder_in(struct arena *arena)
 Etcdserverpb__Compare *txn_if_created_at(struct txn_builder *txn, struct bytes key, int64_t revision);
 /* Adds the condition that the key is missing, or was created before this revision. */
 Etcdserverpb__Compare *txn_if_created_before(struct txn_builder *txn, struct bytes key, int64_t revision);
+/* Adds the condition that the key has this mod revision, which is 0 for a missing key. */
+void txn_if_modified_at(struct txn_builder *txn, struct bytes key, int64_t revision);
 void txn_if_without_lease(struct txn_builder *txn, struct bytes key);
 
 Etcdserverpb__RangeRequest *txn_get(struct txn_builder *txn, enum txn_branch branch, struct bytes key);
