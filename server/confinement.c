@@ -331,27 +331,27 @@ void confinement_begin(const struct server *server)
     refusals = shared != MAP_FAILED ? shared : &unshared;
 
     struct landlock *rules = NULL;
-    struct error *of_files = landlock_new(&rules);
+    struct error *landlock_error = landlock_new(&rules);
     struct buf writable = {0};
-    if (of_files == NULL) {
+    if (landlock_error == NULL) {
         add_rules(rules, server);
         buf_append_string(&writable, landlock_writable(rules));
-        of_files = landlock_try(rules);
+        landlock_error = landlock_try(rules);
     }
-    if (of_files == NULL) of_files = start_broker(&writable, server);
-    if (of_files == NULL) of_files = landlock_enforce(rules);
-    if (of_files == NULL) path_call_set_router(route_call);
+    if (landlock_error == NULL) landlock_error = start_broker(&writable, server);
+    if (landlock_error == NULL) landlock_error = landlock_enforce(rules);
+    if (landlock_error == NULL) path_call_set_router(route_call);
 
-    struct error *of_calls = syscall_filter_enforce(note_call);
-    bool is_whole = of_files == NULL && of_calls == NULL;
+    struct error *seccomp_error = syscall_filter_enforce(note_call);
+    bool is_whole = landlock_error == NULL && seccomp_error == NULL;
     LOG_AT(server->logger, is_whole ? LOG_INFO : LOG_WARN,
            is_whole ? "confined the process" : "this system does not fully support the sandbox (--confine)",
-           LOG_STRING("files", of_files == NULL ? "limited" : of_files->text),
-           LOG_STRING("writable", of_files == NULL ? buf_string(&writable) : "/"),
-           LOG_STRING("system-calls", of_calls == NULL ? "limited" : of_calls->text));
+           LOG_STRING("files", landlock_error == NULL ? "limited" : landlock_error->text),
+           LOG_STRING("writable", landlock_error == NULL ? buf_string(&writable) : "/"),
+           LOG_STRING("system-calls", seccomp_error == NULL ? "limited" : seccomp_error->text));
 
     if (rules != NULL) landlock_free(rules);
     buf_deinit(&writable);
-    error_free(of_files);
-    error_free(of_calls);
+    error_free(landlock_error);
+    error_free(seccomp_error);
 }

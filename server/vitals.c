@@ -2,6 +2,7 @@
 #include "server/confinement.h"
 
 #include "api/message.h"
+#include "base/array.h"
 #include "base/cgroup.h"
 #include "base/container.h"
 #include "base/duration.h"
@@ -174,12 +175,12 @@ static void on_files_checked(uv_work_t *work, int status)
 
 /* ---- The report ---- */
 
-static void add_setting(Cetcdpb__Report *report, const char *name, char *value, struct arena *arena)
+static void add_setting(Cetcdpb__Report *report, const char *name, const char *value, struct arena *arena)
 {
     Cetcdpb__Setting *setting = (Cetcdpb__Setting *)message_new(&cetcdpb__setting__descriptor, arena);
-    setting->name = arena_printf(arena, "%s", name);
-    setting->value = value;
-    report->settings[report->n_settings++] = setting;
+    setting->name = arena_strdup(arena, name);
+    setting->value = arena_strdup(arena, value);
+    ARRAY_ADD_IN(arena, report->settings, report->n_settings, setting);
 }
 
 static void report_settings(const struct options *options, Cetcdpb__Report *report, struct arena *arena)
@@ -198,18 +199,14 @@ static void report_settings(const struct options *options, Cetcdpb__Report *repo
         {"max-client-bytes-per-second", options->max_client_bytes_per_second},
     };
 
-    const size_t count = sizeof(rows) / sizeof(rows[0]);
     const char *token = options->auth_token; /* only the kind is reported, not the key files */
-    report->settings = arena_alloc(arena, (count + 4) * sizeof(Cetcdpb__Setting *));
-    for (size_t i = 0; i < count; i++)
+    for (size_t i = 0; i < ARRAY_COUNT(rows); i++)
         add_setting(report, rows[i].name, arena_printf(arena, "%" PRIu64, rows[i].value), arena);
-    add_setting(report, "pre-vote", arena_printf(arena, "%s", options->pre_vote ? "true" : "false"), arena);
+    add_setting(report, "pre-vote", options->pre_vote ? "true" : "false", arena);
     add_setting(report, "auth-token", arena_printf(arena, "%.*s", (int)strcspn(token, ","), token), arena);
-    add_setting(report, "unsafe-no-fsync",
-                arena_printf(arena, "%s", options->unsafe_no_fsync ? "true" : "false"), arena);
+    add_setting(report, "unsafe-no-fsync", options->unsafe_no_fsync ? "true" : "false", arena);
     /* This setting is reported only if it is on, so that it does not count as a difference between members. */
-    if (options->force_new_cluster)
-        add_setting(report, "force-new-cluster", arena_printf(arena, "true"), arena);
+    if (options->force_new_cluster) add_setting(report, "force-new-cluster", "true", arena);
 }
 
 /* Replaces the report's memory usage and limit with those of this rlimit, if a larger share of the rlimit is

@@ -40,7 +40,6 @@ struct accounting_loop {
     struct batch *batch;                 /* NULL: there are no notes */
     struct loop_timer flush, sample;
     struct connection *next_sampled; /* where sampling continues; NULL: at the head of the list */
-    bool is_sampling;
     bool is_closed;
     atomic_uint batches_posted;
     struct loop_task kill;
@@ -164,8 +163,7 @@ static void on_closing(struct transport_watcher *watcher)
 
 static void keep_sampling(struct accounting_loop *loop)
 {
-    if (loop->is_sampling || loop->is_closed || LIST_EMPTY(&loop->connections)) return;
-    loop->is_sampling = true;
+    if (loop_timer_is_set(&loop->sample) || loop->is_closed || LIST_EMPTY(&loop->connections)) return;
     loop_timer_set(loop->loop, &loop->sample, loop_now(loop->loop) + SECOND);
 }
 
@@ -178,7 +176,6 @@ static void on_sample_time(struct loop *event_loop, struct loop_timer *timer)
     for (size_t i = 0; i < SAMPLED_MAX && connection != NULL; i++, connection = LIST_NEXT(connection, link))
         sample(connection);
     loop->next_sampled = connection;
-    loop->is_sampling = false;
     keep_sampling(loop);
 }
 

@@ -17,9 +17,10 @@ struct client_links {
         char host[64];
         double packets, lost, slow; /* packet counts that decay exponentially; as of `at` */
         uint32_t round_trip_us;
-        int64_t at, troubled_since, troubled_at;
-        int64_t stuck_at,
-            heard_at; /* last time our packets were stuck; last time theirs still arrived meanwhile */
+        int64_t at;
+        int64_t troubled_since, troubled_at; /* the first and last lossy or slow sample of an episode */
+        int64_t stuck_at;                    /* when our packets last went unacknowledged */
+        int64_t heard_at; /* when the client's packets last arrived while ours were stuck */
     } rows[CLIENT_LINKS_MAX];
 };
 

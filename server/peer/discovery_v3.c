@@ -32,12 +32,7 @@ static struct service_v3 *of(struct discovery_service *service)
 static struct error *failure_of(const char *what, struct client_error *error)
 {
     if (error == NULL) return NULL;
-    struct buf text = {0};
-    client_error_format(&text, error);
-    struct error *made = error_new(ERROR_UNAVAILABLE, "discovery: %s: %s", what, buf_string(&text));
-    buf_deinit(&text);
-    client_error_free(error);
-    return made;
+    return error_wrap(client_error_convert(error, ERROR_UNAVAILABLE), "discovery: %s", what);
 }
 
 static struct client_error *range(struct service_v3 *v3, struct bytes key, struct bytes end,

@@ -9,7 +9,6 @@
 #include "base/json_writer.h"
 #include "base/text.h"
 #include "base/wire.h"
-#include "cluster/json_reader.h"
 #include "raft/codec.h"
 #include "server/engine/rpc.h"
 #include "server/login/identity.h"
@@ -20,6 +19,7 @@
 #include <time.h>
 
 #include "rpc.pb-c.h"
+#include "server/peer/json_fields.h"
 
 #define PEER_BODY_MAX  ((size_t)64 << 20)
 #define LEASE_BODY_MAX ((size_t)64 << 10)
@@ -413,19 +413,11 @@ static void hash_done(struct rpc *rpc)
 
 static bool parse_revision(struct bytes body, int64_t *revision)
 {
-    struct json_reader reader = json_reader_of(body);
-    struct buf key = {0};
     uint64_t value = 0;
-    if (json_enter(&reader, '{'))
-        while (json_next_key(&reader, &key)) {
-            if (bytes_equal(buf_bytes(&key), BYTES_LITERAL("revision")))
-                json_read_uint64(&reader, &value);
-            else
-                json_skip(&reader);
-        }
-    buf_deinit(&key);
+    const struct json_field fields[] = {{"revision", .unsigned_integer = &value}, {0}};
+    bool is_valid = json_fields_read(body, fields);
     *revision = (int64_t)value;
-    return !reader.failed && value <= INT64_MAX;
+    return is_valid && value <= INT64_MAX;
 }
 
 static void serve_hash(struct http_exchange *exchange)

@@ -1,7 +1,7 @@
 /* Requests a hash from all other members with GET /members/hashkv. */
 #include "server/peer/peer_internal.h"
 
-#include "cluster/json_reader.h"
+#include "server/peer/json_fields.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -14,40 +14,18 @@ struct hash_round {
     struct corruption_answer answers[CLUSTER_MEMBERS_MAX];
 };
 
-static void read_header(struct json_reader *reader, int64_t *revision)
-{
-    struct buf key = {0};
-    if (json_enter(reader, '{'))
-        while (json_next_key(reader, &key)) {
-            if (bytes_equal(buf_bytes(&key), BYTES_LITERAL("revision")))
-                json_read_int64(reader, revision);
-            else
-                json_skip(reader);
-        }
-    buf_deinit(&key);
-}
-
 /* Fields with the value zero are omitted. */
 static bool parse_answer(struct bytes body, struct corruption_hash *hash)
 {
-    struct json_reader reader = json_reader_of(body);
-    struct buf key = {0};
     int64_t value = 0;
-    if (json_enter(&reader, '{'))
-        while (json_next_key(&reader, &key)) {
-            if (bytes_equal(buf_bytes(&key), BYTES_LITERAL("header"))) {
-                read_header(&reader, &hash->current_revision);
-            } else if (bytes_equal(buf_bytes(&key), BYTES_LITERAL("hash"))) {
-                json_read_int64(&reader, &value);
-            } else if (bytes_equal(buf_bytes(&key), BYTES_LITERAL("compact_revision"))) {
-                json_read_int64(&reader, &hash->compact_revision);
-            } else {
-                json_skip(&reader);
-            }
-        }
-    buf_deinit(&key);
+    const struct json_field header[] = {{"revision", .integer = &hash->current_revision}, {0}};
+    const struct json_field fields[] = {{"header", .object = header},
+                                        {"hash", .integer = &value},
+                                        {"compact_revision", .integer = &hash->compact_revision},
+                                        {0}};
+    bool is_valid = json_fields_read(body, fields);
     hash->hash = (uint32_t)value;
-    return !reader.failed && value >= 0 && value <= UINT32_MAX;
+    return is_valid && value >= 0 && value <= UINT32_MAX;
 }
 
 /* Returns false if another URL of the member should be tried. */

@@ -77,10 +77,9 @@ static char *own_address(const struct cluster *cluster, uint64_t id)
     for (size_t i = 0; member != NULL && i < member->client_urls.count; i++) {
         const char *url = member->client_urls.items[i];
         struct cluster_url parts;
-        struct error *error = cluster_url_parse(bytes_from_string(url), &parts);
-        bool is_usable = error == NULL && !cluster_url_is_socket(&parts) && !is_shared_url(cluster, id, url);
-        error_free(error);
-        if (is_usable) return cluster_url_address(&parts);
+        if (!call_succeeds(cluster_url_parse(bytes_from_string(url), &parts))) continue;
+        if (!cluster_url_is_socket(&parts) && !is_shared_url(cluster, id, url))
+            return cluster_url_address(&parts);
     }
     return NULL;
 }

@@ -5,7 +5,7 @@
 #include "api/version.h"
 #include "base/container.h"
 #include "base/duration.h"
-#include "cluster/json_reader.h"
+#include "server/peer/json_fields.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -94,19 +94,9 @@ static bool parse_time(const char *text, int64_t *at)
 
 static bool parse_health(struct bytes body, bool *ok, int64_t *at)
 {
-    struct json_reader reader = json_reader_of(body);
-    struct buf key = {0}, now = {0};
-    if (json_enter(&reader, '{'))
-        while (json_next_key(&reader, &key)) {
-            if (bytes_equal(buf_bytes(&key), BYTES_LITERAL("OK")))
-                json_read_bool(&reader, ok);
-            else if (bytes_equal(buf_bytes(&key), BYTES_LITERAL("Now")))
-                json_read_string(&reader, &now);
-            else
-                json_skip(&reader);
-        }
-    bool valid = !reader.failed && parse_time(buf_string(&now), at);
-    buf_deinit(&key);
+    struct buf now = {0};
+    const struct json_field fields[] = {{"OK", .boolean = ok}, {"Now", .string = &now}, {0}};
+    bool valid = json_fields_read(body, fields) && parse_time(buf_string(&now), at);
     buf_deinit(&now);
     return valid;
 }
@@ -141,20 +131,12 @@ static const struct http1_client_handler probing_handler = {.on_done = probing_d
 
 bool peer_parse_versions(struct bytes body, struct buf *server, struct buf *cluster)
 {
-    struct json_reader reader = json_reader_of(body);
-    struct buf key = {0};
+    const struct json_field fields[] = {{"etcdserver", .string = server},
+                                        {"etcdcluster", .string = cluster},
+                                        {0}};
     struct version parsed;
-    if (json_enter(&reader, '{'))
-        while (json_next_key(&reader, &key)) {
-            if (bytes_equal(buf_bytes(&key), BYTES_LITERAL("etcdserver")))
-                json_read_string(&reader, server);
-            else if (bytes_equal(buf_bytes(&key), BYTES_LITERAL("etcdcluster")))
-                json_read_string(&reader, cluster);
-            else
-                json_skip(&reader);
-        }
-    buf_deinit(&key);
-    return !reader.failed && server->size < PEER_VERSION_SIZE && version_parse(buf_bytes(server), &parsed);
+    return json_fields_read(body, fields) && server->size < PEER_VERSION_SIZE &&
+           version_parse(buf_bytes(server), &parsed);
 }
 
 static void version_done(struct http1_client_request *request, const struct error *error)

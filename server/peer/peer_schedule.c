@@ -2,81 +2,67 @@
  * sends GET /members/turns to all members; question and answer are JSON objects of numbers. */
 #include "server/peer/peer_internal.h"
 
+#include "api/json_scan.h"
 #include "base/json_writer.h"
-#include "cluster/json_reader.h"
+#include "server/peer/json_fields.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
 
-/* ---- numbers as JSON ---- */
+/* ---- the messages ---- */
 
-/* A 64-bit field of a question or an answer. A row without a name ends the list. */
-struct number {
-    const char *name;
-    size_t offset;
-    bool is_signed;
-};
+/* Like json_fields_read, but refuses null. */
+static bool read_object(struct bytes text, const struct json_field *fields)
+{
+    return bytes_starts_with(json_skip_blanks(text), BYTES_LITERAL("{")) && json_fields_read(text, fields);
+}
 
-#define NUMBER(struct_, field_, is_signed_)                                                                  \
-    {                                                                                                        \
-        .name = #field_, .offset = offsetof(struct struct_, field_), .is_signed = is_signed_                 \
-    }
-
-static const struct number question_numbers[] = {
-    NUMBER(schedule_question, term, false),
-    NUMBER(schedule_question, round, false),
-    NUMBER(schedule_question, defragment, false),
-    NUMBER(schedule_question, backup, false),
-    {0},
-};
-
-/* The fields of a struct schedule_answer as 64-bit numbers, for conversion to and from JSON. */
-struct schedule_numbers {
-    uint64_t defragmenting, backing_up, free_bytes;
-    int64_t backup_interval, backup_age;
-};
-
-static const struct number answer_numbers[] = {
-    NUMBER(schedule_numbers, defragmenting, false), NUMBER(schedule_numbers, backing_up, false),
-    NUMBER(schedule_numbers, free_bytes, false),    NUMBER(schedule_numbers, backup_interval, true),
-    NUMBER(schedule_numbers, backup_age, true),     {0},
-};
-
-static void write_numbers(struct buf *out, const void *from, const struct number *numbers)
+static void write_question(struct buf *out, const struct schedule_question *question)
 {
     json_open(out, NULL, '{');
-    for (size_t i = 0; numbers[i].name != NULL; i++) {
-        const void *field = (const char *)from + numbers[i].offset;
-        if (numbers[i].is_signed)
-            json_add_int(out, numbers[i].name, *(const int64_t *)field);
-        else
-            json_add_uint(out, numbers[i].name, *(const uint64_t *)field);
-    }
+    json_add_uint(out, "term", question->term);
+    json_add_uint(out, "round", question->round);
+    json_add_uint(out, "defragment", question->defragment);
+    json_add_uint(out, "backup", question->backup);
     json_close(out, '}');
 }
 
-static void read_number(struct json_reader *reader, struct bytes key, void *to, const struct number *numbers)
+static bool read_question(struct bytes text, struct schedule_question *question)
 {
-    for (size_t i = 0; numbers[i].name != NULL; i++) {
-        void *field = (char *)to + numbers[i].offset;
-        if (!bytes_equal(key, bytes_from_string(numbers[i].name))) continue;
-        if (numbers[i].is_signed)
-            json_read_int64(reader, field);
-        else
-            json_read_uint64(reader, field);
-        return;
-    }
-    json_skip(reader);
+    const struct json_field fields[] = {{"term", .unsigned_integer = &question->term},
+                                        {"round", .unsigned_integer = &question->round},
+                                        {"defragment", .unsigned_integer = &question->defragment},
+                                        {"backup", .unsigned_integer = &question->backup},
+                                        {0}};
+    return read_object(text, fields);
 }
 
-static bool read_numbers(struct bytes text, void *to, const struct number *numbers)
+static void write_answer(struct buf *out, const struct schedule_answer *answer)
 {
-    struct json_reader reader = json_reader_of(text);
-    struct buf key = {0};
-    bool is_object = json_enter(&reader, '{');
-    while (is_object && json_next_key(&reader, &key)) read_number(&reader, buf_bytes(&key), to, numbers);
-    buf_deinit(&key);
-    return is_object && !reader.failed;
+    json_open(out, NULL, '{');
+    json_add_uint(out, "defragmenting", answer->is_defragmenting);
+    json_add_uint(out, "backing_up", answer->is_backing_up);
+    json_add_uint(out, "free_bytes", answer->free_bytes);
+    json_add_int(out, "backup_interval", answer->backup_interval);
+    json_add_int(out, "backup_age", answer->backup_age);
+    json_close(out, '}');
+}
+
+static bool read_answer(struct bytes text, struct schedule_answer *answer)
+{
+    uint64_t defragmenting = 0, backing_up = 0;
+    const struct json_field fields[] = {{"defragmenting", .unsigned_integer = &defragmenting},
+                                        {"backing_up", .unsigned_integer = &backing_up},
+                                        {"free_bytes", .unsigned_integer = &answer->free_bytes},
+                                        {"backup_interval", .integer = &answer->backup_interval},
+                                        {"backup_age", .integer = &answer->backup_age},
+                                        {0}};
+    answer->backup_age = -1;
+    if (!read_object(text, fields)) return false;
+
+    answer->is_defragmenting = defragmenting != 0;
+    answer->is_backing_up = backing_up != 0;
+    return true;
 }
 
 /* ---- sending questions ---- */
@@ -91,18 +77,9 @@ struct schedule_round {
 static bool take(void *context, uint64_t member_id, int status, struct bytes body)
 {
     struct schedule_round *round = context;
-    struct schedule_numbers numbers = {.backup_age = -1};
     struct schedule_answer answer = {.member_id = member_id, .reply = SCHEDULE_SILENT};
-    if (status == 200 && read_numbers(body, &numbers, answer_numbers))
-        answer = (struct schedule_answer){
-            .member_id = member_id,
-            .reply = SCHEDULE_ANSWERED,
-            .is_defragmenting = numbers.defragmenting != 0,
-            .is_backing_up = numbers.backing_up != 0,
-            .free_bytes = numbers.free_bytes,
-            .backup_interval = numbers.backup_interval,
-            .backup_age = numbers.backup_age,
-        };
+    if (status == 200 && read_answer(body, &answer))
+        answer.reply = SCHEDULE_ANSWERED;
     else if (status == 404)
         answer.reply = SCHEDULE_UNSUPPORTED;
     else if (status != 0 && status != 409)
@@ -127,7 +104,7 @@ void peers_ask_schedule(struct peers *peers, const struct schedule_question *que
     struct buf body = {0};
     round->done = on_done;
     round->context = context;
-    write_numbers(&body, question, question_numbers);
+    write_question(&body, question);
     peer_round_begin(peers, &kind, buf_bytes(&body), deadline, round);
     buf_deinit(&body);
 }
@@ -144,7 +121,7 @@ void peer_serve_schedule(struct http_exchange *exchange, struct peers *peers)
 {
     struct schedule_question question = {0};
     struct schedule_answer answer = {0};
-    if (!read_numbers(http_body(exchange), &question, question_numbers)) {
+    if (!read_question(http_body(exchange), &question)) {
         http_error(exchange, 400, "error unmarshalling request");
         return;
     }
@@ -157,15 +134,8 @@ void peer_serve_schedule(struct http_exchange *exchange, struct peers *peers)
         return;
     }
 
-    struct schedule_numbers numbers = {
-        .defragmenting = answer.is_defragmenting,
-        .backing_up = answer.is_backing_up,
-        .free_bytes = answer.free_bytes,
-        .backup_interval = answer.backup_interval,
-        .backup_age = answer.backup_age,
-    };
     struct buf body = {0};
-    write_numbers(&body, &numbers, answer_numbers);
+    write_answer(&body, &answer);
     http_respond(exchange, 200, "application/json", buf_bytes(&body));
     buf_deinit(&body);
 }

@@ -189,17 +189,6 @@ static void reader_cut(struct peer_reader *reader, const char *why)
     http1_client_cancel(reader->request);
 }
 
-static bool find_header(const struct http_header *headers, size_t count, const char *name,
-                        struct bytes *value)
-{
-    for (size_t i = 0; i < count; i++) {
-        if (!bytes_equal(headers[i].name, bytes_from_string(name))) continue;
-        *value = headers[i].value;
-        return true;
-    }
-    return false;
-}
-
 static void reader_attached(struct peer_reader *reader)
 {
     struct peer *peer = reader->peer;
@@ -226,7 +215,7 @@ static int64_t election_timeout_in(const struct http_header *headers, size_t cou
     struct bytes text;
     uint64_t milliseconds = 0;
     bool is_told =
-        find_header(headers, count, PEER_ELECTION_HEADER, &text) && text_parse_hex(text, &milliseconds);
+        http_find_header(headers, count, PEER_ELECTION_HEADER, &text) && text_parse_hex(text, &milliseconds);
     return is_told && milliseconds <= UINT32_MAX ? (int64_t)milliseconds * MILLISECOND : 0;
 }
 
@@ -237,10 +226,10 @@ static void on_response(struct http1_client_request *request, int status, const 
     struct peer *peer = reader->peer;
     struct bytes cluster = BYTES_EMPTY, unused;
     reader->heard_at = loop_now(peer->peers->config.loop);
-    bool foreign = find_header(headers, count, "x-etcd-cluster-id", &cluster) &&
+    bool foreign = http_find_header(headers, count, "x-etcd-cluster-id", &cluster) &&
                    !bytes_equal(cluster, bytes_from_string(peer->peers->cluster_id_text));
     if (status == 200 && !foreign) {
-        peer->takes_renewals = find_header(headers, count, PEER_RENEWALS_HEADER, &unused);
+        peer->takes_renewals = http_find_header(headers, count, PEER_RENEWALS_HEADER, &unused);
         reader_attached(reader);
         peer_report_election_timeout(peer, election_timeout_in(headers, count));
         return;

@@ -6,9 +6,9 @@
 
 #include <stdint.h>
 
-/* Number of open descriptors. Before Linux 6.2, counting takes about a millisecond per few thousand. */
+/* Counts the open descriptors. Before Linux 6.2, counting takes about a millisecond per few thousand. */
 uint64_t descriptors_used(void);
-/* Maximum number; UINT64_MAX: no limit. */
+/* Returns how many descriptors may be open; UINT64_MAX if there is no limit. */
 uint64_t descriptors_limit(void);
 /* Raises the soft limit to the hard limit, as Go programs do, and makes room in the kernel's table. Call it
  * before starting a thread: afterwards, each doubling of the table stops the thread that accepts a connection

@@ -77,7 +77,7 @@ struct feeds_metrics {
     metric_counter shared_events; /* deliveries beyond the first of each event message */
 };
 
-/* prefix: the value of --namespace, which is removed from the keys of events; borrowed. */
+/* Creates an empty set of feeds. `prefix` is the value of --namespace; it is borrowed, and removed from event keys. */
 struct feeds *feeds_new(struct client *client, struct bytes prefix)
     __attribute__((returns_nonnull, warn_unused_result));
 struct feeds_metrics *feeds_metrics(struct feeds *feeds);

@@ -63,11 +63,11 @@ void leasing_end_all(struct leasing *leasing);
 struct bytes leasing_prefix(const struct leasing *leasing);
 /* Whether a client's range includes keys under the leasing prefix. */
 bool leasing_overlaps(const struct leasing *leasing, struct bytes from, struct bytes range_end);
-/* leasing_txn sends a transaction, adding --namespace to its keys. In `done`, leasing_response gives the response
- * without that prefix, or NULL after an error. */
+/* Sends a transaction, adding --namespace to its keys. */
 struct client_call *leasing_txn(struct leasing *leasing, const Etcdserverpb__TxnRequest *txn,
                                 const struct client_call_options *options, client_reply_fn *done,
                                 void *context);
+/* Returns the response to leasing_txn with --namespace removed from its keys, or NULL after an error. */
 Etcdserverpb__TxnResponse *leasing_response(struct leasing *leasing, const struct client_reply *reply);
 
 /* Releases the key if this proxy acquired it before `revision`. */

@@ -2,6 +2,7 @@
  * configuration file. */
 #include "server/proxy/proxy.h"
 
+#include "base/arena_text.h"
 #include "base/duration.h"
 #include "base/start_command.h"
 #include "client/endpoint.h"
@@ -176,14 +177,6 @@ static struct error *set_members(struct command *command)
 
 /* ---- clients ---- */
 
-static const char *joined(struct command *command, const struct flag_value *list)
-{
-    const char *all = "";
-    for (size_t i = 0; i < list->list_size; i++)
-        all = arena_printf(command->memory, "%s%s%s", all, i == 0 ? "" : ",", list->list[i]);
-    return all;
-}
-
 static struct error *make_certificate(struct command *command, struct tls_config *tls)
 {
     struct self_signed made;
@@ -216,6 +209,7 @@ static struct error *set_versions(const struct command *command, struct tls_conf
 
 static struct error *set_tls(struct command *command)
 {
+    const struct flag_value *suites = flag_find(command->flags, "listen-cipher-suites");
     struct tls_config tls = {
         .role = TLS_SERVER,
         .certificate_file = text(command, "cert-file"),
@@ -223,7 +217,7 @@ static struct error *set_tls(struct command *command)
         .authorities_file = text(command, "trusted-ca-file"),
         .crl_file = text(command, "client-crl-file"),
         .require_certificate = is_given(command, "trusted-ca-file"),
-        .cipher_suites = joined(command, flag_find(command->flags, "listen-cipher-suites")),
+        .cipher_suites = arena_join(command->memory, suites->list, suites->list_size, ","),
         .alpn = TLS_ALPN_H2,
         .kind = "client",
         .logger = command->config.logger,

@@ -58,8 +58,10 @@ static inline void proxy_saw_revision(struct proxy *proxy, int64_t revision)
     if (revision > proxy->newest_revision) proxy->newest_revision = revision;
 }
 
-/* proxy_watch handles Watch, proxy_renew handles LeaseKeepAlive, and proxy_guarded_write handles writes with
- * --experimental-leasing-prefix. proxy_forward handles all other methods. */
-extern const struct grpc_method proxy_forward, proxy_watch, proxy_renew, proxy_guarded_write;
+/* The handlers of calls. */
+extern const struct grpc_method proxy_watch;         /* Watch */
+extern const struct grpc_method proxy_renew;         /* LeaseKeepAlive */
+extern const struct grpc_method proxy_guarded_write; /* writes, with --experimental-leasing-prefix */
+extern const struct grpc_method proxy_forward;       /* all other methods */
 
 #endif

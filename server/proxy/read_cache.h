@@ -50,6 +50,7 @@ int64_t read_cache_revision(struct bytes response);
 /* Removes the entries that a request of the KV, Lock or Election service, or a LeaseRevokeRequest, may
  * change. Call it when the request arrives, and again when it has been answered. */
 void read_cache_on_write(struct read_cache *cache, const ProtobufCMessage *request);
+/* Records the revision in the response to a write, so that responses from before that write are not cached. */
 void read_cache_on_written(struct read_cache *cache, struct bytes response);
 /* Drops the entries for revisions below this one, which a member has compacted. */
 void read_cache_on_compacted(struct read_cache *cache, int64_t revision);

@@ -55,7 +55,7 @@ struct session {
     int64_t progress_pause;     /* the delay before the progress request is repeated */
     struct loop_timer progress_retry;
     bool is_paused; /* the client does not read: its watches are detached */
-    struct loop_deferred rest;
+    struct loop_deferred pause;
     Etcdserverpb__ResponseHeader header; /* from the member's last response */
 };
 
@@ -68,7 +68,7 @@ static void respond(struct session *session, const Etcdserverpb__WatchResponse *
     struct grpc_part parts[2] = {grpc_part_of_blob(message_blob(&response->base))};
     if (events != NULL) parts[1] = grpc_part_of_blob(events);
     size_t unread = grpc_call_send(session->call, parts, events == NULL ? 1 : 2);
-    if (unread >= UNREAD_MAX) loop_defer(session->proxy->loop, &session->rest);
+    if (unread >= UNREAD_MAX) loop_defer(session->proxy->loop, &session->pause);
 }
 
 static Etcdserverpb__WatchResponse response_of(Etcdserverpb__ResponseHeader *header, int64_t id)
@@ -388,9 +388,9 @@ static void retry_progress(struct loop *loop, struct loop_timer *timer)
 
 /* ---- clients that do not read ---- */
 
-static void rest(struct loop *loop, struct loop_deferred *deferred)
+static void pause_if_unread(struct loop *loop, struct loop_deferred *deferred)
 {
-    struct session *session = CONTAINER(deferred, struct session, rest);
+    struct session *session = CONTAINER(deferred, struct session, pause);
     (void)loop;
     if (grpc_call_pending(session->call) < UNREAD_MAX) return; /* the client has read it meanwhile */
     session->is_paused = true;
@@ -419,7 +419,7 @@ static void call_on_open(struct grpc_call *call)
     session->call = call;
     session->token = options.token;
     session->requires_leader = options.require_leader;
-    session->rest.run = rest;
+    session->pause.run = pause_if_unread;
     session->progress_retry.run = retry_progress;
     etcdserverpb__response_header__init(&session->header);
     grpc_call_set_context(call, session);
@@ -446,7 +446,7 @@ static void call_on_message(struct grpc_call *call, struct bytes message)
 static void call_on_close(struct grpc_call *call)
 {
     struct session *session = grpc_call_context(call);
-    loop_defer_cancel(session->proxy->loop, &session->rest);
+    loop_defer_cancel(session->proxy->loop, &session->pause);
     loop_timer_clear(session->proxy->loop, &session->progress_retry);
     client_relay_drop(session->check);
     while (session->by_id != NULL) watcher_free(session->by_id);

@@ -38,6 +38,7 @@ static struct {
     _Atomic int64_t clock_ahead;
 } state = {.mutex = PTHREAD_MUTEX_INITIALIZER,
            .has_work = PTHREAD_COND_INITIALIZER,
+           .has_worked = PTHREAD_COND_INITIALIZER,
            .items = STAILQ_HEAD_INITIALIZER(state.items),
            .reads = TAILQ_HEAD_INITIALIZER(state.reads)};
 
@@ -89,7 +90,7 @@ static void await_thread(void)
     int64_t end = (state.busy_since != 0 ? state.busy_since : clock_monotonic()) + FLUSH_TIMEOUT;
     const struct timespec deadline = {.tv_sec = end / SECOND, .tv_nsec = end % SECOND};
     while (state.has_thread && (!state.is_open || state.busy_since != 0 || !STAILQ_EMPTY(&state.items)))
-        if (pthread_cond_timedwait(&state.has_worked, &state.mutex, &deadline) != 0) return;
+        if (pthread_cond_clockwait(&state.has_worked, &state.mutex, CLOCK_MONOTONIC, &deadline) != 0) return;
 }
 
 bool flight_recorder_read(struct flight_recorder_read *read)
@@ -244,12 +245,6 @@ static void emit(void *context, const struct log_record *record)
 
 const struct logger *flight_recorder_open(const struct logger *log)
 {
-    pthread_condattr_t monotonic;
-    pthread_condattr_init(&monotonic);
-    pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
-    pthread_cond_init(&state.has_worked, &monotonic);
-    pthread_condattr_destroy(&monotonic);
-
     state.is_open = true;
     state.log = log;
     state.logger = (struct logger){.level = log->level < LOG_INFO ? log->level : LOG_INFO,

@@ -2,6 +2,7 @@
 
 #include "api/message.h"
 #include "base/crc32c.h"
+#include "base/cstring.h"
 #include "base/duration.h"
 
 #include <inttypes.h>
@@ -42,8 +43,7 @@ static const char *const harmless_texts[] = {
 
 bool log_events_wants(const struct log_record *record)
 {
-    for (const char *const *part = milestones; record->level == LOG_INFO && *part != NULL; part++)
-        if (strstr(record->message, *part) != NULL) return true;
+    if (record->level == LOG_INFO) return string_contains_any(record->message, milestones);
     return record->level >= LOG_WARN;
 }
 

@@ -254,11 +254,6 @@ static void encode_batch(struct tracer *tracer, struct buf *out)
 
 static void send_when_due(struct tracer *tracer);
 
-static void on_message(struct grpc_client_call *call, struct bytes message)
-{
-    (void)call, (void)message;
-}
-
 static void on_close(struct grpc_client_call *call, const struct grpc_client_status *status)
 {
     struct tracer *tracer = grpc_client_call_context(call);
@@ -272,7 +267,7 @@ static void on_close(struct grpc_client_call *call, const struct grpc_client_sta
 
 static void send_batch(struct tracer *tracer)
 {
-    static const struct grpc_client_handler handler = {.on_message = on_message, .on_close = on_close};
+    static const struct grpc_client_handler handler = {.on_close = on_close};
     struct buf request = {0};
     encode_batch(tracer, &request);
     const struct grpc_client_call_options options = {

@@ -4,7 +4,6 @@
 #include "base/text.h"
 
 #include <arpa/inet.h>
-#include <ctype.h>
 #include <strings.h>
 
 /* Normalises the path of a unix socket. It may have Go's escapes, if it was copied from the tools' output. */
@@ -55,10 +54,7 @@ static void parse_network(struct kill_target *target, const char *text, struct a
 
 struct kill_target kill_target_parse(const char *typed, struct arena *arena)
 {
-    while (isspace((unsigned char)*typed)) typed++;
-    size_t size = strlen(typed);
-    while (size > 0 && isspace((unsigned char)typed[size - 1])) size--;
-    const char *text = arena_string(arena, bytes_of(typed, size));
+    const char *text = arena_string(arena, bytes_trim(bytes_from_string(typed), WHITE_SPACE));
     struct kill_target target = {.text = text};
     if (*text == '/')
         target.addresses[0] = socket_address(text, arena);

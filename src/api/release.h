@@ -18,7 +18,7 @@ const struct release *release_for_setting(const char *max_cluster_version);
 /* Returns the release for ETCD_MAX_CLUSTER_VERSION, in the programs that lack --max-cluster-version. */
 const struct release *release_from_environment(void);
 
-/* Go's name for a machine type of uname(2). Scripts look for it in the server's version and log. */
+/* Returns Go's name for a machine type of uname(2). Scripts look for it in the server's version and log. */
 const char *release_architecture(const char *machine);
 
 #endif

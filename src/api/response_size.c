@@ -1,7 +1,9 @@
 #include "api/response_size.h"
 
+#include "api/keys.h"
+#include "api/message.h"
+#include "api/txn.h"
 #include "base/arena.h"
-#include "base/array.h"
 #include "base/wire.h"
 
 /* ---- kinds ---- */
@@ -53,10 +55,10 @@ uint64_t response_list_length(enum api_method_id method, struct bytes response)
 /* ---- what a write reads for its response ---- */
 
 struct reads {
-    size_t count;
     uint64_t most_keys;
-    struct arena *arena; /* NULL: compute only the bounds, and collect no operations */
-    Etcdserverpb__RequestOp **operations;
+    struct txn_builder *trial; /* collects the reads in `branch`; NULL: compute only the bounds */
+    enum txn_branch branch;
+
     /* Tracks the transaction's puts so far, because its later ranges may return their values. */
     struct bytes first_put, last_put; /* the lowest and the highest key */
     uint64_t put_bytes, largest_put, read_back;
@@ -64,7 +66,7 @@ struct reads {
 
 static void note_put(struct reads *reads, const Etcdserverpb__PutRequest *put)
 {
-    struct bytes key = bytes_of(put->key.data, put->key.len);
+    struct bytes key = message_bytes(put->key);
     uint64_t size = put->key.len + put->value.len;
     if (reads->put_bytes == 0 || bytes_compare(key, reads->first_put) < 0) reads->first_put = key;
     if (bytes_compare(key, reads->last_put) > 0) reads->last_put = key;
@@ -74,12 +76,12 @@ static void note_put(struct reads *reads, const Etcdserverpb__PutRequest *put)
 
 static void note_read_back(struct reads *reads, const Etcdserverpb__RangeRequest *range)
 {
-    struct bytes key = bytes_of(range->key.data, range->key.len);
-    struct bytes end = bytes_of(range->range_end.data, range->range_end.len);
+    struct bytes key = message_bytes(range->key);
+    struct bytes end = message_bytes(range->range_end);
     if (range->count_only || bytes_compare(key, reads->last_put) > 0) return;
     if (end.size == 0)
         reads->read_back += bytes_compare(key, reads->first_put) >= 0 ? reads->largest_put : 0;
-    else if (bytes_compare(end, reads->first_put) > 0 || (end.size == 1 && end.data[0] == 0))
+    else if (bytes_compare(end, reads->first_put) > 0 || key_is_open_end(end))
         reads->read_back += reads->put_bytes;
 }
 
@@ -91,15 +93,11 @@ static void add_range(struct reads *reads, const Etcdserverpb__RangeRequest *ran
     else
         reads->most_keys +=
             range->limit > 0 && range->limit < UINT32_MAX ? (uint64_t)range->limit : UINT32_MAX;
-    if (reads->arena != NULL) {
-        Etcdserverpb__RequestOp *operation = arena_alloc(reads->arena, sizeof(*operation));
-        etcdserverpb__request_op__init(operation);
-        operation->request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE;
-        operation->request_range = arena_alloc(reads->arena, sizeof(*range));
-        *operation->request_range = *range;
-        operation->request_range->serializable = false;
-        ARRAY_ADD_IN(reads->arena, reads->operations, reads->count, operation);
-    }
+    if (reads->trial == NULL) return;
+
+    Etcdserverpb__RangeRequest *copy = txn_get(reads->trial, reads->branch, BYTES_EMPTY);
+    *copy = *range;
+    copy->serializable = false;
 }
 
 static void add_previous(struct reads *reads, ProtobufCBinaryData key, ProtobufCBinaryData range_end)
@@ -187,14 +185,16 @@ size_t response_reserve(enum api_method_id method, const void *request)
 const Etcdserverpb__TxnRequest *response_trial(enum api_method_id method, const void *request,
                                                struct arena *arena)
 {
-    struct reads success = {.arena = arena}, failure = {.arena = arena};
+    struct txn_builder *trial = arena_alloc(arena, sizeof(*trial));
+    *trial = txn_builder_in(arena);
+    if (method == API_METHOD_TXN) {
+        const Etcdserverpb__TxnRequest *txn = request;
+        trial->request.compare = txn->compare;
+        trial->request.n_compare = txn->n_compare;
+    }
+
+    struct reads success = {.trial = trial, .branch = TXN_THEN},
+                 failure = {.trial = trial, .branch = TXN_ELSE};
     add_write(&success, &failure, method, request);
-    Etcdserverpb__TxnRequest *trial = arena_alloc(arena, sizeof(*trial));
-    etcdserverpb__txn_request__init(trial);
-    if (method == API_METHOD_TXN) *trial = *(const Etcdserverpb__TxnRequest *)request;
-    trial->success = success.operations;
-    trial->n_success = success.count;
-    trial->failure = failure.operations;
-    trial->n_failure = failure.count;
-    return trial;
+    return &trial->request;
 }

@@ -1,5 +1,6 @@
 #include "base/cgroup.h"
 
+#include "base/cstring.h"
 #include "base/memory.h"
 
 #include <stdbool.h>
@@ -33,15 +34,6 @@ struct controller {
 static uint64_t combine(const struct controller *controller, uint64_t a, uint64_t b)
 {
     return controller->is_summed ? a + b : a < b ? a : b;
-}
-
-/* Whether a comma-separated list contains the controller's name. */
-static bool lists(const char *list, const struct controller *controller)
-{
-    size_t size = strlen(controller->name);
-    for (; *list != '\0'; list += strcspn(list, ","), list += *list == ',')
-        if (strcspn(list, ",") == size && strncmp(list, controller->name, size) == 0) return true;
-    return false;
 }
 
 /* Reads the first `count` numbers of a file. Words such as "max" read as 0. */
@@ -107,7 +99,8 @@ static char *own_group(const char *root, const struct controller *controller, bo
         char *rest = line;
         (void)strsep(&rest, ":");
         const char *controllers = strsep(&rest, ":");
-        if (rest != NULL && (is_version_2 ? *controllers == '\0' : lists(controllers, controller)))
+        if (rest != NULL &&
+            (is_version_2 ? *controllers == '\0' : comma_list_has(controllers, controller->name)))
             group = mem_strdup(strsep(&rest, "\n"));
     }
     free(line);
@@ -121,7 +114,8 @@ static uint64_t read_under(const char *root, const struct controller *controller
                            uint64_t result)
 {
     bool is_version_2 = strcmp(mount->type, "cgroup2") == 0;
-    if (!is_version_2 && (strcmp(mount->type, "cgroup") != 0 || !lists(mount->options, controller)))
+    if (!is_version_2 &&
+        (strcmp(mount->type, "cgroup") != 0 || !comma_list_has(mount->options, controller->name)))
         return result;
 
     char *group = own_group(root, controller, is_version_2);

@@ -18,12 +18,12 @@ size_t parallel_processors(void);
 /* Chooses how many threads share `work`, so that each gets at least `least` of it: from 1 to PARALLEL_MAX, and no more
  * than there are processors. */
 size_t parallel_threads(uint64_t work, uint64_t least);
-/* From now on, half of the processors are left to other work, such as requests. */
+/* Makes parallel_threads leave half of the processors to other work, such as requests, from now on. */
 void parallel_leave_half(void);
 /* Calls `run` in parallel for each item of the array `tasks` (`count` items of `size` bytes), and waits for
  * all. The calling thread runs the first task, and any task whose thread cannot be created. */
 void parallel_run(void *(*run)(void *task), void *tasks, size_t size, size_t count);
-/* How many more threads the process may have at once, up to `count`. It finds out by starting them. */
+/* Returns how many more threads the system lets the process have, up to `count`, by starting and ending them. */
 size_t parallel_try_threads(size_t count);
 
 #endif

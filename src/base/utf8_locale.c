@@ -20,7 +20,7 @@ struct bytes utf8_locale_tables(void)
     return EMBEDDED(ctype_tables);
 }
 
-/* NULL if the variable is not set, or empty. */
+/* Returns the value of an environment variable, or NULL if it is unset or empty. */
 static const char *value_of(const char *variable)
 {
     const char *value = getenv(variable);

@@ -1,6 +1,7 @@
 #include "base/yaml_document.h"
 
 #include "base/array.h"
+#include "base/cstring.h"
 #include "base/text.h"
 
 #include <ctype.h>
@@ -134,11 +135,10 @@ static const char *number_text(struct arena *arena, const char *text)
     return looks_like_float(digits) ? float_text(arena, digits) : NULL;
 }
 
+/* Changes a scalar from text to null, a boolean or a number, if it is written as one. */
 static void resolve(struct reader *reader, struct document_value *value)
 {
     const struct word *word = find_word(value->text);
-    value->kind = DOCUMENT_TEXT;
-    value->plain = value->text;
     if (*value->text == '\0') {
         value->kind = DOCUMENT_NULL;
     } else if (word != NULL) {
@@ -165,13 +165,9 @@ static struct error *read_scalar(struct reader *reader, struct document_value *v
     const yaml_event_t *event = &reader->event;
     struct bytes text = bytes_of(event->data.scalar.value, event->data.scalar.length);
     if (bytes_find_byte(text, 0) != NULL) return malformed(value->line, "a string contains a zero byte");
-    value->text = arena_string(reader->arena, text);
-    if (is_resolved(event)) {
-        resolve(reader, value);
-    } else {
-        value->kind = DOCUMENT_TEXT;
-        value->plain = value->text;
-    }
+    value->kind = DOCUMENT_TEXT;
+    value->plain = value->text = arena_string(reader->arena, text);
+    if (is_resolved(event)) resolve(reader, value);
     return NULL;
 }
 
@@ -225,11 +221,6 @@ static bool is_merge(const yaml_event_t *event)
     return tag == NULL ? event->data.scalar.plain_implicit == 1 : strcmp(tag, "tag:yaml.org,2002:merge") == 0;
 }
 
-static int compare_entries(const void *a, const void *b)
-{
-    return strcmp(((const struct document_entry *)a)->key, ((const struct document_entry *)b)->key);
-}
-
 static struct error *read_entries(struct reader *reader, int depth, struct document_value *block)
 {
     while (reader->event.type != YAML_MAPPING_END_EVENT) {
@@ -256,7 +247,7 @@ static struct error *read_block(struct reader *reader, int depth, struct documen
     block->kind = DOCUMENT_BLOCK;
     TRY(advance(reader));
     TRY(read_entries(reader, depth, block));
-    if (block->count > 0) qsort(block->entries, block->count, sizeof(*block->entries), compare_entries);
+    if (block->count > 0) qsort(block->entries, block->count, sizeof(*block->entries), compare_strings);
     return NULL;
 }
 
@@ -307,12 +298,9 @@ static struct error *open_anchor(struct reader *reader, struct document_value *v
     *number = ANCHORS_MAX;
     if (name == NULL) return NULL;
     if (reader->anchor_count == ANCHORS_MAX) return malformed(value->line, "there are too many anchors");
-    if (reader->anchors == NULL)
-        reader->anchors = arena_alloc(reader->arena, ANCHORS_MAX * sizeof(*reader->anchors));
-    *number = reader->anchor_count++;
-    reader->anchors[*number] = (struct anchor){.name = arena_strdup(reader->arena, (const char *)name),
-                                               .value = value,
-                                               .is_open = true};
+    *number = reader->anchor_count;
+    ARRAY_ADD_IN(reader->arena, reader->anchors, reader->anchor_count,
+                 (struct anchor){arena_strdup(reader->arena, (const char *)name), value, .is_open = true});
     return NULL;
 }
 

@@ -33,7 +33,7 @@ struct document_value {
 };
 
 struct document_entry {
-    const char *key;
+    const char *key; /* must be first, for compare_strings */
     const struct document_value *value;
     size_t line;   /* the line number of the key */
     bool is_alias; /* the value is written elsewhere */

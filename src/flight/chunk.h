@@ -32,9 +32,8 @@ enum chunk_kind {
 
 struct chunk_record {
     enum chunk_kind kind;
-    int64_t wall; /* nanoseconds since 1970 */
-    uint32_t
-        number; /* a sample: how many the process has taken before; an event: its topic (token_bucket.h) */
+    int64_t wall;    /* nanoseconds since 1970 */
+    uint32_t number; /* a sample's sequence number in its process, or an event's topic (token_bucket.h) */
     struct bytes body;
 };
 
@@ -61,8 +60,8 @@ struct chunk_scan {
     struct bytes file;
     size_t offset;
     size_t intact; /* where the last intact record has ended */
-    struct error
-        *error; /* the first error, to be freed: ERROR_CORRUPT, or ERROR_INVALID for a later format */
+    /* The first error, which the caller frees: ERROR_CORRUPT, or ERROR_INVALID for a later format. */
+    struct error *error;
 };
 
 /* Finds the next chunk, and checks it. Returns false at the end. Safe with any input. */

@@ -1,4 +1,5 @@
 #include "flight/tier.h"
+#include "base/error_combine.h"
 
 #include <assert.h>
 #include <limits.h>
@@ -30,18 +31,15 @@ static uint32_t number_of(const struct tier *tier, const char *name)
 
 static struct error *remove_oldest(struct tier *tier)
 {
-    struct error *error = fs_remove(tier->fs, path_of(tier, tier->files[0].number).text);
-    if (error != NULL && !error_is(error, ERROR_NOT_FOUND)) return error;
-    error_free(error);
+    TRY(error_ignore(ERROR_NOT_FOUND, fs_remove(tier->fs, path_of(tier, tier->files[0].number).text)));
     memmove(tier->files, tier->files + 1, --tier->count * sizeof(tier->files[0]));
     return NULL;
 }
 
 void tier_shrink(struct tier *tier, size_t count)
 {
-    struct error *error = NULL;
-    while (tier->count > count && error == NULL) error = remove_oldest(tier);
-    error_free(error);
+    while (tier->count > count)
+        if (!call_succeeds(remove_oldest(tier))) return;
 }
 
 void tier_close(struct tier *tier)
@@ -123,9 +121,7 @@ struct error *tier_open(struct tier *tier, tier_record_fn *replay, void *context
     if (error != NULL) return error;
 
     /* A damaged file is left untouched, so that readers can report it. */
-    if (tier->count > 0) error = resume(tier, replay, context);
-    if (error != NULL) tier_close(tier);
-    error_free(error);
+    if (tier->count > 0 && !call_succeeds(resume(tier, replay, context))) tier_close(tier);
     return tier->newest == NULL ? begin_file(tier) : NULL;
 }
 

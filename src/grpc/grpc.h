@@ -36,6 +36,11 @@ static inline struct grpc_part grpc_part_of_bytes(struct bytes bytes)
     return (struct grpc_part){.bytes = bytes};
 }
 
+static inline void grpc_parts_unref(const struct grpc_part *parts, size_t count)
+{
+    for (size_t i = 0; i < count; i++) blob_unref(parts[i].blob);
+}
+
 enum {
     GRPC_PREFIX_SIZE = 5, /* compressed flag, then the length as 32 bits in big-endian order */
     GRPC_DEFAULT_RECEIVE_LIMIT = 4194304, /* maximum bytes of one message */

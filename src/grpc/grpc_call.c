@@ -298,11 +298,6 @@ static void wake_session(struct grpc_call *call)
     connection_flush_later(call->connection);
 }
 
-static void drop_parts(const struct grpc_part *parts, size_t count)
-{
-    for (size_t i = 0; i < count; i++) blob_unref(parts[i].blob);
-}
-
 static void queue_parts(struct grpc_call *call, const struct grpc_part *parts, size_t count, size_t size,
                         bool compressed)
 {
@@ -342,7 +337,7 @@ static void queue_message(struct grpc_call *call, const struct grpc_part *parts,
     if (call->encoding == ENCODING_GZIP && size > 0) {
         struct buf compressed = {0};
         grpc_gzip_compress(parts, count, &compressed);
-        drop_parts(parts, count);
+        grpc_parts_unref(parts, count);
         struct grpc_part part = grpc_part_of_blob(blob_from(buf_bytes(&compressed)));
         queue_parts(call, &part, 1, compressed.size, true);
         buf_deinit(&compressed);
@@ -355,13 +350,13 @@ static void queue_message(struct grpc_call *call, const struct grpc_part *parts,
 size_t grpc_call_send(struct grpc_call *call, const struct grpc_part *parts, size_t count)
 {
     if (!grpc_call_is_live(call)) {
-        drop_parts(parts, count);
+        grpc_parts_unref(parts, count);
         return 0;
     }
     size_t size = 0;
     for (size_t i = 0; i < count; i++) size += parts[i].bytes.size;
     if (size > call->server->config.send_limit) {
-        drop_parts(parts, count);
+        grpc_parts_unref(parts, count);
         grpc_call_fail(call, GRPC_RESOURCE_EXHAUSTED, "trying to send message larger than max (%zu vs. %zu)",
                        size, call->server->config.send_limit);
         return 0;

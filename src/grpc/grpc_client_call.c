@@ -263,16 +263,6 @@ static ssize_t on_data_read(nghttp2_session *session, int32_t stream_id, uint8_t
     return part;
 }
 
-static nghttp2_nv name_value(struct bytes name, struct bytes value)
-{
-    return (nghttp2_nv){
-        .name = (uint8_t *)(uintptr_t)name.data,
-        .namelen = name.size,
-        .value = (uint8_t *)(uintptr_t)value.data,
-        .valuelen = value.size,
-    };
-}
-
 enum { OWN_HEADERS = 8 };
 
 void client_call_start(struct grpc_client_call *call, struct client_connection *connection)
@@ -282,24 +272,24 @@ void client_call_start(struct grpc_client_call *call, struct client_connection *
     nghttp2_nv *headers = arena_alloc(call->arena, (OWN_HEADERS + call->metadata_count) * sizeof(*headers));
     size_t count = 0;
     bool secure = channel->config.security != NULL;
-    headers[count++] = name_value(BYTES_LITERAL(":method"), BYTES_LITERAL("POST"));
+    headers[count++] = http2_header(BYTES_LITERAL(":method"), BYTES_LITERAL("POST"));
     headers[count++] =
-        name_value(BYTES_LITERAL(":scheme"), secure ? BYTES_LITERAL("https") : BYTES_LITERAL("http"));
-    headers[count++] = name_value(BYTES_LITERAL(":path"), call->path);
-    headers[count++] = name_value(BYTES_LITERAL(":authority"), bytes_from_string(channel->authority));
-    headers[count++] = name_value(BYTES_LITERAL("content-type"), BYTES_LITERAL("application/grpc"));
-    headers[count++] = name_value(BYTES_LITERAL("user-agent"), bytes_from_string(channel->user_agent));
-    headers[count++] = name_value(BYTES_LITERAL("te"), BYTES_LITERAL("trailers"));
+        http2_header(BYTES_LITERAL(":scheme"), secure ? BYTES_LITERAL("https") : BYTES_LITERAL("http"));
+    headers[count++] = http2_header(BYTES_LITERAL(":path"), call->path);
+    headers[count++] = http2_header(BYTES_LITERAL(":authority"), bytes_from_string(channel->authority));
+    headers[count++] = http2_header(BYTES_LITERAL("content-type"), BYTES_LITERAL("application/grpc"));
+    headers[count++] = http2_header(BYTES_LITERAL("user-agent"), bytes_from_string(channel->user_agent));
+    headers[count++] = http2_header(BYTES_LITERAL("te"), BYTES_LITERAL("trailers"));
     char timeout[16];
     if (call->deadline != INT64_MAX) {
         size_t size = grpc_timeout_format(timeout, call->deadline - clock_monotonic());
-        headers[count] = name_value(BYTES_LITERAL("grpc-timeout"), bytes_of(timeout, size));
+        headers[count] = http2_header(BYTES_LITERAL("grpc-timeout"), bytes_of(timeout, size));
         /* It differs each time: in the table of headers that both sides keep, it would replace those that
          * repeat. */
         headers[count++].flags |= NGHTTP2_NV_FLAG_NO_INDEX;
     }
     for (size_t i = 0; i < call->metadata_count; i++) {
-        headers[count++] = name_value(call->metadata[i].key, call->metadata[i].value);
+        headers[count++] = http2_header(call->metadata[i].key, call->metadata[i].value);
     }
     nghttp2_data_provider provider = {.source.ptr = call, .read_callback = on_data_read};
     int32_t id = nghttp2_submit_request(connection->session, NULL, headers, count, &provider, call);
@@ -325,11 +315,6 @@ static void wake_session(struct grpc_client_call *call)
     client_flush_later(call->connection);
 }
 
-static void drop_parts(const struct grpc_part *parts, size_t count)
-{
-    for (size_t i = 0; i < count; i++) blob_unref(parts[i].blob);
-}
-
 /* Reports the error later, because callbacks must not run within the function that the user called. */
 static void fail_later(struct grpc_client_call *call, size_t size)
 {
@@ -348,11 +333,11 @@ size_t grpc_client_call_send(struct grpc_client_call *call, const struct grpc_pa
     size_t size = 0;
     for (size_t i = 0; i < count; i++) size += parts[i].bytes.size;
     if (call->done || call->send_closed || call->too_large) {
-        drop_parts(parts, count);
+        grpc_parts_unref(parts, count);
         return 0;
     }
     if (size > call->send_limit) {
-        drop_parts(parts, count);
+        grpc_parts_unref(parts, count);
         fail_later(call, size);
         return 0;
     }

@@ -57,16 +57,6 @@ static void wake(struct http2_exchange *stream)
     connection_flush_later(stream->connection);
 }
 
-static nghttp2_nv name_value(struct bytes name, struct bytes value)
-{
-    return (nghttp2_nv){
-        .name = (uint8_t *)(uintptr_t)name.data,
-        .namelen = name.size,
-        .value = (uint8_t *)(uintptr_t)value.data,
-        .valuelen = value.size,
-    };
-}
-
 static void response_begin(struct http_exchange *exchange, int status, int64_t size)
 {
     struct http2_exchange *stream = carrier(exchange);
@@ -75,16 +65,16 @@ static void response_begin(struct http_exchange *exchange, int status, int64_t s
     nghttp2_nv *headers =
         arena_alloc(exchange->arena, (exchange->response_header_count + 2) * sizeof(*headers));
     const char *code = arena_printf(exchange->arena, "%d", status);
-    headers[count++] = name_value(BYTES_LITERAL(":status"), bytes_from_string(code));
+    headers[count++] = http2_header(BYTES_LITERAL(":status"), bytes_from_string(code));
     for (size_t i = 0; i < exchange->response_header_count; i++) {
         struct bytes name = arena_copy(exchange->arena, exchange->response_headers[i].name);
         for (size_t j = 0; j < name.size; j++)
             ((uint8_t *)(uintptr_t)name.data)[j] = (uint8_t)tolower(name.data[j]);
-        headers[count++] = name_value(name, exchange->response_headers[i].value);
+        headers[count++] = http2_header(name, exchange->response_headers[i].value);
     }
     if (size >= 0 && http_status_has_body(status)) {
         const char *length = arena_printf(exchange->arena, "%lld", (long long)size);
-        headers[count++] = name_value(BYTES_LITERAL("content-length"), bytes_from_string(length));
+        headers[count++] = http2_header(BYTES_LITERAL("content-length"), bytes_from_string(length));
     }
     nghttp2_data_provider provider = {.source.ptr = stream, .read_callback = on_data_read};
     nghttp2_submit_response(stream->connection->session, stream->stream_id, headers, count,

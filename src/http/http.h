@@ -82,6 +82,8 @@ struct http_router {
 
 const struct http_request *http_request(const struct http_exchange *exchange);
 /* Finds the first header with this name, which must be in lower case. */
+bool http_find_header(const struct http_header *headers, size_t count, const char *name, struct bytes *value);
+/* Like http_find_header, for the headers of the exchange's request. */
 bool http_request_header(const struct http_exchange *exchange, const char *name, struct bytes *value);
 bool http_method_is(const struct http_exchange *exchange, const char *method);
 /* Copies the decoded value of a query parameter into the exchange's arena. `nth` selects among repeated

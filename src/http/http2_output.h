@@ -1,10 +1,21 @@
-/* http2_output: sends the bytes of a chain as DATA frames, on client and server. */
+/* http2_output: sends headers, and the bytes of a chain as DATA frames, on client and server. */
 #ifndef HTTP_HTTP2_OUTPUT_H
 #define HTTP_HTTP2_OUTPUT_H
 
 #include "net/chain.h"
 
 #include <nghttp2/nghttp2.h>
+
+/* Returns a header for nghttp2, which points to the name and the value. */
+static inline nghttp2_nv http2_header(struct bytes name, struct bytes value)
+{
+    return (nghttp2_nv){
+        .name = (uint8_t *)(uintptr_t)name.data,
+        .namelen = name.size,
+        .value = (uint8_t *)(uintptr_t)value.data,
+        .valuelen = value.size,
+    };
+}
 
 /* Implements a read callback of nghttp2: returns how many unsent bytes go into a frame of at most `length`
  * bytes. The send callback then moves them without copying. `is_whole` means that no more bytes will

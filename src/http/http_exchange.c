@@ -92,15 +92,20 @@ const struct http_request *http_request(const struct http_exchange *exchange)
     return &exchange->request;
 }
 
-bool http_request_header(const struct http_exchange *exchange, const char *name, struct bytes *value)
+bool http_find_header(const struct http_header *headers, size_t count, const char *name, struct bytes *value)
 {
     struct bytes wanted = bytes_from_string(name);
-    for (size_t i = 0; i < exchange->request.header_count; i++) {
-        if (!bytes_equal(exchange->request.headers[i].name, wanted)) continue;
-        *value = exchange->request.headers[i].value;
+    for (size_t i = 0; i < count; i++) {
+        if (!bytes_equal(headers[i].name, wanted)) continue;
+        *value = headers[i].value;
         return true;
     }
     return false;
+}
+
+bool http_request_header(const struct http_exchange *exchange, const char *name, struct bytes *value)
+{
+    return http_find_header(exchange->request.headers, exchange->request.header_count, name, value);
 }
 
 bool http_method_is(const struct http_exchange *exchange, const char *method)

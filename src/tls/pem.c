@@ -29,9 +29,7 @@ static bool cut_suffix(struct bytes *text, struct bytes suffix)
 /* Removes the first line, and returns it without a byte order mark and without white space at its end. */
 static struct bytes cut_line(struct bytes *text)
 {
-    const uint8_t *end = bytes_find_byte(*text, '\n');
-    struct bytes line = bytes_of(text->data, end == NULL ? text->size : (size_t)(end - text->data) + 1);
-    *text = bytes_of(text->data + line.size, text->size - line.size);
+    struct bytes line = bytes_split(text, '\n');
     (void)cut_prefix(&line, BYTES_LITERAL("\xef\xbb\xbf"));
     while (line.size > 0 && line.data[line.size - 1] <= ' ') line.size--;
     return line;
