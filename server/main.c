@@ -237,7 +237,9 @@ int main(int argc, char **argv)
     if (forwards || (argc > 1 && strcmp(argv[1], "grpc-proxy") == 0)) {
         syscall_filter_prepare(false);
         allocator_start(); /* a member does that once it is confined, because it starts a thread */
-        return (forwards ? forwarder_command : proxy_command)(argc - 2, argv + 2);
+        int status = start_command_run(forwards ? &forwarder_command : &proxy_command, argc - 2, argv + 2);
+        logging_close();
+        return status;
     }
     struct options_parsed parsed;
     int signal_number = 0;

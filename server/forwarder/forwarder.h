@@ -14,6 +14,7 @@
 
 #include "base/error.h"
 #include "base/log.h"
+#include "base/start_command.h"
 #include "net/loop.h"
 
 struct forwarder;
@@ -43,7 +44,7 @@ struct error *forwarder_new(const struct forwarder_config *config, struct forwar
 size_t forwarder_choose(const struct forwarder_target *targets, const bool *active, size_t count,
                         uint32_t random, size_t *turn);
 
-/* Runs the whole command with the arguments after "gateway". Returns the exit status, or never. */
-int forwarder_command(int argc, char **argv);
+/* The command line of `etcd gateway`. */
+extern const struct start_command forwarder_command;
 
 #endif

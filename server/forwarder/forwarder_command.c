@@ -2,7 +2,6 @@
  * files. */
 #include "base/arena.h"
 #include "base/duration.h"
-#include "base/start_command.h"
 #include "net/address.h"
 #include "net/dns.h"
 #include "net/notify.h"
@@ -10,7 +9,6 @@
 #include "server/log/logging.h"
 
 #include <netdb.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -157,22 +155,13 @@ static struct error *run(struct command *command)
     return NULL;
 }
 
-static int forward(struct arena *memory, const struct flag_set *set)
+static struct error *forward(struct arena *memory, const struct flag_set *set)
 {
     struct command command = {.memory = memory, .flags = set};
-    struct error *error = find_targets(&command);
-    if (error == NULL && command.target_count == 0) error = error_new(ERROR_INVALID, "no endpoints found");
-    for (size_t i = 0; error == NULL && i < command.target_count; i++)
-        error = check_target(&command, command.targets[i].address);
-    if (error == NULL) error = run(&command);
-    if (error != NULL) fprintf(stderr, "%s\n", error->text);
-    error_free(error);
-    logging_close();
-    return EXIT_FAILURE;
+    TRY(find_targets(&command));
+    if (command.target_count == 0) return error_new(ERROR_INVALID, "no endpoints found");
+    for (size_t i = 0; i < command.target_count; i++) TRY(check_target(&command, command.targets[i].address));
+    return run(&command);
 }
 
-int forwarder_command(int argc, char **argv)
-{
-    static const struct start_command command = {"gateway", "gateway", flags, forward};
-    return start_command_run(&command, argc, argv);
-}
+const struct start_command forwarder_command = {"gateway", "gateway", flags, forward};

@@ -4,6 +4,7 @@
 #include "api/version.h"
 #include "base/arena.h"
 #include "base/duration.h"
+#include "base/roff.h"
 #include "base/text.h"
 #include "cluster/cluster.h"
 #include "cluster/url.h"
@@ -486,21 +487,6 @@ void options_help(struct buf *out)
     }
 }
 
-/* In roff a typed minus is \-, and a line must not begin with a dot or an apostrophe. */
-static void append_roff(struct buf *out, const char *text)
-{
-    for (; *text != '\0'; text++) {
-        if (*text == '-')
-            buf_append_string(out, "\\-");
-        else if (*text == '\'')
-            buf_append_string(out, "\\(aq");
-        else if (*text == '\\')
-            buf_append_string(out, "\\e");
-        else
-            buf_append_byte(out, (uint8_t)*text);
-    }
-}
-
 /* Appends the option's key in the configuration file, unless it equals the flag's name. */
 static void append_file_key(struct buf *out, const struct option *option)
 {
@@ -516,7 +502,7 @@ static void append_file_key(struct buf *out, const struct option *option)
         buf_append_string(out, part == option->file ? "" : ": ");
         struct buf word = {0};
         buf_append_bytes(&word, bytes_of(part, strcspn(part, "/")));
-        append_roff(out, buf_string(&word));
+        roff_text(out, buf_string(&word));
         buf_deinit(&word);
     }
     buf_append_string(out, ".");
@@ -554,7 +540,7 @@ static void append_replacement(struct buf *out, const struct option *option)
         buf_append_string(&text, ".");
         break;
     }
-    append_roff(out, buf_string(&text));
+    roff_text(out, buf_string(&text));
     buf_deinit(&text);
 }
 
@@ -567,7 +553,7 @@ static void append_earlier_names(struct buf *out)
         const struct option *option = &option_table[i];
         if (!is_earlier(option) || is_silently_ignored(option)) continue;
         buf_append_string(out, ".TP\n.B \\-\\-");
-        append_roff(out, option->name);
+        roff_text(out, option->name);
         buf_append_string(out, "\n");
         append_replacement(out, option);
         buf_append_string(out, "\n");
@@ -577,7 +563,7 @@ static void append_earlier_names(struct buf *out)
     for (size_t i = 0; i < option_count; i++) {
         if (!is_earlier(&option_table[i]) || !is_silently_ignored(&option_table[i])) continue;
         buf_printf(out, "%s\\-\\-", before);
-        append_roff(out, option_table[i].name);
+        roff_text(out, option_table[i].name);
         before = ", ";
     }
     buf_append_string(out, ".\n");
@@ -589,21 +575,21 @@ void options_manual(struct buf *out)
         const struct option *option = &option_table[i];
         if (option->help == NULL) continue;
         buf_append_string(out, ".TP\n.BI \\-\\-");
-        append_roff(out, option->name);
+        roff_text(out, option->name);
         buf_append_string(out, " =");
         buf_append_string(out, option->type == OPTION_BOOL ? "BOOL" : "VALUE");
         buf_append_string(out, "\n");
-        append_roff(out, option->help);
+        roff_text(out, option->help);
         if (option->is_ours) buf_append_string(out, not_in_etcd);
         if (*option->initial != '\0') {
             buf_append_string(out, "\nDefault: ");
-            append_roff(out, option->initial);
+            roff_text(out, option->initial);
             buf_append_string(out, ".");
         }
         append_file_key(out, option);
         if (option->use == OPTION_REFUSED) {
             buf_append_string(out, "\nAny other value prevents startup: ");
-            append_roff(out, option->text);
+            roff_text(out, option->text);
             buf_append_string(out, ".");
         }
         buf_append_string(out, "\n");

@@ -15,6 +15,7 @@
 #ifndef SERVER_PROXY_PROXY_H
 #define SERVER_PROXY_PROXY_H
 
+#include "base/start_command.h"
 #include "client/client.h"
 
 struct tls;
@@ -43,7 +44,7 @@ struct proxy_config {
 /* Listens and serves until a signal ends the process. It returns only when the start fails. */
 struct error *proxy_run(const struct proxy_config *config) __attribute__((warn_unused_result));
 
-/* Runs the command with the arguments after "grpc-proxy". Returns the status of a failed start. */
-int proxy_command(int argc, char **argv);
+/* The command line of `etcd grpc-proxy`. */
+extern const struct start_command proxy_command;
 
 #endif

@@ -4,7 +4,6 @@
 
 #include "base/arena_text.h"
 #include "base/duration.h"
-#include "base/start_command.h"
 #include "client/endpoint.h"
 #include "net/address.h"
 #include "net/dns.h"
@@ -12,7 +11,6 @@
 #include "tls/self_signed.h"
 #include "tls/tls.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
@@ -307,19 +305,11 @@ static struct error *run(struct command *command)
     return proxy_run(config);
 }
 
-static int serve(struct arena *memory, const struct flag_set *set)
+static struct error *serve(struct arena *memory, const struct flag_set *set)
 {
     struct command command = {.memory = memory, .flags = set};
-    struct error *error = check_flags(&command);
-    if (error == NULL) error = run(&command);
-    if (error != NULL) fprintf(stderr, "%s\n", error->text);
-    error_free(error);
-    logging_close();
-    return EXIT_FAILURE;
+    TRY(check_flags(&command));
+    return run(&command);
 }
 
-int proxy_command(int argc, char **argv)
-{
-    static const struct start_command command = {"grpc-proxy", "grpc proxy", flags, serve};
-    return start_command_run(&command, argc, argv);
-}
+const struct start_command proxy_command = {"grpc-proxy", "grpc proxy", flags, serve};

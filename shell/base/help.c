@@ -2,6 +2,7 @@
 
 #include "api/release.h"
 #include "base/cstring.h"
+#include "base/roff.h"
 #include "base/wrap.h"
 
 #include <assert.h>
@@ -285,23 +286,6 @@ void help_short_page(struct buf *out, const struct command_path *path, struct ar
 
 /* ---- man page */
 
-/* Escapes what roff would take for markup. */
-static void man_text(struct buf *out, const char *text)
-{
-    for (; *text != 0; text++) {
-        if (*text == '-')
-            buf_append_string(out, "\\-");
-        else if (*text == '\\')
-            buf_append_string(out, "\\\\");
-        else if (*text == '\'')
-            buf_append_string(out, "\\(aq");
-        else if (*text == '`')
-            buf_append_string(out, "\\(ga");
-        else
-            buf_append_byte(out, (uint8_t)*text);
-    }
-}
-
 static void man_flags(struct buf *out, const struct flag_set *flags, bool inherited, struct arena *arena)
 {
     for (size_t i = 0; i < flags->count; i++) {
@@ -309,9 +293,9 @@ static void man_flags(struct buf *out, const struct flag_set *flags, bool inheri
         if (value->inherited != inherited || strcmp(value->flag->name, "help") == 0) continue;
         const char *text = flag_text(value, arena);
         buf_append_string(out, ".TP\n.B ");
-        man_text(out, text + strspn(text, " "));
+        roff_text(out, text + strspn(text, " "));
         buf_append_byte(out, '\n');
-        man_text(out, value->flag->help);
+        roff_text(out, value->flag->help);
         buf_append_byte(out, '\n');
     }
 }
@@ -326,15 +310,15 @@ static void man_command(void *context, const struct command_path *path)
     struct man *man = context;
     const struct command *command = command_of(path);
     buf_append_string(man->out, ".SS ");
-    man_text(man->out, command_path_text(path, man->arena));
+    roff_text(man->out, command_path_text(path, man->arena));
     buf_append_byte(man->out, ' ');
-    man_text(man->out, command->usage);
+    roff_text(man->out, command->usage);
     buf_append_byte(man->out, '\n');
-    man_text(man->out, command->summary);
+    roff_text(man->out, command->summary);
     buf_append_string(man->out, ".\n");
     if (command->description != NULL) {
         buf_append_string(man->out, ".PP\n");
-        man_text(man->out, command->description);
+        roff_text(man->out, command->description);
         buf_append_byte(man->out, '\n');
     }
     struct flag_set flags;

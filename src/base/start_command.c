@@ -1,5 +1,8 @@
 #include "base/start_command.h"
 
+#include "base/roff.h"
+
+#include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -14,6 +17,11 @@ static void print_group_help(FILE *stream, const struct start_command *command)
             command->title, name, command->title, name, name);
 }
 
+static bool shows_default(const struct flag *flag)
+{
+    return *flag->initial != '\0' && flag->type != FLAG_BOOL;
+}
+
 static void print_start_help(FILE *stream, const struct start_command *command)
 {
     int width = 0;
@@ -21,10 +29,9 @@ static void print_start_help(FILE *stream, const struct start_command *command)
         if ((int)strlen(flag->name) > width) width = (int)strlen(flag->name);
     fprintf(stream, "Usage:\n  etcd %s start [flags]\n\nFlags:\n", command->name);
     for (const struct flag *flag = command->flags; flag->name != NULL; flag++) {
-        bool shows_default = *flag->initial != '\0' && flag->type != FLAG_BOOL;
-        fprintf(stream, "      --%-*s  %s%s%s%s\n", width, flag->name, flag->help,
-                shows_default ? " (default " : "", shows_default ? flag->initial : "",
-                shows_default ? ")" : "");
+        fprintf(stream, "      --%-*s  %s", width, flag->name, flag->help);
+        if (shows_default(flag)) fprintf(stream, " (default %s)", flag->initial);
+        fputc('\n', stream);
     }
     fprintf(stream, "  -h, --%-*s  help for start\n", width, "help");
 }
@@ -60,10 +67,29 @@ int start_command_run(const struct start_command *command, int count, char **arg
     } else if (outcome == FLAG_HELP || !starts) {
         print_help(stdout, command, starts);
     } else {
-        status = command->run(memory, &flags);
+        struct error *error = command->run(memory, &flags);
+        if (error != NULL) fprintf(stderr, "%s\n", error->text);
+        error_free(error);
+        status = EXIT_FAILURE;
     }
 
     buf_deinit(&reason);
     arena_free(memory);
     return status;
+}
+
+void start_command_manual(struct buf *out, const struct start_command *command)
+{
+    static const char *const placeholders[] = {
+        [FLAG_BOOL] = "BOOL",    [FLAG_STRING] = "VALUE", [FLAG_STRINGS] = "LIST",     [FLAG_INT] = "NUMBER",
+        [FLAG_INT32] = "NUMBER", [FLAG_UINT] = "NUMBER",  [FLAG_DURATION] = "DURATION"};
+    struct buf text = {0};
+    for (const struct flag *flag = command->flags; flag->name != NULL; flag++) {
+        buf_printf(&text, ".TP\n.BI --%s =%s\n", flag->name, placeholders[flag->type]);
+        buf_printf(&text, "%c%s.\n", toupper((unsigned char)flag->help[0]), flag->help + 1);
+        if (shows_default(flag)) buf_printf(&text, "Default: %s.\n", flag->initial);
+    }
+
+    roff_text(out, buf_string(&text));
+    buf_deinit(&text);
 }

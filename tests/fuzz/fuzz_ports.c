@@ -108,7 +108,7 @@ static void *run_proxy(void *unused)
     char *line =
         mem_printf("start --endpoints=unix://%s/client:0 --listen-addr=unix://%s/proxy:0 --namespace=n/",
                    folder, folder);
-    FUZZ_CHECK(proxy_command(words_of(line, words), words) == 0);
+    FUZZ_CHECK(start_command_run(&proxy_command, words_of(line, words), words) == 0);
     free(line);
     return unused;
 }

@@ -1,6 +1,10 @@
 /* The server's options: where they come from, which source has priority, and the error messages. */
 #include "server/options/options_internal.h"
 
+#include "fs/fs.h"
+#include "server/forwarder/forwarder.h"
+#include "server/proxy/proxy.h"
+
 #include <ctype.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -759,28 +763,50 @@ static void help_and_manual_show_every_present_option(void **state)
     buf_deinit(&manual);
 }
 
-/* doc/etcd.1 must contain the output of `test_options --manual`. */
+/* Copies the page up to its next generated part, and returns what follows that part. */
+static const char *copy_written_part(struct buf *out, const char *page)
+{
+    static const char begin_line[] = ".\\\" BEGIN GENERATED\n", end_line[] = ".\\\" END GENERATED\n";
+    const char *begin = strstr(page, begin_line), *end = begin == NULL ? NULL : strstr(begin, end_line);
+    if (end == NULL) {
+        print_error("doc/etcd.1 lacks the marks of a generated part\n");
+        exit(EXIT_FAILURE);
+    }
+    buf_append_bytes(out, bytes_between(page, begin + strlen(begin_line)));
+    return end;
+}
+
+/* Reads doc/etcd.1 into `page`, and writes it to `updated` with the generated parts renewed. Returns false if the
+ * file cannot be read. */
+static bool update_manual(struct buf *page, struct buf *updated)
+{
+    char path[1024];
+    const char *source = getenv("srcdir");
+    snprintf(path, sizeof(path), "%s/doc/etcd.1", source == NULL ? "." : source);
+    if (!call_succeeds(fs_read_file(fs_real(), path, 1 << 20, page))) {
+        print_error("no %s: run this by make\n", path);
+        return false;
+    }
+
+    const char *rest = copy_written_part(updated, buf_string(page));
+    options_manual(updated);
+    rest = copy_written_part(updated, rest);
+    start_command_manual(updated, &forwarder_command);
+    rest = copy_written_part(updated, rest);
+    start_command_manual(updated, &proxy_command);
+    buf_append_string(updated, rest);
+    return true;
+}
+
 static void the_manual_page_is_up_to_date(void **state)
 {
     (void)state;
-    char path[1024];
-    static char page[1 << 18];
-    struct buf manual = {0};
-    const char *source = getenv("srcdir");
-    snprintf(path, sizeof(path), "%s/doc/etcd.1", source == NULL ? "." : source);
-    FILE *file = fopen(path, "re");
-    if (file == NULL) {
-        print_message("no %s: run this by make check\n", path);
-        skip();
-        return;
-    }
-    page[fread(page, 1, sizeof(page) - 1, file)] = '\0';
-    fclose(file);
-    buf_append_string(&manual, ".SH OPTIONS\n");
-    options_manual(&manual);
-    buf_append_string(&manual, ".SH ENVIRONMENT\n");
-    if (strstr(page, buf_string(&manual)) == NULL) fail_msg("%s is out of date: run `make update-man`", path);
-    buf_deinit(&manual);
+    struct buf page = {0}, updated = {0};
+    if (!update_manual(&page, &updated)) skip();
+    if (!bytes_equal(buf_bytes(&page), buf_bytes(&updated)))
+        fail_msg("doc/etcd.1 is out of date: run `make update-man`");
+    buf_deinit(&page);
+    buf_deinit(&updated);
 }
 
 /* Prints a line for each option, for tests that start a server: name, use, type, default, key in a file and
@@ -807,10 +833,11 @@ int main(int argc, char **argv)
         return 0;
     }
     if (argc > 1 && strcmp(argv[1], "--manual") == 0) {
-        struct buf manual = {0};
-        options_manual(&manual);
-        fputs(buf_string(&manual), stdout);
-        buf_deinit(&manual);
+        struct buf page = {0}, updated = {0};
+        if (!update_manual(&page, &updated)) return 1;
+        fputs(buf_string(&updated), stdout);
+        buf_deinit(&page);
+        buf_deinit(&updated);
         return 0;
     }
     const struct CMUnitTest tests[] = {
