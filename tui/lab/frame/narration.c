@@ -102,6 +102,7 @@ struct lab_string lab_violation_text(const struct lab_frame *frame, enum lab_pro
     if (violation->member == violation->other && text == SAY_APPLIED_OTHER) text = SAY_APPLIED_ANEW;
     if (violation->member == violation->other && text == SAY_LEADER_LACKS) text = SAY_LEADER_LACKS_OWN;
     if (text == SAY_STALE_READ && violation->index != 0) text = SAY_APPLIED_TWICE;
+
     struct buf out = {0};
     lab_say(&out, SAY_BROKEN, lab_text(lab_properties[property].title));
     lab_fill(&out, lab_text(text), values, ARRAY_COUNT(values));
@@ -172,6 +173,7 @@ struct lab_string lab_message_label(const struct lab_message *message)
         text = message->entries == 0 ? SAY_LABEL_COMMIT : SAY_LABEL_APPEND_SEVERAL;
     if (is_paper_heartbeat(message)) text = SAY_LABEL_HEARTBEAT;
     if (is_copy(message)) text = SAY_WORD_ENTRY;
+
     struct buf out = {0};
     fill_message(&out, text, message);
     return lab_string_take(&out);
@@ -185,6 +187,7 @@ struct lab_string lab_message_word(const struct lab_message *message)
         text = message->entries == 1 ? SAY_LABEL_APPEND : SAY_LABEL_APPEND_SEVERAL;
     if (is_paper_heartbeat(message)) text = SAY_WORD_HEARTBEAT;
     if (is_copy(message)) text = SAY_WORD_ENTRY;
+
     struct buf out = {0};
     fill_message(&out, text, message);
     return lab_string_take(&out);
@@ -337,6 +340,7 @@ struct lab_string lab_note_text(const struct lab_frame *frame, const struct lab_
     enum lab_text text = is_quoted ? texts[note->kind] : SAY_NOTE_ANSWER_SHORT;
     if (note->kind == LAB_NOTE_REMOVED && frame->behaviour == LAB_PAPER) text = SAY_NOTE_SHUT_DOWN;
     if (note->kind == LAB_NOTE_SETTING && note->event == 0) text = SAY_NOTE_FIRST_SETTING;
+
     struct buf out = {0};
     lab_fill(&out, lab_text(text), values, ARRAY_COUNT(values));
     return lab_string_take(&out);

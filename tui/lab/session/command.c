@@ -227,13 +227,6 @@ static struct error *repeat(struct player *player, struct lab_words *words, bool
     return NULL;
 }
 
-static struct error *run_previous(struct player *player, struct lab_words *words)
-{
-    uint64_t count;
-    TRY(lab_parse_number(lab_word(words, 0), 1, &count));
-    return player_go(player, stage_highlight_before(player_stage(player), (size_t)count));
-}
-
 static struct error *run_branch(struct player *player, struct lab_words *words)
 {
     struct history *history = player_history(player);
@@ -247,11 +240,13 @@ static struct error *run_branch(struct player *player, struct lab_words *words)
     return player_go(player, history->journal.end);
 }
 
+/* Runs `back` or `previous`. */
 static struct error *run_back(struct player *player, struct lab_words *words)
 {
     uint64_t count;
     TRY(lab_parse_number(lab_word(words, 0), 1, &count));
-    return player_go(player, stage_stop_before(player_stage(player), (size_t)count));
+    bool by_highlights = strcmp(words->command, "previous") == 0;
+    return player_go(player, stage_stop_before(player_stage(player), (size_t)count, by_highlights));
 }
 
 static struct error *run_to(struct player *player, struct lab_words *words)
@@ -464,7 +459,7 @@ static const struct lab_command commands[] = {
     FORWARD("step", stage_step, INPUT_RIGHT, 's', "→ s", "{step}", SAY_KEY_STEP, SAY_HELP_STEP),
     KEY("back", "[N]", LAB_TIME, run_back, INPUT_LEFT, 'b', "← b", "{back}", SAY_KEY_BACK, SAY_HELP_BACK),
     FORWARD("next", stage_step_highlight, 0, 0, NULL, NULL, SAY_NOTHING, SAY_HELP_NEXT),
-    LINE("previous", "[N]", LAB_TIME, run_previous, SAY_HELP_PREVIOUS),
+    LINE("previous", "[N]", LAB_TIME, run_back, SAY_HELP_PREVIOUS),
     FORWARD("change", stage_step_change, 'n', 0, "n", "change", SAY_KEY_CHANGE, SAY_HELP_CHANGE),
     FORWARD("message", stage_step_message, 'm', 0, "m", "message", SAY_NOTHING, SAY_HELP_MESSAGE),
     KEY("until", "CONDITION", LAB_TIME, run_until, 'u', 0, "u", "until ", SAY_NOTHING, SAY_HELP_UNTIL),

@@ -162,16 +162,16 @@ struct error *etcd_remove(struct stage *stage, size_t leader, size_t member)
 
 bool stage_awaits_read(const struct stage *stage)
 {
-    for (const struct stage_call *call = LIST_FIRST(&stage->calls); call != NULL;
-         call = LIST_NEXT(call, link))
+    const struct stage_call *call;
+    LIST_FOREACH (call, &stage->calls, link)
         if (call->request.operation == NODE_RANGE) return true;
     return false;
 }
 
 bool stage_awaits_removal(const struct stage *stage, size_t member)
 {
-    for (const struct stage_call *call = LIST_FIRST(&stage->calls); call != NULL;
-         call = LIST_NEXT(call, link))
+    const struct stage_call *call;
+    LIST_FOREACH (call, &stage->calls, link)
         if (call->request.operation == NODE_MEMBER_REMOVE &&
             strstr(call->asked, lab_name((int)member)) != NULL)
             return true;

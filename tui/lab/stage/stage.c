@@ -184,23 +184,15 @@ bool stage_is_quiet(const struct stage *stage)
     return sim_network_count(stage->network) == 0;
 }
 
-static uint64_t stop_before(const struct stage_stops *stops, uint64_t event, size_t count)
+uint64_t stage_stop_before(const struct stage *stage, size_t count, bool by_highlights)
 {
+    const struct stage_stops *stops = by_highlights ? &stage->highlights : &stage->stops;
+    uint64_t event = stage_event(stage);
     while (count > 0 && event > 0) {
         event--;
         count -= event / 8 < stops->size && (stops->bits[event / 8] >> event % 8 & 1) != 0;
     }
     return event;
-}
-
-uint64_t stage_stop_before(const struct stage *stage, size_t count)
-{
-    return stop_before(&stage->stops, stage_event(stage), count);
-}
-
-uint64_t stage_highlight_before(const struct stage *stage, size_t count)
-{
-    return stop_before(&stage->highlights, stage_event(stage), count);
 }
 
 const struct stage_member *stage_member(const struct stage *stage, size_t member)
@@ -249,12 +241,14 @@ struct error *stage_restart(struct stage *stage, size_t member)
 {
     TRY(check_belongs(stage, member));
     if (stage->is_fenced[member]) return lab_error(ERROR_INVALID, SAY_IS_FENCED, lab_name((int)member));
-    if (stage->known[member].is_up) {
-        if (stage->engine->life(stage, member) != LAB_FROZEN)
-            return lab_error(ERROR_INVALID, SAY_IS_UP, lab_name((int)member));
-        return stage_thaw(stage, member);
-    }
-    TRY(stage->engine->start(stage, member));
+
+    bool is_frozen = stage->engine->life(stage, member) == LAB_FROZEN;
+    if (!stage->known[member].is_up)
+        TRY(stage->engine->start(stage, member));
+    else if (is_frozen)
+        stage->engine->freeze(stage, member, false);
+    else
+        return lab_error(ERROR_INVALID, SAY_IS_UP, lab_name((int)member));
     stage_detect_changes(stage);
     return NULL;
 }
@@ -274,16 +268,6 @@ struct error *stage_freeze(struct stage *stage, size_t member)
 {
     TRY(stage_check_up(stage, member, SAY_IS_DOWN));
     stage->engine->freeze(stage, member, true);
-    return NULL;
-}
-
-struct error *stage_thaw(struct stage *stage, size_t member)
-{
-    TRY(stage_check_up(stage, member, SAY_IS_DOWN));
-    if (stage->engine->life(stage, member) != LAB_FROZEN)
-        return lab_error(ERROR_INVALID, SAY_NOT_FROZEN, lab_name((int)member));
-    stage->engine->freeze(stage, member, false);
-    stage_detect_changes(stage);
     return NULL;
 }
 

@@ -90,10 +90,8 @@ int64_t stage_now(const struct stage *stage);
 void stage_observe(const struct stage *stage, struct lab_frame *frame);
 /* Returns a note by its number from 0, even if it is too old for a frame. LAB_NOTE_NONE: it was discarded. */
 struct lab_note stage_note_at(const struct stage *stage, uint64_t number);
-/* Returns the event that lies `count` calls of stage_step back; 0: the beginning. */
-uint64_t stage_stop_before(const struct stage *stage, size_t count);
-/* Returns the event that lies `count` highlights back; 0: the beginning. */
-uint64_t stage_highlight_before(const struct stage *stage, size_t count);
+/* Returns the event that lies `count` calls of stage_step, or of stage_step_highlight, back; 0: the beginning. */
+uint64_t stage_stop_before(const struct stage *stage, size_t count, bool by_highlights);
 
 /* A summary of a member's raft state, much cheaper than a frame. Its indexes include the hidden entries. */
 struct stage_member {
@@ -111,11 +109,11 @@ bool stage_is_safe(const struct stage *stage);
 #define STAGE_ACTION __attribute__((warn_unused_result))
 
 STAGE_ACTION struct error *stage_crash(struct stage *stage, size_t member);
+/* Starts a member that is down, or resumes a frozen member. */
 STAGE_ACTION struct error *stage_restart(struct stage *stage, size_t member);
 /* Starts the member again with an empty disk. */
 STAGE_ACTION struct error *stage_wipe(struct stage *stage, size_t member);
 STAGE_ACTION struct error *stage_freeze(struct stage *stage, size_t member);
-STAGE_ACTION struct error *stage_thaw(struct stage *stage, size_t member);
 /* Makes the member start an election at its next tick. */
 STAGE_ACTION struct error *stage_time_out(struct stage *stage, size_t member);
 /* Cuts the links between the two groups in both directions, or restores them if `cut` is false. */

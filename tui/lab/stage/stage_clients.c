@@ -1,5 +1,5 @@
 /* The requests of clients, and how they and their answers are shown. */
-#include "base/memory.h"
+#include "base/cstring.h"
 #include "tui/lab/frame/entry_text.h"
 #include "tui/lab/stage/stage_internal.h"
 
@@ -11,11 +11,11 @@ static struct lab_call shown_call(const char *request, size_t member)
 {
     static const char flag[] = "get --serializable";
     struct lab_call shown = {.member = (int)member};
-    bool has_flag = strncmp(request, flag, strlen(flag)) == 0;
-    char *asked = mem_printf("%s%s", has_flag ? "get -s" : "", request + (has_flag ? strlen(flag) : 0));
-    lab_shorten(shown.asked, sizeof(shown.asked), bytes_from_string(asked));
-    if (strncmp(asked, "put ", 4) == 0) shown.checksums = lab_checksums_of(asked + 4);
-    free(asked);
+    struct lab_string asked = string_starts_with(request, flag)
+                                  ? lab_printf("get -s%s", request + strlen(flag))
+                                  : lab_printf("%s", request);
+    lab_shorten(shown.asked, sizeof(shown.asked), bytes_from_string(asked.text));
+    if (string_starts_with(request, "put ")) shown.checksums = lab_checksums_of(request + 4);
     return shown;
 }
 
