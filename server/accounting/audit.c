@@ -16,6 +16,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "base/iso_time.h"
 #include "rpc.pb-c.h"
 
 /* A line lists at most KEYS_MAX keys or KEY_BYTES_MAX bytes of them, and only counts the rest. */
@@ -49,17 +50,16 @@ struct audit {
     struct prefix *prefixes;
     size_t prefix_count;
     bool has_included_prefix;
-    const char *member;
 
     uint64_t member_id, first_proposal; /* first_proposal: the first proposal id of this run */
     struct audit_past past;
     struct audit_mark now;
     bool is_stopping, is_forced;
 
-    int64_t second;  /* the second since 1970 for which `time` was formatted */
-    struct buf time; /* the cached timestamp */
+    int64_t second;     /* the second since 1970 for which `opening` was formatted */
+    struct buf opening; /* the cached start of a line */
     struct buf line;
-    struct buf lists[LISTS]; /* each item is preceded by a comma */
+    struct buf lists[LISTS]; /* without their brackets */
     size_t key_count, listed_count, listed_bytes;
 };
 
@@ -150,7 +150,7 @@ void audit_close(struct audit *audit)
                      audit->is_stopping && audit_wants(audit, AUDIT_CHANGE) ? &audit->now : NULL);
     for (size_t i = 0; i < LISTS; i++) buf_deinit(&audit->lists[i]);
     buf_deinit(&audit->line);
-    buf_deinit(&audit->time);
+    buf_deinit(&audit->opening);
     free(audit->prefixes);
     arena_free(audit->arena);
     free(audit);
@@ -160,7 +160,6 @@ void audit_set_member(struct audit *audit, uint64_t id, const char *folder)
 {
     audit->member_id = id;
     audit->past = audit_file_read_past(audit->file, folder, id);
-    audit->member = arena_printf(audit->arena, "\",\"member\":\"%" PRIx64 "\",\"event\":\"", id);
 }
 
 void audit_write_metrics(struct metrics_writer *writer, struct audit *audit)
@@ -224,48 +223,19 @@ static enum audit_event event_of(const struct audit_record *record)
 
 /* ---- keys and fields ---- */
 
-/* Whether the text is printable ASCII that needs no JSON escaping. Nearly all keys and names are, and can
- * simply be copied. */
-static bool is_plain(struct bytes text)
-{
-    for (size_t i = 0; i < text.size; i++)
-        if ((uint8_t)(text.data[i] - ' ') > '~' - ' ' || text.data[i] == '"' || text.data[i] == '\\')
-            return false;
-    return true;
-}
-
-enum quoting { QUOTING_PLAIN, QUOTING_ESCAPED, QUOTING_BASE64 };
-
-static enum quoting quoting_of(struct bytes bytes)
-{
-    return is_plain(bytes) ? QUOTING_PLAIN : text_is_utf8(bytes) ? QUOTING_ESCAPED : QUOTING_BASE64;
-}
-
-static void write_quoted(struct buf *out, struct bytes bytes, enum quoting quoting)
-{
-    if (quoting == QUOTING_ESCAPED) {
-        struct buf quoted = {0};
-        text_json_quote(&quoted, bytes, false);
-        visible_json(out, buf_bytes(&quoted));
-        buf_deinit(&quoted);
-        return;
-    }
-    buf_append_byte(out, '"');
-    if (quoting == QUOTING_PLAIN)
-        buf_append_bytes(out, bytes);
-    else
-        text_base64(out, bytes);
-    buf_append_byte(out, '"');
-}
-
-/* Writes `"name":"text"`, or `"name_base64":"…"` if the bytes are not UTF-8. */
+/* Adds a client's text like json_add_bytes, and escapes the characters that a terminal would execute. `name` is
+ * NULL for an item of a list. */
 static void write_bytes(struct buf *out, const char *name, struct bytes bytes)
 {
-    enum quoting quoting = quoting_of(bytes);
-    buf_append_byte(out, '"');
-    buf_append_string(out, name);
-    buf_append_string(out, quoting == QUOTING_BASE64 ? "_base64\":" : "\":");
-    write_quoted(out, bytes, quoting);
+    if (json_add_plain(out, name, bytes)) return;
+
+    struct buf json = {0};
+    if (name == NULL)
+        json_add_text(&json, NULL, bytes);
+    else
+        json_add_bytes(&json, name, bytes);
+    visible_json(json_key(out, NULL), buf_bytes(&json));
+    buf_deinit(&json);
 }
 
 static bool has_room(struct audit *audit, size_t size)
@@ -280,20 +250,20 @@ static bool has_room(struct audit *audit, size_t size)
 /* Adds a key to `list`. A key that is not UTF-8 goes into the base64 list that follows it in the enum. */
 static void list_key(struct audit *audit, enum list list, struct bytes key)
 {
-    enum quoting quoting = quoting_of(key);
-    struct buf *out = &audit->lists[quoting == QUOTING_BASE64 ? list + 1 : list];
-    buf_append_byte(out, ',');
-    write_quoted(out, key, quoting);
+    if (json_add_plain(&audit->lists[list], NULL, key)) return;
+    if (text_is_utf8(key))
+        write_bytes(&audit->lists[list], NULL, key);
+    else
+        json_add_base64(&audit->lists[list + 1], NULL, key);
 }
 
 static void list_range(struct audit *audit, struct bytes key, struct bytes range_end)
 {
     struct buf *out = &audit->lists[LIST_RANGES];
-    buf_append_string(out, ",{");
+    json_open(out, NULL, '{');
     write_bytes(out, "key", key);
-    buf_append_byte(out, ',');
     write_bytes(out, "range_end", range_end);
-    buf_append_byte(out, '}');
+    json_close(out, '}');
 }
 
 static void list_asked(struct audit *audit, struct bytes key, struct bytes range_end)
@@ -356,7 +326,6 @@ static void list_field(struct audit *audit, const struct audit_record *record,
             descriptor->type == PROTOBUF_C_TYPE_ENUM
                 ? protobuf_c_enum_descriptor_get_value(descriptor->descriptor, (int)field->value)
                 : NULL;
-        buf_append_byte(out, ',');
         if (field->type == WIRE_LENGTH)
             write_bytes(out, name,
                         event_of(record) == AUDIT_CHANGE ? field->bytes : caller_cut(field->bytes));
@@ -392,16 +361,14 @@ static void list_request(struct audit *audit, const struct audit_record *record,
         else if (record->method != API_METHOD_TXN && field.number != previous)
             list_field(audit, record, about, &field);
         if (descriptor == &etcdserverpb__put_request__descriptor && strcmp(about->name, "lease") == 0)
-            buf_printf(&audit->lists[LIST_LEASES], ",\"%016" PRIx64 "\"", field.value);
-        if (strcmp(about->name, "peerURLs") == 0 && event_of(record) == AUDIT_CHANGE) {
-            buf_append_byte(&audit->lists[LIST_PEER_URLS], ',');
-            write_quoted(&audit->lists[LIST_PEER_URLS], field.bytes, QUOTING_ESCAPED);
-        }
+            buf_printf(json_key(&audit->lists[LIST_LEASES], NULL), "\"%016" PRIx64 "\"", field.value);
+        if (strcmp(about->name, "peerURLs") == 0 && event_of(record) == AUDIT_CHANGE)
+            write_bytes(&audit->lists[LIST_PEER_URLS], NULL, field.bytes);
     }
 
     if (descriptor == &authpb__permission__descriptor && !has_first_field(message))
         /* READ is the default value, which protobuf does not encode. */
-        buf_append_string(&audit->lists[LIST_FIELDS], ",\"permission\":\"READ\"");
+        json_add_string(&audit->lists[LIST_FIELDS], "permission", "READ");
 
     if (key.size + range_end.size == 0) return;
     if (record->change_count > 0) { /* the keys that have changed are listed already */
@@ -441,27 +408,30 @@ static void list_reads(struct audit *audit, const struct audit_record *record,
 
 /* ---- the line ---- */
 
-/* Appends the current time to the line. Formatting a time costs more than the rest of the line, so the text
- * is cached for a second and only its microseconds are updated. */
-static void write_time(struct audit *audit)
+/* Begins a line with the time, the member and the event. Formatting a time costs more than the rest of the line, so
+ * the first two are cached for a second, and only the microseconds are updated. */
+static void begin_line(struct audit *audit, const char *event)
 {
     enum { DIGITS = 6 };
     int64_t wall = clock_wall(), microseconds = wall % SECOND / MICROSECOND;
     if (audit->second != wall / SECOND) {
         audit->second = wall / SECOND;
-        buf_clear(&audit->time);
-        text_local_time(&audit->time, wall);
+        buf_clear(&audit->opening);
+        json_open(&audit->opening, NULL, '{');
+        json_add_string(&audit->opening, "ts", iso_time(wall, ISO_ETCD_LOG).text);
+        json_add_hex(&audit->opening, "member", audit->member_id);
     }
-    uint8_t *point = (uint8_t *)bytes_find_byte(buf_bytes(&audit->time), '.');
+    uint8_t *point = (uint8_t *)bytes_find_byte(buf_bytes(&audit->opening), '.');
     for (size_t i = DIGITS; i > 0; i--, microseconds /= 10) point[i] = (uint8_t)('0' + microseconds % 10);
-    buf_append_bytes(&audit->line, buf_bytes(&audit->time));
+
+    buf_clear(&audit->line);
+    buf_append_bytes(&audit->line, buf_bytes(&audit->opening));
+    json_add_string(&audit->line, "event", event);
 }
 
 static void write_text(struct buf *out, const char *name, struct bytes text)
 {
-    if (text.size == 0) return;
-    buf_append_byte(out, ',');
-    write_bytes(out, name, text);
+    if (text.size > 0) write_bytes(out, name, text);
 }
 
 static void write_lists(struct audit *audit)
@@ -471,25 +441,12 @@ static void write_lists(struct audit *audit)
     for (size_t i = 0; i < LISTS; i++) {
         struct buf *list = &audit->lists[i];
         if (list->size == 0) continue;
-        list->data[0] = i == LIST_FIELDS ? '{' : '[';
-        buf_append_string(&audit->line, ",\"");
-        buf_append_string(&audit->line, names[i]);
-        buf_append_string(&audit->line, "\":");
+        json_open(&audit->line, names[i], i == LIST_FIELDS ? '{' : '[');
         buf_append_bytes(&audit->line, buf_bytes(list));
-        buf_append_byte(&audit->line, i == LIST_FIELDS ? '}' : ']');
+        json_close(&audit->line, i == LIST_FIELDS ? '}' : ']');
     }
     if (audit->key_count > audit->listed_count)
         json_add_uint(&audit->line, "keys_left_out", audit->key_count - audit->listed_count);
-}
-
-static void begin_line(struct audit *audit, const char *event)
-{
-    buf_clear(&audit->line);
-    buf_append_string(&audit->line, "{\"ts\":\"");
-    write_time(audit);
-    buf_append_string(&audit->line, audit->member);
-    buf_append_string(&audit->line, event);
-    buf_append_byte(&audit->line, '"');
 }
 
 static void write_line(struct audit *audit, enum audit_event event, const struct audit_record *record)
@@ -497,11 +454,8 @@ static void write_line(struct audit *audit, enum audit_event event, const struct
     struct buf *line = &audit->line;
     bool has_expired = record->method == API_METHOD_LEASE_REVOKE && record->caller == NULL;
     begin_line(audit, event_names[event]);
-    buf_append_string(line, ",\"operation\":\"");
-    buf_append_string(line, has_expired ? "LeaseExpire" : api_method(record->method)->name);
-    buf_append_byte(line, '"');
-
-    if (record->revision != 0) buf_printf(line, ",\"revision\":%" PRId64, record->revision);
+    json_add_string(line, "operation", has_expired ? "LeaseExpire" : api_method(record->method)->name);
+    if (record->revision != 0) json_add_int(line, "revision", record->revision);
     if (record->caller != NULL) {
         const struct caller_names *names = &record->caller->names;
         write_text(line, "user", names->user);
@@ -510,11 +464,12 @@ static void write_line(struct audit *audit, enum audit_event event, const struct
         write_text(line, "agent", names->agent);
     }
 
-    if (record->lease != 0) buf_printf(line, ",\"lease\":\"%016" PRIx64 "\"", (uint64_t)record->lease);
+    if (record->lease != 0)
+        buf_printf(json_key(line, "lease"), "\"%016" PRIx64 "\"", (uint64_t)record->lease);
     write_lists(audit);
     if (record->is_unconfirmed) json_add_bool(line, "unconfirmed", true);
     write_text(line, "error", record->error);
-    buf_append_string(line, "}\n");
+    json_close_line(line, '}');
 
     int64_t revision = event == AUDIT_CHANGE ? audit->now.revision : 0;
     audit_file_add(audit->file, buf_bytes(line), (struct audit_span){revision, revision});

@@ -4,6 +4,7 @@
 #include "base/cstring.h"
 #include "base/duration.h"
 #include "base/iso_time.h"
+#include "base/json_writer.h"
 #include "base/memory.h"
 #include "base/optional_call.h"
 #include "base/permission.h"
@@ -89,38 +90,19 @@ bool logging_parse_level(const char *name, enum log_level *level)
 
 /* ---- one line ---- */
 
-static void append_text(struct buf *line, const char *text)
-{
-    text_json_quote(line, bytes_from_string(text == NULL ? "" : text), false);
-}
-
-/* Writes `first` before the first field and `next` before the others. */
-static void append_fields(struct buf *line, const struct log_record *record, const char *first,
-                          const char *next, const char *behind_key)
-{
-    const char *before = first;
-    for (size_t i = 0; i < record->field_count; i++) {
-        const struct log_field *field = &record->fields[i];
-        if (field->kind == LOG_FIELD_ABSENT) continue;
-        buf_append_string(line, before);
-        append_text(line, field->key);
-        buf_append_string(line, behind_key);
-        log_field_write(line, field, next);
-        before = next;
-    }
-    if (before == next && *first == '\t') buf_append_byte(line, '}');
-}
-
 static void append_json(struct buf *line, const struct log_record *record, int64_t wall)
 {
-    buf_printf(line, "{\"level\":\"%s\",\"ts\":\"", log_level_name(record->level));
-    text_local_time(line, wall);
-    buf_append_byte(line, '"');
-    if (record->name != NULL) buf_printf(line, ",\"logger\":\"%s\"", record->name);
-    buf_printf(line, ",\"caller\":\"%s:%d\",\"msg\":", log_record_file(record), record->line);
-    append_text(line, record->message);
-    append_fields(line, record, ",", ",", ":");
-    buf_append_string(line, "}\n");
+    json_open(line, NULL, '{');
+    json_add_string(line, "level", log_level_name(record->level));
+    json_add_string(line, "ts", iso_time(wall, ISO_ETCD_LOG).text);
+    if (record->name != NULL) json_add_string(line, "logger", record->name);
+    json_add_format(line, "caller", "%s:%d", log_record_file(record), record->line);
+    json_add_string(line, "msg", record->message);
+    for (size_t i = 0; i < record->field_count; i++) {
+        const struct log_field *field = &record->fields[i];
+        if (field->kind != LOG_FIELD_ABSENT) log_field_write(json_key(line, field->key), field, ",");
+    }
+    json_close_line(line, '}');
 }
 
 static void append_console(struct buf *line, const struct log_record *record, int64_t wall)
@@ -129,8 +111,16 @@ static void append_console(struct buf *line, const struct log_record *record, in
     buf_printf(line, "\t%s\t", log_level_name(record->level));
     if (record->name != NULL) buf_printf(line, "%s\t", record->name);
     buf_printf(line, "%s:%d\t%s", log_record_file(record), record->line, record->message);
-    append_fields(line, record, "\t{", ", ", ": ");
-    buf_append_byte(line, '\n');
+
+    /* The fields follow as JSON, with a blank after each colon and comma. */
+    size_t written = 0;
+    for (size_t i = 0; i < record->field_count; i++) {
+        if (record->fields[i].kind == LOG_FIELD_ABSENT) continue;
+        buf_append_string(line, written++ == 0 ? "\t{" : ", ");
+        buf_append_byte(json_key(line, record->fields[i].key), ' ');
+        log_field_write(line, &record->fields[i], ", ");
+    }
+    buf_append_string(line, written > 0 ? "}\n" : "\n");
 }
 
 /* The package name is the first folder in the path of the source file. */

@@ -6,11 +6,26 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+/* Quotes printable ASCII that needs no escape, as nearly all names and keys are. For any other text, it appends nothing
+ * and returns false. */
+static bool quote_plain(struct buf *out, struct bytes text)
+{
+    uint8_t *quoted = buf_reserve(out, text.size + 2);
+    for (size_t i = 0; i < text.size; i++) {
+        uint8_t byte = quoted[i + 1] = text.data[i];
+        if (byte < ' ' || byte > '~' || byte == '"' || byte == '\\') return false;
+    }
+
+    quoted[0] = quoted[text.size + 1] = '"';
+    out->size += text.size + 2;
+    return true;
+}
+
 struct buf *json_key(struct buf *out, const char *name)
 {
     if (out->size > 0 && strchr("{[:, \t\n", out->data[out->size - 1]) == NULL) buf_append_byte(out, ',');
     if (name == NULL) return out;
-    text_json_quote(out, bytes_from_string(name), false);
+    if (!quote_plain(out, bytes_from_string(name))) text_json_quote(out, bytes_from_string(name), false);
     buf_append_byte(out, ':');
     return out;
 }
@@ -58,7 +73,15 @@ void json_add_hex(struct buf *out, const char *name, uint64_t value)
 
 void json_add_text(struct buf *out, const char *name, struct bytes text)
 {
-    text_json_quote(json_key(out, name), text, false);
+    if (!quote_plain(json_key(out, name), text)) text_json_quote(out, text, false);
+}
+
+bool json_add_plain(struct buf *out, const char *name, struct bytes text)
+{
+    size_t before = out->size;
+    if (quote_plain(json_key(out, name), text)) return true;
+    out->size = before;
+    return false;
 }
 
 void json_add_string(struct buf *out, const char *name, const char *text)
