@@ -2,8 +2,8 @@
 
 #include "base/container.h"
 #include "base/duration.h"
+#include "base/escape.h"
 #include "base/memory.h"
-#include "base/visible.h"
 #include "net/loop.h"
 #include "shell/base/context.h"
 #include "shell/repl/repl_secret.h"
@@ -680,7 +680,7 @@ static void tell_awaited(void *context, const char *awaited)
 {
     (void)context;
     struct buf line = {0};
-    visible_line(&line, bytes_from_string(awaited));
+    escape_line(&line, bytes_from_string(awaited));
     fprintf(stderr, "Waiting for %s (usually under ten seconds)\n", buf_string(&line));
     buf_deinit(&line);
 }
@@ -705,7 +705,7 @@ struct error *dashboard_once(const struct options *options, int *status)
     else
         once_text(model, print_width(), options->glyphs, &out);
     struct buf shown = {0};
-    visible_json(&shown, buf_bytes(&out)); /* the canvas has done so for the text */
+    escape_json(&shown, buf_bytes(&out)); /* the canvas has done so for the text */
     bool written = fwrite(shown.data, 1, shown.size, stdout) == shown.size && fflush(stdout) == 0;
     buf_deinit(&shown);
     buf_deinit(&out);

@@ -1,8 +1,8 @@
 /* etcdtop: a dashboard for etcd clusters. */
+#include "base/escape.h"
 #include "base/optional_call.h"
 #include "base/standard_streams.h"
 #include "base/utf8_locale.h"
-#include "base/visible.h"
 #include "shell/etcdctl.h"
 #include "tui/dashboard.h"
 #include "tui/lab/program/lab.h"
@@ -28,7 +28,7 @@ static int run(struct options *options)
                           : options->replay != NULL ? replay_run(options, &status)
                                                     : dashboard_run(options, &status);
     if (error == NULL) return status;
-    visible_printf(stderr, "etcdtop: %s\n", error->text);
+    escape_printf(stderr, "etcdtop: %s\n", error->text);
     error_free(error);
     return EXIT_USAGE;
 }

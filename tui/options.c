@@ -1,6 +1,6 @@
 #include "api/release.h"
+#include "base/escape.h"
 #include "base/shell_word.h"
-#include "base/visible.h"
 #include "config.h"
 
 #include "tui/options.h"
@@ -34,7 +34,7 @@ static const struct flag own_flags[] = {
 
 static int mistake(const char *what)
 {
-    visible_printf(stderr, "etcdtop: %s\nTry 'etcdtop --help'.\n", what);
+    escape_printf(stderr, "etcdtop: %s\nTry 'etcdtop --help'.\n", what);
     return OPTIONS_MISTAKE;
 }
 
@@ -262,7 +262,7 @@ static enum options_outcome announce_stored(struct options *options, const struc
     if (path == NULL || path[0] == 0) return OPTIONS_RUN;
     if (options->once || options->record != NULL || options->replay != NULL)
         return mistake("--from cannot be combined with --once, --record or --replay");
-    visible_printf(stderr, "Reading %s\n", path);
+    escape_printf(stderr, "Reading %s\n", path);
     return OPTIONS_RUN;
 }
 

@@ -3,10 +3,10 @@
 #include "api/keys.h"
 #include "api/message.h"
 #include "base/array.h"
+#include "base/escape.h"
 #include "base/json_writer.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "base/visible.h"
 #include "base/wire.h"
 #include "mvcc/store.h"
 #include "net/loop.h"
@@ -234,7 +234,7 @@ static void write_bytes(struct buf *out, const char *name, struct bytes bytes)
         json_add_text(&json, NULL, bytes);
     else
         json_add_bytes(&json, name, bytes);
-    visible_json(json_key(out, NULL), buf_bytes(&json));
+    escape_json(json_key(out, NULL), buf_bytes(&json));
     buf_deinit(&json);
 }
 

@@ -3,13 +3,13 @@
 #include "base/buf.h"
 #include "base/cstring.h"
 #include "base/duration.h"
+#include "base/escape.h"
 #include "base/iso_time.h"
 #include "base/json_writer.h"
 #include "base/memory.h"
 #include "base/optional_call.h"
 #include "base/permission.h"
 #include "base/text.h"
-#include "base/visible.h"
 #include "net/loop.h"
 #include "server/log/log_rotation.h"
 
@@ -284,7 +284,7 @@ static bool write_record(const struct log_record *record, int64_t wall)
     buf_clear(&state.line);
     buf_clear(&state.shown);
     logging_format_line(&state.line, state.format, record, wall);
-    visible_json(&state.shown, buf_bytes(&state.line)); /* logs are read on terminals */
+    escape_json(&state.shown, buf_bytes(&state.line)); /* logs are read on terminals */
     struct bytes line = buf_bytes(&state.shown);
     if (outputs->is_journal) {
         struct output *journal = &outputs->files[0];

@@ -259,7 +259,7 @@ static struct error *take_local(struct shell *shell, struct flag_set *flags, boo
         return is_asked ? error_new(ERROR_NOT_FOUND, "no member is running or configured on this host")
                         : NULL;
 
-    shell->found.note = arena_visible_line(shell->arena, access.note);
+    shell->found.note = arena_escape_line(shell->arena, access.note);
     shell->found.option = access.is_complete ? "--local" : NULL;
     shell->found.obstacle = access.is_complete ? NULL : shell->found.note;
     if (is_asked && !access.is_complete) return error_new(ERROR_INVALID, "%s", shell->found.note);

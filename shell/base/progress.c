@@ -2,9 +2,9 @@
 
 #include "base/clock.h"
 #include "base/duration.h"
+#include "base/escape.h"
 #include "base/text.h"
 #include "base/thread.h"
-#include "base/visible.h"
 
 #include <signal.h>
 #include <time.h>
@@ -50,7 +50,7 @@ static void show(const struct progress *progress, const char *line)
     const struct shell_sink *sink = &progress->shell->streams.progress;
     struct buf text = {0};
     buf_append_byte(&text, '\r');
-    visible_line(&text, bytes_from_string(line));
+    escape_line(&text, bytes_from_string(line));
     buf_append_string(&text, "\x1b[K");
     sink->write(sink->context, buf_bytes(&text));
     buf_deinit(&text);

@@ -1,10 +1,10 @@
 #include "shell/base/shell.h"
 
 #include "base/duration.h"
+#include "base/escape.h"
 #include "base/iso_time.h"
 #include "base/json_writer.h"
 #include "base/text.h"
-#include "base/visible.h"
 #include "net/loop.h"
 #include "shell/base/advice.h"
 #include "shell/base/help.h"
@@ -231,7 +231,7 @@ static int write_shown(struct shell *shell, struct bytes bytes)
     struct buf visible = {0};
     bool prints_as_etcd = shell->is_of_etcd && !shell->style.decodes && !shell->style.readable;
     if (shell->streams.manner == SHELL_ONE_SHOT && !prints_as_etcd && isatty(STDOUT_FILENO)) {
-        (shell->style.format == OUTPUT_JSON ? visible_json : visible_text)(&visible, bytes);
+        (shell->style.format == OUTPUT_JSON ? escape_json : escape_text)(&visible, bytes);
         bytes = buf_bytes(&visible);
     }
     int failure = shell->streams.write_checked(shell->streams.out.context, bytes);
@@ -659,7 +659,7 @@ static void write_descriptor(void *context, struct bytes bytes)
 static void write_error(void *context, struct bytes bytes)
 {
     struct buf visible = {0};
-    if (isatty(*(const int *)context)) visible_text(&visible, bytes);
+    if (isatty(*(const int *)context)) escape_text(&visible, bytes);
     write_descriptor(context, visible.size > 0 ? buf_bytes(&visible) : bytes);
     buf_deinit(&visible);
 }

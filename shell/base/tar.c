@@ -1,7 +1,7 @@
 #include "shell/base/tar.h"
 
+#include "base/escape.h"
 #include "base/memory.h"
-#include "base/visible.h"
 #include "fs/output_file.h"
 
 #include <fcntl.h>
@@ -50,7 +50,7 @@ static void put(struct tar *tar, const void *data, size_t size)
 void tar_add(struct tar *tar, const char *name, struct bytes text, int64_t modified)
 {
     struct buf content = {0};
-    (fnmatch("*.json", name, 0) == 0 ? visible_json : visible_text)(&content, text);
+    (fnmatch("*.json", name, 0) == 0 ? escape_json : escape_text)(&content, text);
     static const char zeros[RECORD];
     struct header header = {.type = '0', .magic = "ustar", .version = {'0', '0'}};
     snprintf(header.name, sizeof(header.name), "%s", name);

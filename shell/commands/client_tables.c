@@ -2,7 +2,7 @@
 
 #include "accounting/summary.h"
 #include "base/duration.h"
-#include "base/visible.h"
+#include "base/escape.h"
 #include "shell/base/broadcast.h"
 #include "shell/present/text_table.h"
 #include "tools/triage/load_text.h"
@@ -17,7 +17,7 @@ static void end_cell(struct text_table *table)
         if (table->text.data[i] == '\n' || table->text.data[i] == '\t') table->text.data[i] = ' ';
     struct bytes raw = arena_copy(table->arena, buf_bytes(&table->text));
     buf_clear(&table->text);
-    visible_line(&table->text, raw.size > 0 ? raw : BYTES_LITERAL("-"));
+    escape_line(&table->text, raw.size > 0 ? raw : BYTES_LITERAL("-"));
     text_table_end_cell(table);
 }
 
@@ -146,7 +146,7 @@ static void print_client(struct print_target *target, const void *response, cons
     buf_append_string(&text, "\nin all: ");
     load_text_totals(&text, client->load);
     buf_append_string(&text, "\n\n");
-    visible_text(target->out, buf_bytes(&text));
+    escape_text(target->out, buf_bytes(&text));
     buf_deinit(&text);
 
     print_kinds(target, client->requests, client->n_requests);

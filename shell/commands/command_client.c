@@ -256,7 +256,7 @@ static bool confirm_kill(struct shell *shell, const struct broadcast *broadcast,
     }
     const char *caller = arena_take_text(shell->arena, &name);
     return shell_confirm(shell, "Close %" PRIu64 " connection%s of %s?", count, count == 1 ? "" : "s",
-                         arena_visible_line(shell->arena, caller[0] != 0 ? caller : target));
+                         arena_escape_line(shell->arena, caller[0] != 0 ? caller : target));
 }
 
 static int run_kill(struct shell *shell, const struct invocation *line)

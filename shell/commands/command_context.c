@@ -1,7 +1,7 @@
 /* etcdctl context list, set, use, unset and delete: they edit the file that base/context.h describes. */
+#include "base/escape.h"
 #include "base/json_writer.h"
 #include "base/text.h"
-#include "base/visible.h"
 #include "shell/base/context.h"
 #include "shell/base/shell.h"
 #include "shell/commands/commands.h"
@@ -33,11 +33,11 @@ static void write_lines(const struct contexts *contexts, struct arena *arena, st
     for (size_t i = 0; i < contexts->count; i++) {
         const struct context *context = &contexts->items[i];
         const char *mark = strcmp(context->name, contexts->current) == 0 ? "*" : " ";
-        visible_line(out, bytes_from_string(arena_printf(arena, "%s %-*s ", mark, width, context->name)));
+        escape_line(out, bytes_from_string(arena_printf(arena, "%s %-*s ", mark, width, context->name)));
         for (size_t k = 0; k < CONTEXT_OPTIONS; k++)
             if (context->values[k] != NULL)
-                visible_line(out, bytes_from_string(arena_printf(arena, " --%s=%s", context_options[k],
-                                                                 context->values[k])));
+                escape_line(out, bytes_from_string(arena_printf(arena, " --%s=%s", context_options[k],
+                                                                context->values[k])));
         buf_append_byte(out, '\n');
     }
 }

@@ -2,8 +2,8 @@
 #include "api/keys.h"
 #include "api/message.h"
 #include "base/duration.h"
+#include "base/escape.h"
 #include "base/text.h"
-#include "base/visible.h"
 #include "shell/base/completions.h"
 #include "shell/base/progress.h"
 #include "shell/base/shell.h"
@@ -294,7 +294,7 @@ static void note_what_a_prefix_takes(struct shell *shell, struct bytes prefix)
     struct buf names = {0};
     for (size_t i = 0; i < found->count && i < SHOWN_MAX; i++) {
         buf_append_string(&names, "  ");
-        visible_line(&names, found->words[i]);
+        escape_line(&names, found->words[i]);
     }
     if (found->count > 1)
         shell_note(shell, "that is%s%s", buf_string(&names), found->count > SHOWN_MAX ? "  and more" : "");

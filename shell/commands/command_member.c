@@ -1,7 +1,7 @@
 /* member list, add, remove, update and promote. */
 #include "base/duration.h"
+#include "base/escape.h"
 #include "base/text.h"
-#include "base/visible.h"
 #include "shell/base/members.h"
 #include "shell/base/shell.h"
 #include "shell/commands/commands.h"
@@ -193,7 +193,7 @@ static int confirm_removal(struct shell *shell, const struct invocation *line, u
         const Etcdserverpb__Member *member = members->members[i];
         if (member->id != id) continue;
         struct buf name = {0};
-        visible_line(&name, bytes_from_string(member->name[0] != 0 ? member->name : "unstarted"));
+        escape_line(&name, bytes_from_string(member->name[0] != 0 ? member->name : "unstarted"));
         if (!shell_confirm(shell,
                            "%s It cannot rejoin with its data. Remove member %s (%llx) from the cluster?",
                            cost_of_removal(shell, members, member), buf_string(&name),

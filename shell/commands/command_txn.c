@@ -3,7 +3,7 @@
 #include "api/message.h"
 #include "base/arena_text.h"
 #include "base/array.h"
-#include "base/visible.h"
+#include "base/escape.h"
 #include "shell/commands/commands.h"
 #include "shell/commands/txn_grammar.h"
 #include "shell/commands/txn_text.h"
@@ -139,7 +139,7 @@ static void explain_comparison(void *context, size_t index, const struct record 
     buf_append_string(&text,
                       record != NULL ? " did not hold: it was " : " did not hold: there was no such key");
     if (record != NULL) txn_text_compared(&text, compare->target, record, &failure->shell->style.values);
-    visible_text(&visible, buf_bytes(&text));
+    escape_text(&visible, buf_bytes(&text));
     shell_print_error(failure->shell, "(%s)\n", buf_string(&visible));
     buf_deinit(&text);
     buf_deinit(&visible);

@@ -62,7 +62,7 @@ static void announce_wait(void *context, const char *awaited)
 {
     struct shell *shell = ((struct inspection *)context)->shell;
     shell_print_error(shell, "Waiting for %s (usually under ten seconds)\n",
-                      arena_visible_line(shell->arena, awaited));
+                      arena_escape_line(shell->arena, awaited));
 }
 
 void inspection_observe(struct inspection *inspection)

@@ -1,5 +1,5 @@
 /* auth and member: changes to the data directory of a stopped member (rescue/edit.h). */
-#include "base/visible.h"
+#include "base/escape.h"
 #include "password/password.h"
 #include "rescue/edit.h"
 #include "rescue/startup_repair.h"
@@ -180,7 +180,7 @@ static int run_update(struct shell *shell, const struct invocation *line)
     status = error == NULL ? run_edit(shell, line, move_members, &move)
                            : etcdutl_fail(shell, SHELL_BAD_ARGUMENTS, error_wrap(error, "expected NAME=URL"));
     buf_clear(&text);
-    visible_text(&text, buf_bytes(&move.members));
+    escape_text(&text, buf_bytes(&move.members));
     if (status == SHELL_OK)
         shell_print(shell, "%sMake the same change on every member before you start them.\n",
                     buf_string(&text));

@@ -1,9 +1,9 @@
 /* log: prints the entries of a write-ahead log, also of a damaged one. Passwords and tokens are never printed. */
 #include "api/json.h"
 #include "api/message.h"
+#include "base/escape.h"
 #include "base/json_writer.h"
 #include "base/text.h"
-#include "base/visible.h"
 #include "cluster/cluster.h"
 #include "raft/codec.h"
 #include "rescue/salvaged_log.h"
@@ -157,7 +157,7 @@ static void format_entry(struct buf *out, const struct salvaged_entry *entry, st
     buf_printf(out, "%8" PRIu64 " %5" PRIu64 "  %s", entry->index, entry->term, decoded->kind);
     if (strcmp(buf_string(&decoded->json), "{}") != 0) {
         buf_append_byte(out, ' ');
-        visible_text(out, buf_bytes(&decoded->json));
+        escape_text(out, buf_bytes(&decoded->json));
     }
 
     if (decoded->user[0] != 0) {

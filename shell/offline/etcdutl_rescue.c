@@ -1,9 +1,9 @@
 /* The commands `etcdutl doctor` and `etcdutl rescue`. Both rebuild a database (rescue/rescue.h), but doctor only reports
  * on it. */
 #include "base/arena_text.h"
+#include "base/escape.h"
 #include "base/shell_word.h"
 #include "base/temporary.h"
-#include "base/visible.h"
 #include "fs/output_file.h"
 #include "member/restore.h"
 #include "shell/base/progress.h"
@@ -116,7 +116,7 @@ static const struct rescue_source *furthest_of(const struct sources *sources)
 static struct error *print_text(struct shell *shell, struct buf *text)
 {
     struct buf visible = {0};
-    visible_text(&visible, buf_bytes(text));
+    escape_text(&visible, buf_bytes(text));
     struct error *error = shell_print_checked(shell, buf_bytes(&visible));
     buf_deinit(&visible);
     buf_deinit(text);

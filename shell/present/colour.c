@@ -2,7 +2,7 @@
 
 #include "api/json_scan.h"
 #include "base/cstring.h"
-#include "base/visible.h"
+#include "base/escape.h"
 #include "shell/present/printer.h"
 
 #include <stdlib.h>
@@ -161,7 +161,7 @@ void colour_write(struct buf *out, const struct coloured *coloured, bool has_col
         const char *code = has_colours ? codes[coloured->colours.data[at]] : NULL;
         if (code == codes[COLOUR_DIM] && has_grey) code = "38;5;244";
         if (code != NULL) buf_printf(out, "\x1b[%sm", code);
-        visible_text(out, bytes_of(coloured->text.data + at, end - at));
+        escape_text(out, bytes_of(coloured->text.data + at, end - at));
         if (code != NULL) buf_append_string(out, "\x1b[m");
     }
 }

@@ -1,7 +1,7 @@
 #include "shell/present/difference.h"
 
+#include "base/escape.h"
 #include "base/memory.h"
-#include "base/visible.h"
 #include "shell/present/printer.h"
 #include "shell/present/value_text.h"
 
@@ -235,16 +235,16 @@ void difference_values(struct buf *out, struct bytes key, struct bytes before, s
     value_free(new);
 }
 
-/* As visible_text, but lines may end with CRLF. */
+/* As escape_text, but lines may end with CRLF. */
 static void append_visible(struct buf *out, struct bytes text)
 {
     for (const uint8_t *end; (end = bytes_find(text, BYTES_LITERAL("\r\n"))) != NULL;) {
         size_t size = (size_t)(end - text.data);
-        visible_text(out, bytes_of(text.data, size));
+        escape_text(out, bytes_of(text.data, size));
         buf_append_string(out, "\r\n");
         text = bytes_of(end + 2, text.size - size - 2);
     }
-    visible_text(out, text);
+    escape_text(out, text);
 }
 
 void difference_key(struct buf *out, struct bytes key, const struct bytes *before, const struct bytes *after,

@@ -3,9 +3,9 @@
 #include "api/message.h"
 #include "api/response.h"
 #include "api/usage.h"
+#include "base/escape.h"
 #include "base/json_writer.h"
 #include "base/text.h"
-#include "base/visible.h"
 #include "shell/present/value_text.h"
 
 #include <inttypes.h>
@@ -77,7 +77,7 @@ static void print_row(struct buf *out, const struct report *report, const struct
     struct buf name = {0};
     value_format_line(path, &name);
     print_numbers(out, report, usage);
-    visible_line(out, buf_bytes(&name));
+    escape_line(out, buf_bytes(&name));
     buf_printf(out, "%s%s\n", name.size > 0 && note[0] != 0 ? " " : "", note);
     buf_deinit(&name);
 }

@@ -3,10 +3,10 @@
 #include "api/json.h"
 #include "api/message.h"
 #include "api/response.h"
+#include "base/escape.h"
 #include "base/json_writer.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "base/visible.h"
 #include "base/wrap.h"
 #include "shell/present/present_value.h"
 
@@ -70,7 +70,7 @@ void print_json_open_with_header(struct buf *out, const Etcdserverpb__ResponseHe
 void print_name(struct print_target *target, const char *name)
 {
     if (target->style.escapes_names)
-        visible_line(target->out, bytes_from_string(name));
+        escape_line(target->out, bytes_from_string(name));
     else
         buf_append_string(target->out, name);
 }

@@ -79,7 +79,7 @@ print_fn print_header_only;
 
 /* The columns that UTF-8 text takes on a terminal. */
 size_t print_text_width(struct bytes text);
-/* Appends a name that a server has sent: as visible_text does if the style asks for it, else unchanged. */
+/* Appends a name that a server has sent: as escape_text does if the style asks for it, else unchanged. */
 void print_name(struct print_target *target, const char *name);
 
 /* "key\nvalue\n". */

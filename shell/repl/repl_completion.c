@@ -2,9 +2,9 @@
  * readline, quoted as they must be typed. */
 #include "shell/repl/repl_internal.h"
 
+#include "base/escape.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "base/visible.h"
 #include "shell/script/highlight.h"
 #include "shell/txn/completion.h"
 
@@ -133,7 +133,7 @@ static char *encode(struct bytes word, char quote, bool goes_on)
 static char *shown(struct bytes word)
 {
     struct buf text = {0};
-    visible_text(&text, word);
+    escape_text(&text, word);
     char *copy = mem_strdup(buf_string(&text));
     buf_deinit(&text);
     return copy;

@@ -5,9 +5,9 @@
 #include "api/message.h"
 #include "base/array.h"
 #include "base/duration.h"
+#include "base/escape.h"
 #include "base/moment.h"
 #include "base/text.h"
-#include "base/visible.h"
 #include "client/access_query.h"
 #include "client/times.h"
 #include "net/loop.h"
@@ -35,8 +35,8 @@ static int list_below(struct repl *repl, struct bytes prefix, size_t *count)
         error = repl_add_keys(repl, &completions, 0);
         for (size_t i = 0; i < completions.count; i++) {
             struct buf line = {0};
-            (repl->shell->streams.style.on_terminal ? visible_line : buf_append_bytes)(&line,
-                                                                                       completions.words[i]);
+            (repl->shell->streams.style.on_terminal ? escape_line : buf_append_bytes)(&line,
+                                                                                      completions.words[i]);
             buf_append_byte(&line, '\n');
             repl_write_out(repl, buf_bytes(&line));
             buf_deinit(&line);
@@ -231,7 +231,7 @@ static void print_with_author(struct repl *repl, const char *text, const struct 
     size_t first = strcspn(text, "\n");
     if (summary_write_author(&author, (void *)authors->responses, authors->count, revision)) {
         buf_append_string(&visible, text[first - 1] == ' ' ? "by " : "   by ");
-        visible_text(&visible, buf_bytes(&author));
+        escape_text(&visible, buf_bytes(&author));
     }
     repl_print(repl, "%.*s%s%s", (int)first, text, buf_string(&visible), text + first);
     buf_deinit(&author);

@@ -4,9 +4,9 @@
 #include "api/response.h"
 #include "base/array.h"
 #include "base/duration.h"
+#include "base/escape.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "base/visible.h"
 #include "shell/base/members.h"
 
 #include <stdlib.h>
@@ -123,7 +123,7 @@ static void write_prompt(struct repl *repl, const Etcdserverpb__StatusResponse *
     else
         buf_append_byte(&text, '?');
     buf_clear(&repl->prompt);
-    visible_text(&repl->prompt, buf_bytes(&text));
+    escape_text(&repl->prompt, buf_bytes(&text));
     buf_append_string(&repl->prompt, "> ");
     repl->prompt_time = client_now();
     buf_deinit(&text);

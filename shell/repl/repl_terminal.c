@@ -4,11 +4,11 @@
 
 #include "base/array.h"
 #include "base/duration.h"
+#include "base/escape.h"
 #include "base/memory.h"
 #include "base/terminfo.h"
 #include "base/text.h"
 #include "base/utf8_locale.h"
-#include "base/visible.h"
 #include "shell/base/advice.h"
 #include "shell/commands/txn_grammar.h"
 #include "shell/repl/repl_input.h"
@@ -273,7 +273,7 @@ void repl_write_question(const struct repl *repl, const char *question, struct b
     struct buf text = {0};
     repl_write_target(repl, &text);
     buf_printf(&text, ": %s ", question);
-    visible_text(prompt, buf_bytes(&text));
+    escape_text(prompt, buf_bytes(&text));
     buf_deinit(&text);
 }
 

@@ -1,9 +1,9 @@
 #include "shell/txn/layout.h"
 
 #include "base/array.h"
+#include "base/escape.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "base/visible.h"
 #include "shell/script/highlight.h"
 #include "shell/txn/preview.h"
 
@@ -65,7 +65,7 @@ static size_t show_character(const struct coloured *text, size_t at, struct buf 
     if (size == 1 && (code == '\t' || code == '\n'))
         buf_append_string(shown, code == '\t' ? "\\t" : "\\n");
     else
-        visible_text(shown, bytes_of(text->text.data + at, size > 0 ? size : 1));
+        escape_text(shown, bytes_of(text->text.data + at, size > 0 ? size : 1));
     return size > 0 ? size : 1;
 }
 

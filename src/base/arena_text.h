@@ -4,8 +4,8 @@
 #define BASE_ARENA_TEXT_H
 
 #include "base/arena.h"
+#include "base/escape.h"
 #include "base/shell_word.h"
-#include "base/visible.h"
 
 static inline char *arena_join(struct arena *arena, const char *const *items, size_t count,
                                const char *separator)
@@ -15,11 +15,11 @@ static inline char *arena_join(struct arena *arena, const char *const *items, si
     return arena_take_text(arena, &text);
 }
 
-/* Escapes the text with visible_line. */
-static inline char *arena_visible_line(struct arena *arena, const char *text)
+/* Escapes the text with escape_line. */
+static inline char *arena_escape_line(struct arena *arena, const char *text)
 {
     struct buf line = {0};
-    visible_line(&line, bytes_from_string(text));
+    escape_line(&line, bytes_from_string(text));
     return arena_take_text(arena, &line);
 }
 

@@ -1,7 +1,7 @@
 #include "base/shell_word.h"
 
+#include "base/escape.h"
 #include "base/text.h"
-#include "base/visible.h"
 
 #define PLAIN "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-+=.,:/@%"
 
@@ -10,7 +10,7 @@ static bool has_any_control(struct bytes text)
     for (size_t size; text.size > 0; text = bytes_skip(text, size)) {
         uint32_t code_point = 0;
         size = text_utf8_decode(text, &code_point);
-        if (size == 0 || visible_is_control(code_point)) return true;
+        if (size == 0 || escape_is_control(code_point)) return true;
     }
     return false;
 }

@@ -2,7 +2,7 @@
 
 #include "api/keys.h"
 #include "base/array.h"
-#include "base/visible.h"
+#include "base/escape.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -159,19 +159,19 @@ static void describe_range(struct access_range range, struct buf *out)
                       range.end.data[range.key.size] == 0;
     if (key_is_open_end(range.key) && !key_is_open_end(range.end)) {
         buf_append_string(out, "the keys before ");
-        visible_line(out, range.end);
+        escape_line(out, range.end);
         return;
     }
 
     bool ends_in_slash = range.key.data[range.key.size - 1] == '/';
     if (is_one_key && ends_in_slash) buf_append_string(out, "the key ");
-    visible_line(out, range.key);
+    escape_line(out, range.key);
     if (is_one_key) return;
     if (key_is_open_end(range.end)) {
         buf_append_string(out, " onwards");
     } else if (!key_is_prefix_range(range.key, range.end)) {
         buf_append_string(out, " up to ");
-        visible_line(out, range.end);
+        escape_line(out, range.end);
     } else if (!ends_in_slash) {
         buf_append_byte(out, '*');
     }
@@ -190,7 +190,7 @@ void access_describe(const struct access *access, struct buf *out)
     };
     buf_append_string(out, sentences[access->kind].before_name);
     if (sentences[access->kind].after_name == NULL) return;
-    visible_line(out, bytes_from_string(user_name(access)));
+    escape_line(out, bytes_from_string(user_name(access)));
     buf_append_string(out, sentences[access->kind].after_name);
     if (access->kind != ACCESS_BY_ROLES) return;
 

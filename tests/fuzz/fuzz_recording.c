@@ -2,7 +2,7 @@
  * members and clients. So this also runs their parsers and every rule of triage on them. Nothing may crash, and the report is text. */
 #include "api/message.h"
 #include "base/duration.h"
-#include "base/visible.h"
+#include "base/escape.h"
 #include "base/wire.h"
 #include "tests/fuzz/fuzz.h"
 #include "tools/triage/report/report.h"
@@ -27,7 +27,7 @@ static void check_reports(const struct model *model)
     report_json(model, &text);
     buf_clear(&text);
     report_text(model, NULL, &text);
-    visible_text(&shown, buf_bytes(&text));
+    escape_text(&shown, buf_bytes(&text));
     if (shown.size != text.size) fputs(buf_string(&shown), stderr);
     FUZZ_CHECK(shown.size == text.size);
     buf_deinit(&text);

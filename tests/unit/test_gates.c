@@ -1,8 +1,8 @@
-/* Nothing that a terminal obeys passes base/visible.h, and no secret passes base/secret.h. */
+/* Nothing that a terminal obeys passes base/escape.h, and no secret passes base/secret.h. */
+#include "base/escape.h"
 #include "base/rng.h"
 #include "base/secret.h"
 #include "base/text.h"
-#include "base/visible.h"
 #include "tests/unit/expect.h"
 
 #include <jansson.h>
@@ -17,7 +17,7 @@ static void assert_is_harmless(struct bytes text, const char *kept)
         uint32_t code = 0;
         size = text_utf8_decode(text, &code);
         assert_true(size > 0);
-        assert_true(!visible_is_control(code) || (code > 0 && code < ' ' && strchr(kept, (int)code) != NULL));
+        assert_true(!escape_is_control(code) || (code > 0 && code < ' ' && strchr(kept, (int)code) != NULL));
     }
 }
 
@@ -32,10 +32,10 @@ static void test_any_bytes_become_text(void **state)
     for (int draw = 0; draw < DRAWS; draw++) {
         struct buf raw = {0}, text = {0}, line = {0}, quoted = {0}, json = {0};
         for (uint64_t i = rng_below(&rng, 8); i > 0; i--) buf_append_string(&raw, PICK(&rng, pieces));
-        visible_text(&text, buf_bytes(&raw));
-        visible_line(&line, buf_bytes(&raw));
+        escape_text(&text, buf_bytes(&raw));
+        escape_line(&line, buf_bytes(&raw));
         text_json_quote(&quoted, buf_bytes(&raw), false);
-        visible_json(&json, buf_bytes(&quoted));
+        escape_json(&json, buf_bytes(&quoted));
         assert_is_harmless(buf_bytes(&text), "\n\t");
         assert_is_harmless(buf_bytes(&line), "");
         assert_is_harmless(buf_bytes(&json), "");

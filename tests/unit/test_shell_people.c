@@ -1,7 +1,7 @@
 /* The shell's help for people: hints after a mistake, visible values, differences and progress. Also records
  * that both people and programs can read. */
 #include "base/duration.h"
-#include "base/visible.h"
+#include "base/escape.h"
 #include "shell/base/advice.h"
 #include "shell/base/progress.h"
 #include "shell/present/difference.h"
@@ -38,7 +38,7 @@ static void control_characters_become_visible(void **state)
 {
     (void)state;
     struct buf text = {0};
-    visible_text(&text, BYTES_LITERAL("a\tb\n\x1b[2J\x07\x7f\r é \xc2\x9b \xe2\x80\xae \xff\xc3"));
+    escape_text(&text, BYTES_LITERAL("a\tb\n\x1b[2J\x07\x7f\r é \xc2\x9b \xe2\x80\xae \xff\xc3"));
     expect_text(&text, "a\tb\n\\x1b[2J\\x07\\x7f\\r é \\x9b \\u202e \\xff\\xc3");
     buf_deinit(&text);
 }

@@ -1,8 +1,8 @@
 #include "tui/screen/canvas.h"
 
+#include "base/escape.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "base/visible.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -84,7 +84,7 @@ static struct character character_at(const struct glyphs *glyphs, struct bytes t
     character.size = size;
     if (code == '\t') {
         character.code = ' ';
-    } else if (visible_is_control(code)) {
+    } else if (escape_is_control(code)) {
         character.code = glyphs->ascii ? '.' : 0xb7;
     } else if (is_glyph_of(glyphs, code)) {
         int width = code < 0x7f ? 1 : wcwidth((wchar_t)code);

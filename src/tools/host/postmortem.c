@@ -2,7 +2,7 @@
 
 #include "base/cstring.h"
 #include "base/duration.h"
-#include "base/visible.h"
+#include "base/escape.h"
 #include "net/loop.h"
 #include "tools/host/host_internal.h"
 #include "tools/host/installer.h"
@@ -243,7 +243,7 @@ static void inspect_storage(const struct check *check, struct fact found[STORAGE
 static void add_line(struct buf *out, const char *label, const char *text)
 {
     buf_printf(out, "%s: ", label);
-    visible_line(out, bytes_from_string(text));
+    escape_line(out, bytes_from_string(text));
     buf_append_byte(out, '\n');
 }
 

@@ -3,10 +3,10 @@
 #include "base/array.h"
 #include "base/cstring.h"
 #include "base/duration.h"
+#include "base/escape.h"
 #include "base/memory.h"
 #include "base/moment.h"
 #include "base/text.h"
-#include "base/visible.h"
 #include "flight/chunk.h"
 #include "tools/host/member_log.h"
 #include "tools/host/postmortem.h"
@@ -100,7 +100,7 @@ const char *incident_limit(struct incident *incident)
 static const char *copy_line(struct incident *incident, const char *text)
 {
     struct buf line = {0};
-    visible_line(&line, bytes_from_string(text != NULL ? text : ""));
+    escape_line(&line, bytes_from_string(text != NULL ? text : ""));
     return arena_take_text(incident->arena, &line);
 }
 

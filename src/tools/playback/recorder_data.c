@@ -3,8 +3,8 @@
 #include "api/message.h"
 #include "base/array.h"
 #include "base/error_combine.h"
+#include "base/escape.h"
 #include "base/memory.h"
-#include "base/visible.h"
 #include "flight/writer.h"
 #include "fs/fs.h"
 #include "tools/logs/log_line.h"
@@ -50,7 +50,7 @@ static const Cetcdpb__FlightHead *read_head(const struct chunk *chunk, struct ar
     if (head == NULL) return NULL;
 
     struct buf name = {0};
-    visible_line(&name, bytes_from_string(head->name));
+    escape_line(&name, bytes_from_string(head->name));
     head->name = arena_take_text(arena, &name);
     return head;
 }

@@ -1,6 +1,6 @@
 #include "tools/triage/collect/host_report.h"
 
-#include "base/visible.h"
+#include "base/escape.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -28,7 +28,7 @@ const char *certificate_state_name(enum certificate_state state)
 
 static void end_line(struct buf *out, const char *last_field)
 {
-    visible_line(out, bytes_from_string(last_field));
+    escape_line(out, bytes_from_string(last_field));
     buf_append_byte(out, '\n');
 }
 

@@ -3,9 +3,9 @@
 #include "api/errors.h"
 #include "api/message.h"
 #include "base/duration.h"
+#include "base/escape.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "base/visible.h"
 #include "client/endpoint.h"
 #include "tools/triage/collect/failure.h"
 #include "tools/triage/collect/host_report.h"
@@ -30,7 +30,7 @@ static void make_harmless(char *name)
         uint32_t code = 0;
         size = text_utf8_decode(bytes_from_string(name), &code);
         if (size == 0) size = 1;
-        if (visible_is_control(code)) memset(name, '?', size);
+        if (escape_is_control(code)) memset(name, '?', size);
     }
 }
 

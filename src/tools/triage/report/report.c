@@ -3,8 +3,8 @@
 #include "base/array.h"
 #include "base/cstring.h"
 #include "base/duration.h"
+#include "base/escape.h"
 #include "base/iso_time.h"
-#include "base/visible.h"
 #include "tools/triage/collect/host_report.h"
 #include "tools/triage/collect/links.h"
 #include "tools/triage/facts/facts.h"
@@ -20,7 +20,7 @@ enum { REPORT_EVENTS = 30 };
 /* Appends untrusted text, such as a name or an error, with its control characters made visible. */
 static void say_text(struct buf *out, const char *text)
 {
-    visible_line(out, bytes_from_string(text));
+    escape_line(out, bytes_from_string(text));
 }
 
 static void say_part(struct buf *out, const char *label, const char *text)
@@ -298,7 +298,7 @@ void report_text(const struct model *model, const struct report_program *program
 {
     struct buf text = {0};
     say_all(model, program, &text);
-    visible_text(out, buf_bytes(&text));
+    escape_text(out, buf_bytes(&text));
     buf_deinit(&text);
 }
 
@@ -344,7 +344,7 @@ void report_brief(const struct model *model, const struct report_program *progra
     report_own_delay(model, &text);
     if (model->own_delay > 0) buf_append_byte(&text, '\n');
 
-    visible_text(out, buf_bytes(&text));
+    escape_text(out, buf_bytes(&text));
     buf_deinit(&text);
 }
 
@@ -357,7 +357,7 @@ void report_facts(const struct model *model, struct buf *out)
                model->finding_count > 0 ? model->findings[0].code : "-",
                member != NULL ? model_member_label(member).text : "-");
     if (model->facts != NULL) facts_write(model->facts, &text);
-    visible_text(out, buf_bytes(&text));
+    escape_text(out, buf_bytes(&text));
     buf_deinit(&text);
 }
 

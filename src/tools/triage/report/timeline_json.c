@@ -1,7 +1,7 @@
 #include "tools/triage/report/timeline_report.h"
 
+#include "base/escape.h"
 #include "base/iso_time.h"
-#include "base/visible.h"
 #include "tools/triage/judge/catalogue.h"
 
 #include <inttypes.h>
@@ -11,7 +11,7 @@
 static json_t *text_of(const char *text)
 {
     struct buf valid = {0};
-    visible_text(&valid, bytes_from_string(text));
+    escape_text(&valid, bytes_from_string(text));
     json_t *value = valid.size > 0 ? json_string(buf_string(&valid)) : json_null();
     buf_deinit(&valid);
     return value;

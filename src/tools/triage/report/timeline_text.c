@@ -1,9 +1,9 @@
 #include "tools/triage/report/timeline_report.h"
 
 #include "base/duration.h"
+#include "base/escape.h"
 #include "base/moment.h"
 #include "base/text.h"
-#include "base/visible.h"
 #include "tools/triage/units.h"
 
 #include <inttypes.h>
@@ -162,7 +162,7 @@ struct page {
 
 static void end_line(struct page *page)
 {
-    visible_line(page->out, buf_bytes(&page->line));
+    escape_line(page->out, buf_bytes(&page->line));
     buf_append_byte(page->out, '\n');
     buf_clear(&page->line);
 }
@@ -300,7 +300,7 @@ void timeline_report_line(const struct timeline *timeline, bool tells_current, s
         if ((episode->goes_on && !tells_current) || (episode->severity == MODEL_NOTE && episode->absent == 0))
             continue;
         buf_printf(out, "at %s: ", units_clock(episode->span.begin).text);
-        visible_line(out, bytes_from_string(episode->title));
+        escape_line(out, bytes_from_string(episode->title));
         if (episode->has_election && !episode->is_symptom) buf_append_string(out, " (the leader changed)");
         return;
     }

@@ -1,10 +1,10 @@
-#include "base/visible.h"
+#include "base/escape.h"
 
 #include "base/text.h"
 
 enum manner { AS_TEXT, AS_LINE, AS_JSON };
 
-bool visible_is_control(uint32_t code_point)
+bool escape_is_control(uint32_t code_point)
 {
     return code_point < ' ' || (code_point >= 0x7f && code_point < 0xa0) || code_point == 0x061c ||
            (code_point >= 0x200e && code_point <= 0x200f) || (code_point >= 0x2028 && code_point <= 0x202e) ||
@@ -30,7 +30,7 @@ static void append(struct buf *out, struct bytes text, enum manner manner)
         uint32_t code_point = text.data[at];
         size = code_point < 0x80 ? 1 : text_utf8_decode(bytes_skip(text, at), &code_point);
         bool lays_out = manner != AS_LINE && (code_point == '\n' || code_point == '\t');
-        if (size > 0 && (lays_out || !visible_is_control(code_point))) continue;
+        if (size > 0 && (lays_out || !escape_is_control(code_point))) continue;
         buf_append(out, text.data + copied, at - copied);
         escape(out, size > 0 ? code_point : manner == AS_JSON ? 0xfffd : text.data[at], manner);
         if (size == 0) size = 1;
@@ -39,29 +39,29 @@ static void append(struct buf *out, struct bytes text, enum manner manner)
     if (copied < text.size) buf_append(out, text.data + copied, text.size - copied);
 }
 
-void visible_text(struct buf *out, struct bytes text)
+void escape_text(struct buf *out, struct bytes text)
 {
     append(out, text, AS_TEXT);
 }
 
-void visible_line(struct buf *out, struct bytes text)
+void escape_line(struct buf *out, struct bytes text)
 {
     append(out, text, AS_LINE);
 }
 
-void visible_json(struct buf *out, struct bytes text)
+void escape_json(struct buf *out, struct bytes text)
 {
     append(out, text, AS_JSON);
 }
 
-void visible_printf(FILE *stream, const char *format, ...)
+void escape_printf(FILE *stream, const char *format, ...)
 {
     struct buf text = {0}, shown = {0};
     va_list arguments;
     va_start(arguments, format);
     buf_vprintf(&text, format, arguments);
     va_end(arguments);
-    visible_text(&shown, buf_bytes(&text));
+    escape_text(&shown, buf_bytes(&text));
     fputs(buf_string(&shown), stream);
     buf_deinit(&text);
     buf_deinit(&shown);
