@@ -74,8 +74,8 @@ void collector_learn_access(struct collector *collector)
     bool has_paused = age >= (learning->has_failed ? LEARN_FAILED_PAUSE : LEARN_PAUSE);
     bool may_differ = is_first || learning->is_urgent || (has_paused && model->auth_may_have_changed) ||
                       (!sees_changes && age >= ACCESS_PERIOD);
-    bool is_nameless =
-        model->access.user == NULL && collector->health_is_refused; /* a limited user's simple token */
+    /* A simple token does not reveal its user's name, so retrying a failed query would not help. */
+    bool is_nameless = model->access.user == NULL && collector->health_is_refused;
     if (!may_differ && !learning->is_wanted && !(has_paused && learning->has_failed && !is_nameless)) return;
 
     if (may_differ) model->auth_may_have_changed = false;

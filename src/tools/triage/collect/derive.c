@@ -145,7 +145,7 @@ static void derive_metrics(struct model *model, struct model_member *member)
     member->sent_rate = scrape_rate(first->sent, now->sent, now->at - first->at);
     member->grant_rate = scrape_rate(first->leases_granted, now->leases_granted, now->at - first->at);
 
-    /* One bad second does not make a slow disk, so the typical latency needs several scrapes. */
+    /* Compute the median only from several scrapes, so that one bad second is not reported as a slow disk. */
     bool is_long = member->scrape_count >= LOOKS_LEAST || model->is_glance;
     if (is_long && histogram_observed(&first->fsync, &now->fsync) >= TYPICAL_LEAST)
         member->fsync_typical = histogram_quantile(&first->fsync, &now->fsync, 0.5);
@@ -246,7 +246,7 @@ static void derive_report(const struct model *model, struct model_member *member
     bool is_current = member->last_report != NULL && model->now - member->reported <= limit &&
                       member->last_report->last_words[0] == 0 && !member->is_foreign;
     member->report = is_current ? member->last_report : NULL;
-    /* An old report only helps to explain a silence, so drop it once the member answers. */
+    /* An old report is kept only to explain why a member is silent, so drop it once the member answers. */
     if (!is_current && member->is_up && member->status.answered > member->reported + limit)
         model_drop_report(member);
 }
@@ -451,8 +451,8 @@ static void add_alarm_event(struct model *model, struct model_alarm alarm, const
                         alarm_name(alarm.kind), change);
 }
 
-/* Alarms come from the status of the member that has applied most: listing them would need a proposal each
- * time. */
+/* Takes the alarms from the status of the member with the highest applied index. The Alarm RPC is avoided, because each
+ * call of it writes to the raft log. */
 static void derive_alarms(struct model *model)
 {
     const struct model_member *best = NULL;

@@ -13,7 +13,7 @@
 /* How often this process must be scheduled to get one answer: connect, TLS, HTTP/2, login, request and response. */
 enum { TURNS = 6 };
 
-/* schedstat has the time on a CPU, the time in the run queue, and a count. */
+/* The kernel's schedstat file has three numbers. The second is the time that the thread has waited for a CPU. */
 int64_t own_stalls_read_queued(void)
 {
     char text[80] = "";

@@ -97,7 +97,7 @@ void gather_experience(const struct gathering *on)
     if (!experience->reads_are_bad && experience->read_typical < EXPERIENCE_SLOW)
         ADD_FACT(on, READS_QUICK, .value = experience->read_typical);
 
-    /* A status that is a little slow does not account for reads that take far longer. */
+    /* Report a slow Status call only if it is slow enough to explain the latency of reads. */
     if (status > fmax(EXPERIENCE_SLOW / 2, experience->read_typical / 4))
         ADD_FACT(on, STATUS_SLOW, .value = status);
     if (cpu >= CPU_HIGH) ADD_FACT(on, CPU_HIGH, .value = cpu);

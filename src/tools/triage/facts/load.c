@@ -15,7 +15,7 @@
 #define ERRORS_HIGH      0.7   /* errors of one kind of request that suggest a retry loop */
 #define COMPACTIONS_HIGH 0.2
 enum {
-    SEVERAL = 4,      /* refusals in about ten seconds */
+    SEVERAL = 4,      /* so many refusals in about ten seconds are worth reporting */
     GRANTS_HIGH = 30, /* leases granted to one client */
     GRANTS_MANY = 100,
     EXPIRIES_MANY = 50,
@@ -179,7 +179,8 @@ static size_t watchers_grow(const struct model_member *member)
     return age;
 }
 
-/* Watchers must grow for several scrapes, since clients that reconnect after a restart add theirs within seconds. */
+/* Reports leaked and slow watchers. A leak must show in several scrapes, since the number of watchers also jumps when
+ * clients reconnect after a restart. */
 static void gather_watchers(const struct gathering *on)
 {
     enum { STEPS_LEAST = 5 };

@@ -29,7 +29,8 @@ static void gather_client_links(const struct gathering *on)
     }
 }
 
-/* A restart can break one snapshot transfer, so only repeated failures count as a fault. */
+/* Reports snapshots that `sender` is sending to this member. A restart can break one transfer, so only repeated
+ * failures count as a fault. */
 static void gather_snapshots(const struct gathering *on, const struct gathering *sender)
 {
     const struct scrape_peer *peer = sender->now == NULL ? NULL : scrape_peer(sender->now, on->member->id);
@@ -55,7 +56,7 @@ void gather_replication(const struct gathering *on)
 
     if (!member->listed) return;
     EACH_MEMBER (each, on) gather_snapshots(on, each);
-    /* A member serves, and gets its name, only when it has caught up. */
+    /* A new member serves clients, and publishes its name and client URL, only after it has caught up. */
     bool is_starting =
         on->report != NULL && !on->report->is_serving && model_uptime(model, member) < STARTING;
     if (model->leader != 0 && (!member->is_unseen || on->report != NULL) &&
@@ -93,7 +94,8 @@ struct complaint {
     enum sign sign;
 };
 
-/* After a refused handshake, the caller sees only an alert or a hang-up, so take the reason from the peer's log. */
+/* Returns what `from` reports about its link to `to`. After a refused TLS handshake, the caller sees only an alert or
+ * a hang-up, so the reason is taken from the peer's log. */
 static struct complaint complaint_of(const struct gathering *from, const struct gathering *to)
 {
     struct complaint complaint = {from, to, link_of(from->model, from->member, to->member), SIGN_NONE};

@@ -433,6 +433,7 @@ void gather_access(const struct gathering *on)
             pageless |= facts_bit(each->subject);
     }
 
-    /* A status fits into one packet, and metrics do not. If only metrics hang, at all members, suspect our side. */
+    /* A Status response fits into one packet, and a metrics page does not. If only the pages hang, at all members, our
+     * own network probably drops large packets. */
     if (!has_page && mask_count(pageless) > 1) ADD_FACT(on, NO_LARGE_ANSWER, .others = pageless);
 }

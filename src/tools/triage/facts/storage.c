@@ -242,7 +242,7 @@ static bool compaction_frees(const struct model *model, double history, double i
                : (history - 1 - model->keys) * REQUEST_LARGEST > fmax(in_use - room, 0);
 }
 
-/* States what could bring the member below the share `goal` of its quota. */
+/* Adds facts on what would shrink the database below the fraction `goal` of its quota, such as a compaction. */
 static void gather_remedies(const struct gathering *on, double goal)
 {
     const struct model *model = on->model;

@@ -38,9 +38,9 @@ struct row {
     const char *code; /* "member-down.killed"; stable. The part before the dot is the finding's id */
     enum model_severity severity;        /* the lead fact's degree is added to this */
     Cetcdpb__Resource resource;          /* overridden if the key fact's sign names a resource */
-    enum fact_kind needs[ROW_NEEDS_MAX]; /* the last is the key fact, which fills the placeholders */
+    enum fact_kind needs[ROW_NEEDS_MAX]; /* required facts; the last, the key fact, fills the texts */
     enum fact_kind unless[ROW_UNLESS_MAX];
-    enum fact_kind shows[ROW_SHOWS_MAX]; /* further evidence, if it is there */
+    enum fact_kind shows[ROW_SHOWS_MAX]; /* optional facts, shown as further evidence */
     int odds;           /* among competing rows the highest wins, then the one that needs more facts */
     unsigned explains;  /* the layers that this cause explains; all come after the lead fact's layer */
     enum sign provokes; /* the only refusal, besides overload, that this client load explains */
@@ -49,7 +49,7 @@ struct row {
     const char *text, *cause, *advice;
     unsigned effects; /* the advice's effects; {remedy} adds those of its sign */
     enum next next;
-    const char *check;         /* how to see that it worked; NULL: the finding disappears */
+    const char *check;         /* how to see that the advice worked; NULL: the finding disappears */
     const char *brief, *state; /* as in struct model_finding */
 };
 
@@ -58,7 +58,7 @@ const struct row *catalogue_row(size_t index) __attribute__((returns_nonnull));
 /* Returns the row with this code, which must exist. */
 const struct row *catalogue_find(const char *code) __attribute__((returns_nonnull));
 const struct next_entry *catalogue_next(enum next next) __attribute__((returns_nonnull));
-/* The length of the id in a code. */
+/* Returns the length of a code's part before the dot, such as "member-down". */
 int catalogue_id_size(const char *code);
 
 #endif

@@ -270,7 +270,8 @@ static void write_findings(struct judge_state *state, struct judgement *judgemen
             match->subjects |= other->subjects;
             other->is_explained = true;
         }
-        wording_write(state->facts, state->verdict, match, &judgement->findings[judgement->finding_count++]);
+        finding_text_write(state->facts, state->verdict, match,
+                           &judgement->findings[judgement->finding_count++]);
     }
 }
 

@@ -1,12 +1,12 @@
 /* judge: from facts to a verdict and findings. It is a pure function of the facts.
  *
- *   1. verdict.c      decides whether clients can write and read, and adds what follows from that to the facts.
- *   2. judge.c        tries every row of the catalogue on every subject, and keeps the likeliest match for each fact.
- *                     A match that another explains becomes evidence for that one. Those left are ranked: by
- *                     severity, by whether clients feel them, by whether the time of calls bears them out, and by how
- *                     near they are to the root.
- *   3. wording.c      writes each out, and fits its advice and its command to the state of the cluster.
- *   4. invariants.c   checks the whole against the facts.
+ *   1. verdict.c       decides whether clients can write and read, and adds its conclusions to the facts.
+ *   2. judge.c         tries every row of the catalogue on every subject, and keeps the likeliest match for each fact.
+ *                      A match that is the effect of another match becomes evidence for that cause. The remaining
+ *                      matches are ranked: by severity, by whether they affect clients, by whether the calls' measured
+ *                      waits confirm them, and by how close they are to a root cause.
+ *   3. finding_text.c  writes each match as a finding, and fits its advice and command to the state of the cluster.
+ *   4. invariants.c    checks the verdict and the findings against the facts.
  */
 #ifndef TOOLS_TRIAGE_JUDGE_JUDGE_H
 #define TOOLS_TRIAGE_JUDGE_JUDGE_H
@@ -20,8 +20,8 @@ struct judgement {
     struct model_finding findings[MODEL_FINDINGS_MAX];
     size_t finding_count;
     bool is_decided;          /* the first finding explains why clients suffer, so watching can stop */
-    unsigned patience;        /* how many more rounds a doubt is worth watching; 0 if there is none */
-    char awaited[MODEL_TEXT]; /* describes that doubt, to follow "waiting for " */
+    unsigned patience;        /* the rounds of polling that an open question is worth; 0 without one */
+    char awaited[MODEL_TEXT]; /* describes that question, to follow "waiting for " */
     const char *broken;       /* an invariant that did not hold, and was enforced; NULL: all did */
 };
 
@@ -37,7 +37,7 @@ struct judge_roles {
     bool is_shaky; /* the fault of any member may reach all clients */
 };
 
-/* Returns the likeliest row of the catalogue for a fact, which must not be mere context. */
+/* Returns the likeliest row of the catalogue for a fact, which must be the lead fact of some row. */
 const struct row *judge_best_row(const struct facts *facts, const struct fact *lead)
     __attribute__((returns_nonnull));
 /* Whether `cause`, interpreted by the catalogue's `row`, can have led to `effect`. */

@@ -27,8 +27,8 @@ struct model_verdict verdict_of(struct facts *facts);
 /* The voters that do not take part at the moment. */
 uint64_t verdict_missing(const struct facts *facts);
 
-void wording_write(const struct facts *facts, const struct model_verdict *verdict, const struct match *match,
-                   struct model_finding *finding);
+void finding_text_write(const struct facts *facts, const struct model_verdict *verdict,
+                        const struct match *match, struct model_finding *finding);
 
 /* Corrects a judgement that breaks an invariant. Returns the name of the first broken one, or NULL. */
 const char *invariants_enforce(const struct facts *facts, struct judgement *judgement);

@@ -129,7 +129,7 @@ struct model_verdict verdict_of(struct facts *facts)
              (!HOLDS(LIST_REFUSED) || HAVING(CANNOT_READ) != 0 || HOLDS(ALARMED)))
         judge_service(facts, quorum, &verdict);
 
-    /* Silence proves nothing about a voter that this program has not had the time to ask. */
+    /* Give no verdict if this program was stalled itself, and still awaits the answer of a missing voter. */
     if (HOLDS(OWN_DELAY) &&
         (verdict_missing(facts) & HAVING(AWAIT_ANSWER) & ~(HAVING(ANSWERS) | HAVING(DEAD))) != 0)
         return (struct model_verdict){.health = MODEL_UNKNOWN, .spare = -1, .why = ""};

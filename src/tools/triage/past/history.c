@@ -106,7 +106,8 @@ static bool are_alike(const struct event *a, const struct event *b)
            (a->kind != EVENT_LEADER || a->value == b->value);
 }
 
-/* Whether the line continues an earlier event. An event lasts at most 30 times `gap`, which keeps searches short. */
+/* Whether a new line, parsed as `event`, repeats `earlier` soon enough to be merged into it.
+ * An event lasts at most 30 times `gap`, which keeps searches short. */
 static bool continues(const struct history *history, const struct event *earlier, const struct event *event)
 {
     size_t doublings = history->events[event->kind].count / EVENTS_EXACT;

@@ -1,9 +1,9 @@
 /* history: what logs and flight recorders tell about a span of time. It is the input of a timeline (timeline.h).
  *
  *   1. event.c and attribution.c turn lines into events, and find the member that wrote each.
- *   2. downtime.c, leaders.c, links.c and warnings.c compare the events of all members, and conclude facts with a beginning
- *      and an end. recorded.c takes such facts from the models that a flight recorder plays back.
- *   3. timeline.c reads those facts by the catalogue, and joins each cause with what it explains.
+ *   2. downtime.c, leaders.c, link_faults.c and warnings.c compare the events of all members, and conclude facts with a
+ *      beginning and an end. recorder_findings.c takes such facts from the models that a flight recorder plays back.
+ *   3. timeline.c looks the facts up in the catalogue of causes, and joins each cause with its effects.
  *
  * Lines may come in any order of files. Memory is bounded: the more events there are, the coarser they get. Times are
  * nanoseconds since 1970. No I/O; one thread at a time. */

@@ -123,7 +123,7 @@ struct timed_fact *history_conclude(struct history *history, enum fact_kind kind
 /* These conclude facts from the events. Call them in this order. */
 void downtime_conclude(struct history *history);
 void leaders_conclude(struct history *history);
-void links_conclude(struct history *history);
+void link_faults_conclude(struct history *history);
 void warnings_conclude(struct history *history);
 
 /* Fills in all of the timeline but its episodes. */
@@ -133,7 +133,7 @@ void coverage_describe(struct history *history, struct timeline *timeline);
  * if no absence touches the span. */
 int64_t downtime_within(const struct history *history, size_t member, struct span span, int64_t margin);
 /* Whether a rejected connection came from a peer. Before 3.6, etcd does not log the port. */
-bool links_is_of_peer(const struct history *history, const struct event *rejection);
+bool link_faults_is_of_peer(const struct history *history, const struct event *rejection);
 /* Returns the last leader elected by this time, or FACTS_CLUSTER if none is known. */
 size_t leaders_at(const struct history *history, int64_t time);
 

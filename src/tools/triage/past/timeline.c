@@ -95,7 +95,8 @@ static bool fits_in_time(const struct node *cause, const struct node *effect)
     if (b.begin > a.end + AFTERMATH || b.end < a.begin - NOTICED_LATE / 2) return false;
     if (2 * span_overlap(a, b) > span_length(b)) return true;
 
-    /* A member stays down when the cause is gone. Anything else that lasts much longer has a cause of its own. */
+    /* An effect that lasts much longer than this cause must have another cause. Downtime is the exception: a member
+     * stays down after whatever ended it. */
     bool outlasts = layer_of(effect) != LAYER_DOWN && b.end > a.end + ONSET + 2 * span_length(a);
     return b.begin >= a.begin - NOTICED_LATE && !outlasts;
 }
@@ -350,7 +351,8 @@ static int compare_drafts(const void *first, const void *second)
 
 /* ---- An episode's texts ---- */
 
-/* Causes and downtimes get a step for each member. Each kind of effect gets one step for all members. */
+/* Whether two facts share a line in the episode's list of steps. Causes and downtimes get a line for each member.
+ * Each kind of effect gets one line for all members. */
 static bool is_same_step(const struct node *a, const struct node *b)
 {
     return fact_of(a)->kind == fact_of(b)->kind &&
@@ -463,7 +465,7 @@ const struct timeline *timeline_of(struct history *history)
     history_close(history);
     downtime_conclude(history);
     leaders_conclude(history);
-    links_conclude(history);
+    link_faults_conclude(history);
     warnings_conclude(history);
     SORT_BY_SPAN(history->facts);
 

@@ -5,7 +5,8 @@ enum { REPEATED = 3 }; /* a typo causes fewer refusals than this */
 
 #define PASSING (10 * SECOND)
 
-/* Whether the log also shows the member without this problem. A few lines pasted into a ticket never do. */
+/* Whether the problem was temporary, because the log also covers a time without it. This is false for a short excerpt,
+ * such as a few lines pasted into a ticket. */
 static bool has_passed(const struct history *history, const struct event *event)
 {
     struct span seen = history->seen;
@@ -122,7 +123,7 @@ void warnings_conclude(struct history *history)
             else if ((kind == EVENT_FAILS || kind == EVENT_PANICS) && event->member == FACTS_CLUSTER)
                 history_conclude(history, F_HAS_FAILED, event, span_of(event));
             else if (kind == EVENT_REJECTS_CLIENT ||
-                     (kind == EVENT_REJECTS && !links_is_of_peer(history, event)))
+                     (kind == EVENT_REJECTS && !link_faults_is_of_peer(history, event)))
                 conclude_rejection(history, event);
             else if (kind == EVENT_MEMBER_ADDED || kind == EVENT_MEMBER_REMOVED)
                 conclude_membership(history, event,

@@ -1,5 +1,5 @@
-/* wording: writes the texts of a finding from its row of the catalogue. A row's advice assumes that nothing else is
- * wrong, so the advice and the command are adapted here to the state of the cluster. */
+/* finding_text: writes the texts of a finding from its row of the catalogue. A row's advice assumes that nothing else
+ * is wrong, so the advice and the command are adapted here to the state of the cluster. */
 #include "base/duration.h"
 #include "tools/triage/judge/judge_internal.h"
 #include "tools/triage/judge/phrase.h"
@@ -170,8 +170,8 @@ static void write_command(const struct phrase *phrase, const struct model_verdic
     buf_deinit(&line);
 }
 
-void wording_write(const struct facts *facts, const struct model_verdict *verdict, const struct match *match,
-                   struct model_finding *finding)
+void finding_text_write(const struct facts *facts, const struct model_verdict *verdict,
+                        const struct match *match, struct model_finding *finding)
 {
     const struct row *row = match->row;
     const struct fact_client *client = client_of(facts, match);

@@ -1,5 +1,5 @@
-/* links: finds faults in the logs between members that were both running. Each side logs errors about the other, so
- * these complaints are grouped by time, and the member that most of them involve gets the blame. */
+/* link_faults: finds faults in the logs between members that were both running. Each side logs errors about the other,
+ * so these complaints are grouped by time, and the member that most of them involve gets the blame. */
 #include "tools/triage/past/history_internal.h"
 
 #include <stdlib.h>
@@ -193,7 +193,7 @@ static void drop_recorded_absences(struct history *history)
     history->facts.count = kept;
 }
 
-void links_conclude(struct history *history)
+void link_faults_conclude(struct history *history)
 {
     static const enum event_kind heard[] = {EVENT_PEER_CLOSES, EVENT_DIAL_FAILS,   EVENT_PROXY_FAILS,
                                             EVENT_PEER_SILENT, EVENT_PEER_REFUSES, EVENT_REJECTS_PEER,
@@ -206,7 +206,7 @@ void links_conclude(struct history *history)
     for (size_t i = 0; i < ARRAY_COUNT(heard); i++)
         EACH_IN (event, history->events[heard[i]]) add_complaint(history, event, &complaints);
     EACH_IN (event, history->events[EVENT_REJECTS])
-        if (links_is_of_peer(history, event)) add_complaint(history, event, &complaints);
+        if (link_faults_is_of_peer(history, event)) add_complaint(history, event, &complaints);
     EACH_IN (event, history->events[EVENT_NO_LEADER]) add_campaign(history, event, &complaints);
     SORT_BY_SPAN(complaints);
 
@@ -222,7 +222,7 @@ void links_conclude(struct history *history)
     free(complaints.items);
 }
 
-bool links_is_of_peer(const struct history *history, const struct event *rejection)
+bool link_faults_is_of_peer(const struct history *history, const struct event *rejection)
 {
     int64_t begin = rejection->begin - SAME_FAULT, end = rejection->end + SAME_FAULT;
     bool is_from_peer = rejection->peer != FACTS_CLUSTER && rejection->peer != rejection->member;

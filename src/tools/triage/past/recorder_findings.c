@@ -1,5 +1,5 @@
-/* recorded: turns the replayed diagnoses of flight recorders into timed facts. A finding or client symptom that
- * appears in consecutive models becomes one fact with a span. */
+/* recorder_findings: turns the replayed diagnoses of flight recorders into timed facts. A finding or client symptom
+ * that appears in consecutive models becomes one fact with a span. */
 #include "tools/triage/past/history_internal.h"
 
 #include "tools/triage/collect/model.h"
