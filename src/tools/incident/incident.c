@@ -1,9 +1,9 @@
 #include "tools/incident/incident.h"
 
+#include "base/arena_text.h"
 #include "base/array.h"
 #include "base/cstring.h"
 #include "base/duration.h"
-#include "base/escape.h"
 #include "base/memory.h"
 #include "base/moment.h"
 #include "base/text.h"
@@ -99,9 +99,7 @@ const char *incident_limit(struct incident *incident)
 
 static const char *copy_line(struct incident *incident, const char *text)
 {
-    struct buf line = {0};
-    escape_line(&line, bytes_from_string(text != NULL ? text : ""));
-    return arena_take_text(incident->arena, &line);
+    return arena_escape_line(incident->arena, text != NULL ? text : "");
 }
 
 static void note_error(struct incident *incident, struct error *error)

@@ -1,9 +1,9 @@
 #include "tools/playback/recorder_data.h"
 
 #include "api/message.h"
+#include "base/arena_text.h"
 #include "base/array.h"
 #include "base/error_combine.h"
-#include "base/escape.h"
 #include "base/memory.h"
 #include "flight/writer.h"
 #include "fs/fs.h"
@@ -47,11 +47,7 @@ static const Cetcdpb__FlightHead *read_head(const struct chunk *chunk, struct ar
     if (!chunk_read(&reader, &record)) return NULL;
     Cetcdpb__FlightHead *head =
         (void *)message_unpack(&cetcdpb__flight_head__descriptor, record.body, arena, NULL);
-    if (head == NULL) return NULL;
-
-    struct buf name = {0};
-    escape_line(&name, bytes_from_string(head->name));
-    head->name = arena_take_text(arena, &name);
+    if (head != NULL) head->name = arena_escape_line(arena, head->name);
     return head;
 }
 
