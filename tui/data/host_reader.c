@@ -1,8 +1,8 @@
 #include "tui/data/host_reader.h"
 
+#include "base/detached_thread.h"
 #include "base/duration.h"
 #include "base/memory.h"
-#include "base/thread.h"
 #include "tools/host/survey.h"
 #include "tools/triage/collect/collect.h"
 
@@ -20,6 +20,7 @@
 
 struct host_reader {
     struct host_reader_handler handler;
+    struct detached_thread thread;
     uv_async_t *wake;
     bool is_found, is_busy;
     int64_t ended; /* when the last reading ended; 0: never */
@@ -38,18 +39,15 @@ struct host_reader {
     int64_t surveyed;
     struct survey_options survey_options;
     struct local_log log;
-
-    pthread_mutex_t mutex; /* protects the fields below */
-    bool is_reading, is_abandoned;
 };
 
-static void destroy(struct host_reader *reader)
+static void destroy(void *context)
 {
+    struct host_reader *reader = context;
     for (size_t i = 0; i < MODEL_MEMBERS_MAX; i++) buf_deinit(&reader->reports[i]);
     member_log_deinit(&reader->log.log);
     buf_deinit(&reader->survey);
     host_deinit(&reader->host);
-    pthread_mutex_destroy(&reader->mutex);
     free(reader->obstacle);
     free(reader);
 }
@@ -72,7 +70,7 @@ static void read_log(struct host_reader *reader)
     member_log_read(&reader->log.log, &reader->host, member);
 }
 
-static void *read_host(void *context)
+static void read_host(void *context)
 {
     struct host_reader *reader = context;
     /* While all members are up, scan for them only now and then, and not each time that a log is read. */
@@ -93,13 +91,9 @@ static void *read_host(void *context)
         reader->surveyed = clock_monotonic();
     }
 
-    pthread_mutex_lock(&reader->mutex);
-    bool is_abandoned = reader->is_abandoned;
-    reader->is_reading = false;
-    if (!is_abandoned) uv_async_send(reader->wake);
-    pthread_mutex_unlock(&reader->mutex);
-    if (is_abandoned) destroy(reader);
-    return NULL;
+    if (!detached_enter(&reader->thread)) return;
+    uv_async_send(reader->wake);
+    detached_leave(&reader->thread);
 }
 
 /* ---- On the event loop's thread ---- */
@@ -107,8 +101,8 @@ static void *read_host(void *context)
 static void on_wake(uv_async_t *wake)
 {
     struct host_reader *reader = wake->data;
-    pthread_mutex_lock(&reader->mutex); /* makes the thread's results visible */
-    pthread_mutex_unlock(&reader->mutex);
+    pthread_mutex_lock(&reader->thread.mutex); /* makes the thread's results visible */
+    pthread_mutex_unlock(&reader->thread.mutex);
     for (size_t i = 0; i < reader->count; i++)
         if (reader->subjects[i].is_silent)
             reader->handler.on_report(reader->handler.context, reader->subjects[i].serial,
@@ -132,7 +126,7 @@ struct host_reader *host_reader_new(struct loop *loop, const char *root, const c
     uv_async_init(loop_uv(loop), reader->wake, on_wake);
     reader->wake->data = reader;
     host_init(&reader->host, root);
-    pthread_mutex_init(&reader->mutex, NULL);
+    detached_init(&reader->thread, destroy, reader);
     return reader;
 }
 
@@ -145,17 +139,14 @@ void host_reader_free(struct host_reader *reader)
 {
     if (reader == NULL) return;
     uv_async_t *wake = reader->wake;
-    pthread_mutex_lock(&reader->mutex);
-    bool is_reading = reader->is_reading;
-    reader->is_abandoned = true;
-    pthread_mutex_unlock(&reader->mutex);
+    detached_release(&reader->thread);
     uv_close((uv_handle_t *)wake, on_wake_closed);
-    if (!is_reading) destroy(reader);
 }
 
 void host_reader_poll(struct host_reader *reader, const struct model *model, size_t log)
 {
-    if (reader->is_busy) return;
+    /* The last thread may still be ending after its results have been delivered. */
+    if (reader->is_busy || !detached_wait(&reader->thread, 0)) return;
 
     uint64_t down = 0;
     reader->count = model->member_count;
@@ -177,10 +168,7 @@ void host_reader_poll(struct host_reader *reader, const struct model *model, siz
 
     reader->down = down;
     reader->wanted = log;
-    reader->is_busy = reader->is_reading = true;
-    pthread_t thread;
-    if (thread_start(&thread, "host-reader", read_host, reader) == 0)
-        pthread_detach(thread);
-    else
-        reader->is_busy = reader->is_reading = false;
+    struct error *error = detached_start(&reader->thread, "host-reader", read_host);
+    reader->is_busy = error == NULL;
+    error_free(error);
 }

@@ -1,7 +1,7 @@
 #include "tui/data/timeline_job.h"
 
+#include "base/detached_thread.h"
 #include "base/memory.h"
-#include "base/thread.h"
 #include "tools/host/host.h"
 
 #include <stdatomic.h>
@@ -11,12 +11,12 @@ struct timeline_job {
     struct incident *incident;
     struct host host;
     const struct timeline *_Atomic result;
-    atomic_int owners; /* reference count, shared by the caller and the thread */
+    struct detached_thread thread;
 };
 
-void timeline_job_free(struct timeline_job *job)
+static void destroy(void *context)
 {
-    if (job == NULL || atomic_fetch_sub(&job->owners, 1) > 1) return;
+    struct timeline_job *job = context;
     incident_free(job->incident);
     host_deinit(&job->host);
     free(job);
@@ -24,45 +24,42 @@ void timeline_job_free(struct timeline_job *job)
 
 static bool is_wanted(void *context, uint64_t done, uint64_t total)
 {
-    const struct timeline_job *job = context;
+    struct timeline_job *job = context;
     (void)done, (void)total;
-    return atomic_load(&job->owners) > 1;
+    return !detached_sleep(&job->thread, 0);
 }
 
-static void work(struct timeline_job *job)
+static void work(void *context)
 {
+    struct timeline_job *job = context;
     host_scan(&job->host);
     incident_read_host(job->incident, &job->host);
     atomic_store(&job->result, incident_timeline(job->incident));
-}
-
-static void *run(void *job)
-{
-    work(job);
-    timeline_job_free(job);
-    return NULL;
 }
 
 struct timeline_job *timeline_job_start(int64_t since, const struct model *model,
                                         struct recorder_data *recorders, const char *lacks)
 {
     struct timeline_job *job = mem_zalloc(1, sizeof(*job));
-    atomic_init(&job->owners, 2);
+    detached_init(&job->thread, destroy, job);
     job->incident = incident_new((struct span){since, INT64_MAX}, is_wanted, job);
     incident_copy_cluster(job->incident, model, recorders, lacks);
     host_init(&job->host, getenv(HOST_ROOT_VARIABLE));
 
-    pthread_t thread;
-    if (thread_start(&thread, "timeline", run, job) == 0) {
-        pthread_detach(thread);
-    } else {
-        work(job);
-        atomic_store(&job->owners, 1);
-    }
+    struct error *error = detached_start(&job->thread, "timeline", work);
+    if (error != NULL) work(job);
+    error_free(error);
     return job;
 }
 
 const struct timeline *timeline_job_result(const struct timeline_job *job)
 {
     return atomic_load(&job->result);
+}
+
+void timeline_job_free(struct timeline_job *job)
+{
+    if (job == NULL) return;
+    detached_stop(&job->thread);
+    detached_release(&job->thread);
 }
