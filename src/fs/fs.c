@@ -84,8 +84,10 @@ struct error *fs_settle_directory(struct fs *fs, const char *path)
 
 struct error *fs_exists(struct fs *fs, const char *path, bool *exists)
 {
-    *exists = false;
-    return fs->vtable->exists(fs, path, exists);
+    bool found = false;
+    TRY(fs->vtable->exists(fs, path, &found));
+    *exists = found;
+    return NULL;
 }
 
 struct error *fs_mode(struct fs *fs, const char *path, unsigned *mode)
@@ -96,8 +98,10 @@ struct error *fs_mode(struct fs *fs, const char *path, unsigned *mode)
 
 struct error *fs_space(struct fs *fs, const char *path, uint64_t *bytes)
 {
-    *bytes = 0;
-    return fs->vtable->space(fs, path, bytes);
+    uint64_t found = 0;
+    TRY(fs->vtable->space(fs, path, &found));
+    *bytes = found;
+    return NULL;
 }
 
 struct error *fs_file_close(struct fs_file *file)

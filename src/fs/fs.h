@@ -125,7 +125,7 @@ struct error *fs_real_creation_error(int system, const char *operation, const ch
     __attribute__((returns_nonnull, warn_unused_result));
 
 /* Call these functions instead of using the tables. On error *file, *names and *data are NULL and
- * counts are 0. */
+ * counts are 0. fs_exists and fs_space leave their results unchanged then, so a caller can set a default. */
 struct error *fs_open(struct fs *fs, const char *path, unsigned flags, struct fs_file **file)
     __attribute__((warn_unused_result));
 struct error *fs_make_directory(struct fs *fs, const char *path) __attribute__((warn_unused_result));

@@ -669,9 +669,22 @@ static void a_clone_is_independent(void **state)
     fs_sim_free(clone);
 }
 
+static void a_question_that_fails_leaves_the_default(void **state)
+{
+    (void)state;
+    char too_long[5000] = {0};
+    bool exists = true;
+    uint64_t space = UINT64_MAX;
+    memset(too_long, 'x', sizeof(too_long) - 1);
+    assert_false(call_succeeds(fs_exists(fs_real(), too_long, &exists)));
+    assert_false(call_succeeds(fs_space(fs_real(), too_long, &space)));
+    assert_true(exists && space == UINT64_MAX);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_question_that_fails_leaves_the_default),
         cmocka_unit_test(both_disks_keep_the_rules_of_files),
         cmocka_unit_test(a_file_that_others_can_read_is_not_discarded),
         cmocka_unit_test(a_file_discarded_too_early_may_be_empty_after_a_crash),

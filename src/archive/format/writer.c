@@ -292,7 +292,8 @@ static bool has_lost_file(struct writer *writer)
 {
     bool exists = true;
     for (size_t i = 0; i < writer->known_count && exists; i++)
-        error_free(fs_exists(writer->config.fs, path_of(writer, &writer->known[i].file), &exists));
+        if (!call_succeeds(fs_exists(writer->config.fs, path_of(writer, &writer->known[i].file), &exists)))
+            return true;
     return !exists;
 }
 
