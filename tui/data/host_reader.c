@@ -146,7 +146,7 @@ void host_reader_free(struct host_reader *reader)
 void host_reader_poll(struct host_reader *reader, const struct model *model, size_t log)
 {
     /* The last thread may still be ending after its results have been delivered. */
-    if (reader->is_busy || !detached_wait(&reader->thread, 0)) return;
+    if (reader->is_busy || !detached_wait(&reader->thread, SECOND / 10)) return;
 
     uint64_t down = 0;
     reader->count = model->member_count;
