@@ -67,7 +67,10 @@ static bool learner_answers(const struct service_method *method, const void *mes
 {
     enum api_learner learner = api_method(method->id)->learner;
     if (learner != API_LEARNER_SERIALIZABLE) return learner == API_LEARNER_ALL;
-    return ((const Etcdserverpb__RangeRequest *)message)->serializable;
+    const ProtobufCFieldDescriptor *field =
+        protobuf_c_message_descriptor_get_field_by_name(api_method(method->id)->request, "serializable");
+    return field != NULL &&
+           *(const protobuf_c_boolean *)(const void *)((const char *)message + field->offset);
 }
 
 void service_identify(struct grpc_call *call, struct arena *arena, struct node_identity *identity)

@@ -129,13 +129,14 @@ enum api_error node_authorize(struct node *node, const struct node_request *requ
 
 /* ---- checks before serving and answering ---- */
 
-/* A range or transaction must be answered with the same revision of users and roles that allowed it. */
+/* A read must be answered with the same revision of users and roles that allowed it. etcd exempts leases and members. */
 static bool is_stale(const struct node *node, const struct node_request *request)
 {
-    bool is_of_keys = request->operation == NODE_RANGE || request->operation == NODE_TXN ||
-                      request->operation == NODE_USAGE;
+    bool is_exempt = request->operation == NODE_LEASE_KEEP_ALIVE ||
+                     request->operation == NODE_LEASE_TIME_TO_LIVE ||
+                     request->operation == NODE_LEASE_LEASES || request->operation == NODE_MEMBER_LIST;
     uint64_t revision = request->node.auth_revision;
-    return is_of_keys && revision != 0 && revision != auth_revision(node->auth);
+    return !is_exempt && revision != 0 && revision != auth_revision(node->auth);
 }
 
 enum api_error node_authorize_read(struct node *node, struct node_request *request)
