@@ -163,7 +163,8 @@ struct error *wal_sync(struct wal *wal) __attribute__((warn_unused_result));
 /* Prepares the next segment on another thread, so that a later wal_save is not delayed. wal_begin_next
  * returns NULL if none is needed yet. Otherwise pass the result to wal_spare_make (wal_spare.h) on any
  * thread, and then to wal_take_next, also after a failure, and always before wal_close. If the current
- * segment was not prepared this way, the log switches to the new one with the next save. */
+ * segment is not filled with zeros and the new one is, the log switches to it with the next save. A segment
+ * that was only allocated may be returned again, to be filled. */
 struct wal_spare *wal_begin_next(struct wal *wal);
 void wal_take_next(struct wal *wal, struct wal_spare *spare);
 /* Does all of this on the calling thread. */

@@ -1,6 +1,6 @@
 /* wal_spare: prepares the next segment of a log before it is needed, on a background thread (see wal.h).
  *
- * The segment is filled with zeros instead of only being allocated. File systems track which allocated blocks
+ * For a log of small syncs, the segment is also filled with zeros. File systems track which allocated blocks
  * have been written. The first write to a block changes this information, so the following fdatasync must
  * also commit the file system's journal, and wait for everything else in it. Overwriting a block changes only
  * data.
