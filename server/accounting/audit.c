@@ -4,6 +4,7 @@
 #include "api/message.h"
 #include "base/array.h"
 #include "base/escape.h"
+#include "base/iso_time.h"
 #include "base/json_writer.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -16,7 +17,6 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "base/iso_time.h"
 #include "rpc.pb-c.h"
 
 /* A line lists at most KEYS_MAX keys or KEY_BYTES_MAX bytes of them, and only counts the rest. */
