@@ -197,6 +197,11 @@ void fs_file_advise(struct fs_file *file, uint64_t offset, uint64_t size, enum f
     file->vtable->advise(file, offset, size, advice);
 }
 
+void fs_file_bypass_cache(struct fs_file *file)
+{
+    file->vtable->bypass_cache(file);
+}
+
 struct error *fs_output_write(struct fs_output *output, const void *data, size_t size)
 {
     const uint8_t *at = data;

@@ -25,6 +25,8 @@ struct buf;
 struct fs;
 struct fs_file;
 
+enum { FS_BLOCK = 4096 }; /* bytes; the block of usual file systems */
+
 enum fs_open_flags {
     FS_READ = 0,           /* read only */
     FS_WRITE = 1 << 0,     /* read and write */
@@ -82,6 +84,10 @@ struct fs_file_vtable {
     bool (*is_cached)(struct fs_file *file, uint64_t offset);
     /* May have no effect. The range may exceed the file. */
     void (*advise)(struct fs_file *file, uint64_t offset, uint64_t size, enum fs_advice advice);
+    /* Makes later writes go straight to the disk (O_DIRECT), if the file system can do that. They still need a sync.
+     * From now on the file must not be read through this handle, and the address, size and offset of each write must
+     * be multiples of FS_BLOCK. */
+    void (*bypass_cache)(struct fs_file *file);
 };
 
 struct fs_file {
@@ -176,6 +182,7 @@ void fs_file_unmap(struct fs_file *file, const uint8_t *data, uint64_t length);
 void fs_file_forget(struct fs_file *file, const uint8_t *data, uint64_t length);
 bool fs_file_is_cached(struct fs_file *file, uint64_t offset);
 void fs_file_advise(struct fs_file *file, uint64_t offset, uint64_t size, enum fs_advice advice);
+void fs_file_bypass_cache(struct fs_file *file);
 
 /* A long file that is written from its beginning to its end while other files on the disk are in use. The
  * data is synced in portions. With a single sync at the end, a gigabyte in the page cache would delay every

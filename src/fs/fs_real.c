@@ -44,6 +44,7 @@ struct real_file {
     int descriptor;
     char *path;
     bool is_writable;
+    bool is_direct; /* it has O_DIRECT */
     /* The newest map, if it is to be locked, and how many of its bytes are. */
     _Atomic(const uint8_t *) map;
     uint64_t map_length, locked;
@@ -110,6 +111,25 @@ static struct error *real_pread(struct fs_file *file, void *data, size_t size, u
     return NULL;
 }
 
+/* Returns false if the file system refuses. */
+static bool set_direct(struct real_file *real, bool is_direct)
+{
+    if (fcntl(real->descriptor, F_SETFL, is_direct ? O_DIRECT : 0) != 0) return false;
+    real->is_direct = is_direct;
+    return true;
+}
+
+static void real_bypass_cache(struct fs_file *file)
+{
+    (void)set_direct(real_of(file), true);
+}
+
+/* A file system may accept O_DIRECT and then refuse the writes, for example if its blocks are larger than ours. */
+static bool falls_back_on_cache(struct real_file *real, int system)
+{
+    return real->is_direct && system == EINVAL && set_direct(real, false);
+}
+
 static struct error *real_pwrite(struct fs_file *file, const void *data, size_t size, uint64_t offset)
 {
     struct real_file *real = real_of(file);
@@ -118,8 +138,9 @@ static struct error *real_pwrite(struct fs_file *file, const void *data, size_t 
     while (written < size) {
         ssize_t put = pwrite(real->descriptor, (const uint8_t *)data + written, size - written,
                              (off_t)(offset + written));
-        if (put < 0 && errno == EINTR) continue;
-        if (put < 0) return error_system(errno, "write %s", real->path);
+        int system = errno;
+        if (put < 0 && (system == EINTR || falls_back_on_cache(real, system))) continue;
+        if (put < 0) return error_system(system, "write %s", real->path);
         if (put == 0) return error_system(EIO, "write %s", real->path);
         written += (size_t)put;
     }
@@ -311,6 +332,7 @@ static const struct fs_file_vtable real_file_vtable = {
     .forget = real_forget,
     .is_cached = real_is_cached,
     .advise = real_advise,
+    .bypass_cache = real_bypass_cache,
 };
 
 struct error *fs_real_creation_error(int system, const char *operation, const char *path)

@@ -41,6 +41,7 @@ struct sim_file {
     char *path;
     uint64_t generation;
     bool writable;
+    bool is_direct; /* fs_file_bypass_cache was called, so its rules are asserted */
     bool has_shared, has_exclusive, has_segment;
 };
 
@@ -217,6 +218,7 @@ static struct error *sim_discard(struct fs_file *base)
 static struct error *sim_pread(struct fs_file *base, void *data, size_t size, uint64_t offset, size_t *read)
 {
     struct sim_file *file = file_of(base);
+    assert(!file->is_direct);
     lock_sim(file->sim);
     struct error *error = begin_on_file(file, FS_SIM_READ, NULL);
     const struct sim_content *content = &file->inode->content;
@@ -262,6 +264,7 @@ static size_t partial_size(struct fs_sim *sim, size_t size, uint64_t offset)
 static struct error *sim_pwrite(struct fs_file *base, const void *data, size_t size, uint64_t offset)
 {
     struct sim_file *file = file_of(base);
+    assert(!file->is_direct || ((uintptr_t)data | size | offset) % FS_BLOCK == 0);
     lock_sim(file->sim);
     bool partial = false;
     struct error *error = begin_on_file(file, FS_SIM_WRITE, &partial);
@@ -417,6 +420,11 @@ static void sim_advise(struct fs_file *base, uint64_t offset, uint64_t size, enu
     (void)advice;
 }
 
+static void sim_bypass_cache(struct fs_file *base)
+{
+    file_of(base)->is_direct = true;
+}
+
 static const struct fs_file_vtable sim_file_vtable = {
     .close = sim_close,
     .discard = sim_discard,
@@ -433,6 +441,7 @@ static const struct fs_file_vtable sim_file_vtable = {
     .forget = sim_forget,
     .is_cached = sim_is_cached,
     .advise = sim_advise,
+    .bypass_cache = sim_bypass_cache,
 };
 
 /* --- the file system --- */

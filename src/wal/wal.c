@@ -8,20 +8,19 @@
 #include "wal/wal_files.h"
 #include "wal/wal_record.h"
 #include "wal/wal_spare.h"
+#include "wal/wal_writer.h"
 
 #include <assert.h>
 #include <inttypes.h>
 #include <stdlib.h>
 
 enum {
-    PENDING_KEEP = 8 << 20, /* a larger buffer is freed after use */
     IDLE_FRACTION = 512,    /* no next segment is prepared before this fraction of a segment was written */
     FILLED_FRACTION = 4,    /* a filled segment is used up to this fraction before the next one is filled */
     LARGE_SYNC = 256 << 10, /* bytes; beside so many, a commit of the file system's journal costs little */
-    BLOCK = 4096,           /* of usual file systems */
 };
 
-/* Warn if an fdatasync takes longer. */
+/* Warn if a sync takes longer. */
 static const uint64_t SLOW_SYNC_NANOSECONDS = SECOND;
 
 struct wal {
@@ -30,10 +29,10 @@ struct wal {
     char *build;                  /* folder in which it is built; NULL after wal_publish */
     bool fills;                   /* `directory` already exists and is kept: `build` is inside it */
     struct wal_segments segments; /* the segments that are held; the last one is written to */
-    struct buf pending;           /* frames to be written at `offset` of the last segment */
-    uint64_t offset;
-    bool is_unchanged; /* it was opened, and wal_resume has not been called yet */
-    bool unsynced;     /* something was written after the last sync */
+    struct wal_writer writer;     /* of the last segment */
+    bool is_unchanged;            /* it was opened, and wal_resume has not been called yet */
+    bool unsynced;                /* something was written after the last sync */
+    uint64_t unsynced_time;       /* nanoseconds that those writes took */
     uint32_t chain;
     struct buf metadata;
     struct raft_hard_state state; /* last saved state */
@@ -63,7 +62,7 @@ static const char *folder_of(const struct wal *wal)
 
 uint64_t wal_offset(const struct wal *wal)
 {
-    return wal->offset + wal->pending.size;
+    return wal->writer.offset + wal_writer_pending(&wal->writer);
 }
 
 uint64_t wal_sequence(const struct wal *wal)
@@ -101,38 +100,36 @@ static void observe(const struct wal *wal, struct metric_histogram *histogram, u
     if (wal->options.now != NULL) metric_observe(histogram, took);
 }
 
-/* A filled segment is not in the page cache. If a write ended within a block, the kernel would first read that
- * block from the disk. So it goes on to the block's end, with the zeros that are there anyway. */
-static size_t pad_pending(struct wal *wal)
+/* Makes the last segment the one that is written. Without syncs, only the page cache can make writes fast. */
+static struct error *start_writing(struct wal *wal, uint64_t offset)
 {
-    size_t padding = wal->is_filled ? (BLOCK - wal_offset(wal) % BLOCK) % BLOCK : 0;
-    memset(buf_reserve(&wal->pending, padding), 0, padding);
-    return wal->pending.size + padding;
+    const struct wal_segment *tail = tail_of(wal);
+    struct error *error = wal_writer_start(&wal->writer, tail->file, offset);
+    if (error != NULL) return error_wrap(error, "wal: continue %s at %" PRIu64, tail->path, offset);
+    if (!wal->options.no_sync) fs_file_bypass_cache(tail->file);
+    return NULL;
 }
 
 static struct error *write_pending(struct wal *wal)
 {
-    size_t size = wal->pending.size;
+    size_t size = wal_writer_pending(&wal->writer);
     if (size == 0) return NULL;
     uint64_t start = now(wal);
-    size_t padded = pad_pending(wal);
-    struct error *error = fs_file_pwrite(tail_of(wal)->file, wal->pending.data, padded, wal->offset);
+    struct error *error = wal_writer_flush(&wal->writer, tail_of(wal)->file);
     if (error != NULL)
-        return error_wrap(error, "wal: append to %s at %" PRIu64, tail_of(wal)->path, wal->offset);
+        return error_wrap(error, "wal: append to %s at %" PRIu64, tail_of(wal)->path, wal->writer.offset);
+    uint64_t took = now(wal) - start;
+    wal->unsynced_time += took;
     if (wal->options.metrics != NULL) {
-        observe(wal, &wal->options.metrics->write_duration, now(wal) - start);
+        observe(wal, &wal->options.metrics->write_duration, took);
         atomic_fetch_add_explicit(&wal->options.metrics->write_bytes, (int64_t)size, memory_order_relaxed);
     }
-    wal->offset += size;
     wal->written += size;
     wal->unsynced = true;
-    if (wal->pending.capacity > PENDING_KEEP)
-        buf_deinit(&wal->pending);
-    else
-        buf_clear(&wal->pending);
     return NULL;
 }
 
+/* The time of a sync includes its writes, because that is where direct I/O waits for a slow disk. */
 static struct error *write_and_sync(struct wal *wal)
 {
     TRY(write_pending(wal));
@@ -145,7 +142,8 @@ static struct error *write_and_sync(struct wal *wal)
         return named;
     }
     if (error != NULL) return error_wrap(error, "wal: sync %s", tail_of(wal)->path);
-    uint64_t took = now(wal) - start;
+    uint64_t took = wal->unsynced_time + now(wal) - start;
+    wal->unsynced_time = 0;
     if (took > SLOW_SYNC_NANOSECONDS)
         log_warn(wal->options.logger, "slow fdatasync", LOG_DURATION("took", took),
                  LOG_DURATION("expected-duration", SLOW_SYNC_NANOSECONDS));
@@ -158,9 +156,10 @@ static struct error *write_and_sync(struct wal *wal)
 
 static void append_record(struct wal *wal, enum wal_record_type type, struct bytes data)
 {
-    size_t mark = wal->pending.size;
-    wal_record_append(&wal->pending, type, data, &wal->chain);
-    wal_record_note_blanks(&wal->pending, mark, wal->offset);
+    struct buf *frames = &wal->writer.frames;
+    size_t mark = frames->size;
+    wal_record_append(frames, type, data, &wal->chain);
+    wal_record_note_blanks(frames, mark, wal_writer_position(&wal->writer, mark));
 }
 
 static void append_state(struct wal *wal)
@@ -176,18 +175,19 @@ static void append_entry(struct wal *wal, const struct raft_entry *entry)
 {
     assert(entry->index <= wal->last_index + 1);
     size_t size = raft_encoded_entry_size(entry);
-    size_t mark = wal_record_begin(&wal->pending, size);
-    raft_encode_entry(&wal->pending, entry);
-    wal_record_end(&wal->pending, mark, size, WAL_ENTRY, &wal->chain);
-    wal_record_note_blanks(&wal->pending, mark, wal->offset);
+    struct buf *frames = &wal->writer.frames;
+    size_t mark = wal_record_begin(frames, size);
+    raft_encode_entry(frames, entry);
+    wal_record_end(frames, mark, size, WAL_ENTRY, &wal->chain);
+    wal_record_note_blanks(frames, mark, wal_writer_position(&wal->writer, mark));
     wal->last_index = entry->index;
 }
 
 /* The records at the start of every segment. */
 static void append_head(struct wal *wal)
 {
-    wal_record_append(&wal->pending, WAL_CRC, BYTES_EMPTY, &wal->chain);
-    wal_record_append(&wal->pending, WAL_METADATA, buf_bytes(&wal->metadata), &wal->chain);
+    wal_record_append(&wal->writer.frames, WAL_CRC, BYTES_EMPTY, &wal->chain);
+    wal_record_append(&wal->writer.frames, WAL_METADATA, buf_bytes(&wal->metadata), &wal->chain);
 }
 
 /* --- segments --- */
@@ -216,8 +216,8 @@ static struct wal_spare *new_spare(struct wal *wal)
 /* Filling doubles the bytes that go to the disk. That pays only for small syncs, and if the segment will be used. */
 static bool is_worth_filling(const struct wal *wal)
 {
-    return wal->usual_sync < LARGE_SYNC &&
-           (!wal->is_filled || wal->offset >= segment_size(wal) / FILLED_FRACTION);
+    return !wal->options.no_sync && wal->usual_sync < LARGE_SYNC &&
+           (!wal->is_filled || wal->writer.offset >= segment_size(wal) / FILLED_FRACTION);
 }
 
 static bool has_filled_next(const struct wal *wal)
@@ -290,6 +290,7 @@ static struct error *make_next(struct wal *wal)
 /* Makes the prepared segment part of the log. Its first records are durable before it gets its name. */
 static struct error *publish_segment(struct wal *wal, const char *path)
 {
+    TRY(start_writing(wal, 0));
     append_head(wal);
     append_state(wal);
     TRY(write_and_sync(wal));
@@ -307,7 +308,7 @@ static void offer_purge(const struct wal *wal)
 static struct error *cut(struct wal *wal)
 {
     TRY(write_and_sync(wal));
-    TRY(fs_file_truncate(tail_of(wal)->file, wal->offset));
+    TRY(fs_file_truncate(tail_of(wal)->file, wal->writer.offset));
     wal->is_filled = has_filled_next(wal);
     wal->is_next_missed = false;
     if (wal->next == NULL) TRY(make_next(wal));
@@ -317,7 +318,6 @@ static struct error *cut(struct wal *wal)
     next.path = wal_segment_path(folder_of(wal), next.sequence, next.index);
     wal->next->file = NULL;
     wal_segments_add(&wal->segments, next);
-    wal->offset = 0;
     struct error *error = publish_segment(wal, wal->next->path);
     if (error != NULL)
         error_free(fs_remove(wal->options.fs, wal->next->path)); /* fails if it was already renamed */
@@ -337,7 +337,7 @@ static struct error *write_if_large(struct wal *wal)
      * one. */
     bool is_better = !wal->is_filled && has_filled_next(wal);
     if (is_better || wal_offset(wal) >= segment_size(wal)) return cut(wal);
-    return wal->pending.size >= WAL_PENDING_MAX ? write_pending(wal) : NULL;
+    return wal_writer_pending(&wal->writer) >= WAL_PENDING_MAX ? write_pending(wal) : NULL;
 }
 
 static struct error *save(struct wal *wal, const struct raft_hard_state *state,
@@ -346,7 +346,7 @@ static struct error *save(struct wal *wal, const struct raft_hard_state *state,
     for (size_t i = 0; i < count; i++) {
         append_entry(wal, &entries[i]);
         /* Do not start a new segment here, because a save must not be split. */
-        if (wal->pending.size >= WAL_PENDING_MAX) TRY(write_pending(wal));
+        if (wal_writer_pending(&wal->writer) >= WAL_PENDING_MAX) TRY(write_pending(wal));
     }
     if (state != NULL && !raft_hard_state_is_empty(*state)) {
         wal->state = *state;
@@ -387,7 +387,7 @@ struct error *wal_flush(struct wal *wal)
 struct error *wal_sync(struct wal *wal)
 {
     TRY(check_usable(wal));
-    if (wal->pending.size == 0 && !wal->unsynced) return NULL;
+    if (wal_writer_pending(&wal->writer) == 0 && !wal->unsynced) return NULL;
     return note_failure(wal, write_and_sync(wal));
 }
 
@@ -406,7 +406,7 @@ static void wal_free(struct wal *wal)
     wal_segments_deinit(&wal->segments);
     wal_spare_free(wal->next);
     if (wal->build != NULL) error_free(fs_remove_tree(wal->options.fs, wal->build));
-    buf_deinit(&wal->pending);
+    wal_writer_deinit(&wal->writer);
     buf_deinit(&wal->metadata);
     free(wal->directory);
     free(wal->build);
@@ -426,6 +426,7 @@ static struct error *begin(struct wal *wal, struct bytes metadata)
         return error;
     }
     wal_segments_add(&wal->segments, first);
+    TRY(start_writing(wal, 0));
     /* A metadata record always has a data field, even if it is empty, so the pointer must not be NULL. */
     buf_reserve(&wal->metadata, metadata.size + 1);
     buf_append_bytes(&wal->metadata, metadata);
@@ -571,12 +572,12 @@ struct error *wal_create(const struct wal_options *options, const char *director
 static struct error *clear_after_tail(struct wal *wal)
 {
     struct fs_file *file = tail_of(wal)->file;
-    uint64_t size = 0;
+    uint64_t size = 0, end = wal_offset(wal);
     TRY(fs_file_size(file, &size));
-    TRY(wal_segment_keep_rest(&wal->options, tail_of(wal), wal->offset, size));
-    TRY(fs_file_truncate(file, wal->offset));
+    TRY(wal_segment_keep_rest(&wal->options, tail_of(wal), end, size));
+    TRY(fs_file_truncate(file, end));
     /* A crash can leave a file of odd size, which would end in a piece too short for a frame. */
-    if (size > wal->offset) TRY(fs_file_allocate(file, (size + 7) / 8 * 8));
+    if (size > end) TRY(fs_file_allocate(file, (size + 7) / 8 * 8));
     return wal->options.no_sync ? NULL : fs_file_sync(file);
 }
 
@@ -603,7 +604,7 @@ static struct error *open_at(struct wal *wal, uint64_t index, uint64_t term, str
     struct wal_tail tail = {0};
     TRY(wal_read_segments(&wal->segments, index, term, content, &tail));
     wal->is_unchanged = true;
-    wal->offset = tail.offset;
+    wal->writer.offset = tail.offset;
     wal->chain = tail.chain;
     wal->last_index = tail.last_index;
     wal->state = content->hard_state;
@@ -632,7 +633,8 @@ static struct error *resume(struct wal *wal)
     TRY(remove_spares(wal));
     TRY(clear_after_tail(wal));
     if (!wal->options.no_sync) TRY(fs_settle_directory(wal->options.fs, wal->directory));
-    if (wal->offset > 0) return NULL;
+    TRY(start_writing(wal, wal_offset(wal)));
+    if (wal_offset(wal) > 0) return NULL;
     /* The newest segment is empty, so write its first records. */
     append_head(wal);
     append_state(wal);
@@ -679,7 +681,8 @@ struct error *wal_close(struct wal *wal)
 {
     if (wal == NULL) return NULL;
     struct error *error = NULL;
-    if (wal->failure == NULL && (wal->pending.size > 0 || wal->unsynced)) error = write_and_sync(wal);
+    if (wal->failure == NULL && (wal_writer_pending(&wal->writer) > 0 || wal->unsynced))
+        error = write_and_sync(wal);
     wal_free(wal);
     return error;
 }

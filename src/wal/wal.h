@@ -44,7 +44,7 @@ enum {
 
 /* These have the names and buckets of etcd_disk_wal_*. */
 struct wal_metrics {
-    struct metric_histogram fsync_duration; /* per fdatasync */
+    struct metric_histogram fsync_duration; /* per fdatasync, with the writes that it makes durable */
     struct metric_histogram write_duration; /* per pwrite */
     metric_gauge write_bytes;               /* bytes written so far */
 };

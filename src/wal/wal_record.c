@@ -131,7 +131,7 @@ void wal_record_append(struct buf *out, enum wal_record_type type, struct bytes 
 static size_t blanks_of_last(const struct buf *out, size_t mark, uint64_t offset)
 {
     size_t begin = mark + WAL_FRAME_HEADER;
-    return count_blanks(bytes_of(out->data + begin, out->size - begin), offset + begin);
+    return count_blanks(bytes_of(out->data + begin, out->size - begin), offset + WAL_FRAME_HEADER);
 }
 
 void wal_record_note_blanks(struct buf *out, size_t mark, uint64_t offset)

@@ -55,7 +55,7 @@ size_t wal_record_begin(struct buf *out, size_t size);
 void wal_record_end(struct buf *out, size_t mark, size_t size, enum wal_record_type type, uint32_t *chain);
 
 /* Adds the note to the last frame of `out`, which begins at `mark`, if it has blank sectors. `offset` is the
- * position in the file at which `out` will be written. */
+ * position that this frame will have in the file. */
 void wal_record_note_blanks(struct buf *out, size_t mark, uint64_t offset);
 
 struct wal_record {

@@ -5,8 +5,8 @@
  * also commit the file system's journal, and wait for everything else in it. Overwriting a block changes only
  * data.
  *
- * The zeros do not stay in the page cache. The kernel would keep them in large folios, go through a whole one for
- * each small write, and charge all of it to the process in /proc/PID/io.
+ * The zeros go through the page cache, because with direct I/O they delay the log's own writes more. They do not stay
+ * there: the kernel would keep them in large folios, and go through a whole one for each small write.
  */
 #ifndef WAL_WAL_SPARE_H
 #define WAL_WAL_SPARE_H

@@ -1,5 +1,5 @@
 """Reads of a database that is not in the page cache are set aside and give the same answers.
-Neither a backup nor the zeros of a new log segment are left in the cache."""
+Neither a backup nor the log is left in the cache."""
 import ctypes
 import mmap
 import os
@@ -110,3 +110,16 @@ def test_the_log_neither_caches_nor_reads_the_zeros_that_it_overwrites(member):
     for _ in range(200):
         member.client.put(b"key", os.urandom(5000))
     assert bytes_read() - before < 100 * 4096
+
+
+def test_the_log_stays_out_of_the_cache_and_a_reader_of_its_files_sees_every_write(member):
+    """A copy of a running member's directory brings the log's last block into the cache, where later writes bypass it."""
+    def log():
+        return b"".join(path.read_bytes() for path in sorted(member.data.glob("member/wal/*.wal")))
+    for _ in range(20):
+        member.client.put(b"key", os.urandom(5000))
+    assert cached_share(min(member.data.glob("member/wal/*.wal")), end=16 * mmap.PAGESIZE) == 0
+    for _ in range(3):
+        value = os.urandom(100)
+        member.client.put(b"key", value)
+        assert value in log()

@@ -681,10 +681,27 @@ static void a_question_that_fails_leaves_the_default(void **state)
     assert_true(exists && space == UINT64_MAX);
 }
 
+/* The second write breaks the rules. To the kernel, that is what every write does on a disk with larger blocks. */
+static void a_direct_write_that_is_refused_goes_through_the_cache(void **state)
+{
+    (void)state;
+    static _Alignas(FS_BLOCK) char block[FS_BLOCK] = "direct, ";
+    char path[] = "/tmp/test-fs-XXXXXX";
+    close(mkstemp(path));
+    struct fs_file *file = open_file(fs_real(), path, FS_WRITE);
+    fs_file_bypass_cache(file);
+    must(fs_file_pwrite(file, block, sizeof(block), 0));
+    must(fs_file_pwrite(file, "cached", strlen("cached"), strlen(block)));
+    must(fs_file_close(file));
+    assert_string_equal(get(fs_real(), path), "direct, cached");
+    unlink(path);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_question_that_fails_leaves_the_default),
+        cmocka_unit_test(a_direct_write_that_is_refused_goes_through_the_cache),
         cmocka_unit_test(both_disks_keep_the_rules_of_files),
         cmocka_unit_test(a_file_that_others_can_read_is_not_discarded),
         cmocka_unit_test(a_file_discarded_too_early_may_be_empty_after_a_crash),

@@ -280,7 +280,7 @@ static void many_saves_share_one_write_and_one_sync(void **state)
     options.now_context = &time;
     struct wal *wal = NULL;
     must(wal_create(&options, directory, BYTES_LITERAL("metadata"), &wal));
-    uint64_t syncs_before = metrics.fsync_duration.buckets[1];
+    uint64_t syncs_before = metrics.fsync_duration.buckets[2];
     struct counts counts = {0};
     fs_sim_set_hook(sim, count_operation, &counts);
     for (uint64_t i = 1; i <= 100; i++)
@@ -290,8 +290,8 @@ static void many_saves_share_one_write_and_one_sync(void **state)
     must(wal_sync(wal)); /* there is nothing more to write */
     assert_int_equal(counts.writes, 1);
     assert_int_equal(counts.syncs, 1);
-    /* 1.5 ms belongs to the bucket up to 2 ms */
-    assert_int_equal(metrics.fsync_duration.buckets[1], syncs_before + 1);
+    /* The write and the sync take 1.5 ms each, which belongs to the bucket up to 4 ms. */
+    assert_int_equal(metrics.fsync_duration.buckets[2], syncs_before + 1);
     assert_int_equal(metric_gauge_read(&metrics.write_bytes), wal_offset(wal));
     must(wal_close(wal));
     fs_sim_free(sim);
