@@ -6,6 +6,7 @@
 #ifndef BASE_BYTES_H
 #define BASE_BYTES_H
 
+#include <endian.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -160,26 +161,28 @@ static inline struct bytes bytes_trim(struct bytes text, const char *set)
 /* Big-endian and little-endian integers. They need not be aligned. */
 static inline void be64_put(uint8_t *at, uint64_t value)
 {
-    for (int i = 7; i >= 0; i--, value >>= 8) at[i] = (uint8_t)value;
+    value = htobe64(value);
+    memcpy(at, &value, sizeof(value));
 }
 
 static inline uint64_t be64_get(const uint8_t *at)
 {
-    uint64_t value = 0;
-    for (int i = 0; i < 8; i++) value = value << 8 | at[i];
-    return value;
+    uint64_t value;
+    memcpy(&value, at, sizeof(value));
+    return be64toh(value);
 }
 
 static inline void le64_put(uint8_t *at, uint64_t value)
 {
-    for (int i = 0; i < 8; i++, value >>= 8) at[i] = (uint8_t)value;
+    value = htole64(value);
+    memcpy(at, &value, sizeof(value));
 }
 
 static inline uint64_t le64_get(const uint8_t *at)
 {
-    uint64_t value = 0;
-    for (int i = 7; i >= 0; i--) value = value << 8 | at[i];
-    return value;
+    uint64_t value;
+    memcpy(&value, at, sizeof(value));
+    return le64toh(value);
 }
 
 #endif

@@ -31,6 +31,7 @@ void *mem_zalloc(size_t count, size_t size)
 
 void *mem_realloc(void *old, size_t size)
 {
+    if (old == NULL) return mem_alloc(size); /* jemalloc has a fast path only there */
     void *memory = realloc(old, size == 0 ? 1 : size);
     if (memory == NULL) out_of_memory(size);
     return memory;
