@@ -16,7 +16,10 @@
 
 enum {
     GROWTH_STEP = 16 << 20, /* bytes by which the file grows in advance */
-    WRITE_TARGET = 1 << 20, /* bytes of adjacent pages that are combined into one write */
+    WRITE_TARGET =
+        256
+        << 10, /* bytes of adjacent pages that are combined into one write; they fit a processor's cache */
+    LARGE_VALUE = 2 * PAGE_SIZE_MAX, /* from this size on, a write of its own costs less than a copy */
 };
 
 /* ---- Assigning pages ---- */
@@ -170,39 +173,86 @@ static int by_page(const void *a, const void *b)
     return (left > right) - (left < right);
 }
 
+/* Writes whole pages. Adjacent ones are gathered in db->staging. */
+struct page_writer {
+    struct bolt *db;
+    uint64_t offset; /* in the file, of what is gathered */
+    uint64_t unsynced;
+};
+
 /* Syncs a large commit in portions, so that a sync of the log does not have to wait for all of it. */
-static struct error *flush(struct bolt *db, uint64_t first_page, uint64_t *unsynced)
+static struct error *write_run(struct page_writer *writer, struct bytes pages)
 {
-    if (db->staging.size == 0) return NULL;
-    TRY(fs_file_pwrite(db->file, db->staging.data, db->staging.size, first_page * db->page_size));
-    *unsynced += db->staging.size;
-    buf_clear(&db->staging);
-    if (*unsynced < FS_PORTION) return NULL;
-    *unsynced = 0;
-    return fail_for_good(db, sync_file(db));
+    if (pages.size == 0) return NULL;
+    TRY(fs_file_pwrite(writer->db->file, pages.data, pages.size, writer->offset));
+    writer->offset += pages.size;
+    writer->unsynced += pages.size;
+    if (writer->unsynced < FS_PORTION) return NULL;
+    writer->unsynced = 0;
+    return fail_for_good(writer->db, sync_file(writer->db));
 }
 
-/* Writes the pages in ascending order, adjacent ones together. */
+static struct error *flush(struct page_writer *writer)
+{
+    TRY(write_run(writer, buf_bytes(&writer->db->staging)));
+    buf_clear(&writer->db->staging);
+    return NULL;
+}
+
+static size_t rest_of_page(const struct bolt *db)
+{
+    return (db->page_size - db->staging.size % db->page_size) % db->page_size;
+}
+
+/* The pages that a large value fills on its own are written from where it lies. */
+static struct error *add_value(struct page_writer *writer, struct bytes value)
+{
+    struct bolt *db = writer->db;
+    if (value.size >= LARGE_VALUE) {
+        size_t before = rest_of_page(db), whole = (value.size - before) / db->page_size * db->page_size;
+        buf_append(&db->staging, value.data, before);
+        TRY(flush(writer));
+        TRY(write_run(writer, bytes_of(value.data + before, whole)));
+        value = bytes_skip(value, before + whole);
+    }
+    buf_append_bytes(&db->staging, value);
+    return NULL;
+}
+
+static struct error *add_node(struct page_writer *writer, const struct dirty_node *dirty)
+{
+    struct buf *staging = &writer->db->staging;
+    const struct tree_node *node = dirty->node;
+    uint8_t *head = buf_reserve(staging, PAGE_HEADER_SIZE + (size_t)node->count * PAGE_ELEMENT_SIZE);
+    staging->size += tree_node_encode_head(node, dirty->page, (uint32_t)(dirty->pages - 1), head);
+    for (uint32_t i = 0; i < node->count; i++) {
+        buf_append_bytes(staging, tree_node_key(node, i));
+        TRY(add_value(writer, bytes_of(node->items[i].value, node->items[i].value_size)));
+    }
+
+    size_t padding = rest_of_page(writer->db);
+    memset(buf_reserve(staging, padding), 0, padding);
+    staging->size += padding;
+    assert(writer->offset + staging->size == (dirty->page + dirty->pages) * writer->db->page_size);
+    return NULL;
+}
+
+/* Writes the pages in ascending order. */
 static struct error *write_pages(struct bolt_tx *tx)
 {
     struct bolt *db = tx->db;
+    struct page_writer writer = {.db = db};
     if (tx->dirty_count > 1) qsort(tx->dirty, tx->dirty_count, sizeof(*tx->dirty), by_page);
-    uint64_t first = 0, next = 0, unsynced = 0;
     buf_clear(&db->staging);
     for (size_t i = 0; i < tx->dirty_count; i++) {
-        const struct dirty_node *dirty = &tx->dirty[i];
-        if (dirty->page != next || db->staging.size >= WRITE_TARGET) {
-            TRY(flush(db, first, &unsynced));
-            first = dirty->page;
+        uint64_t offset = tx->dirty[i].page * db->page_size;
+        if (offset != writer.offset + db->staging.size || db->staging.size >= WRITE_TARGET) {
+            TRY(flush(&writer));
+            writer.offset = offset;
         }
-        size_t size = (size_t)(dirty->pages * db->page_size), used = (size_t)dirty->node->bytes;
-        uint8_t *at = buf_reserve(&db->staging, size);
-        tree_node_encode(dirty->node, dirty->page, (uint32_t)(dirty->pages - 1), at);
-        memset(at + used, 0, size - used);
-        db->staging.size += size;
-        next = dirty->page + dirty->pages;
+        TRY(add_node(&writer, &tx->dirty[i]));
     }
-    return flush(db, first, &unsynced);
+    return flush(&writer);
 }
 
 static struct error *write_meta(struct bolt *db, const struct meta *meta)

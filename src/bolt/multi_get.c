@@ -1,8 +1,10 @@
 /* Looks up several keys at once.
  *
- * A single lookup spends its time waiting: each step of a binary search needs memory that the previous step has chosen,
- * and the processor mispredicts half of the choices. Here all lookups descend in lockstep, and choose without a
- * branch. So their waits overlap.
+ * A single lookup spends its time waiting for memory: for the page, then for each element and key that its search
+ * visits. Here all lookups descend in lockstep, and each stage asks for what the next one reads, so the waits overlap.
+ *
+ * The search visits few keys. Those of the largest bucket begin with a revision, and revisions are spread rather
+ * evenly. So it begins where the key should be, as one opens a dictionary, and moves on in steps that double.
  */
 #include "bolt/db.h"
 
@@ -12,8 +14,18 @@ struct lookup {
     struct bytes key;
     uint64_t page_id;
     struct page page;
-    uint32_t first, count; /* the elements of `page` that are still candidates */
+    uint32_t index;           /* in `page`: first the guess, then the result */
+    uint64_t rank, low, high; /* of the key, of the page's first key, and of the next page's first key */
 };
+
+/* A number that orders keys by their first eight bytes. */
+static uint64_t rank_of(struct bytes key)
+{
+    uint8_t padded[8] = {0};
+    if (key.size >= sizeof(padded)) return be64_get(key.data);
+    bytes_copy(padded, key);
+    return be64_get(padded);
+}
 
 static bool open_page(const struct bolt_tx *tx, struct lookup *lookup)
 {
@@ -27,55 +39,97 @@ static bool open_page(const struct bolt_tx *tx, struct lookup *lookup)
     return lookup->page.count > 0 && bolt_is_known_cached(tx, lookup->page_id + 1, lookup->page.overflow);
 }
 
-static bool open_pages(const struct bolt_tx *tx, struct lookup *lookups, size_t count)
+/* No parent says which keys the root has, so its first and last are read. */
+static bool open_root(const struct bolt_bucket *bucket, struct lookup *root)
+{
+    struct element first, last;
+    *root = (struct lookup){.page_id = bucket->page};
+    if (!open_page(bucket->tx, root) || !page_locate(&root->page, 0, &first) ||
+        !page_locate(&root->page, root->page.count - 1, &last))
+        return false;
+    uint32_t gaps = root->page.count - 1;
+    root->low = rank_of(first.key);
+    root->high = rank_of(last.key) + (gaps == 0 ? 0 : (rank_of(last.key) - root->low) / gaps);
+    return true;
+}
+
+static bool open_children(const struct bolt_tx *tx, struct lookup *lookups, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
-        struct lookup *lookup = &lookups[i];
-        if (i > 0 && lookup->page_id == lookups[i - 1].page_id)
-            lookup->page = lookups[i - 1].page;
-        else if (!open_page(tx, lookup) || lookup->page.leaf != lookups[0].page.leaf)
+        if (i > 0 && lookups[i].page_id == lookups[i - 1].page_id)
+            lookups[i].page = lookups[i - 1].page;
+        else if (!open_page(tx, &lookups[i]) || lookups[i].page.leaf != lookups[0].page.leaf)
             return false;
-        lookup->first = 0;
-        lookup->count = lookup->page.count;
     }
     return true;
 }
 
-/* Narrows each lookup down to the last element whose key is not above its own, or else to the first element. */
-static bool search_pages(struct lookup *lookups, size_t count)
+/* A bad guess costs only time. */
+static uint32_t guess(const struct lookup *lookup)
 {
-    for (bool is_done = false; !is_done;) {
-        is_done = true;
-        for (struct lookup *lookup = lookups; lookup < lookups + count; lookup++) {
-            uint32_t half = lookup->count / 2;
-            struct element middle;
-            if (half == 0) continue;
-            if (!page_locate(&lookup->page, lookup->first + half, &middle)) return false;
-            lookup->first += half * (uint32_t)(page_compare_keys(middle.key, lookup->key) <= 0);
-            lookup->count -= half;
-            is_done &= lookup->count == 1;
+    uint32_t last = lookup->page.count - 1;
+    if (lookup->rank <= lookup->low) return 0;
+    if (lookup->rank >= lookup->high) return last;
+    double share = (double)(lookup->rank - lookup->low) / (double)(lookup->high - lookup->low);
+    uint32_t index = (uint32_t)(share * lookup->page.count);
+    return index < last ? index : last;
+}
+
+/* Finds the last element whose key is not above the lookup's, or else the first element. */
+static bool search(struct lookup *lookup)
+{
+    uint32_t first = 0, end = lookup->page.count;
+    int64_t probe = lookup->index > 0 ? lookup->index : 1;
+    for (int64_t step = 1; end - first > 1; step *= 2) {
+        struct element element;
+        if (probe <= first || probe >= end) probe = first + (end - first) / 2;
+        if (!page_locate(&lookup->page, (uint32_t)probe, &element)) return false;
+        uint64_t rank = rank_of(element.key);
+        if (rank == lookup->rank ? bytes_compare(element.key, lookup->key) <= 0 : rank < lookup->rank) {
+            first = (uint32_t)probe;
+            lookup->low = rank;
+            probe += step;
+        } else {
+            end = (uint32_t)probe;
+            lookup->high = rank;
+            probe -= step;
         }
     }
+    lookup->index = first;
     return true;
+}
+
+static void guess_all(struct lookup *lookups, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        lookups[i].index = guess(&lookups[i]);
+        __builtin_prefetch(page_element_at(&lookups[i].page, lookups[i].index));
+    }
+    for (size_t i = 0; i < count; i++) {
+        struct element element;
+        if (page_locate(&lookups[i].page, lookups[i].index, &element)) __builtin_prefetch(element.key.data);
+    }
 }
 
 void bolt_multi_get(const struct bolt_bucket *bucket, const struct bytes *keys, size_t count,
                     struct bytes *values)
 {
     const struct bolt_tx *tx = bucket->tx;
-    struct lookup lookups[BOLT_MULTI_GET_MAX];
+    struct lookup root, lookups[BOLT_MULTI_GET_MAX];
     assert(!tx->writable && count <= BOLT_MULTI_GET_MAX);
+    for (size_t i = 0; i < count; i++) values[i] = (struct bytes){NULL, 0};
+    if (count == 0 || bucket->page == 0 || tx->db->limits_resident || !open_root(bucket, &root)) return;
     for (size_t i = 0; i < count; i++) {
-        lookups[i] = (struct lookup){.key = keys[i], .page_id = bucket->page};
-        values[i] = (struct bytes){NULL, 0};
+        lookups[i] = root;
+        lookups[i].key = keys[i];
+        lookups[i].rank = rank_of(keys[i]);
     }
-    if (count == 0 || bucket->page == 0 || tx->db->limits_resident) return;
 
-    for (int depth = 0; depth < BOLT_DEPTH_MAX && !lookups[0].page.leaf; depth++) {
-        if (!open_pages(tx, lookups, count) || !search_pages(lookups, count)) return;
+    for (int depth = 0; depth < BOLT_DEPTH_MAX; depth++) {
+        guess_all(lookups, count);
         for (size_t i = 0; i < count; i++) {
             struct element found = {0};
-            if (!page_locate(&lookups[i].page, lookups[i].first, &found) ||
+            if (!search(&lookups[i]) || !page_locate(&lookups[i].page, lookups[i].index, &found) ||
                 found.child >= tx->meta.high_water)
                 return;
             if (!lookups[i].page.leaf) {
@@ -85,5 +139,6 @@ void bolt_multi_get(const struct bolt_bucket *bucket, const struct bytes *keys, 
                 values[i] = found.value;
             }
         }
+        if (lookups[0].page.leaf || !open_children(tx, lookups, count)) return;
     }
 }

@@ -186,11 +186,17 @@ struct error *page_open(struct page *page, const uint8_t *data, uint32_t page_si
 struct error *page_open_inline(struct page *page, struct bytes inline_page)
     __attribute__((warn_unused_result));
 
+/* Where element `index` lies. It must be < count. */
+static inline const uint8_t *page_element_at(const struct page *page, uint32_t index)
+{
+    return page->data + PAGE_HEADER_SIZE + (size_t)index * PAGE_ELEMENT_SIZE;
+}
+
 /* Finds the key and the value of element `index`, which must be < count. Returns false if they are not
  * within the page. */
 static inline bool page_locate(const struct page *page, uint32_t index, struct element *element)
 {
-    const uint8_t *at = page->data + PAGE_HEADER_SIZE + (size_t)index * PAGE_ELEMENT_SIZE;
+    const uint8_t *at = page_element_at(page, index);
     uint64_t table_end = PAGE_HEADER_SIZE + (uint64_t)page->count * PAGE_ELEMENT_SIZE;
     uint64_t pos, key_size, value_size = 0;
     if (page->leaf) {
@@ -218,7 +224,7 @@ struct error *page_element_error(const struct page *page, uint32_t index)
 static inline int page_compare_keys(struct bytes a, struct bytes b)
 {
     if (a.size < 8 || b.size < 8 || load64(a.data) == load64(b.data)) return bytes_compare(a, b);
-    return __builtin_bswap64(load64(a.data)) < __builtin_bswap64(load64(b.data)) ? -1 : 1;
+    return be64_get(a.data) < be64_get(b.data) ? -1 : 1;
 }
 
 /* In a branch, finds the child that may contain `key`. In a leaf, finds the first element whose key is >=

@@ -59,9 +59,11 @@ uint32_t tree_node_search(const struct tree_node *node, struct bytes key, bool *
 {
     uint32_t low = 0, high = node->count;
     *exact = false;
+    if (high > 0 && page_compare_keys(tree_node_key(node, high - 1), key) < 0)
+        low = high; /* as for a new revision */
     while (low < high) {
         uint32_t middle = low + (high - low) / 2;
-        int order = bytes_compare(tree_node_key(node, middle), key);
+        int order = page_compare_keys(tree_node_key(node, middle), key);
         if (order == 0) {
             *exact = true;
             return middle;
@@ -545,29 +547,36 @@ uint64_t tree_node_pages(const struct tree_node *node, uint32_t page_size)
     return (node->bytes + page_size - 1) / page_size;
 }
 
-void tree_node_encode(const struct tree_node *node, uint64_t page, uint32_t overflow, uint8_t *at)
+size_t tree_node_encode_head(const struct tree_node *node, uint64_t page, uint32_t overflow, uint8_t *at)
 {
     assert(node->count < FREELIST_COUNT_ELSEWHERE);
     page_header_encode(at, page, node->leaf ? PAGE_LEAF : PAGE_BRANCH, node->count, overflow);
-    uint8_t *element = at + PAGE_HEADER_SIZE;
-    uint8_t *data = element + (size_t)node->count * PAGE_ELEMENT_SIZE;
+    size_t element = PAGE_HEADER_SIZE, data = element + (size_t)node->count * PAGE_ELEMENT_SIZE;
     for (uint32_t i = 0; i < node->count; i++, element += PAGE_ELEMENT_SIZE) {
         const struct tree_item *item = &node->items[i];
         uint32_t pos = (uint32_t)(data - element);
         if (node->leaf) {
-            store32(element, item->is_bucket ? ELEMENT_IS_BUCKET : 0);
-            store32(element + 4, pos);
-            store32(element + 8, item->key_size);
-            store32(element + 12, item->value_size);
+            store32(at + element, item->is_bucket ? ELEMENT_IS_BUCKET : 0);
+            store32(at + element + 4, pos);
+            store32(at + element + 8, item->key_size);
+            store32(at + element + 12, item->value_size);
         } else {
-            store32(element, pos);
-            store32(element + 4, item->key_size);
-            store64(element + 8, item->child != NULL ? item->child->page : item->page);
+            store32(at + element, pos);
+            store32(at + element + 4, item->key_size);
+            store64(at + element + 8, item->child != NULL ? item->child->page : item->page);
         }
-        memcpy(data, item->key, item->key_size);
-        data += item->key_size;
-        if (item->value_size > 0) memcpy(data, item->value, item->value_size);
-        data += item->value_size;
+        data += (size_t)item->key_size + item->value_size;
     }
-    assert((uint64_t)(data - at) == node->bytes);
+    assert(data == node->bytes);
+    return element;
+}
+
+void tree_node_encode(const struct tree_node *node, uint64_t page, uint32_t overflow, uint8_t *at)
+{
+    at += tree_node_encode_head(node, page, overflow, at);
+    for (uint32_t i = 0; i < node->count; i++) {
+        const struct tree_item *item = &node->items[i];
+        at = mempcpy(at, item->key, item->key_size);
+        if (item->value_size > 0) at = mempcpy(at, item->value, item->value_size);
+    }
 }

@@ -70,6 +70,8 @@ uint64_t tree_node_pages(const struct tree_node *node, uint32_t page_size);
 /* Writes the node as page `page` to `at`, which must have room for node->bytes. Use page 0 for an
  * inline bucket. */
 void tree_node_encode(const struct tree_node *node, uint64_t page, uint32_t overflow, uint8_t *at);
+/* Writes only the header and the elements, and returns their size. Each item's key and value must follow. */
+size_t tree_node_encode_head(const struct tree_node *node, uint64_t page, uint32_t overflow, uint8_t *at);
 
 static inline struct bytes tree_node_key(const struct tree_node *node, uint32_t index)
 {

@@ -217,6 +217,68 @@ static void large_values_lie_in_overflow_pages(void **state)
     must(bolt_close(db));
 }
 
+/* Rows that a seed draws: keys of any length that share their first bytes or not, and values of up to 400 kB. */
+enum { DRAWN_ROWS = 600, DRAWN_KEY_MAX = 24, DRAWN_VALUE_MAX = 400000 };
+
+struct drawn_row {
+    uint8_t name[DRAWN_KEY_MAX];
+    struct bytes key, value;
+};
+
+static void draw_row(struct rng *rng, const uint8_t *noise, unsigned number, struct drawn_row *row)
+{
+    size_t size = 2 + rng_below(rng, DRAWN_KEY_MAX - 1);
+    be64_put(row->name, rng_next(rng) >> rng_below(rng, 64));
+    memset(row->name + 8, '_', DRAWN_KEY_MAX - 8);
+    if (rng_below(rng, 3) == 0) memset(row->name, 0xff, 8);
+    row->name[size - 2] = (uint8_t)(number >> 8);
+    row->name[size - 1] = (uint8_t)number;
+    row->key = bytes_of(row->name, size);
+    size_t most = rng_below(rng, 30) == 0 ? DRAWN_VALUE_MAX : 600;
+    row->value = bytes_of(noise + rng_below(rng, DRAWN_VALUE_MAX), 1 + rng_below(rng, most));
+}
+
+static void drawn_rows_are_stored_and_found_byte_for_byte(void **state)
+{
+    static struct drawn_row rows[DRAWN_ROWS];
+    static uint8_t noise[2 * DRAWN_VALUE_MAX];
+    (void)state;
+    for (uint64_t seed = 1; seed <= 12; seed++) {
+        struct rng rng;
+        rng_init(&rng, seed);
+        for (size_t i = 0; i < sizeof(noise); i += 8) be64_put(noise + i, rng_next(&rng));
+        struct fs_sim *sim = fs_sim_new(&(struct fs_sim_options){.seed = seed, .file_size = 256 << 20});
+        struct bolt *db;
+        struct bolt_tx *tx;
+        struct bolt_bucket bucket;
+        must(bolt_open(fs_sim_fs(sim), path, &(struct bolt_options){.page_size = 1024u << seed % 7}, &db));
+        for (unsigned i = 0; i < DRAWN_ROWS;) {
+            must(bolt_begin_write(db, &tx));
+            must(bolt_bucket_create(tx, BYTES_LITERAL("b"), &bucket));
+            for (unsigned end = i + DRAWN_ROWS / 3; i < end; i++) {
+                draw_row(&rng, noise, i, &rows[i]);
+                must(bolt_put(&bucket, rows[i].key, rows[i].value));
+            }
+            must(bolt_commit(tx));
+        }
+        db = reopen(sim, db);
+        must_be_sound(db);
+
+        must(bolt_begin_read(db, &tx));
+        bucket = must_open_bucket(tx, "b");
+        for (size_t first = 0; first + BOLT_MULTI_GET_MAX <= DRAWN_ROWS; first++) {
+            struct bytes keys[BOLT_MULTI_GET_MAX], values[BOLT_MULTI_GET_MAX];
+            for (size_t i = 0; i < BOLT_MULTI_GET_MAX; i++) keys[i] = rows[first + i].key;
+            bolt_multi_get(&bucket, keys, BOLT_MULTI_GET_MAX, values);
+            for (size_t i = 0; i < BOLT_MULTI_GET_MAX; i++)
+                assert_true(bytes_equal(values[i], rows[first + i].value));
+        }
+        bolt_end_read(tx);
+        must(bolt_close(db));
+        fs_sim_free(sim);
+    }
+}
+
 static void cursors_walk_both_ways_and_seek(void **state)
 {
     struct bolt *db = open_db(*state);
@@ -1016,6 +1078,7 @@ int main(void)
 #define test(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(several_rows_are_found_at_once),
+        cmocka_unit_test(drawn_rows_are_stored_and_found_byte_for_byte),
         test(rows_survive_commit_and_reopen),
         test(rollback_leaves_no_trace),
         test(pages_are_in_use_as_long_as_somebody_reads_them),
