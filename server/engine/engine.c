@@ -648,7 +648,8 @@ static void log_is_durable(struct engine *engine, struct node *node, struct engi
     }
 }
 
-/* Makes all waiting writes with a single sync. */
+/* Makes all waiting writes with a single sync. After a few entries, this thread answers them before it begins the next
+ * sync: that takes less time than waking two others for it, and more writes share that sync. */
 static void write_log(void *context)
 {
     struct engine *engine = context;
@@ -668,7 +669,7 @@ static void write_log(void *context)
     }
     if (was_empty) {
         mailbox_put(&engine->node_worker.mailbox, &engine->log_done.mail);
-        offer_run(engine, entries <= engine->tasks_here_max && mailbox_waiting(&engine->log_writes) == 0);
+        offer_run(engine, entries <= engine->tasks_here_max);
     }
 }
 

@@ -50,6 +50,7 @@ struct loop {
     uint8_t *scratch, *second_scratch;
     struct local *locals;
     struct pool_job *job; /* NULL: a single thread runs the loop */
+    int64_t rests_since;  /* when a thread of the pool last ran it */
     uv_thread_t started_thread;
     bool started;
     char name[16];
@@ -216,13 +217,16 @@ void loop_defer_cancel(struct loop *loop, struct loop_deferred *deferred)
     deferred->link = NULL;
 }
 
+static void run_first_deferred(struct loop *loop)
+{
+    struct loop_deferred *deferred = loop->deferred;
+    loop_defer_cancel(loop, deferred);
+    deferred->run(loop, deferred);
+}
+
 static void run_deferred(struct loop *loop)
 {
-    while (loop->deferred != NULL) {
-        struct loop_deferred *deferred = loop->deferred;
-        loop_defer_cancel(loop, deferred);
-        deferred->run(loop, deferred);
-    }
+    while (loop->deferred != NULL) run_first_deferred(loop);
     loop->now = 0;
 }
 
@@ -251,9 +255,10 @@ static void begin_next_turn(struct loop *loop)
 
 static void on_check(uv_check_t *handle)
 {
-    ((struct loop *)handle->data)->has_taken_mail = false;
-    begin_next_turn(handle->data);
-    run_deferred(handle->data);
+    struct loop *loop = handle->data;
+    loop->has_taken_mail = false;
+    begin_next_turn(loop);
+    if (loop->job == NULL) run_deferred(loop); /* otherwise end_turn_in_pool does */
 }
 
 /* ---- tasks ---- */
@@ -455,10 +460,14 @@ static bool needs_turn(const uv_loop_t *uv)
     return uv_backend_timeout(uv) == 0;
 }
 
-static bool has_more(const uv_loop_t *uv)
+/* Looking for new input costs a system call, but input that is found only later wakes another thread. So the loop
+ * looks if it has worked for a good part of the time since its previous run. */
+static bool has_new_input(struct loop *loop, int64_t began)
 {
-    struct pollfd events = {.fd = uv_backend_fd(uv), .events = POLLIN};
-    return needs_turn(uv) || poll(&events, 1, 0) > 0;
+    enum { REST_PER_WORK = 4 };
+    struct pollfd events = {.fd = uv_backend_fd(&loop->uv), .events = POLLIN};
+    bool is_busy = (clock_monotonic() - began) * REST_PER_WORK > began - loop->rests_since;
+    return is_busy && poll(&events, 1, 0) > 0;
 }
 
 static void wake_pool(void *context)
@@ -467,19 +476,43 @@ static void wake_pool(void *context)
     uv_async_send(&loop->wake);
 }
 
+/* The last piece of deferred work is often a run of the node. This thread can then send its messages itself. */
+static void end_turn_in_pool(struct loop *loop)
+{
+    while (loop->deferred != NULL) {
+        thread_pool_begin_step(loop->deferred->next == NULL);
+        run_first_deferred(loop);
+    }
+    loop->now = 0;
+}
+
 /* The mail comes before all other events, because it often brings the response to the only request. It is
  * taken in every turn: while this thread has the job, new mail causes no event. */
+static void turn_in_pool(struct loop *loop, bool has_input)
+{
+    thread_pool_begin_step(false);
+    take_mail(loop);
+    if (has_input || needs_turn(&loop->uv)) {
+        run_deferred(loop);
+        uv_run(&loop->uv, UV_RUN_NOWAIT);
+    }
+    loop->has_taken_mail = false;
+    end_turn_in_pool(loop);
+}
+
 static void run_in_pool(void *context)
 {
     struct loop *loop = context;
+    int64_t began = clock_monotonic();
+    bool has_input = thread_pool_job_is_readable();
     current = loop;
     do {
-        take_mail(loop);
-        run_deferred(loop);
-        uv_run(&loop->uv, UV_RUN_NOWAIT);
-        run_deferred(loop);
-    } while (!thread_pool_has_next_job() && has_more(&loop->uv));
+        turn_in_pool(loop, has_input);
+        if (thread_pool_has_next_job()) break;
+        has_input = thread_pool_job_is_readable() && has_new_input(loop, began);
+    } while (has_input || needs_turn(&loop->uv));
     current = NULL;
+    loop->rests_since = clock_monotonic();
     if (needs_turn(&loop->uv)) wake_pool(loop); /* it has work that is no event */
 }
 

@@ -42,6 +42,7 @@ static _Thread_local struct {
     STAILQ_HEAD(, pool_job) next;
     struct pool_job *last; /* a job that may block, and therefore runs last */
     struct pool_job *now;
+    bool is_last_step; /* of `now`, so the thread is about to be free */
 } own;
 
 /* ---- threads ---- */
@@ -111,6 +112,7 @@ static void do_job(struct pool_job *job)
         return;
     }
     own.now = job;
+    own.is_last_step = job->config.blocks;
     job->config.run(job->config.context);
     bool is_done = claim_return(&job->claim, seen);
     if (!is_done && (!thread_pool_has_next_job() || job->config.blocks)) {
@@ -154,10 +156,22 @@ static void *thread_main(void *argument)
 void thread_pool_offer(struct pool_job *job)
 {
     if (!claim_take(&job->claim)) return;
-    if (own.pool == job->pool && (!job->config.is_urgent || own.now->config.blocks))
+    if (own.pool == job->pool && (!job->config.is_urgent || own.is_last_step))
         take_on(job);
     else
         pass_on(job);
+}
+
+bool thread_pool_job_is_readable(void)
+{
+    return atomic_load(&own.now->is_seen);
+}
+
+void thread_pool_begin_step(bool is_last)
+{
+    const struct pool_job *first = STAILQ_FIRST(&own.next);
+    if (first != NULL && first->config.is_urgent) pass_on(next_taken());
+    own.is_last_step = is_last;
 }
 
 bool thread_pool_has_next_job(void)

@@ -8,8 +8,8 @@
  *     work. Nobody polls or spins, so an idle process uses no processor time, and one processor is enough.
  *   - While a thread waits for a disk, the others do all other jobs. A thread runs the blocking job last, after handing
  *     its unfinished jobs to other threads.
- *   - An urgent job never waits for another one. A thread takes it on only when it has no job, or as the last step of
- *     the job that blocks, and does it first. All other offers wake a thread for it.
+ *   - An urgent job never waits for another one. A thread takes it on only when it has no job, or in the last step of
+ *     one, and does it first. All other offers wake a thread for it.
  *   - A thread that has two busy jobs passes one on, so that busy loops run on different processors.
  *   - Work for a job that somebody does is only announced with an atomic counter (base/claim.h). Under load, threads
  *     therefore wake each other rarely.
@@ -55,6 +55,12 @@ struct pool_job *thread_pool_add(struct thread_pool *pool, const struct pool_job
 /* Call this on any thread after adding work for the job. If the calling thread belongs to the pool and no
  * thread is running the job, the calling thread runs it next. */
 void thread_pool_offer(struct pool_job *job);
+/* Whether epoll has reported the descriptor of the calling thread's job. If not, the job need not look at it: input
+ * that comes meanwhile makes the job run again. */
+bool thread_pool_job_is_readable(void);
+/* Begins a step of the calling thread's job. If it is the last, the thread may take on the urgent job during that step,
+ * which must end soon after the offer. If another step follows after all, the urgent job is handed to another thread. */
+void thread_pool_begin_step(bool is_last);
 /* Whether another job is queued for the calling thread. If so, the current job should return soon. */
 bool thread_pool_has_next_job(void);
 /* Hands the calling thread's queued jobs to other threads. Call it when the current job will take long. */

@@ -36,7 +36,7 @@ def steps(state, step, counted):
         yield "run", state.claims, state
         yield "pass_on", 0, state  # thread_pool_hand_off_jobs
     elif step == "run":
-        yield "take_input", counted, state._replace(work=False)
+        yield ("take_input" if state.seen else "return"), counted, state._replace(work=False)  # thread_pool_job_is_readable
     elif step == "take_input":
         yield "return", counted, state._replace(readable=False)
     elif step == "return":

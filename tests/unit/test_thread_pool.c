@@ -521,6 +521,73 @@ static void after_the_disk_the_same_thread_does_the_urgent_job_first(void **stat
     end_hurry(&hurry, pool);
 }
 
+/* A loop whose deferred work is a chain of steps. One of them offers work to the urgent job. */
+struct chain_of_steps {
+    struct hurry hurry;
+    struct loop *loop;
+    struct loop_task begin;
+    struct loop_deferred offer, wait;
+    enum { NO_WAIT, WAIT_QUEUED_BEFORE, WAIT_QUEUED_AFTER } waits;
+    pthread_t offering_thread;
+    sem_t has_ended;
+};
+
+static void wait_for_urgent(struct loop *loop, struct loop_deferred *deferred)
+{
+    struct chain_of_steps *steps = CONTAINER(deferred, struct chain_of_steps, wait);
+    (void)loop;
+    assert_posted(&steps->hurry.is_done);
+    sem_post(&steps->has_ended);
+}
+
+static void offer_urgent(struct loop *loop, struct loop_deferred *deferred)
+{
+    struct chain_of_steps *steps = CONTAINER(deferred, struct chain_of_steps, offer);
+    steps->offering_thread = pthread_self();
+    thread_pool_offer(steps->hurry.urgent);
+    if (steps->waits == WAIT_QUEUED_AFTER) loop_defer(loop, &steps->wait);
+}
+
+/* The next turn's work is queued behind the poll, so the steps are the last work of that turn. */
+static void begin_steps(struct loop *loop, struct loop_task *task)
+{
+    struct chain_of_steps *steps = CONTAINER(task, struct chain_of_steps, begin);
+    loop_defer_to_next_turn(loop, &steps->offer);
+    if (steps->waits == WAIT_QUEUED_BEFORE) loop_defer_to_next_turn(loop, &steps->wait);
+}
+
+static void a_loop_keeps_the_urgent_job_only_if_no_other_work_follows(void **state)
+{
+    (void)state;
+    for (unsigned waits = NO_WAIT; waits <= WAIT_QUEUED_AFTER; waits++) {
+        struct chain_of_steps steps = {.loop = loop_new(),
+                                       .begin.run = begin_steps,
+                                       .offer.run = offer_urgent,
+                                       .wait.run = wait_for_urgent,
+                                       .waits = waits};
+        struct thread_pool *pool = thread_pool_new();
+        sem_init(&steps.hurry.is_done, 0, 0);
+        sem_init(&steps.has_ended, 0, 0);
+        steps.hurry.urgent = thread_pool_add(pool, &(const struct pool_job_config){.run = do_urgent,
+                                                                                   .context = &steps.hurry,
+                                                                                   .descriptor = -1,
+                                                                                   .is_urgent = true});
+        loop_join_pool(steps.loop, pool, false);
+        assert_null(thread_pool_start(pool, 2, "test"));
+
+        loop_post(steps.loop, &steps.begin);
+        assert_posted(waits == NO_WAIT ? &steps.hurry.is_done : &steps.has_ended);
+        thread_pool_stop(pool);
+        assert_int_equal(pthread_equal(steps.hurry.urgent_thread, steps.offering_thread) != 0,
+                         waits == NO_WAIT);
+
+        loop_free(steps.loop);
+        thread_pool_free(pool);
+        sem_destroy(&steps.hurry.is_done);
+        sem_destroy(&steps.has_ended);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -533,6 +600,7 @@ int main(void)
         cmocka_unit_test(one_thread_does_not_keep_two_busy_jobs),
         cmocka_unit_test(the_urgent_job_does_not_wait_for_the_job_that_has_offered_it_work),
         cmocka_unit_test(after_the_disk_the_same_thread_does_the_urgent_job_first),
+        cmocka_unit_test(a_loop_keeps_the_urgent_job_only_if_no_other_work_follows),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
