@@ -19,6 +19,7 @@
 #define FULL_WAIT   (2 * SECOND)
 #define GOAWAY_WAIT SECOND
 #define PING_PACE   (10 * MILLISECOND)
+#define PING_WAIT   (50 * MILLISECOND)
 #define TWO_HOURS   (7200 * SECOND)
 
 enum { PING_STRIKES_MAX = 2 };
@@ -69,27 +70,39 @@ bool connection_allow(struct grpc_connection *connection, enum abuse kind)
     return false;
 }
 
-static void send_ping_ack(struct loop *loop, struct loop_timer *timer)
+static void submit_ping_ack(struct grpc_connection *connection)
 {
-    struct grpc_connection *connection = CONTAINER(timer, struct grpc_connection, ping_ack);
-    loop_timer_clear(loop, timer);
+    struct loop *loop = connection->server->loop;
+    loop_timer_clear(loop, &connection->ping_ack);
     connection->ping_acknowledged = loop_now(loop);
     if (nghttp2_submit_ping(connection->session, NGHTTP2_FLAG_ACK, connection->ping_data) != 0)
         reject_excess(connection, allowances[ABUSE_PING].what);
+}
+
+static void send_ping_ack(struct loop *loop, struct loop_timer *timer)
+{
+    struct grpc_connection *connection = CONTAINER(timer, struct grpc_connection, ping_ack);
+    (void)loop;
+    submit_ping_ack(connection);
     connection_flush_later(connection);
 }
 
+static bool is_ping_ack_due(const struct grpc_connection *connection)
+{
+    return loop_now(connection->server->loop) >= connection->ping_acknowledged + PING_PACE;
+}
+
 /* A busy Go client sends a ping after each response, as soon as its previous one is answered. That would double the
- * packets in both directions, so such pings are answered at a pace. */
+ * packets in both directions. So a ping that follows the last answer within PING_PACE is answered together with the
+ * first output after that time, or alone after PING_WAIT. */
 static void acknowledge_ping(struct grpc_connection *connection, const uint8_t *data)
 {
     struct loop *loop = connection->server->loop;
     if (loop_timer_is_set(&connection->ping_ack)) send_ping_ack(loop, &connection->ping_ack);
 
     memcpy(connection->ping_data, data, sizeof(connection->ping_data));
-    int64_t due = connection->ping_acknowledged + PING_PACE;
-    if (connection->answered && due > loop_now(loop))
-        loop_timer_set(loop, &connection->ping_ack, due);
+    if (connection->answered && !is_ping_ack_due(connection))
+        loop_timer_set(loop, &connection->ping_ack, connection->ping_acknowledged + PING_WAIT);
     else
         send_ping_ack(loop, &connection->ping_ack);
 }
@@ -283,6 +296,7 @@ static void connection_write(struct loop *loop, struct loop_deferred *deferred)
         loop_defer_to_next_turn(loop, deferred);
         return;
     }
+    if (loop_timer_is_set(&connection->ping_ack) && is_ping_ack_due(connection)) submit_ping_ack(connection);
     int status = nghttp2_session_send(connection->session);
     if (status != 0) {
         connection_close(connection, error_new(ERROR_OTHER, "HTTP/2: %s", nghttp2_strerror(status)));

@@ -880,10 +880,31 @@ static void every_ping_of_a_busy_client_is_answered_but_at_a_pace(void **state)
     peer_end(&peer);
 }
 
+static void the_answer_to_a_ping_leaves_with_a_later_response(void **state)
+{
+    (void)state;
+    const struct timespec longer_than_the_pace = {.tv_nsec = 11 * MILLISECOND};
+    struct upload uploads[3] = {{.rest = MESSAGE_ABC}, {.rest = MESSAGE_ABC}, {.rest = MESSAGE_ABC}};
+    struct peer peer;
+    peer_connect(&peer, (struct grpc_server_config){0}, NULL);
+    for (size_t i = 0; i < 2; i++) {
+        request(&peer, "/test.T/Echo", grpc_headers, &uploads[i]);
+        send_frames(&peer, ping_frame, sizeof(ping_frame), 1);
+    }
+
+    nanosleep(&longer_than_the_pace, NULL);
+    turn(&peer);
+    request(&peer, "/test.T/Echo", grpc_headers, &uploads[2]);
+    exchange(&peer);
+    assert_int_equal(peer.pings_acked, 2);
+    peer_end(&peer);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_ping_of_a_busy_client_is_answered_but_at_a_pace),
+        cmocka_unit_test(the_answer_to_a_ping_leaves_with_a_later_response),
         cmocka_unit_test(requests_that_are_not_grpc_get_grpc_gos_answers),
         cmocka_unit_test(a_malformed_header_resets_its_stream_and_no_other),
         cmocka_unit_test(a_call_without_te_is_accepted_and_its_content_type_is_echoed),
