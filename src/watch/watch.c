@@ -20,6 +20,7 @@ static const struct watch_options defaults = {
 };
 
 enum { FREED_AT_ONCE = 100 }; /* watchers of a closed stream */
+enum { MERGED_PARTS = 16 };   /* the room for events in a response that gets more than one */
 enum {
     MERGED_BYTES = 32 * 1024
 }; /* a response of a synced watcher that has so many gets no further revision */
@@ -387,7 +388,8 @@ static struct error *encoded(struct watch_hub *hub, struct watch_event *event, b
 static void batch_open(struct watcher *watcher, struct watcher_list *batches)
 {
     if (watcher->batch == NULL) {
-        watcher->batch_capacity = 1;
+        /* If the previous batch had several revisions, this one probably will, too. */
+        watcher->batch_capacity = watcher->batch_revisions > 1 ? MERGED_PARTS : 1;
         watcher->batch = watch_message_new(watcher->batch_capacity);
         watcher->batch_revisions = 0;
         watcher->batch_last = 0;
@@ -437,7 +439,7 @@ static void batch_append(struct watcher *watcher, int64_t revision, struct blob 
         watcher->batch_last_bytes = batch->size;
     }
     if (batch->part_count == watcher->batch_capacity) {
-        watcher->batch_capacity = 2 * watcher->batch_capacity + 14;
+        watcher->batch_capacity = 2 * watcher->batch_capacity + MERGED_PARTS;
         size_t size = sizeof(*batch) + watcher->batch_capacity * sizeof(batch->parts[0]);
         batch = watcher->batch = mem_realloc(batch, size);
     }
