@@ -114,6 +114,8 @@ AS_IF([test "x$enable_hardening" != xno && test -z "$SANITIZERS"], [
         [HARDENING_CFLAGS="$HARDENING_CFLAGS -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=$level"; break], [], [-Werror],
         [AC_LANG_PROGRAM([[#include <string.h>]])])
     done])
+  dnl With -z now, the stubs of the procedure linkage table would only cost a jump for each call of a library.
+  AX_APPEND_COMPILE_FLAGS([-fno-plt], [HARDENING_CFLAGS], [-Wall -Werror])
   AX_APPEND_LINK_FLAGS([-pie -Wl,-z,relro -Wl,-z,now -Wl,-z,noexecstack -Wl,-z,separate-code -Wl,--as-needed], [HARDENING_LDFLAGS], [-fPIE])
 ])
 AC_SUBST([HARDENING_CFLAGS])
