@@ -1,7 +1,8 @@
 /* bench_floor FOLDER: the least that a member must do with the bytes of a load, on one thread and without a protocol.
  *
  * It reads steps from the socket that is its standard input (floor.py), and answers each. It checksums the bytes that it
- * stores and copies them once. Like a member, it syncs its log before it answers, and its database only now and then. */
+ * stores and copies them once. Like a member, it syncs its log before it answers, and its database only now and then.
+ * It writes the log with direct I/O where the file system allows that. */
 #include "base/crc32c.h"
 
 #include <fcntl.h>
@@ -20,7 +21,8 @@ struct step {
     uint32_t is_logged, is_in_database, is_encrypted;
 };
 
-static uint8_t input[MESSAGE_MAX], stored[MESSAGE_MAX], output[MESSAGE_MAX];
+static uint8_t input[MESSAGE_MAX], output[MESSAGE_MAX];
+static _Alignas(BLOCK) uint8_t stored[MESSAGE_MAX];
 
 static void require(bool is_so, const char *what)
 {
@@ -56,8 +58,9 @@ static void write_log(int file, uint32_t size)
     static off_t offset;
     memcpy(stored, input, size);
     stored[0] = (uint8_t)crc32c(0, stored, size);
-    require(pwrite(file, stored, size, offset) == size && fdatasync(file) == 0, "log");
-    offset = (offset + size) % (LOG_SIZE / 2);
+    uint32_t blocks = (size + BLOCK - 1) / BLOCK * BLOCK;
+    require(pwrite(file, stored, blocks, offset) == blocks && fdatasync(file) == 0, "log");
+    offset = (offset + blocks) % (LOG_SIZE / 2);
 }
 
 static void write_database(int file, uint32_t size)
@@ -78,6 +81,7 @@ int main(int count, char **words)
     }
     require(chdir(words[1]) == 0, words[1]);
     int log = create("log", LOG_SIZE), database = create("database", 0);
+    (void)fcntl(log, F_SETFL, O_DIRECT);
     EVP_CIPHER_CTX *cipher = EVP_CIPHER_CTX_new();
     require(EVP_EncryptInit(cipher, EVP_aes_128_gcm(), stored, stored) == 1, "cipher");
     memset(stored, 'x', sizeof(stored)); /* untouched pages would all be the same one */

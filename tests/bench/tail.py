@@ -13,8 +13,8 @@ fdatasync of a few hundred bytes in the data folder, and for a round trip on loo
 disturbance took, and what a bystander saw meanwhile: its longest fdatasync, its latest wake-up, and how scarce the
 processors were (Probe in machine.py). A * marks an fdatasync during which a virtual machine returned memory to its host.
 
-One pause of the machine is enough to decide a row. So with N rounds, everything is repeated on new servers, and a last table
-has the medians.
+One pause of the machine is enough to decide a row. So with N rounds, everything is repeated on new servers, which take turns
+in going first, and a last table has the medians.
 """
 import argparse
 import collections
@@ -27,7 +27,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 from machine import Disk, Probe, fdatasync_time, round_trip_time
-from servers import Failure, Sandbox, Server, Steps, end_on_signal, frame, run_program
+from servers import Failure, Sandbox, Server, Steps, end_on_signal, frame, in_turns, run_program
 
 PROGRAMS = os.path.join(os.getcwd(), "tests/bench")  # where make builds them
 VALUE = 1000
@@ -337,7 +337,7 @@ def print_head(title, sides):
           + f"{'99.9 %':>11}{'longest':>9}" * (len(sides) - 1), flush=True)
 
 
-def run(sides, options, steps, table):
+def run(number, sides, options, steps, table):
     """Measures one round, and adds its results to table[disturbance][side]."""
     sides = [side for side in sides if steps.attempt(side.server.name, side.server.start)]
     if not sides:
@@ -347,25 +347,24 @@ def run(sides, options, steps, table):
         side.rate = options.rate or round(SHARE * side.highest_rate())
     print_head(f"{options.megabytes} MB", [f"{side.server.name}, {side.rate} requests a second" for side in sides])
     disk = Disk(options.data, options.settle)
-    for side in sides:
+    for _, side in in_turns(sides, number):
         side.fill()
     for title, disturb, prepare in DISTURBANCES:
         if not any(word in title for word in [UNDISTURBED, *options.only.split(",")]):
             continue
-        results = []
-        for side in sides:
+        for _, side in in_turns(sides, number):
             disk.settle()
-            results.append(steps.attempt(f"{side.server.name}: {title}", measure, side, disturb, prepare))
-            table[title][side.server.name].append(results[-1])
+            table[title][side.server.name].append(steps.attempt(f"{side.server.name}: {title}", measure, side, disturb, prepare))
+        results = [table[title][side.server.name][-1] for side in sides]
         print_rows(title, results, table[UNDISTURBED][sides[0].server.name][-1])
     if disk.longest:
         print("the disk without load, longest fdatasync of each rest:", *(f"{took:.0f}" for took in disk.longest))
 
 
-def run_round(options, work, steps, table):
+def run_round(number, options, work, steps, table):
     sides = [Side(name, path, work, options) for name, path in (("ours", options.ours), ("peer", options.peer)) if path]
     try:
-        steps.attempt("the rest", run, sides, options, steps, table)
+        steps.attempt("the rest", run, number, sides, options, steps, table)
     finally:
         for side in sides:
             side.stop()
@@ -398,8 +397,8 @@ def main():
     table = collections.defaultdict(lambda: collections.defaultdict(list))
     with Sandbox() as work:
         options.data = options.data or str(work.folder)
-        for _ in range(options.rounds):
-            run_round(options, work, steps, table)
+        for number in range(options.rounds):
+            run_round(number, options, work, steps, table)
     if options.rounds > 1 and table:
         print_medians(table, options.rounds)
     sys.exit(steps.status())
