@@ -50,6 +50,7 @@ struct loop {
     uint8_t *scratch, *second_scratch;
     struct local *locals;
     struct pool_job *job; /* NULL: a single thread runs the loop */
+    bool runs_in_pool;    /* a thread of the pool runs it at this moment */
     int64_t rests_since;  /* when a thread of the pool last ran it */
     uv_thread_t started_thread;
     bool started;
@@ -258,7 +259,7 @@ static void on_check(uv_check_t *handle)
     struct loop *loop = handle->data;
     loop->has_taken_mail = false;
     begin_next_turn(loop);
-    if (loop->job == NULL) run_deferred(loop); /* otherwise end_turn_in_pool does */
+    if (!loop->runs_in_pool) run_deferred(loop); /* otherwise end_turn_in_pool does */
 }
 
 /* ---- tasks ---- */
@@ -506,19 +507,21 @@ static void run_in_pool(void *context)
     int64_t began = clock_monotonic();
     bool has_input = thread_pool_job_is_readable();
     current = loop;
+    loop->runs_in_pool = true;
     do {
         turn_in_pool(loop, has_input);
         if (thread_pool_has_next_job()) break;
         has_input = thread_pool_job_is_readable() && has_new_input(loop, began);
     } while (has_input || needs_turn(&loop->uv));
     current = NULL;
+    loop->runs_in_pool = false;
     loop->rests_since = clock_monotonic();
     if (needs_turn(&loop->uv)) wake_pool(loop); /* it has work that is no event */
 }
 
 void loop_end_long_turn(struct loop *loop)
 {
-    if (loop->job == NULL || clock_monotonic() - loop_now(loop) < LOOP_TURN_MAX) return;
+    if (!loop->runs_in_pool || clock_monotonic() - loop_now(loop) < LOOP_TURN_MAX) return;
     loop->has_taken_mail = false;
     take_mail(loop);
     run_deferred(loop);

@@ -95,7 +95,7 @@ struct loop_deferred {
     struct loop_deferred **link; /* NULL: not queued */
 };
 
-/* Does nothing if the work is already queued. */
+/* Does nothing if the work is already queued. A close callback may come first, so cancel the work before freeing it. */
 void loop_defer(struct loop *loop, struct loop_deferred *deferred);
 /* For long work that runs piece by piece: lets the loop handle new events first. */
 void loop_defer_to_next_turn(struct loop *loop, struct loop_deferred *deferred);

@@ -15,7 +15,11 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
-enum { THREADS_MAX = 16 };
+enum {
+    THREADS_MAX = 16,
+    OVERTAKES_MAX =
+        2, /* jobs that a thread runs while its blocking job waits: enough for the urgent one and one more */
+};
 
 struct pool_job {
     struct pool_job_config config;
@@ -41,6 +45,7 @@ static _Thread_local struct {
     struct thread_pool *pool; /* NULL: this thread is not in a pool */
     STAILQ_HEAD(, pool_job) next;
     struct pool_job *last; /* a job that may block, and therefore runs last */
+    unsigned overtakes;    /* jobs that have run while `last` has waited */
     struct pool_job *now;
     bool is_last_step; /* of `now`, so the thread is about to be free */
 } own;
@@ -75,6 +80,7 @@ static struct pool_job *next_taken(void)
     } else {
         job = own.last;
         own.last = NULL;
+        own.overtakes = 0;
     }
     return job;
 }
@@ -101,6 +107,14 @@ static void pass_on(struct pool_job *job)
     while (!claim_return(&job->claim, claim_count(&job->claim))) continue;
     watch_again(job);
     wake_another(job);
+}
+
+/* Jobs that keep giving each other work must not hold up the blocking job, which no other thread can take. */
+static struct pool_job *next_to_run(void)
+{
+    if (own.last != NULL && own.overtakes++ == OVERTAKES_MAX)
+        while (!STAILQ_EMPTY(&own.next)) pass_on(next_taken());
+    return next_taken();
 }
 
 static void do_job(struct pool_job *job)
@@ -146,7 +160,7 @@ static void *thread_main(void *argument)
     STAILQ_INIT(&own.next);
     do {
         struct pool_job *job;
-        while ((job = next_taken()) != NULL) do_job(job);
+        while ((job = next_to_run()) != NULL) do_job(job);
     } while (wait_for_job(pool));
     return NULL;
 }

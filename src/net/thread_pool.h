@@ -6,8 +6,8 @@
  *
  *   - All threads without a job sleep in the same epoll_wait. The kernel wakes one of them for each job that has
  *     work. Nobody polls or spins, so an idle process uses no processor time, and one processor is enough.
- *   - While a thread waits for a disk, the others do all other jobs. A thread runs the blocking job last, after handing
- *     its unfinished jobs to other threads.
+ *   - While a thread waits for a disk, the others do all other jobs. A thread runs the blocking job last, after at most
+ *     two others. It hands its unfinished jobs to other threads.
  *   - An urgent job never waits for another one. A thread takes it on only when it has no job, or in the last step of
  *     one, and does it first. All other offers wake a thread for it.
  *   - A thread that has two busy jobs passes one on, so that busy loops run on different processors.

@@ -588,6 +588,71 @@ static void a_loop_keeps_the_urgent_job_only_if_no_other_work_follows(void **sta
     }
 }
 
+/* Two jobs that give each other work until the disk has had its turn. */
+struct rally {
+    struct pool_job *players[2], *disk;
+    atomic_size_t strokes;
+    atomic_bool is_over;
+    sem_t has_ended;
+};
+
+static void play(void *context)
+{
+    struct rally *rally = context;
+    size_t stroke = atomic_fetch_add(&rally->strokes, 1);
+    if (stroke == 0) thread_pool_offer(rally->disk);
+    if (!atomic_load(&rally->is_over)) thread_pool_offer(rally->players[(stroke + 1) % 2]);
+}
+
+static void end_rally(void *context)
+{
+    struct rally *rally = context;
+    atomic_store(&rally->is_over, true);
+    sem_post(&rally->has_ended);
+}
+
+static void jobs_that_give_each_other_work_do_not_starve_the_disk(void **state)
+{
+    (void)state;
+    struct rally rally = {0};
+    struct thread_pool *pool = thread_pool_new();
+    const struct pool_job_config player = {.run = play, .context = &rally, .descriptor = -1};
+    sem_init(&rally.has_ended, 0, 0);
+    for (size_t i = 0; i < 2; i++) rally.players[i] = thread_pool_add(pool, &player);
+    rally.disk = thread_pool_add(pool, &(const struct pool_job_config){.run = end_rally,
+                                                                       .context = &rally,
+                                                                       .descriptor = -1,
+                                                                       .blocks = true});
+    assert_null(thread_pool_start(pool, 3, "test"));
+
+    thread_pool_offer(rally.players[0]);
+    assert_posted(&rally.has_ended);
+    thread_pool_stop(pool);
+    thread_pool_free(pool);
+    sem_destroy(&rally.has_ended);
+}
+
+static void defer_flush(struct loop *loop, struct loop_task *task)
+{
+    loop_defer(loop, &CONTAINER(task, struct rush, begin)->flush);
+}
+
+static void a_turn_after_the_pool_has_stopped_is_complete(void **state)
+{
+    (void)state;
+    struct thread_pool *pool = thread_pool_new();
+    struct rush rush = {.loop = loop_new(), .begin.run = defer_flush, .flush.run = flush_rush};
+    loop_join_pool(rush.loop, pool, false);
+    assert_null(thread_pool_start(pool, 1, "test"));
+    thread_pool_stop(pool);
+
+    loop_post(rush.loop, &rush.begin);
+    loop_run_once(rush.loop, 0);
+    assert_int_equal(rush.flushed, 1);
+    loop_free(rush.loop);
+    thread_pool_free(pool);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -601,6 +666,8 @@ int main(void)
         cmocka_unit_test(the_urgent_job_does_not_wait_for_the_job_that_has_offered_it_work),
         cmocka_unit_test(after_the_disk_the_same_thread_does_the_urgent_job_first),
         cmocka_unit_test(a_loop_keeps_the_urgent_job_only_if_no_other_work_follows),
+        cmocka_unit_test(jobs_that_give_each_other_work_do_not_starve_the_disk),
+        cmocka_unit_test(a_turn_after_the_pool_has_stopped_is_complete),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
