@@ -242,7 +242,7 @@ static void seconds(struct metrics_writer *writer, const char *name, const char 
 static void write_disk(struct metrics_writer *writer, struct metrics_sources *sources)
 {
     seconds(writer, "etcd_disk_wal_fsync_duration_seconds",
-            "Duration of one fsync of the write-ahead log. Every write waits for one.",
+            "Duration of one fsync of the write-ahead log, including its writes. Every put waits for one.",
             &sources->wal->fsync_duration);
     seconds(writer, "etcd_disk_wal_write_duration_seconds",
             "Duration of one write to the write-ahead log, excluding the fsync.",

@@ -6,7 +6,7 @@
  * data.
  *
  * The zeros go through the page cache, because with direct I/O they delay the log's own writes more. They do not stay
- * there: the kernel would keep them in large folios, and go through a whole one for each small write.
+ * there, where they would only displace the database.
  */
 #ifndef WAL_WAL_SPARE_H
 #define WAL_WAL_SPARE_H
