@@ -1,8 +1,8 @@
 """A member's disk, which can hang and lose power.
 
 It is a real ext4 on a loop device. At a power failure the kernel shuts it down without writing anything back, as the tests of file
-systems do. So data and names that were not synced are lost, whichever program has written them. Sectors are not torn; the
-simulator does that.
+systems do. So data and names that were not synced are lost, whichever program has written them. Sectors are not torn,
+and the disk has no cache of its own, so direct writes to a segment that was filled with zeros survive. The simulator tries those faults.
 """
 import contextlib
 import ctypes
