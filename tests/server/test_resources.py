@@ -35,8 +35,8 @@ def test_open_descriptors_are_counted(sandbox):
 
 def check_memory_is_counted_and_returned(member):
     before = member.metric("go_memstats_heap_alloc_bytes")
-    for number in range(20):  # they stay in the log
-        member.client.put(b"key%d" % number, bytes(MIB))
+    for number in range(20):  # keys stay in memory, unlike values
+        member.client.put(b"key%d" % number + bytes(MIB))
     assert 15 * MIB < member.metric("go_memstats_heap_alloc_bytes") - before < 150 * MIB
     resident = member.memory("RssAnon")
     member.client.txn(success=[range_op(b"k", range_end=b"l")] * 8)
