@@ -194,8 +194,9 @@ def test_a_member_that_is_down_counts_with_its_last_release(sandbox):
     wait_for("the leader knows all releases", lambda: User(newer).call("Auth/AuthStatus", timeout=1).status == OK)
     # That request is in the log now, and 3.4 skips it only if the database has it.
     away.client.get(b"key")
+    failed_probes = leader.log().count("prober detected unhealthy")
     away.stop()
-    leader.wait_for_log("prober detected unhealthy", times=leader.log().count("prober detected unhealthy") + 1)
+    leader.wait_for_log("prober detected unhealthy", times=failed_probes + 1)
     User(newer).add_user("ann", "annpw")
     swap(away, ETCD34)
     check_passwords([leader, away], {"ann": "annpw"})

@@ -132,9 +132,11 @@ def test_on_a_file_system_whose_inodes_do_not_last_the_rule_is_for_the_mount(san
 def test_normal_work_is_never_denied(sandbox, certificates):
     """The kernel audits each denial."""
     trace = sandbox.path("trace")
-    member = work(sandbox, certificates, [installed("strace"), "--daemonize", "-f", "--failed-only", "-o", trace])
+    member = work(sandbox, certificates, [installed("strace"), "--daemonize", "-ff", "--failed-only", "-o", trace])
     member.stop()
-    denied = re.findall(r".*= -1 (?:EACCES|EPERM|EXDEV|ENOSYS).*", trace.read_text())
+    calls = "".join(path.read_text() for path in trace.parent.glob(f"{trace.name}.*"))  # in one file, threads would split lines
+    assert calls
+    denied = re.findall(r".*= -1 (?:EACCES|EPERM|EXDEV|ENOSYS).*", calls)
     assert [line for line in denied if not re.search("clone3|io_uring_setup|landlock|seccomp", line)] == []
 
 
