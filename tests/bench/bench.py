@@ -271,6 +271,7 @@ def load_and_restart(servers, options):
             server.stop()
             start[i].append(server.start())
     row("start to healthy, s", start[0], start[1] if len(start) > 1 else None, "%.2f", True)
+    time.sleep(3)  # the server that started last has not returned the memory of its start yet
     memory = [[server.resident()] for server in servers]
     row("resident after restart, MB", memory[0], memory[1] if len(memory) > 1 else None, "%.0f", True)
 
