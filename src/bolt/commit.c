@@ -15,10 +15,8 @@
 #include <stdlib.h>
 
 enum {
-    GROWTH_STEP = 16 << 20, /* bytes by which the file grows in advance */
-    WRITE_TARGET =
-        256
-        << 10, /* bytes of adjacent pages that are combined into one write; they fit a processor's cache */
+    GROWTH_STEP = 16 << 20,          /* bytes by which the file grows in advance */
+    WRITE_TARGET = 256 << 10,        /* bytes of adjacent pages in one write; they fit a CPU's cache */
     LARGE_VALUE = 2 * PAGE_SIZE_MAX, /* from this size on, a write of its own costs less than a copy */
 };
 
