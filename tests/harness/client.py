@@ -5,6 +5,7 @@ import etcd3.etcdrpc as rpc
 import grpc
 import pytest
 
+from . import wire
 from .waiting import LIMIT
 
 # The connection, the leader or the time was lost, but the request is valid.
@@ -140,6 +141,11 @@ class Client:
 
     def revision(self):
         return self.get(b"\0").header.revision
+
+    def report(self):
+        """The member's Report of proto/conditions.proto, as {field number: [values]}."""
+        report, = wire.fields_of(self.raw("/cetcdpb.Conditions/Conditions", b""))[2]
+        return wire.fields_of(report)
 
     def watch(self, requests, timeout=None):
         """The stream of answers to an iterable of WatchRequest; the caller must cancel it."""

@@ -15,8 +15,7 @@ KINDS = {int(number): name for name, number in re.findall(
 
 def conditions(member):
     """{kind: detail}"""
-    report, = wire.fields_of(member.client.raw("/cetcdpb.Conditions/Conditions", b""))[2]
-    found = [wire.fields_of(condition) for condition in wire.fields_of(report).get(8, [])]
+    found = [wire.fields_of(condition) for condition in member.client.report().get(8, [])]
     return {KINDS[condition.get(8, [0])[0]]: condition.get(2, [b""])[0].decode() for condition in found}
 
 

@@ -10,6 +10,7 @@ from harness.waiting import wait_for
 from hosts import Host
 
 NOBODY = 65534
+DISK_AVAILABLE = 12  # a field of a member's report, which omits it if it is 0
 needs_root = pytest.mark.skipif(os.geteuid() != 0, reason="only root can act as another user")
 
 
@@ -74,6 +75,8 @@ def test_a_volume_that_was_full_is_told_at_its_worst(sandbox):
     flight.wait_for_samples(member, 3)
     run("cp", "/dev/zero", member.data / "filler", status=1)
     wait_for("the recorder pauses", lambda: "is full" in flight.fetch(member.client)[1])
+    # Samples take the free space from the report, which may learn of it two seconds later than the recorder.
+    wait_for("the member reports no space", lambda: DISK_AVAILABLE not in member.client.report())
     (member.data / "filler").unlink()
     flight.wait_for_samples(member)
     assert "full: 0B left" in run(OURS.etcdctl, "diagnose", "-v", member.data, status=1).stdout
