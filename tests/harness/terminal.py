@@ -59,6 +59,13 @@ class Stream(pyte.ByteStream):
     events = pyte.ByteStream.events | {"scroll_up", "scroll_down"}
 
 
+class PtyProcess(ptyprocess.PtyProcess):
+    """Waits for a killed program to end. ptyprocess gives it only a tenth of a second."""
+
+    def terminate(self, force=False):
+        return super().terminate(force) or (force and wait_for("the killed program ends", lambda: not self.isalive()))
+
+
 class Child(pexpect.spawn):
     """Starts the program without fork(). grpc's handlers for a fork abort or hang when they meet a channel that is closing."""
 
@@ -70,7 +77,7 @@ class Child(pexpect.spawn):
             pid = os.posix_spawn(args[0], args, env, file_actions=streams, setsid=True, setsigdef=[signal.SIGPIPE])
         finally:
             os.close(theirs)
-        return ptyprocess.PtyProcess(pid, ours)
+        return PtyProcess(pid, ours)
 
 
 class Terminal:
