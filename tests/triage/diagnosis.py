@@ -74,7 +74,7 @@ def first_is(rule, members, *flags, health=None, says="", sign=None, **settings)
                 and says in " ".join([found[0]["text"], found[0]["cause"], *found[0]["evidence"]]):
             return found[0]
         print(report["health"], json.dumps(report["findings"], indent=1))
-        assert overload.since(0), wanted
+        assert overload.since(0), f"{report['health']} {[(one['code'], one['text']) for one in found]}, but expected: {wanted}"
         return None
     name = rule.partition(".")[0]
     wanted = f"{rule} is named first, with {says!r} and the health {health}"
