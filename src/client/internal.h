@@ -27,6 +27,8 @@ LIST_HEAD(client_watch_hubs, client_watch_hub);
 struct operation_handler {
     /* GRPC_BIDI only: an attempt has started. Send messages with operation_send. */
     void (*on_open)(struct operation *operation);
+    /* Whether on_open waits for a later turn of the loop. Otherwise it may run within operation_start. */
+    bool defers_open;
     /* The handler owns the arena, which holds the message. */
     void (*on_message)(struct operation *operation, ProtobufCMessage *message, struct arena *arena);
     /* Called instead of on_message, with the encoded message; borrowed. */

@@ -430,7 +430,10 @@ void operation_start_encoded(struct operation *operation, struct client *client,
         end_later(operation, client_error_deadline());
         return;
     }
-    begin_attempt(operation);
+    if (handler->defers_open && operation->method->kind == GRPC_BIDI)
+        retry_after(operation, 0);
+    else
+        begin_attempt(operation);
 }
 
 void operation_cancel(struct operation *operation)

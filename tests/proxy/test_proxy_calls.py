@@ -91,18 +91,35 @@ def test_many_streams_of_renewals_are_one_at_the_member(sandbox, behind, proxy):
     assert 0 < started() <= before + 1  # it may still be that of an earlier renewal
 
 
-def test_a_stream_of_renewals_outlives_a_restart_of_the_member(sandbox):
-    member = sandbox.member().start()
-    proxy = sandbox.proxy([member.endpoint]).start()
-    renewal, requests = rpc.LeaseKeepAliveRequest(ID=member.client.grant(600).ID), queue.Queue()
+def start_renewing(sandbox, members):
+    """Renews a new lease once through a new proxy. Returns the proxy, a function that renews again, and the later responses."""
+    proxy = sandbox.proxy([member.endpoint for member in members]).start()
+    renewal, requests = rpc.LeaseKeepAliveRequest(ID=members[0].client.grant(600).ID), queue.Queue()
     sandbox.defer(requests.put, None)
     requests.put(renewal)
-    stream = rpc.LeaseStub(proxy.client.channel).LeaseKeepAlive(iter(requests.get, None), 60)
-    assert next(stream).TTL == 600
+    responses = rpc.LeaseStub(proxy.client.channel).LeaseKeepAlive(iter(requests.get, None), 60)
+    assert next(responses).TTL == 600
+    return proxy, lambda: requests.put(renewal), responses
+
+
+def test_a_stream_of_renewals_outlives_a_restart_of_the_member(sandbox, member):
+    _, renew, responses = start_renewing(sandbox, [member])
     member.kill()
-    requests.put(renewal)
+    renew()
     member.start()
-    assert next(stream).TTL == 600
+    assert next(responses).TTL == 600
+
+
+def test_a_renewal_that_a_dead_member_owes_is_repeated_at_another(sandbox, cluster):
+    proxy, renew, responses = start_renewing(sandbox, cluster.members)
+    serving = next(member for member in cluster if member.metric("grpc_server_started_total", grpc_method="LeaseKeepAlive", default=0))
+    serving.freeze()
+    renew()
+    wait_for("the proxy has the renewal", lambda: own_metric(proxy, "grpc_server_msg_received_total", grpc_method="LeaseKeepAlive") == 2)
+    serving.kill()
+    assert next(responses).TTL == 600
+    renew()
+    assert next(responses).TTL == 600
 
 
 def test_the_cache_answers_until_it_expires_or_a_linearizable_read_or_a_write_passes(behind, proxy):
