@@ -16,7 +16,7 @@ VALUE = os.urandom(64 * 1024)
 
 @pytest.fixture
 def cluster(sandbox):
-    return sandbox.cluster(3, *FLAGS).start()
+    return sandbox.cluster(3, *FLAGS).start_together()
 
 
 def fill(member, mib):

@@ -136,7 +136,7 @@ def test_a_first_member_without_its_data_does_not_start_and_is_replaced(sandbox)
 def test_a_member_joins_behind_a_deaf_forwarder(sandbox):
     """The others tried to reach the member before it ran, and are left with connections on which nobody will answer. The member
     serves through connections of its own, and when it shows itself, the others replace their silent ones."""
-    cluster = sandbox.cluster(3, AT_ONCE, *PATIENT).start()
+    cluster = sandbox.cluster(3, AT_ONCE, *PATIENT).start_together()
     with writing(cluster):
         late, forwarder = cluster.new_member(), sandbox.relay(free_port())
         cluster.add(forwarder.url)

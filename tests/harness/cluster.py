@@ -1,4 +1,6 @@
 """Members that bootstrap together, and those that join later."""
+import shutil
+
 import pytest
 
 from .client import Client, grpc, is_retried
@@ -51,6 +53,19 @@ class Cluster:
             member.wait_until_ready()
         self.leader()
         return self
+
+    def start_together(self):
+        """The first start, for tests that rely on what the logs hold. On a busy machine a member may be late for the first
+        entries. It then gets a snapshot instead, and the leader keeps all entries for a while. If so, this begins again."""
+        def look():
+            if not any(member.records("applying snapshot") for member in self.start()):
+                return self
+            self.stop()
+            for member in self.members:
+                shutil.rmtree(member.data)
+                member.log_path.unlink()
+            return None
+        return wait_for("no member is late", look)
 
     def stop(self):
         for member in self.members:

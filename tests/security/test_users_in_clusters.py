@@ -151,7 +151,7 @@ def test_a_promotion_needs_an_administrator_also_through_a_follower_or_the_peer_
 
 
 def test_a_snapshot_brings_the_users(sandbox):
-    cluster = sandbox.cluster(3, *FLAGS, "--snapshot-count=100", "--snapshot-catchup-entries=20").start()
+    cluster = sandbox.cluster(3, *FLAGS, "--snapshot-count=100", "--snapshot-catchup-entries=20").start_together()
     leader, away = cluster.leader(), cluster.followers()[0]
     away.kill()
     root = enable(leader)

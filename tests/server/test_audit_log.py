@@ -220,7 +220,7 @@ def test_writes_that_nobody_waits_for_are_recorded_by_one_member(sandbox):
     is_applied = bool(cluster.leader().client.get(b"late").kvs)
     cluster.stop()
     lines = [line for member in cluster for line in lines_of(member)]
-    assert [("address" in line, line["keys"]) for line in lines if line["operation"] == "LeaseExpire"] == [(False, ["leased"])]
+    assert [("address" in line, line["keys"]) for line in lines if line.get("operation") == "LeaseExpire"] == [(False, ["leased"])]
     assert ["address" in line for line in lines if line.get("keys") == ["late"]] == [True] * is_applied
 
 

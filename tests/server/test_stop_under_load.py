@@ -129,7 +129,7 @@ def test_the_threads_for_peers_and_for_upkeep_work_beside_the_others(sandbox):
         member.initial_cluster = cluster.initial_cluster()
         member.flags += [f"--audit-log-path={sandbox.path(member.name + '-audit')}/log", "--audit-log-events=changes,reads,refusals",
                          '--audit-log-rotation-config-json={"maxsize":1,"compress":true}']
-    cluster.start()
+    cluster.start_together()
     cluster[2].stop()
     stopping, actions = threading.Event(), [*ACTIONS, hash_passwords, defragment]
     with ThreadPoolExecutor(len(actions)) as pool:

@@ -506,7 +506,8 @@ def test_only_voters_count_for_a_quorum(sandbox):
     assert "--force-new-cluster" not in utl("doctor", first.data, second.data).stdout
 
 
-def test_a_follower_that_has_repaired_itself_has_the_same_data_as_the_others(cluster):
+def test_a_follower_that_has_repaired_itself_has_the_same_data_as_the_others(sandbox):
+    cluster = sandbox.cluster().start_together()
     leader = cluster.leader()
     follower = cluster.others(leader)[0]
     leader.client.put(b"marked", b"a mark")
