@@ -101,6 +101,7 @@ struct options {
     uint64_t heartbeat_interval; /* ms */
     uint64_t election_timeout;   /* ms */
     uint64_t max_wals;
+    uint64_t scrub_rate; /* bytes per second; 0: off */
     uint64_t max_snapshots;
     uint64_t max_txn_ops;
     uint64_t max_request_bytes;
@@ -141,6 +142,8 @@ struct options {
     bool initial_election_tick_advance;
     bool force_new_cluster;
     bool unsafe_no_fsync;
+    bool self_heal;
+    bool wal_direct_io, wal_zero_fill;
     bool socket_reuse_port;
     bool discovery_insecure_transport, discovery_insecure_skip_tls_verify;
     bool memory_mlock;

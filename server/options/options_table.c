@@ -99,6 +99,15 @@ const struct option option_table[] = {
      .notice = "--max-snapshots is deprecated in 3.6 and will be decommissioned in 3.8."},
     LIVE("max-wals", OPTION_UINT, max_wals, "5",
          "How many WAL files to keep; 0: all. Files written since the last snapshot are always kept."),
+    OURS("wal-direct-io", OPTION_BOOL, wal_direct_io, "true",
+         "Write the WAL with direct I/O, past the page cache, if the file system allows it."),
+    OURS("wal-zero-fill", OPTION_BOOL, wal_zero_fill, "true",
+         "Fill WAL files with zeros before they are used, where that makes syncs faster."),
+    OURS("scrub-rate", OPTION_UINT, scrub_rate, "4194304",
+         "Bytes per second at which the database and the WAL are read back from the disk to find damage; 0: "
+         "off."),
+    OURS("self-heal", OPTION_BOOL, self_heal, "true",
+         "Replace damaged data with a copy from the other members."),
     LIVE("quota-backend-bytes", OPTION_INT, quota_backend_bytes, "0",
          "Database size in bytes at which the NOSPACE alarm is raised and the cluster rejects writes; 0: 2 "
          "GiB, negative: no limit."),
