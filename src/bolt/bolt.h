@@ -22,9 +22,9 @@
  * Long readers. A freed page is reused once no open reader sees it. So a reader that stays open for long makes
  * the file grow by at most the size of its own state, and never blocks the writer.
  *
- * Errors. The file is never trusted. Every page is checked before it is used, and an invalid one returns
- * ERROR_CORRUPT with its number and the reason; nothing crashes or loops. (The exception is a file that
- * somebody else truncates while it is open: accessing the map then faults.) If a commit fails, the
+ * Errors. The file is never trusted. Every page is checked before it is used: its structure, and after bolt_verify
+ * also its checksum (checksums.c). A bad one returns ERROR_CORRUPT with its number and the reason; nothing crashes or
+ * loops. (The exception is a file that is truncated or unreadable while it is open: see fs.h.) If a commit fails, the
  * transaction is rolled back and the file keeps its previous state. But if a sync or writing the meta page
  * failed, the state on disk is unknown. The error says so, and every later bolt_begin_write fails: stop the
  * process and open the file again.
@@ -40,6 +40,7 @@ struct bolt_tx;
 struct bolt_tree;
 struct tree_node;
 struct fs;
+struct fs_file;
 
 enum {
     BOLT_KEY_MAX = 32768,          /* bytes; at least 1 */
@@ -158,7 +159,10 @@ struct bolt_bucket {
     /* A counter that bbolt keeps for each bucket. etcd leaves it at 0. That of the root bucket holds a
      * checksum: see page.h. */
     uint64_t sequence;
-    unsigned nesting; /* private: 0 is the root bucket */
+    unsigned nesting;     /* private: 0 is the root bucket */
+    uint64_t parent_page; /* private: the page that contains inline_page; 0: none */
+    /* Set this in a copy to spare the checksums of pages, if the caller has one of each row that it reads. */
+    bool is_unchecked;
 };
 
 /* The bucket that contains the top-level buckets. Read it with a cursor: its rows have is_bucket set. Rows
@@ -184,7 +188,8 @@ struct error *bolt_bucket_delete(struct bolt_tx *tx, struct bytes name, bool *fo
 struct error *bolt_get(const struct bolt_bucket *bucket, struct bytes key, struct bytes *value, bool *found)
     __attribute__((warn_unused_result));
 /* A faster way to get several rows in a read transaction. It gives up on any row that it cannot read at once, and sets
- * that value's data to NULL. bolt_get then finds the row, or reports why not. */
+ * that value's data to NULL. bolt_get then finds the row, or reports why not. It reads as if the bucket
+ * had is_unchecked. */
 enum { BOLT_MULTI_GET_MAX = 16 };
 void bolt_multi_get(const struct bolt_bucket *bucket, const struct bytes *keys, size_t count,
                     struct bytes *values);
@@ -250,7 +255,7 @@ struct error *bolt_cursor_prev(struct bolt_cursor *cursor) __attribute__((warn_u
  * An image is the state of a read transaction in the form of a file, as in etcd's snapshots. It can be read
  * while the database is written to. It has exactly bolt_size(tx) bytes. They are read from the file on which
  * the transaction began, even if that file was renamed or replaced. The image begins with two new meta pages;
- * all other pages are copied unchanged.
+ * all other pages are copied unchanged, and checked. Reading it may wait for a commit.
  */
 
 /* Reads up to `size` bytes at `offset` of the image. *read is smaller only at the end of the image. */
@@ -272,6 +277,18 @@ struct error *bolt_compact_to(const struct bolt_tx *tx, struct fs *fs, const cha
     __attribute__((warn_unused_result));
 /* The size that this copy would have. Reads all pages of the tree. */
 struct error *bolt_compact_size(const struct bolt_tx *tx, uint64_t *size) __attribute__((warn_unused_result));
+
+/* ---- Damage; any thread ---- */
+
+/* Describes the first damage that anybody has found in the open file; NULL: none. Valid until bolt_close. */
+const char *bolt_damage(const struct bolt *db);
+/* Records `error` for bolt_damage if it is ERROR_CORRUPT, and returns it. Accepts NULL. */
+struct error *bolt_note_damage(struct bolt *db, struct error *error) __attribute__((warn_unused_result));
+/* Checks the pages of a read transaction in one step of the file. `offset` is a multiple of the step, and `device` is
+ * a second handle of the file that bypasses the page cache. May wait for a commit. */
+enum { BOLT_SCRUB_STEP = 512 << 10 };
+struct error *bolt_scrub(const struct bolt_tx *tx, struct fs_file *device, uint64_t offset)
+    __attribute__((warn_unused_result));
 
 /* ---- Checking ----
  *

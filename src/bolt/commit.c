@@ -182,6 +182,8 @@ struct page_writer {
 static struct error *write_run(struct page_writer *writer, struct bytes pages)
 {
     if (pages.size == 0) return NULL;
+    uint32_t page_size = writer->db->page_size;
+    page_checksums_set(writer->db->checksums, writer->offset / page_size, pages, page_size);
     TRY(fs_file_pwrite(writer->db->file, pages.data, pages.size, writer->offset));
     writer->offset += pages.size;
     writer->unsynced += pages.size;
@@ -253,6 +255,16 @@ static struct error *write_pages(struct bolt_tx *tx)
     return flush(&writer);
 }
 
+/* Unchanged rows were copied from the pages that this transaction frees, long after those were opened. If one has
+ * been damaged since, the copy would pass for sound. */
+static struct error *check_sources(const struct bolt_tx *tx)
+{
+    const struct spans *freed = &tx->db->freelist.current;
+    for (size_t i = 0; i < freed->count; i++)
+        TRY(bolt_check_mapped(tx, freed->items[i].page, freed->items[i].count));
+    return NULL;
+}
+
 static struct error *write_meta(struct bolt *db, const struct meta *meta)
 {
     uint64_t page = meta->txid % 2;
@@ -290,7 +302,9 @@ struct error *bolt_write_changes(struct bolt_tx *tx)
     uint64_t file_size = db->file_size;
     TRY(grow_file(db, meta.high_water));
     if (db->file_size != file_size && !db->no_sync) TRY(fail_for_good(db, fs_file_sync(db->file)));
+    db->checksums = page_checksums_reserve(db->checksums, meta.high_water);
     TRY(write_pages(tx));
+    TRY(check_sources(tx));
     TRY(fail_for_good(db, sync_file(db)));
     TRY(fail_for_good(db, write_meta(db, &meta)));
     TRY(fail_for_good(db, sync_file(db)));

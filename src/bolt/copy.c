@@ -27,33 +27,37 @@ static void image_meta_page(const struct bolt_tx *tx, uint64_t page, uint8_t *at
     meta_encode(at, page, &meta);
 }
 
+static struct error *read_image_pages(const struct bolt_tx *tx, uint64_t offset, uint8_t *pages, size_t size)
+{
+    uint32_t page_size = tx->meta.page_size;
+    TRY(bolt_read_pages(tx, tx->db->file, offset, pages, size));
+    for (size_t at = 0; at < size && (offset + at) / page_size < 2; at += page_size)
+        image_meta_page(tx, (offset + at) / page_size, pages + at);
+    return NULL;
+}
+
 struct error *bolt_image_read(const struct bolt_tx *tx, uint64_t offset, void *data, size_t size,
                               size_t *read)
 {
     assert(!tx->writable);
-    uint64_t end = bolt_size(tx), head = (uint64_t)tx->meta.page_size * 2;
+    uint64_t end = bolt_size(tx);
     *read = 0;
     if (offset >= end) return NULL;
     if (size > end - offset) size = (size_t)(end - offset);
     for (uint64_t chunk = offset / CHUNK; chunk < (offset + size) / CHUNK; chunk++)
         fs_file_advise(tx->db->file, (chunk + CHUNKS_AHEAD) * CHUNK, CHUNK, FS_WILL_NEED);
-    uint8_t *at = data;
-    if (offset < head) {
-        uint8_t *metas = mem_alloc((size_t)head);
-        image_meta_page(tx, 0, metas);
-        image_meta_page(tx, 1, metas + tx->meta.page_size);
-        size_t part = size < head - offset ? size : (size_t)(head - offset);
-        memcpy(at, metas + offset, part);
-        free(metas);
-        *read = part;
+
+    /* Only whole pages can be checked. */
+    size_t page_size = tx->meta.page_size, before = (size_t)(offset % page_size);
+    size_t whole = (before + size + page_size - 1) / page_size * page_size;
+    uint8_t *pages = whole == size ? data : mem_alloc(whole);
+    struct error *error = read_image_pages(tx, offset - before, pages, whole);
+    if (pages != data) {
+        memcpy(data, pages + before, size);
+        free(pages);
     }
-    if (*read == size) return NULL;
-    size_t rest;
-    TRY(fs_file_pread(tx->db->file, at + *read, size - *read, offset + *read, &rest));
-    *read += rest;
-    if (*read == size) return NULL;
-    return error_new(ERROR_CORRUPT, "%s: the file ends at %" PRIu64 ", within its pages", tx->db->path,
-                     offset + *read);
+    if (error == NULL) *read = size;
+    return error == NULL ? NULL : error_wrap(error, "read the database");
 }
 
 struct error *bolt_write_to(const struct bolt_tx *tx,

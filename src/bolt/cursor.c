@@ -8,13 +8,19 @@
  * and rows never come out of order. When moving forward, the keys in branches are also compared with those of
  * their children. So after a complete walk, every row is known to be found by its key. */
 
-struct error *bolt_tx_page(const struct bolt_tx *tx, uint64_t id, struct page *page)
+static struct error *open_page(const struct bolt_tx *tx, uint64_t id, bool is_unchecked, struct page *page)
 {
     if (tx->residency != NULL) TRY(bolt_require_cached(tx, id, 1));
-    TRY(page_open(page, tx->map->data, tx->meta.page_size, tx->meta.high_water, id));
+    struct error *error = page_open(page, tx->map->data, tx->meta.page_size, tx->meta.high_water, id);
+    if (error != NULL) return bolt_note_damage(tx->db, error);
     if (tx->residency != NULL && page->overflow > 0) TRY(bolt_require_cached(tx, id + 1, page->overflow));
     if (tx->db->limits_resident) bolt_displace_windows(tx->db, tx->map, page);
-    return NULL;
+    return is_unchecked ? NULL : bolt_check_mapped(tx, id, (uint64_t)page->overflow + 1);
+}
+
+struct error *bolt_tx_page(const struct bolt_tx *tx, uint64_t id, struct page *page)
+{
+    return open_page(tx, id, false, page);
 }
 
 /* ---- Frames: each refers to a page of the file or a node of the writer ---- */
@@ -88,15 +94,14 @@ static struct error *load_root(const struct bolt_bucket *bucket, struct bolt_cur
         return NULL;
     }
     uint64_t id = tree != NULL ? tree->page : bucket->page;
-    if (id != 0)
-        TRY(bolt_tx_page(bucket->tx, id, &page));
-    else
-        TRY(page_open_inline(&page, tree != NULL ? tree->inline_page : bucket->inline_page));
+    uint64_t in_file = id != 0 ? id : bucket->parent_page;
+    if (in_file != 0) TRY(open_page(bucket->tx, in_file, bucket->is_unchecked, &page));
+    if (id == 0) TRY(page_open_inline(&page, tree != NULL ? tree->inline_page : bucket->inline_page));
     frame_from_page(frame, &page);
     return NULL;
 }
 
-static struct error *load_child(const struct bolt_tx *tx, const struct element *element,
+static struct error *load_child(const struct bolt_bucket *bucket, const struct element *element,
                                 struct tree_node *node, struct bolt_cursor_frame *frame)
 {
     if (node != NULL) {
@@ -104,7 +109,7 @@ static struct error *load_child(const struct bolt_tx *tx, const struct element *
         return NULL;
     }
     struct page page;
-    TRY(bolt_tx_page(tx, element->child, &page));
+    TRY(open_page(bucket->tx, element->child, bucket->is_unchecked, &page));
     frame_from_page(frame, &page);
     return NULL;
 }
@@ -128,10 +133,11 @@ struct error *bolt_find(const struct bolt_bucket *bucket, struct bytes key, stru
         TRY(frame_search(&frame, key, &index, found));
         if (frame.leaf) {
             if (!*found) return NULL;
+            element->page = frame.page_id;
             return frame_element(&frame, index, element, &child);
         }
         TRY(frame_element(&frame, index, element, &child));
-        TRY(load_child(bucket->tx, element, child, &frame));
+        TRY(load_child(bucket, element, child, &frame));
     }
     return too_deep(&frame);
 }
@@ -160,7 +166,7 @@ struct error *bolt_divide(const struct bolt_bucket *bucket, uint32_t part, uint3
         TRY(frame_element(&frame, (uint32_t)(position >> 32), &element, &child));
         position &= UINT32_MAX;
         *key = element.key;
-        TRY(load_child(bucket->tx, &element, child, &frame));
+        TRY(load_child(bucket, &element, child, &frame));
     }
     return NULL;
 }
@@ -229,7 +235,7 @@ static struct error *descend(struct bolt_cursor *cursor)
         /* A search for a row of the previous child would end up here instead. */
         if (cursor->direction > 0 && below->bound.size > 0 && bytes_compare(element.key, below->bound) <= 0)
             return out_of_order(frame);
-        TRY(load_child(cursor->bucket.tx, &element, child, below));
+        TRY(load_child(&cursor->bucket, &element, child, below));
         low = element.key;
         below->index = cursor->direction > 0 || below->count == 0 ? 0 : below->count - 1;
         cursor->depth++;
@@ -319,7 +325,7 @@ struct error *bolt_cursor_seek(struct bolt_cursor *cursor, struct bytes key)
         if (frame->leaf) break;
         TRY(frame_element(frame, frame->index, &element, &child));
         if (cursor->depth == BOLT_DEPTH_MAX) return too_deep(frame);
-        TRY(load_child(cursor->bucket.tx, &element, child, &cursor->frames[cursor->depth]));
+        TRY(load_child(&cursor->bucket, &element, child, &cursor->frames[cursor->depth]));
         TRY(check_begin(&cursor->frames[cursor->depth], element.key));
         cursor->depth++;
     }

@@ -220,6 +220,7 @@ struct error *bolt_open(struct fs *fs, const char *path, const struct bolt_optio
     freelist_init(&db->freelist);
     TAILQ_INIT(&db->readers);
     pthread_mutex_init(&db->mutex, NULL);
+    pthread_mutex_init(&db->writer_lock, NULL);
     struct error *error = open_state(db, options);
     if (error != NULL) {
         error_free(bolt_close(db));
@@ -252,6 +253,9 @@ static struct error *close_with(struct bolt *db, struct error *(*close_file)(str
     arena_free(db->arena);
     buf_deinit(&db->staging);
     pthread_mutex_destroy(&db->mutex);
+    pthread_mutex_destroy(&db->writer_lock);
+    page_checksums_free(db->checksums);
+    free(db->damage);
     free(db->failure);
     free(db->path);
     free(db);

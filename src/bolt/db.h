@@ -11,7 +11,7 @@
 
 #include <pthread.h>
 
-struct fs_file;
+struct page_checksums;
 
 /* A map of the file. It is kept until the last transaction that began on it has ended. */
 struct bolt_map {
@@ -65,6 +65,10 @@ struct bolt {
     uint64_t initial_map_size;
     uint32_t page_size;
 
+    _Atomic(struct page_checksums *) checksums; /* NULL until the file is verified */
+    _Atomic(char *) damage;
+    pthread_mutex_t writer_lock; /* held by a write transaction; with it, others may read the freelist */
+
     /* Writer's thread only */
     bool is_verified; /* the next two fields are valid */
     struct freelist freelist;
@@ -99,6 +103,20 @@ void bolt_publish_free_counts(struct bolt *db);
 /* For db->limits_resident: releases the windows that those of this page displace. Takes no lock. */
 void bolt_displace_windows(struct bolt *db, const struct bolt_map *map, const struct page *page);
 
+/* ---- checksums.c ---- */
+
+/* Returns `table`, which may be NULL, or a larger one that owns it. */
+struct page_checksums *page_checksums_reserve(struct page_checksums *table, uint64_t pages)
+    __attribute__((returns_nonnull, warn_unused_result));
+void page_checksums_free(struct page_checksums *table);
+void page_checksums_set(struct page_checksums *table, uint64_t first, struct bytes pages, uint32_t page_size);
+/* Checks pages of the transaction's state, as they are in its map now. */
+struct error *bolt_check_mapped(const struct bolt_tx *tx, uint64_t first, uint64_t count)
+    __attribute__((warn_unused_result));
+/* Reads whole pages from a handle of the file, and checks those that belong to the transaction's state. */
+struct error *bolt_read_pages(const struct bolt_tx *tx, struct fs_file *file, uint64_t offset, uint8_t *pages,
+                              size_t size) __attribute__((warn_unused_result));
+
 /* ---- residency.c ---- */
 
 /* Whether so many pages from `id` on may be read without asking the kernel first. */
@@ -109,7 +127,7 @@ struct error *bolt_require_cached(const struct bolt_tx *tx, uint64_t id, uint64_
 
 /* ---- cursor.c ---- */
 
-/* Opens page `id` in the transaction's state. */
+/* Opens page `id` in the transaction's state, and compares it with its checksum. */
 struct error *bolt_tx_page(const struct bolt_tx *tx, uint64_t id, struct page *page)
     __attribute__((warn_unused_result));
 /* Finds the row with this key. The element is valid until the transaction ends. */

@@ -176,6 +176,7 @@ struct element {
     struct bytes value;
     uint64_t child; /* branch pages */
     bool is_bucket; /* leaf pages */
+    uint64_t page;  /* set by bolt_find: where it lies; 0: in memory, or in an inline bucket */
 };
 
 /* Opens page `id` of a file whose first high_water pages are at `data`. Checks its id, its header and that it

@@ -1,5 +1,5 @@
 /* Finds the free pages: visits all reachable ones, one level of the tree after the other and each level in
- * file order, so that the disk is read forward. Also computes the checksum of the rows. Several threads share
+ * file order, so that the disk is read forward. Also computes the checksums of rows and pages. Several threads share
  * the pages of a large level. */
 #include "base/error_combine.h"
 #include "base/memory.h"
@@ -17,6 +17,7 @@ struct scan {
     atomic_ulong *now;  /* pages of the current level */
     atomic_ulong *next; /* pages of the next level */
     size_t words;
+    struct page_checksums *checksums;
     uint64_t wanted; /* number of pages of the next level */
     uint32_t rows;   /* checksum of the rows visited so far */
 };
@@ -99,6 +100,7 @@ static struct error *scan_page(struct share *share, uint64_t id)
     for (uint64_t i = id; i <= id + page->overflow; i++)
         if (!set_bit(share->scan->seen, i))
             return error_new(ERROR_CORRUPT, "page %" PRIu64 ": referenced more than once", i);
+    page_checksums_set(share->scan->checksums, id, bytes_of(page->data, page->size), db->page_size);
     if (page->leaf) return scan_leaf(share, page);
     for (uint32_t i = 0; i < page->count; i++) {
         struct element element = {0};
@@ -222,11 +224,16 @@ struct error *bolt_verify(struct bolt *db)
     scan.seen = mem_zalloc(scan.words, sizeof(*scan.seen));
     scan.now = mem_zalloc(scan.words, sizeof(*scan.now));
     scan.next = mem_zalloc(scan.words, sizeof(*scan.next));
+    scan.checksums = page_checksums_reserve(NULL, db->meta.high_water);
 
     struct error *error = scan_file(&scan);
     if (error == NULL) error = check_rows(db, scan.rows);
     if (error == NULL && !db->read_only) add_unseen(&scan);
     db->is_verified = error == NULL;
+    if (db->is_verified)
+        db->checksums = scan.checksums;
+    else
+        page_checksums_free(scan.checksums);
 
     free(scan.seen);
     free(scan.now);

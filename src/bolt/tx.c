@@ -80,6 +80,7 @@ struct error *bolt_begin_write(struct bolt *db, struct bolt_tx **result)
         return error_new(ERROR_IO, "%s: no longer writable, because a commit failed (%s)", db->path,
                          db->failure);
     TRY(bolt_verify(db));
+    pthread_mutex_lock(&db->writer_lock);
     struct bolt_tx *tx = mem_zalloc(1, sizeof(*tx));
     tx->db = db;
     tx->writable = true;
@@ -116,6 +117,7 @@ static void end_write(struct bolt_tx *tx)
     arena_reset(db->arena);
     spans_deinit(&tx->allocated);
     db->writer = NULL;
+    pthread_mutex_unlock(&db->writer_lock);
     free(tx);
 }
 
@@ -175,6 +177,7 @@ static struct error *open_row(const struct bolt_bucket *parent, struct bytes nam
         .tx = parent->tx,
         .page = header.root,
         .inline_page = header.inline_page,
+        .parent_page = element.page,
         .sequence = header.sequence,
         .nesting = parent->nesting + 1,
     };

@@ -1,0 +1,163 @@
+/* The checksum of every page. bbolt's format has no room for them, so they live in memory: bolt_verify computes them
+ * while it compares the rows with the file's one checksum, and each commit adds those of the pages that it writes.
+ *
+ * A checksum is kept apart from its page. So a page that is intact in itself fails too, if it is an older version or
+ * belongs elsewhere.
+ */
+#include "base/crc32c.h"
+#include "base/memory.h"
+#include "bolt/db.h"
+#include "fs/fs.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <inttypes.h>
+#include <stdatomic.h>
+#include <stdlib.h>
+
+enum { NO_CHECKSUM = 0 }; /* the page was free when the file was opened, and has not been written since */
+
+/* Readers take no lock, so a table that the file has outgrown stays until the file is closed. */
+struct page_checksums {
+    struct page_checksums *outgrown;
+    uint64_t capacity;
+    _Atomic uint32_t of_page[];
+};
+
+/* ---- damage ---- */
+
+struct error *bolt_note_damage(struct bolt *db, struct error *error)
+{
+    if (!error_is(error, ERROR_CORRUPT)) return error;
+    char *none = NULL, *text = mem_strdup(error->text);
+    if (!atomic_compare_exchange_strong(&db->damage, &none, text)) free(text);
+    return error;
+}
+
+const char *bolt_damage(const struct bolt *db)
+{
+    return db->damage;
+}
+
+static struct error *wrong_page(struct bolt *db, uint64_t id)
+{
+    return bolt_note_damage(db,
+                            error_new(ERROR_CORRUPT,
+                                      "page %" PRIu64 " at offset %" PRIu64 " is not what was written there",
+                                      id, id * db->page_size));
+}
+
+/* ---- the table ---- */
+
+struct page_checksums *page_checksums_reserve(struct page_checksums *table, uint64_t pages)
+{
+    if (table != NULL && pages <= table->capacity) return table;
+    struct page_checksums *larger = mem_zalloc(1, sizeof(*larger) + (size_t)pages * 2 * sizeof(uint32_t));
+    larger->outgrown = table;
+    larger->capacity = pages * 2;
+    if (table != NULL) memcpy(larger->of_page, table->of_page, (size_t)table->capacity * sizeof(uint32_t));
+    return larger;
+}
+
+void page_checksums_free(struct page_checksums *table)
+{
+    if (table != NULL) page_checksums_free(table->outgrown);
+    free(table);
+}
+
+static uint32_t checksum_of(const uint8_t *page, uint32_t page_size)
+{
+    uint32_t checksum = crc32c(0, page, page_size);
+    return checksum == NO_CHECKSUM ? NO_CHECKSUM + 1 : checksum;
+}
+
+void page_checksums_set(struct page_checksums *table, uint64_t first, struct bytes pages, uint32_t page_size)
+{
+    assert(pages.size % page_size == 0 && first + pages.size / page_size <= table->capacity);
+    for (size_t i = 0; i < pages.size / page_size; i++)
+        atomic_store_explicit(&table->of_page[first + i], checksum_of(pages.data + i * page_size, page_size),
+                              memory_order_relaxed);
+}
+
+static bool differs(const struct bolt *db, uint64_t id, const uint8_t *page)
+{
+    const struct page_checksums *table = db->checksums;
+    if (table == NULL) return false;
+    assert(id < table->capacity);
+    uint32_t written = table->of_page[id];
+    return written != NO_CHECKSUM && written != checksum_of(page, db->page_size);
+}
+
+/* ---- pages of the tree ---- */
+
+struct error *bolt_check_mapped(const struct bolt_tx *tx, uint64_t first, uint64_t count)
+{
+    for (uint64_t id = first; id < first + count; id++)
+        if (differs(tx->db, id, tx->map->data + id * tx->db->page_size)) return wrong_page(tx->db, id);
+    return NULL;
+}
+
+/* ---- pages in file order, among which are free ones ---- */
+
+/* Only the writer knows this, so it waits for a commit that is under way. It is asked only about pages that differ. */
+static bool may_be_in_state(const struct bolt_tx *tx, uint64_t id)
+{
+    struct bolt *db = tx->db;
+    if (db->read_only) return true;
+
+    pthread_mutex_lock(&db->writer_lock);
+    bool is_newer = db->freelist.written[id] > tx->meta.txid;
+    bool is_older = db->meta.txid == tx->meta.txid && freelist_is_pending(&db->freelist, id);
+    bool is_free = freelist_is_free(&db->freelist, id);
+    pthread_mutex_unlock(&db->writer_lock);
+    return !is_newer && !is_older && !is_free;
+}
+
+struct error *bolt_read_pages(const struct bolt_tx *tx, struct fs_file *file, uint64_t offset, uint8_t *pages,
+                              size_t size)
+{
+    struct bolt *db = tx->db;
+    size_t read = 0;
+    assert(!tx->writable && offset % db->page_size == 0 && size % db->page_size == 0);
+
+    struct error *error = fs_file_pread(file, pages, size, offset, &read);
+    if (error != NULL && error->system == EIO) error->kind = ERROR_CORRUPT;
+    TRY(bolt_note_damage(db, error));
+
+    for (size_t at = 0; at < size && offset + at < bolt_size(tx); at += db->page_size) {
+        uint64_t id = (offset + at) / db->page_size;
+        if (at + db->page_size > read)
+            return bolt_note_damage(db,
+                                    error_new(ERROR_CORRUPT, "the file ends at %" PRIu64 ", within its pages",
+                                              offset + read));
+        if (differs(db, id, pages + at) && may_be_in_state(tx, id)) return wrong_page(db, id);
+    }
+    return NULL;
+}
+
+/* A restart must find the transaction's state, unless a commit has replaced it since. */
+static struct error *check_meta_pages(const struct bolt_tx *tx, const uint8_t *pages)
+{
+    struct bolt *db = tx->db;
+    for (size_t id = 0; id < 2; id++) {
+        struct meta meta;
+        if (meta_decode(pages + id * db->page_size, &meta) == NULL && meta.txid >= tx->meta.txid) return NULL;
+    }
+
+    pthread_mutex_lock(&db->writer_lock);
+    bool is_latest = db->meta.txid == tx->meta.txid;
+    pthread_mutex_unlock(&db->writer_lock);
+    return is_latest ? wrong_page(db, tx->meta.txid % 2) : NULL;
+}
+
+struct error *bolt_scrub(const struct bolt_tx *tx, struct fs_file *device, uint64_t offset)
+{
+    _Static_assert(BOLT_SCRUB_STEP % (2 * PAGE_SIZE_MAX) == 0, "the first step reads both meta pages");
+    uint8_t *memory = mem_alloc(BOLT_SCRUB_STEP + FS_BLOCK);
+    uint8_t *pages = memory + FS_BLOCK - (uintptr_t)memory % FS_BLOCK;
+
+    struct error *error = bolt_read_pages(tx, device, offset, pages, BOLT_SCRUB_STEP);
+    if (error == NULL && offset == 0) error = check_meta_pages(tx, pages);
+    free(memory);
+    return error;
+}
