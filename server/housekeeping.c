@@ -17,7 +17,10 @@ struct error *housekeeping_check_files(const struct server *server)
 {
     const struct datadir *directory = &server->member.directory;
     bool has_database = true, has_log = true;
-    struct error *error = fs_exists(fs_real(), directory->database, &has_database);
+    /* If only the file is gone, that is damage, which the scrub finds. */
+    bool may_lack_file = server->options->scrub_rate != 0 || engine_fitness(server->engine) != NODE_FIT;
+    struct error *error =
+        fs_exists(fs_real(), may_lack_file ? directory->snap : directory->database, &has_database);
     if (error == NULL) error = wal_exists(fs_real(), directory->wal, &has_log);
     bool is_known = call_succeeds(error);
     if (!is_known || (has_database && has_log)) return NULL;

@@ -1,5 +1,6 @@
 /* Reacts to the events in a running member's life: it is ready for clients, it was removed from the cluster, a
  * signal has arrived, or its storage has failed. Also connects the engine's outputs to the peers and the services. */
+#include "rescue/startup_repair.h"
 #include "server/server_internal.h"
 
 #include "base/container.h"
@@ -131,6 +132,11 @@ static void on_failed(void *context, const struct error *error)
         _exit(1);
     }
 
+    if (error_is(error, ERROR_CORRUPT)) {
+        const struct member_options where = {.data_directory = server->options->data_dir,
+                                             .wal_directory = server->options->wal_dir};
+        error = rescue_advise(&where, error_new(ERROR_CORRUPT, "%s", error->text));
+    }
     if (error_is(error, ERROR_NO_SPACE) && strcasestr(error->text, "quota") == NULL)
         log_error(server->logger, "the disk is full; free space on it, then start this member again",
                   LOG_STRING("data-dir", server->options->data_dir),

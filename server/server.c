@@ -1,9 +1,11 @@
+#include "server/scrubber.h"
 #include "server/server_internal.h"
 
 #include "base/container.h"
 #include "base/duration.h"
 #include "base/parallel.h"
 #include "config.h"
+#include "member/repair.h"
 #include "password/password.h"
 #include "rescue/startup_repair.h"
 #include "server/conditions/conditions.h"
@@ -138,6 +140,17 @@ static void configure_batches(struct node_config *node, int64_t interval)
     node->small_batch_bytes = share != 0 && share < small ? share : small;
 }
 
+/* Whoever has asked for these checks of etcd expects a CORRUPT alarm, and a member that stays as it is. */
+static bool raises_corruption_alarms(const struct options *options)
+{
+    return options->corrupt_check_time > 0 || options->gates[GATE_COMPACT_HASH_CHECK];
+}
+
+static bool checks_initially(const struct server *server)
+{
+    return server->was_initialized && server->options->gates[GATE_INITIAL_CORRUPT_CHECK];
+}
+
 static void configure_node(struct server *server)
 {
     const struct options *options = server->options;
@@ -158,6 +171,9 @@ static void configure_node(struct server *server)
         .pre_vote = options->pre_vote,
         .shortcuts = true,
         .fast_election = options->fast_election,
+        .repairs = options->self_heal,
+        .tolerates_divergence = raises_corruption_alarms(options) || checks_initially(server),
+        .disk = startup_name_disk(options, server->memory),
         .asks_peer_views = true,
         .calls_roll = true,
         .snapshot_count = options->snapshot_count,
@@ -438,8 +454,9 @@ static struct error *make_engine(struct server *server)
     return error;
 }
 
-static struct error *load_member(struct server *server, const struct member_options *member)
+static struct error *load_member(void *context, const struct member_options *member)
 {
+    struct server *server = context;
     TRY(wait_for_member(server, member));
     server->is_bootstrapping = false;
     TRY(startup_check_locked_memory());
@@ -448,12 +465,11 @@ static struct error *load_member(struct server *server, const struct member_opti
     return make_engine(server);
 }
 
-static struct error *load_or_repair(struct server *server, const struct member_options *member)
+/* Takes the error of the first attempt. */
+static struct error *rebuild_and_load(struct server *server, const struct member_options *member,
+                                      struct error *error)
 {
-    struct error *error = load_member(server, member);
-    if (!server->was_initialized || !rescue_may_help(error)) return error;
     bool is_repaired = false;
-    error_free(member_close(&server->member)); /* nothing was written */
     configure_node(server);
     struct error *failure = rescue_repair(member, &server->node_config, 0, &is_repaired);
     if (failure != NULL)
@@ -463,7 +479,17 @@ static struct error *load_or_repair(struct server *server, const struct member_o
         error = load_member(server, member);
     }
     error_free(failure);
-    return rescue_may_help(error) ? rescue_advise(member, error) : error;
+    return error;
+}
+
+static struct error *load_or_repair(struct server *server, const struct member_options *member)
+{
+    struct error *error = load_member(server, member);
+    if (!server->was_initialized || !member_is_damage(error)) return error;
+    if (server->options->self_heal)
+        error = member_load_damaged(member, &server->member, error, load_member, server);
+    if (server->member.fault == MEMBER_FAULT_ONLY_DATABASE) error = rebuild_and_load(server, member, error);
+    return member_is_damage(error) ? rescue_advise(member, error) : error;
 }
 
 static struct error *open_member(struct server *server)
@@ -654,16 +680,26 @@ static void on_initially_checked(void *context, struct error *error)
     loop_post(server->control, &server->initial_check.checked);
 }
 
+static void end_initial_tolerance(struct engine *engine, struct node *node, struct engine_task *task)
+{
+    (void)engine;
+    node_tolerate_divergence(node, raises_corruption_alarms(
+                                       CONTAINER(task, struct server, initial_check.passed)->options));
+}
+
 /* Keep serving the other members, because they may be running the same check. */
 static struct error *check_initially(struct server *server)
 {
-    if (!server->was_initialized || !server->options->gates[GATE_INITIAL_CORRUPT_CHECK]) return NULL;
+    if (!checks_initially(server)) return NULL;
     server->initial_check.under_way = true;
     corruption_monitor_check_initially(server->peer.corruption, on_initially_checked, server);
     while (server->initial_check.under_way) loop_run_once(server->control, SECOND);
     struct error *error = server->initial_check.error;
+    server->initial_check.passed.run = end_initial_tolerance;
     if (error != NULL)
         log_error(server->logger, "checkInitialHashKV failed", LOG_STRING("error", error->text));
+    else
+        engine_post(server->engine, &server->initial_check.passed);
     return error;
 }
 
@@ -732,6 +768,7 @@ struct error *server_run(const struct options *options, const struct logger *log
     lifecycle_catch_signals(server);
     fatal_signals_catch(server);
     housekeeping_start(server);
+    server->scrubber = scrubber_start(server);
     server->compactor = compactor_new(&(const struct compactor_config){
         .loop = server->control,
         .engine = server->engine,

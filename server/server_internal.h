@@ -134,8 +134,10 @@ struct server {
     struct initial_check {
         bool under_way, is_published; /* control loop: clients have to wait for the check */
         struct loop_task checked;     /* posts the result to the control loop */
+        struct engine_task passed;    /* tells the node */
         struct error *error;
     } initial_check;
+    struct scrubber *scrubber;
     int signal_number;
     bool is_stopping; /* control loop: a signal has arrived, or the member was removed */
     bool is_housekeeping;

@@ -3,6 +3,7 @@
 #include "base/duration.h"
 #include "base/error_combine.h"
 #include "server/http/gateway_websocket.h"
+#include "server/scrubber.h"
 #include "server/server_internal.h"
 
 #include "base/container.h"
@@ -187,6 +188,7 @@ struct error *server_stop(struct server *server)
     vitals_tell_stop(server); /* first, since calls that wait for a hanging disk hold up the drain */
     drain_connections(server);
     sampler_stop(server->sampler);
+    scrubber_stop(server->scrubber);
     housekeeping_stop(server);
     revision_clock_stop(server->clock);
     struct error *error = engine_stop(server->engine);

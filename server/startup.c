@@ -2,6 +2,7 @@
 
 #include "api/release.h"
 #include "backend/backend.h"
+#include "base/arena_text.h"
 #include "base/optional_call.h"
 #include "cluster/cluster.h"
 #include "cluster/url.h"
@@ -12,8 +13,12 @@
 
 #include <assert.h>
 #include <errno.h>
+#include <limits.h>
 #include <sys/mman.h>
 #include <sys/resource.h>
+#include <sys/stat.h>
+#include <sys/sysmacros.h>
+#include <unistd.h>
 
 /* A limit counts address space, not pages in use. So under a limit only the database is locked, as by etcd. */
 void startup_lock_memory(const struct options *options, const struct logger *logger)
@@ -44,7 +49,7 @@ struct error *startup_defragment(const struct options *options, struct backend *
     uint64_t threshold = options->bootstrap_defrag_threshold_megabytes << 20;
     uint64_t size = backend_size(backend), in_use = backend_size_in_use(backend);
     bool is_fatal = false;
-    if (threshold == 0) return NULL;
+    if (threshold == 0 || backend_damage(backend) != NULL) return NULL;
     if (size - in_use < threshold) {
         log_info(logger, "Skipping defragmentation", LOG_UINT("current-db-size-bytes", size),
                  LOG_SIZE("current-db-size", size), LOG_UINT("current-db-size-in-use-bytes", in_use),
@@ -130,4 +135,20 @@ void startup_log_end(const struct options *options, const struct logger *logger,
              LOG_STRINGS("advertise-client-urls", (const char *const *)client.items, client.count));
     cluster_urls_deinit(&peer);
     cluster_urls_deinit(&client);
+}
+
+const char *startup_name_disk(const struct options *options, struct arena *arena)
+{
+    struct datadir directory;
+    struct stat status;
+    char target[PATH_MAX] = "";
+    datadir_init(&directory, options->data_dir, options->wal_dir);
+    bool is_known = stat(directory.database, &status) == 0 || stat(directory.snap, &status) == 0;
+    datadir_deinit(&directory);
+    if (!is_known) return NULL;
+
+    const char *number = arena_printf(arena, "%u:%u", major(status.st_dev), minor(status.st_dev));
+    if (readlink(arena_printf(arena, "/sys/dev/block/%s", number), target, sizeof(target) - 1) < 0)
+        return arena_printf(arena, "device %s", number);
+    return arena_printf(arena, "/dev/%s (%s)", basename(target), number);
 }

@@ -41,4 +41,7 @@ void startup_log_quota(const struct options *options, const struct logger *logge
 /* Logs "closing etcd server" or "closed etcd server". */
 void startup_log_end(const struct options *options, const struct logger *logger, const char *message);
 
+/* The device that holds the database, such as "/dev/sda1 (8:1)"; NULL: unknown. */
+const char *startup_name_disk(const struct options *options, struct arena *arena);
+
 #endif

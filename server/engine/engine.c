@@ -3,6 +3,7 @@
 #include "base/background.h"
 #include "base/claim.h"
 #include "base/duration.h"
+#include "base/error_combine.h"
 #include "base/parallel.h"
 #include "base/prefetch.h"
 #include "base/thread.h"
@@ -10,6 +11,7 @@
 
 #include "base/json_writer.h"
 #include "member/log.h"
+#include "member/repair.h"
 #include "net/alarm_clock.h"
 #include "net/loop.h"
 #include "wal/snap.h"
@@ -51,6 +53,16 @@ struct install {
     struct engine_task done;
     uint64_t index; /* 0: none */
     struct node_state *state;
+    struct error *damage; /* why there is no state */
+};
+
+/* Entries for a new database, on their way to the backend thread and back. */
+struct rebuild {
+    struct work work;
+    struct engine_task done;
+    const struct node_rebuild *part;
+    struct member_rebuild database;
+    bool success;
 };
 
 /* Pages that the node has missed, on their way to the fetch thread and back. */
@@ -106,6 +118,7 @@ struct engine {
     struct worker node_worker, backend_worker, fetch_worker, segment_worker;
     struct commit commit; /* at most one at a time, and none while a database is being installed */
     struct install install;
+    struct rebuild rebuild;
     struct fetch fetch;
     struct stand_in stand_in;
     struct next_segment next_segment;
@@ -164,6 +177,13 @@ void engine_fail(struct engine *engine, struct error *error)
     error_free(error);
 }
 
+/* The node deals with damage. Takes over the error, which may be NULL. */
+static void fail_unless_damage(struct engine *engine, struct error *error)
+{
+    error = error_ignore(ERROR_CORRUPT, error);
+    if (error != NULL) engine_fail(engine, error);
+}
+
 /* Runs the backend, fetch and segment threads. */
 static void *run_works(void *argument)
 {
@@ -197,7 +217,7 @@ static void commit_batch(struct engine *engine, struct work *work)
     (void)work;
     struct error *error = atomic_load(&engine->failed) ? NULL : write_commit(engine);
     raft_snapshot_deinit(&engine->commit.snapshot);
-    if (error != NULL) engine_fail(engine, error);
+    fail_unless_damage(engine, error);
     if (!atomic_load(&engine->failed)) engine_post(engine, &engine->commit.done);
 }
 
@@ -215,11 +235,11 @@ static void install_database(struct engine *engine, struct work *work)
     (void)work;
     struct install *install = &engine->install;
     if (atomic_load(&engine->failed)) return;
-    char *path = snap_database_path(engine->snap_directory, install->index);
-    struct error *error = backend_install(engine->backend, path, install->index);
-    free(path);
+    member_rebuild_abandon(&engine->rebuild.database, engine->config.member);
+    struct error *error = member_install(engine->config.member, install->index);
     if (error == NULL) error = node_state_open(&engine->node_config, engine->backend, &install->state);
-    if (error != NULL)
+    install->damage = error_is(error, ERROR_CORRUPT) ? error : NULL;
+    if (error != NULL && install->damage == NULL)
         engine_fail(engine, error);
     else
         engine_post(engine, &install->done);
@@ -235,9 +255,30 @@ static void free_former_state(struct engine *engine, struct work *work)
 static void database_is_installed(struct engine *engine, struct node *node, struct engine_task *task)
 {
     (void)task;
-    node_installed(node, engine->install.state);
+    if (engine->install.damage != NULL)
+        node_install_failed(node, engine->install.damage);
+    else
+        node_installed(node, engine->install.state);
+    error_free(engine->install.damage);
     engine->install.index = 0;
     worker_put(&engine->backend_worker, &engine->install.clean_up.mail);
+}
+
+static void rebuild_part(struct engine *engine, struct work *work)
+{
+    (void)work;
+    struct rebuild *rebuild = &engine->rebuild;
+    struct error *error =
+        member_rebuild(&rebuild->database, engine->config.member, &engine->node_config, rebuild->part);
+    rebuild->success = error == NULL;
+    fail_unless_damage(engine, error);
+    engine_post(engine, &rebuild->done);
+}
+
+static void part_is_rebuilt(struct engine *engine, struct node *node, struct engine_task *task)
+{
+    (void)task;
+    node_rebuilt(node, engine->rebuild.success);
 }
 
 /* ---- fetch thread ---- */
@@ -311,7 +352,7 @@ static void hand_out_snapshots(struct engine *engine, struct mail *mail)
         mail = mail->next;
         struct error *error = begin_image(engine, message->message.snapshot->index, &reader);
         if (error != NULL) {
-            engine_fail(engine, error);
+            fail_unless_damage(engine, error);
         } else if (config->on_snapshot != NULL) {
             config->on_snapshot(config->context, message, &reader);
             continue;
@@ -336,6 +377,10 @@ static void hand_out_to_backend(struct engine *engine, struct node_ready *ready)
     if (ready->fetch != NULL) {
         engine->fetch.pages = ready->fetch;
         worker_put(&engine->fetch_worker, &engine->fetch.work.mail);
+    }
+    if (ready->rebuild != NULL) {
+        engine->rebuild.part = ready->rebuild;
+        worker_put(&engine->backend_worker, &engine->rebuild.work.mail);
     }
     if (ready->install != 0) {
         assert(engine->commit.batch == NULL && engine->install.index == 0);
@@ -738,6 +783,11 @@ struct node_metrics *engine_node_metrics(struct engine *engine)
     return node_metrics(engine->node);
 }
 
+enum node_fitness engine_fitness(struct engine *engine)
+{
+    return (enum node_fitness)metric_gauge_read(&node_metrics(engine->node)->fitness);
+}
+
 static void start_thread(struct worker *worker, void *(*run)(void *worker), const char *name)
 {
     int failure = thread_start(&worker->thread, name, run, worker);
@@ -778,6 +828,8 @@ struct error *engine_new(const struct engine_config *config, struct engine **res
     engine->install.work.run = install_database;
     engine->install.done.run = database_is_installed;
     engine->install.clean_up.run = free_former_state;
+    engine->rebuild.work.run = rebuild_part;
+    engine->rebuild.done.run = part_is_rebuilt;
     engine->fetch.work.run = fetch_pages;
     engine->fetch.done.run = pages_are_fetched;
     engine->log_done = (struct engine_task){.run = log_is_durable, .stand_in = engine_task_stands_in};
@@ -826,6 +878,7 @@ struct error *engine_stop(struct engine *engine)
     write_log(engine);
     atomic_store(&engine->end_workers, true);
     worker_join(&engine->backend_worker);
+    member_rebuild_abandon(&engine->rebuild.database, engine->config.member);
     worker_join(&engine->fetch_worker);
     alarm_clock_set(&engine->stand_in.alarm, 0);
     worker_join(&engine->stand_in.worker);

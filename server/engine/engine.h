@@ -24,7 +24,8 @@
  * received from another member (node_ready.install), too, and builds the node's new state from it. No commits
  * happen in the meantime.
  *
- * A disk failure is fatal: no write may be acknowledged that could be lost, and the result of a failed fsync
+ * Damage in the database is left to the node. Any other failure of a disk is
+ * fatal: no write may be acknowledged that could be lost, and the result of a failed fsync
  * is unknown. on_failed is called once, on the thread that detected the failure. The process must then end.
  */
 #ifndef SERVER_ENGINE_ENGINE_H
@@ -121,5 +122,6 @@ void engine_write_version(struct engine *engine, struct buf *out);
 
 /* Any thread. */
 struct node_metrics *engine_node_metrics(struct engine *engine);
+enum node_fitness engine_fitness(struct engine *engine);
 
 #endif

@@ -265,7 +265,7 @@ struct error *revision_clock_new(const struct revision_clock_config *config, str
     *out = clock;
 
     revision_times_load(&clock->times, config->cluster_id, fs_real(), clock->path);
-    TRY(begin_anew(clock));
+    if (backend_damage(config->backend) == NULL) TRY(begin_anew(clock)); /* otherwise once it is replaced */
     backend_observe(config->backend,
                     &(const struct backend_observer){row_changed, entry_applied, begin_anew, clock});
     loop_timer_set(config->loop, &clock->timer, clock_monotonic() + LOOK_INTERVAL);

@@ -36,6 +36,15 @@ static bool refer(struct engine *engine, struct node *node, struct engine_task *
     return !rpc->gone && engine_refer(engine, &rpc->request);
 }
 
+static void fill_response(struct node_request *request)
+{
+    if (call_succeeds(backend_copies_run(&request->copies))) return;
+    blob_unref(request->response);
+    blob_list_deinit(&request->response_rest);
+    request->response = NULL;
+    request->error = API_ERROR_UNFIT;
+}
+
 /* `done` must not run before the cancel task has returned from the node thread, because the rpc may be freed
  * afterwards. */
 static void deliver(struct loop *loop, struct loop_task *task)
@@ -44,7 +53,7 @@ static void deliver(struct loop *loop, struct loop_task *task)
     const struct loop_task *next = (const struct loop_task *)task->mail.next;
     (void)loop;
     if (next != NULL && next->run == deliver) prefetch_rpc(CONTAINER(next, struct rpc, deliver));
-    backend_copies_run(&rpc->request.copies);
+    fill_response(&rpc->request);
     rpc->delivered = true;
     if (!rpc->cancelling) rpc->done(rpc);
 }

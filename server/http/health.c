@@ -36,6 +36,15 @@ static bool is_excluded(struct http_exchange *exchange, const char *name)
     return false;
 }
 
+/* Returns the result of a check that reads, "" for success, or NULL if the node is to be asked. A member whose database
+ * is being replaced is alive: a restart would only make it begin again. */
+static const char *result_if_unfit(const struct http_exchange *exchange, bool is_liveness)
+{
+    enum node_fitness fitness = engine_fitness(endpoints_of(exchange)->engine);
+    if (fitness == NODE_FIT) return NULL;
+    return is_liveness && fitness != NODE_HUNG ? "" : api_error_text(API_ERROR_UNFIT);
+}
+
 /* ---- reading one key through the node ---- */
 
 struct health_read {
@@ -126,8 +135,10 @@ static void serve_health(struct http_exchange *exchange)
     if (!http_endpoints_only_get(exchange)) return;
     bool serializable =
         http_query(exchange, "serializable", 0, &value) && bytes_equal(value, BYTES_LITERAL("true"));
-    const char *alarm = alarm_of(exchange);
-    if (alarm != NULL) {
+    const char *alarm = alarm_of(exchange), *unfit = result_if_unfit(exchange, false);
+    if (unfit != NULL) {
+        answer_health(exchange, unfit);
+    } else if (alarm != NULL) {
         log_warn(logger, "serving /health false due to an alarm", LOG_STRING("alarm", alarm));
         answer_health(exchange, alarm);
     } else if (!serializable && metric_gauge_read(&node_of(exchange)->expects_leader) == 0) {
@@ -207,6 +218,7 @@ static void probe_read(struct health_read *read, const char *reason)
 static void run_probe(struct probe *probe)
 {
     struct node_metrics *node = node_of(probe->exchange);
+    const char *unfit = result_if_unfit(probe->exchange, probe->kind == HEALTH_LIVEZ);
     for (; probe->at < HEALTH_CHECKS; probe->at++) {
         if (!probe->wanted[probe->at]) continue;
         switch ((enum health_check)probe->at) {
@@ -218,6 +230,10 @@ static void run_probe(struct probe *probe)
             note_result(probe, metric_gauge_read(&node->is_learner) != 0 ? "not supported for learner" : "");
             break;
         default:
+            if (unfit != NULL) {
+                note_result(probe, unfit);
+                break;
+            }
             /* A stop waits only for connections, so without one the engine may have ended. */
             if (http_exchange_is_live(probe->exchange))
                 start_read(probe->exchange, probe->at == HEALTH_SERIALIZABLE_READ, probe_read, probe);

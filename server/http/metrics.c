@@ -75,6 +75,8 @@ static const struct counter_row node_rows[] = {
             "Learners that this member, as leader, has promoted to voters."),
     GAUGE("etcd_server_snapshot_apply_in_progress_total", applying_snapshot,
           "1 while this member replaces its database with the leader's snapshot."),
+    COUNTER("etcd_server_heals_total", repairs,
+            "Times that this member has replaced its damaged or diverged database by the leader's."),
     COUNTER("etcd_mvcc_put_total", puts, "Puts applied on this member, including those inside transactions."),
     COUNTER("etcd_mvcc_delete_total", deletes,
             "Deletes applied on this member, including those inside transactions and one for each key of an "
@@ -649,6 +651,21 @@ static void write_alarms(struct metrics_writer *writer, struct metrics_sources *
         }
 }
 
+static void write_fitness(struct metrics_writer *writer, struct metrics_sources *sources)
+{
+    char labels[LABELS_MAX];
+    metrics_begin(
+        writer, "etcd_server_unfit", "gauge",
+        "1 while this member serves no clients, because its database is damaged, has diverged or hangs.");
+    for (enum node_fitness cause = NODE_FIT + 1; cause < NODE_FITNESSES; cause++) {
+        snprintf(labels, sizeof(labels), "cause=\"%s\"", node_fitness_name(cause));
+        metrics_sample(writer, labels, metric_gauge_read(&sources->node->fitness) == cause);
+    }
+    metrics_begin(writer, "etcd_disk_scrubs_total", "counter",
+                  "Passes of the scrub that have read the whole database and log, and found them sound.");
+    metrics_sample(writer, "", (double)metric_read(&sources->scrubs));
+}
+
 static void write_promotions(struct metrics_writer *writer, struct node_metrics *node)
 {
     metrics_begin(writer, "etcd_server_learner_promote_failures", "counter",
@@ -930,6 +947,7 @@ void metrics_write(struct buf *out, struct metrics_sources *sources, bool is_pro
     write_identity(writer, sources);
     write_waits(writer, sources->node);
     write_alarms(writer, sources);
+    write_fitness(writer, sources);
     write_promotions(writer, sources->node);
     write_gates(writer, sources);
     write_health(writer, sources);

@@ -118,6 +118,7 @@ static bool enter(struct archiver *archiver)
 
 bool archiver_is_member_corrupt(struct node_metrics *node, uint64_t member_id)
 {
+    if (metric_gauge_read(&node->fitness) != NODE_FIT) return true;
     int64_t count = metric_gauge_read(&node->alarm_corrupt);
     for (int64_t i = 0; i < count && i < NODE_ALARMS_SHOWN; i++) {
         uint64_t id = metric_read(&node->alarm_members[CORRUPT][i]);

@@ -43,7 +43,7 @@ void archiver_free(struct archiver *archiver);
 void archiver_write_metrics(struct archiver *archiver, struct health_backups backups,
                             struct metrics_writer *writer);
 
-/* Whether a CORRUPT alarm names this member, or no member at all. Any thread may call this. */
+/* Whether this member is unfit, or a CORRUPT alarm names it or no member at all. Any thread may call this. */
 bool archiver_is_member_corrupt(struct node_metrics *node, uint64_t member_id);
 /* Whether both paths exist on one file system. */
 bool archiver_is_same_disk(const char *one, const char *other);

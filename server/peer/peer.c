@@ -37,10 +37,11 @@ struct peer_report {
         REPORT_SNAPSHOT_SENT,
         REPORT_SNAPSHOT_FAILED,
         REPORT_VERSION,
-        REPORT_ELECTION_TIMEOUT,
+        REPORT_GREETING,
         REPORT_ACTIVE
     } kind;
     int64_t since, election_timeout;
+    bool takes_reports;
     char version[PEER_VERSION_SIZE];
     struct version version_limit;
 };
@@ -201,8 +202,9 @@ static void run_report(struct engine *engine, struct node *node, struct engine_t
         node_peer_version(node, report->id, report->version[0] == '\0' ? NULL : report->version);
         node_peer_version_limit(node, report->id, report->version_limit);
         break;
-    case REPORT_ELECTION_TIMEOUT:
+    case REPORT_GREETING:
         node_peer_election_timeout(node, report->id, report->election_timeout);
+        node_peer_takes_reports(node, report->id, report->takes_reports);
         break;
     case REPORT_ACTIVE:
         node_peer_active(node, report->id, report->since);
@@ -235,11 +237,12 @@ void peer_report_gone(struct peer *peer)
     engine_post(peer->peers->engine, &report_new(peer->id, REPORT_GONE)->task);
 }
 
-void peer_report_election_timeout(struct peer *peer, int64_t timeout)
+void peer_report_greeting(struct peer *peer, int64_t election_timeout, bool takes_reports)
 {
     if (peer->peers->closed) return;
-    struct peer_report *report = report_new(peer->id, REPORT_ELECTION_TIMEOUT);
-    report->election_timeout = timeout;
+    struct peer_report *report = report_new(peer->id, REPORT_GREETING);
+    report->election_timeout = election_timeout;
+    report->takes_reports = takes_reports;
     engine_post(peer->peers->engine, &report->task);
 }
 

@@ -54,6 +54,8 @@ enum {
 #define PEER_RENEWALS_HEADER "x-lease-renewals"
 /* Not in etcd. In the same response: the member's election timeout, in milliseconds and in hex. */
 #define PEER_ELECTION_HEADER "x-election-timeout"
+/* Not in etcd. In the same response: the member takes messages of the type RAFT_NODE_REPORT. */
+#define PEER_REPORTS_HEADER "x-node-reports"
 /* How long another member's question about a lease may wait here. The sender repeats it. */
 #define PEER_LEASE_PATIENCE SECOND
 /* How long to accept messages from a removed member. It may have been the leader and still be handing
@@ -254,7 +256,8 @@ void peer_became_inactive(struct peer *peer, const char *why);
 void peer_report_unreachable(struct peer *peer);
 /* Tells the node, after the messages that were received. */
 void peer_report_gone(struct peer *peer);
-void peer_report_election_timeout(struct peer *peer, int64_t timeout); /* 0: unknown */
+/* What it has said when it opened a stream. An election timeout of 0 is unknown. */
+void peer_report_greeting(struct peer *peer, int64_t election_timeout, bool takes_reports);
 void peers_report_snapshot(struct peers *peers, uint64_t id, bool success);
 void peer_report_version(struct peer *peer, const char *version); /* NULL: unknown */
 /* A URL has failed. Switches to the next one, unless that has already happened. */

@@ -97,12 +97,31 @@ static bool follows_cluster(const struct grpc_call *call)
     return id == API_METHOD_WATCH || id == API_METHOD_LEASE_KEEP_ALIVE || id == API_METHOD_OBSERVE;
 }
 
+static bool needs_fit_member(const struct grpc_call *call)
+{
+    const struct service_method *method = service_method_of(call);
+    return follows_cluster(call) ||
+           (method->is_asked_of_node && !node_answers_while_unfit(method->operation));
+}
+
+/* etcd's Go client repeats a read at another member after any Unavailable, but a write only after this text, which
+ * tells it that nobody has seen the request (isSafeRetryMutableRPC in clientv3). */
+static const char *refusal_text(const struct grpc_call *call, enum api_error error)
+{
+    bool is_write =
+        api_method(service_method_of(call)->id)->repeat == API_REPEAT_IF_UNSENT && !follows_cluster(call);
+    bool is_go = bytes_contains(grpc_call_agent(call), "grpc-go/") && !grpc_call_is_for_another(call);
+    return error == API_ERROR_UNFIT && is_write && is_go ? "there is no connection available"
+                                                         : api_error_text(error);
+}
+
 static enum api_error check_call(const struct grpc_call *call)
 {
     const struct service_context *context = grpc_call_server_context(call);
     struct bytes value;
     if (grpc_call_metadata(call, "client-api-version", &value) && !text_is_utf8(value))
         return API_ERROR_INVALID_CLIENT_API_VERSION;
+    if (engine_fitness(context->engine) != NODE_FIT && needs_fit_member(call)) return API_ERROR_UNFIT;
     if (requires_leader(call) &&
         metric_gauge_read(&engine_node_metrics(context->engine)->expects_leader) == 0)
         return API_ERROR_NO_LEADER;
@@ -140,7 +159,7 @@ void service_intercept(struct grpc_call *call)
     enum api_error error = check_call(call);
     if (error != API_OK) {
         account_for_end(call, api_error_code(error), bytes_from_string(api_error_text(error)));
-        service_refuse(call, error);
+        grpc_call_finish(call, api_error_code(error), bytes_from_string(refusal_text(call, error)));
     } else if (follows_cluster(call) && requires_leader(call)) {
         leader_monitor_add(call);
     }

@@ -1,6 +1,6 @@
 /* grpc.health.v1.Health, which works without the node. The only known service is "". It is SERVING as soon as
  * the port is open. With the gate StopGRPCServiceOnDefrag it is NOT_SERVING during a defragmentation, so that
- * clients can prefer another member; calls are still served. */
+ * clients can prefer another member; calls are still served. It is also NOT_SERVING while the member is unfit. */
 #include "base/duration.h"
 #include "server/services/service.h"
 
@@ -12,8 +12,6 @@
 
 #include "health.pb-c.h"
 
-#define LOOK_INTERVAL (20 * MILLISECOND)
-
 static void send_status(struct grpc_call *call, Grpc__Health__V1__HealthCheckResponse__ServingStatus status)
 {
     Grpc__Health__V1__HealthCheckResponse response = GRPC__HEALTH__V1__HEALTH_CHECK_RESPONSE__INIT;
@@ -24,7 +22,8 @@ static void send_status(struct grpc_call *call, Grpc__Health__V1__HealthCheckRes
 static Grpc__Health__V1__HealthCheckResponse__ServingStatus status_now(const struct grpc_call *call)
 {
     struct service_context *service = grpc_call_server_context(call);
-    return service->stop_on_defragment && atomic_load(&service->defragments) > 0
+    bool pauses = service->stop_on_defragment && atomic_load(&service->defragments) > 0;
+    return pauses || engine_fitness(service->engine) != NODE_FIT
                ? GRPC__HEALTH__V1__HEALTH_CHECK_RESPONSE__SERVING_STATUS__NOT_SERVING
                : GRPC__HEALTH__V1__HEALTH_CHECK_RESPONSE__SERVING_STATUS__SERVING;
 }
@@ -42,7 +41,14 @@ static void check(struct grpc_call *call, struct bytes message)
     grpc_call_finish(call, GRPC_OK, BYTES_EMPTY);
 }
 
-/* A Watch stream whose status can change; polled by a timer. */
+/* A defragmentation may be over in a moment. */
+static int64_t next_look(const struct grpc_call *call)
+{
+    const struct service_context *service = grpc_call_server_context(call);
+    return clock_monotonic() + (service->stop_on_defragment ? 20 : 250) * MILLISECOND;
+}
+
+/* A Watch stream, whose status is polled by a timer. */
 struct health_watch {
     struct grpc_call *call;
     struct loop_timer timer;
@@ -53,7 +59,7 @@ static void poll_status(struct loop *loop, struct loop_timer *timer)
 {
     struct health_watch *watched = CONTAINER(timer, struct health_watch, timer);
     Grpc__Health__V1__HealthCheckResponse__ServingStatus now = status_now(watched->call);
-    loop_timer_set(loop, timer, clock_monotonic() + LOOK_INTERVAL);
+    loop_timer_set(loop, timer, next_look(watched->call));
     if (now == watched->told) return;
     watched->told = now;
     send_status(watched->call, now);
@@ -67,7 +73,7 @@ static void end_watch(struct grpc_call *call)
     free(watched);
 }
 
-/* Sends the current status at once. Without the gate it never changes, and the stream simply stays open. */
+/* Sends the current status at once. */
 static void watch(struct grpc_call *call, struct bytes message)
 {
     const Grpc__Health__V1__HealthCheckRequest *request =
@@ -78,12 +84,11 @@ static void watch(struct grpc_call *call, struct bytes message)
         return;
     }
     Grpc__Health__V1__HealthCheckResponse__ServingStatus now = status_now(call);
-    const struct service_context *service = grpc_call_server_context(call);
-    if (service->stop_on_defragment && grpc_call_context(call) == NULL) {
+    if (grpc_call_context(call) == NULL) {
         struct health_watch *watched = mem_zalloc(1, sizeof(*watched));
         *watched = (struct health_watch){.call = call, .timer.run = poll_status, .told = now};
         grpc_call_set_context(call, watched);
-        loop_timer_set(grpc_call_loop(call), &watched->timer, clock_monotonic() + LOOK_INTERVAL);
+        loop_timer_set(grpc_call_loop(call), &watched->timer, next_look(watched->call));
     }
     send_status(call, now);
 }
@@ -92,7 +97,7 @@ static void list(struct grpc_call *call, struct bytes message)
 {
     if (service_decode(call, &grpc__health__v1__health_list_request__descriptor, message) == NULL) return;
     Grpc__Health__V1__HealthCheckResponse serving = GRPC__HEALTH__V1__HEALTH_CHECK_RESPONSE__INIT;
-    serving.status = GRPC__HEALTH__V1__HEALTH_CHECK_RESPONSE__SERVING_STATUS__SERVING;
+    serving.status = status_now(call);
     Grpc__Health__V1__HealthListResponse__StatusesEntry entry =
         GRPC__HEALTH__V1__HEALTH_LIST_RESPONSE__STATUSES_ENTRY__INIT;
     entry.value = &serving;

@@ -279,6 +279,8 @@ static void send_first(struct session *session)
     if (session->call != NULL && message->overflow) /* clients resume their watches only after this code */
         grpc_call_fail(session->call, GRPC_UNAVAILABLE,
                        "watch stream: too many requests with unread responses");
+    else if (session->call != NULL && message->is_aborted)
+        service_refuse(session->call, API_ERROR_UNFIT);
     else if (session->call != NULL)
         send_message(session, message);
     watch_message_free(message);

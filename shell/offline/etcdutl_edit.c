@@ -1,5 +1,6 @@
 /* auth and member: changes to the data directory of a stopped member (rescue/edit.h). */
 #include "base/escape.h"
+#include "member/repair.h"
 #include "password/password.h"
 #include "rescue/edit.h"
 #include "rescue/startup_repair.h"
@@ -39,7 +40,7 @@ static int run_edit(struct shell *shell, const struct invocation *line, edit_fun
     struct error *error;
     do error = edit_open(&edit, &options, &node);
     while (etcdutl_wait_for_lock(&patience, &error));
-    if (rescue_may_help(error)) error = rescue_advise(&options, error);
+    if (member_is_damage(error)) error = rescue_advise(&options, error);
     if (error == NULL) error = edit_close(&edit, change(&edit, context));
     if (error == NULL) error = give_back(&options);
     return error == NULL ? SHELL_OK : etcdutl_fail(shell, SHELL_FAILED, error);

@@ -118,6 +118,9 @@ static const struct row rows[API_ERROR_COUNT] = {
     [API_ERROR_RATE_LIMITED] = {GRPC_RESOURCE_EXHAUSTED, true,
                                 PREFIX "this client has used up its --max-client-bytes-per-second; wait and "
                                        "try again"},
+    [API_ERROR_UNFIT] =
+        {GRPC_UNAVAILABLE, true,
+         PREFIX "this member is unfit, because its database is damaged or hangs; ask another member"},
     [API_ERROR_MEMBER_TOO_OLD] = {GRPC_FAILED_PRECONDITION, true,
                                   PREFIX "a member that runs another release could not apply this request; "
                                          "repeat it when all members are up and run this one"},

@@ -117,6 +117,8 @@ enum api_error {
     /* Unimplemented; sent without the prefix: options that RangeStream does not support */
     API_ERROR_RANGE_STREAM_SORT,
     API_ERROR_RANGE_STREAM_FILTER,
+    /* Unavailable; not in etcd: the request had no effect, and another member may answer it */
+    API_ERROR_UNFIT,
 
     API_ERROR_COUNT,
 };

@@ -4,6 +4,8 @@
 #include "auth/store_internal.h"
 #include "backend/backend.h"
 #include "base/array.h"
+#include "base/crc32c.h"
+#include "base/digest.h"
 #include "base/memory.h"
 #include "base/wire.h"
 
@@ -352,6 +354,40 @@ void auth_store_close(struct auth_store *store)
 bool auth_is_enabled(const struct auth_store *store)
 {
     return store->is_enabled;
+}
+
+static uint64_t digest_with(uint64_t digest, struct bytes part)
+{
+    return digest_of_pair(digest, crc32c(0, part.data, part.size));
+}
+
+static uint64_t digest_of_user(const struct auth_user *user)
+{
+    uint64_t roles = 0;
+    for (size_t i = 0; i < user->role_count; i++) roles += digest_with(0, user->roles[i]);
+    return digest_with(roles, user->name);
+}
+
+static uint64_t digest_of_role(const struct auth_role *role)
+{
+    uint64_t permissions = 0;
+    for (size_t i = 0; i < role->permission_count; i++) {
+        const struct auth_permission *permission = &role->permissions[i];
+        permissions += digest_with(digest_with(permission->type, permission->key), permission->range_end);
+    }
+    return digest_with(permissions, role->name);
+}
+
+uint64_t auth_digest(struct auth_store *store)
+{
+    if (store->digest_revision != store->revision) {
+        uint64_t users = 0, roles = 0;
+        for (size_t i = 0; i < store->user_count; i++) users += digest_of_user(store->users[i]);
+        for (size_t i = 0; i < store->role_count; i++) roles += digest_of_role(store->roles[i]);
+        store->digest = digest_of_pair(users, roles);
+        store->digest_revision = store->revision;
+    }
+    return store->digest + store->is_enabled;
 }
 
 uint64_t auth_revision(const struct auth_store *store)

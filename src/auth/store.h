@@ -44,6 +44,9 @@ void auth_store_close(struct auth_store *store);
 
 bool auth_is_enabled(const struct auth_store *store);
 uint64_t auth_revision(const struct auth_store *store);
+/* Of whether authentication is enabled, and of all users, roles and permissions (base/digest.h). Passwords are left
+ * out: etcd 3.4 salts them on each member, and root's can be reset on one. It reads all users after each change. */
+uint64_t auth_digest(struct auth_store *store);
 
 /* ---- permissions ---- */
 

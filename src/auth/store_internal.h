@@ -28,8 +28,9 @@ struct auth_store {
     const struct logger *logger;
     bool is_enabled;
     uint64_t revision;
-    uint64_t epoch;           /* counts the calls of auth_forget_ranges */
-    struct auth_user **users; /* sorted by name */
+    uint64_t digest, digest_revision; /* of all users and roles; the revision at which it was computed */
+    uint64_t epoch;                   /* counts the calls of auth_forget_ranges */
+    struct auth_user **users;         /* sorted by name */
     size_t user_count;
     struct auth_role **roles;
     size_t role_count;

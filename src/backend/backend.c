@@ -187,6 +187,16 @@ void backend_delete(struct backend *backend, enum backend_bucket bucket, struct 
 
 /* ---- reading ---- */
 
+static struct error *note_damage(const struct backend *backend, struct error *error)
+{
+    return bolt_note_damage(backend->view.file->bolt, error);
+}
+
+const char *backend_damage(const struct backend *backend)
+{
+    return bolt_damage(backend->view.file->bolt);
+}
+
 static const struct row *uncommitted_row(const struct backend *backend, enum backend_bucket bucket,
                                          struct bytes key)
 {
@@ -204,8 +214,8 @@ void backend_multi_get(struct backend *backend, enum backend_bucket bucket, cons
     }
 }
 
-struct error *backend_get(struct backend *backend, enum backend_bucket bucket, struct bytes key, bool *found,
-                          struct bytes *value)
+static struct error *get(struct backend *backend, enum backend_bucket bucket, struct bytes key,
+                         bool is_unchecked, bool *found, struct bytes *value)
 {
     assert(bucket < BUCKET_COUNT);
     const struct row *row = uncommitted_row(backend, bucket, key);
@@ -214,8 +224,32 @@ struct error *backend_get(struct backend *backend, enum backend_bucket bucket, s
         *value = row->value;
         return NULL;
     }
-    struct error *error = bolt_get(&backend->buckets[bucket], key, value, found);
-    return error == NULL ? NULL : error_wrap(error, "read from bucket %s", bucket_names[bucket]);
+    struct bolt_bucket stored = backend->buckets[bucket];
+    stored.is_unchecked = is_unchecked;
+    struct error *error = bolt_get(&stored, key, value, found);
+    return error == NULL
+               ? NULL
+               : note_damage(backend, error_wrap(error, "read from bucket %s", bucket_names[bucket]));
+}
+
+struct error *backend_get(struct backend *backend, enum backend_bucket bucket, struct bytes key, bool *found,
+                          struct bytes *value)
+{
+    return get(backend, bucket, key, false, found, value);
+}
+
+struct error *backend_get_revision(struct backend *backend, struct bytes key, const uint32_t *checksum,
+                                   struct bytes *value)
+{
+    bool found = false;
+    TRY(get(backend, BUCKET_KEY, key, checksum != NULL, &found, value));
+    if (found && (checksum == NULL || backend_checksum(*value) == *checksum)) return NULL;
+
+    TRY(backend_get(backend, BUCKET_KEY, key, &found, value)); /* to name the page, if the file is at fault */
+    return note_damage(backend,
+                       error_new(ERROR_CORRUPT, "a row of revision %llu is %s",
+                                 (unsigned long long)be64_get(key.data),
+                                 found ? "not what was written" : "in the index but not in the backend"));
 }
 
 /* The sources of rows, newest first. A row in one source hides the same row in later ones. */
@@ -298,7 +332,8 @@ struct error *backend_scan(struct backend *backend, enum backend_bucket bucket, 
     scan_batch(&scan, backend->in_flight, bucket, from);
     bolt_cursor_init(&scan.cursor, &backend->buckets[bucket]);
     struct error *error = scan_run(&scan, from, to, visit, context);
-    return error == NULL ? NULL : error_wrap(error, "scan bucket %s", bucket_names[bucket]);
+    return error == NULL ? NULL
+                         : note_damage(backend, error_wrap(error, "scan bucket %s", bucket_names[bucket]));
 }
 
 /* ---- opening, and reading the committed state ---- */
@@ -364,12 +399,36 @@ static struct backend_file *current_file(struct backend *backend)
     return file;
 }
 
-struct error *backend_read_begin(struct backend *backend, struct backend_reader *reader)
+static struct error *begin_reader(struct backend *backend, struct backend_reader *reader)
 {
     reader->file = current_file(backend);
     struct error *error = bolt_begin_read(reader->file->bolt, &reader->tx);
     if (error != NULL) backend_read_end(reader);
     return error;
+}
+
+struct error *backend_read_begin(struct backend *backend, struct backend_reader *reader)
+{
+    TRY(begin_reader(backend, reader));
+    struct error *error = backend_refuse_damaged(reader->file);
+    if (error != NULL) backend_read_end(reader);
+    return error;
+}
+
+struct error *backend_refuse_damaged(const struct backend_file *file)
+{
+    const char *damage = bolt_damage(file->bolt);
+    return damage == NULL ? NULL : error_new(ERROR_CORRUPT, "the database is damaged: %s", damage);
+}
+
+void backend_condemn(struct backend *backend, const char *reason)
+{
+    struct backend_file *file =
+        current_file(backend); /* after a defragmentation, reads may still use the former */
+    error_free(bolt_note_damage(file->bolt, note_damage(backend, error_new(ERROR_CORRUPT, "%s", reason))));
+    backend_file_unref(file);
+    backend_batch_unref(backend->active);
+    backend->active = batch_new();
 }
 
 void backend_read_end(struct backend_reader *reader)
@@ -391,9 +450,11 @@ static void note_sizes(struct backend *backend)
 struct error *backend_refresh(struct backend *backend)
 {
     backend_read_end(&backend->view);
-    TRY(backend_read_begin(backend, &backend->view));
+    TRY(begin_reader(backend, &backend->view));
+    /* After an error, no bucket may refer to the transaction that has just ended. */
+    for (enum backend_bucket i = 0; i < BUCKET_COUNT; i++) backend->buckets[i] = bolt_root(backend->view.tx);
     for (enum backend_bucket i = 0; i < BUCKET_COUNT; i++)
-        TRY(backend_open_bucket(backend->view.tx, i, &backend->buckets[i]));
+        TRY(note_damage(backend, backend_open_bucket(backend->view.tx, i, &backend->buckets[i])));
     note_sizes(backend);
     return NULL;
 }
@@ -652,7 +713,7 @@ struct error *backend_commit(struct backend *backend, struct backend_batch *batc
     pthread_mutex_lock(&backend->write_lock);
     struct bolt *bolt = backend->file->bolt; /* defragmentation may have replaced it */
     bolt_measure(bolt, backend->now, backend->now_context);
-    struct error *error = write_and_commit(bolt, batch);
+    struct error *error = bolt_note_damage(bolt, write_and_commit(bolt, batch));
     struct bolt_commit_times times = bolt_commit_times(bolt);
     if (error == NULL) backend_record(backend, batch);
     backend->written += backend_batch_bytes(batch);
@@ -733,7 +794,7 @@ void backend_set_residency(struct backend *backend, struct bolt_residency *resid
 struct error *backend_fetch(struct backend *backend, const struct bolt_extent *extents, size_t count)
 {
     struct backend_reader reader;
-    TRY(backend_read_begin(backend, &reader));
+    TRY(begin_reader(backend, &reader));
     bolt_fetch(reader.tx, extents, count);
     backend_read_end(&reader);
     return NULL;

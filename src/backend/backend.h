@@ -16,6 +16,9 @@
  * that entry. Then a crash rolls back both together; otherwise writes could be lost. The node calls
  * backend_set_consistent() after applying an entry, and backend_seal() adds index and term to the batch.
  *
+ * Damage. Whatever is read from the file is compared with a checksum first. A finder of damage, on whichever thread,
+ * fails with ERROR_CORRUPT and need not tell anybody: the file remembers it, and the node asks backend_damage.
+ *
  * Order of rows. New rows in the bucket `key` always have a higher revision than all existing ones, and only
  * compaction deletes any. This allows a batch to be a sorted array. The other buckets are small.
  */
@@ -23,6 +26,7 @@
 #define BACKEND_BACKEND_H
 
 #include "base/bytes.h"
+#include "base/crc32c.h"
 #include "base/error.h"
 #include "base/log.h"
 #include "base/metrics.h"
@@ -81,6 +85,10 @@ struct blob;
 /* Opens and locks the bolt file at `path`. Creates the file and any bucket that is missing. */
 struct error *backend_open(struct fs *fs, const char *path, const struct backend_options *options,
                            struct backend **backend) __attribute__((warn_unused_result));
+/* Opens an empty database without a name, in place of the unusable one at `path`, which is left alone until
+ * backend_install. The caller condemns it before anybody could take it for the member's data. */
+struct error *backend_open_placeholder(struct fs *fs, const char *path, const struct backend_options *options,
+                                       struct backend **backend) __attribute__((warn_unused_result));
 /* Checks all pages and rows (bolt_verify). Belongs to the node side, but other threads may scan meanwhile.
  * What they have read must not be used if this fails. */
 struct error *backend_verify(struct backend *backend) __attribute__((warn_unused_result));
@@ -105,7 +113,17 @@ void backend_delete(struct backend *backend, enum backend_bucket bucket, struct 
  * or committed. */
 struct error *backend_get(struct backend *backend, enum backend_bucket bucket, struct bytes key, bool *found,
                           struct bytes *value) __attribute__((warn_unused_result));
-/* Like bolt_multi_get: a value whose data is NULL must be read with backend_get. */
+/* backend_get checks every page on the way to a row. A caller that remembers this checksum of the value has only the
+ * value checked, which is several times faster. */
+static inline uint32_t backend_checksum(struct bytes value)
+{
+    return crc32c(0, value.data, value.size);
+}
+/* Reads a row of BUCKET_KEY that must exist. `checksum` is NULL if it is unknown. */
+struct error *backend_get_revision(struct backend *backend, struct bytes key, const uint32_t *checksum,
+                                   struct bytes *value) __attribute__((warn_unused_result));
+/* Like bolt_multi_get. The values are not checked: compare each with its backend_checksum. One that differs, or whose
+ * data is NULL, must be read with backend_get_revision. */
 void backend_multi_get(struct backend *backend, enum backend_bucket bucket, const struct bytes *keys,
                        size_t count, struct bytes *values);
 /* Visits the rows with from <= key < to, in order. An empty `to` means the end of the bucket. `visit` returns
@@ -138,6 +156,12 @@ struct error *backend_hash_step(struct backend_hash_job *job, size_t max_rows, b
 uint64_t backend_hash_work(const struct backend_hash_job *job);
 /* Frees the job. Returns the checksum if it was done. */
 uint32_t backend_hash_finish(struct backend_hash_job *job);
+
+/* Describes the first damage that anybody has found in the file that reads use; NULL: none. Borrowed until reads move
+ * to another state. */
+const char *backend_damage(const struct backend *backend);
+/* Declares the file damaged for this reason, unless it is already, and drops the active batch. */
+void backend_condemn(struct backend *backend, const char *reason);
 
 /* The last applied entry; 0: none yet. Both values are read from the bucket meta when the backend is
  * opened. */
@@ -181,12 +205,17 @@ void backend_limit_resident(void);
 
 /* ---- commit side ---- */
 
-/* Writes the batch to bolt and syncs the file. An error is fatal: a failed fsync is never retried, so stop
- * the process. */
+/* Writes the batch to bolt and syncs the file. After ERROR_CORRUPT the file is as it was, and backend_damage
+ * is set once the batch is given back. Any other error is fatal: a failed fsync is never retried, so stop the process. */
 struct error *backend_commit(struct backend *backend, struct backend_batch *batch)
     __attribute__((warn_unused_result));
 
 /* ---- any thread ---- */
+
+/* Reads the next part of the file from the device, and checks it. Begin with *offset 0, which it is again at the end of
+ * the file. Adds the bytes that it has read to *bytes. It may wait for a commit. */
+struct error *backend_scrub(struct backend *backend, uint64_t *offset, uint64_t *bytes)
+    __attribute__((warn_unused_result));
 
 /* Reads parts of the file into the page cache, after the node side has missed them. */
 struct error *backend_fetch(struct backend *backend, const struct bolt_extent *extents, size_t count)
@@ -194,7 +223,7 @@ struct error *backend_fetch(struct backend *backend, const struct bolt_extent *e
 
 /* A read transaction on the last committed state, for long tasks such as snapshots and checks. It stays valid
  * while the file changes, and even when defragmentation replaces the file. Until it ends, the pages that it
- * sees cannot be reused. End it before backend_close. */
+ * sees cannot be reused. End it before backend_close. A damaged file gets no new readers: ERROR_CORRUPT. */
 struct backend_file;
 struct backend_reader {
     struct bolt_tx *tx;
@@ -217,7 +246,12 @@ struct error *backend_check_image(struct fs *fs, const char *path, uint64_t inde
     __attribute__((warn_unused_result));
 /* Replaces the backend's file by that image, durably: after a crash, one of the two is in place. The caller
  * must own both sides, and no batch may be in flight. The active batch is dropped. Open readers keep their
- * state, and a running defragmentation starts over. After an error, only backend_close is allowed. */
+ * state, and a running defragmentation starts over. After an error, only backend_close or another
+ * installation is allowed.
+ *
+ * A damaged file is first renamed to PATH.damaged, in place of an earlier one, if the disk has room to spare. A crash
+ * may then leave no database. */
+#define BACKEND_DAMAGED_SUFFIX ".damaged"
 struct error *backend_install(struct backend *backend, const char *path, uint64_t index)
     __attribute__((warn_unused_result));
 

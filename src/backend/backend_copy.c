@@ -9,6 +9,8 @@
 struct part {
     uint8_t *to;
     struct bytes from;
+    bool is_row;
+    uint32_t checksum;
 };
 
 struct backend_copy {
@@ -21,12 +23,12 @@ struct backend_copy {
 
 static uint8_t *add_part(struct backend_copy *copy, uint8_t *to, struct bytes from)
 {
-    copy->parts[copy->count++] = (struct part){to, from};
+    copy->parts[copy->count++] = (struct part){.to = to, .from = from};
     return to + from.size;
 }
 
 struct blob *backend_splice(struct backend *backend, struct bytes frame, const struct backend_splice *splices,
-                            size_t count, struct backend_copy **later)
+                            size_t count, struct backend_copy **list)
 {
     size_t size = frame.size, parts_max = 2 * count + 1;
     for (size_t i = 0; i < count; i++) size += splices[i].row.size;
@@ -42,25 +44,21 @@ struct blob *backend_splice(struct backend *backend, struct bytes frame, const s
         to = add_part(copy, to, bytes_of(own_frame + offset, splice->offset - offset));
         offset = splice->offset;
         if (bolt_is_mapped(backend->view.tx, splice->row))
-            add_part(copy, to, splice->row);
+            copy->parts[copy->count++] = (struct part){to, splice->row, true, splice->checksum};
         else
             bytes_copy(to, splice->row); /* copy now: the row's batch may be freed soon */
         to += splice->row.size;
     }
     add_part(copy, to, bytes_of(own_frame + offset, frame.size - offset));
 
-    if (later == NULL) {
-        backend_copies_run(&copy);
-        return piece;
-    }
     atomic_fetch_add(&backend->view.file->users, 1);
     copy->reader = (struct backend_reader){bolt_duplicate_read(backend->view.tx), backend->view.file};
-    copy->next = *later;
-    *later = copy;
+    copy->next = *list;
+    *list = copy;
     return piece;
 }
 
-static void fill(const struct backend_copy *copy)
+static struct error *fill(const struct backend_copy *copy)
 {
     enum { PARTS_AHEAD = 4, BYTES_AHEAD = 2048 };
     for (size_t i = 0; i < copy->count; i++) {
@@ -68,8 +66,14 @@ static void fill(const struct backend_copy *copy)
             struct bytes next = copy->parts[i + PARTS_AHEAD].from;
             prefetch(next.data, next.size < BYTES_AHEAD ? next.size : BYTES_AHEAD);
         }
-        bytes_copy(copy->parts[i].to, copy->parts[i].from);
+        const struct part *part = &copy->parts[i];
+        bytes_copy(part->to, part->from);
+        if (part->is_row && backend_checksum(bytes_of(part->to, part->from.size)) != part->checksum)
+            return bolt_note_damage(copy->reader.file->bolt,
+                                    error_new(ERROR_CORRUPT, "a row of %zu bytes is not what was written",
+                                              part->from.size));
     }
+    return NULL;
 }
 
 static void drop_first(struct backend_copy **list)
@@ -81,16 +85,20 @@ static void drop_first(struct backend_copy **list)
     free(copy);
 }
 
-void backend_copies_run_one(struct backend_copy **list)
+struct error *backend_copies_run_one(struct backend_copy **list)
 {
-    if (*list == NULL) return;
-    fill(*list);
+    if (*list == NULL) return NULL;
+    struct error *error = fill(*list);
     drop_first(list);
+    return error;
 }
 
-void backend_copies_run(struct backend_copy **list)
+struct error *backend_copies_run(struct backend_copy **list)
 {
-    while (*list != NULL) backend_copies_run_one(list);
+    struct error *error = NULL;
+    while (*list != NULL && error == NULL) error = backend_copies_run_one(list);
+    backend_copies_drop(list);
+    return error;
 }
 
 void backend_copies_drop(struct backend_copy **list)

@@ -12,6 +12,7 @@
 #define BACKEND_BACKEND_COPY_H
 
 #include "base/blob.h"
+#include "base/error.h"
 
 struct backend;
 struct backend_copy; /* a list of pieces that are not filled yet; NULL: empty */
@@ -20,20 +21,21 @@ struct backend_copy; /* a list of pieces that are not filled yet; NULL: empty */
 struct backend_splice {
     size_t offset;
     struct bytes row;
+    uint32_t checksum; /* the backend_checksum that its copy must have */
 };
 
 /* Returns a piece of a response: the frame with the rows spliced in. The splices must be in order, and their rows
- * must come from backend_get with no change to the backend since. If `later` is not NULL, the piece is added to that
- * list, and must not be read until backend_copies_run has filled it. Only the node's thread may call this. */
+ * must come from the backend with no change to it since. The piece is added to `list`, and must not be read until it
+ * has been filled. Only the node's thread may call this. */
 struct blob *backend_splice(struct backend *backend, struct bytes frame, const struct backend_splice *splices,
-                            size_t count, struct backend_copy **later)
+                            size_t count, struct backend_copy **list)
     __attribute__((returns_nonnull, warn_unused_result));
 
 /* backend_copies_run fills all pieces and empties the list; backend_copies_drop only empties it. Call one of them,
- * on any thread, before the backend is closed. */
-void backend_copies_run(struct backend_copy **list);
+ * on any thread, before the backend is closed. After ERROR_CORRUPT, the pieces must not be used. */
+struct error *backend_copies_run(struct backend_copy **list) __attribute__((warn_unused_result));
 void backend_copies_drop(struct backend_copy **list);
-/* Fills one piece, if there is any, and takes it off the list. */
-void backend_copies_run_one(struct backend_copy **list);
+/* Fills the newest piece, if there is any, and takes it off the list. */
+struct error *backend_copies_run_one(struct backend_copy **list) __attribute__((warn_unused_result));
 
 #endif

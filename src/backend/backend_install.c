@@ -9,6 +9,7 @@
 #include "base/error_combine.h"
 #include "base/memory.h"
 #include "base/wire.h"
+#include "fs/fs.h"
 #include "wal/snap.h"
 
 #include <assert.h>
@@ -72,14 +73,61 @@ struct error *backend_check_image(struct fs *fs, const char *path, uint64_t inde
 
 /* ---- installing ---- */
 
+struct error *backend_open_placeholder(struct fs *fs, const char *path, const struct backend_options *options,
+                                       struct backend **backend)
+{
+    char *name = mem_printf("%s.tmp.placeholder", path);
+    struct error *error = fs_remove_tree(fs, name);
+    if (error == NULL) error = backend_open(fs, name, options, backend);
+    error_free(fs_remove(fs, name)); /* or it is removed with other leftovers */
+    free(name);
+    if (error != NULL) return error;
+
+    free((*backend)->path);
+    (*backend)->path = mem_strdup(path);
+    (*backend)->file->is_placeholder = true;
+    return NULL;
+}
+
+/* The damaged file is only evidence by now. It must not take the room that a defragmentation of the image needs. */
+static struct error *set_aside(const struct backend *backend, struct bolt *image)
+{
+    char *target = fs_follow_links(backend->fs, backend->path);
+    char *kept = mem_printf("%s" BACKEND_DAMAGED_SUFFIX, target);
+    struct bolt_stats stats;
+    uint64_t space = UINT64_MAX;
+    bolt_stats(image, &stats);
+
+    struct error *error = fs_remove_tree(backend->fs, kept);
+    error_free(fs_space(backend->fs, target, &space));
+    if (error == NULL && space >= stats.size) error = fs_rename(backend->fs, target, kept);
+    if (error == NULL)
+        log_info(backend->logger,
+                 space >= stats.size ? "kept the damaged database"
+                                     : "the disk has no room to keep the damaged database",
+                 LOG_STRING("path", kept));
+    free(kept);
+    free(target);
+    return error;
+}
+
+static struct error *make_way(const struct backend *backend, struct bolt *image)
+{
+    bool exists = true;
+    if (bolt_damage(backend->file->bolt) == NULL) return backend_check_path(backend);
+    TRY(fs_exists(backend->fs, backend->path, &exists));
+    if (exists && !backend->file->is_placeholder) TRY(backend_check_path(backend));
+    return exists ? set_aside(backend, image) : NULL;
+}
+
 static struct error *put_in_place(struct backend *backend, struct bolt *image)
 {
     bool renamed = false;
     pthread_mutex_lock(&backend->write_lock);
-    struct error *error = backend_check_path(backend);
+    struct error *error = make_way(backend, image);
     if (error == NULL) error = bolt_rename(image, backend->path, &renamed);
     if (renamed) {
-        backend_swap_files(backend, image, error == NULL);
+        backend_swap_files(backend, image, error == NULL && bolt_damage(backend->file->bolt) == NULL);
         backend->generation++;
     }
     pthread_mutex_unlock(&backend->write_lock);

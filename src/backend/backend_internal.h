@@ -50,6 +50,7 @@ struct backend_file {
     struct backend *backend;
     struct bolt *bolt;
     atomic_uint users;
+    bool is_placeholder;
     bool lost_its_name;        /* it was replaced for good, even after a power failure */
     struct backend_file *next; /* next in backend.replaced */
 };
@@ -110,6 +111,7 @@ struct backend_file *backend_file_new(struct backend *backend, struct bolt *bolt
 /* Drops a user. If it was the last one and the file was replaced, backend_close_replaced closes
  * the file later. */
 void backend_file_unref(struct backend_file *file);
+struct error *backend_refuse_damaged(const struct backend_file *file) __attribute__((warn_unused_result));
 uint64_t backend_now(const struct backend *backend);
 struct error *backend_open_bucket(const struct bolt_tx *tx, enum backend_bucket bucket,
                                   struct bolt_bucket *opened) __attribute__((warn_unused_result));
@@ -118,8 +120,8 @@ struct error *backend_tx_index(const struct bolt_tx *tx, uint64_t *index) __attr
 /* Fails if the backend's path no longer names its file, as after the data directory was moved. What is there
  * now belongs to somebody else. Requires write_lock. */
 struct error *backend_check_path(const struct backend *backend) __attribute__((warn_unused_result));
-/* Makes `bolt` the backend's file and takes ownership of it. `durable` says that it keeps the file's name
- * even after a power failure. Requires write_lock. */
+/* Makes `bolt` the backend's file and takes ownership of it. `durable` says that the former one has no name
+ * any more, even after a power failure. Requires write_lock. */
 void backend_swap_files(struct backend *backend, struct bolt *bolt, bool durable);
 /* Drops the active batch and loads the node side's state from the file. */
 struct error *backend_start_over(struct backend *backend) __attribute__((warn_unused_result));

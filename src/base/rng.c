@@ -1,13 +1,12 @@
 #include "base/rng.h"
 
+#include "base/digest.h"
+
 #include <assert.h>
 
 static uint64_t splitmix64(uint64_t *state)
 {
-    uint64_t z = (*state += 0x9e3779b97f4a7c15u);
-    z = (z ^ (z >> 30)) * 0xbf58476d1ce4e5b9u;
-    z = (z ^ (z >> 27)) * 0x94d049bb133111ebu;
-    return z ^ (z >> 31);
+    return digest_of(*state += 0x9e3779b97f4a7c15u);
 }
 
 void rng_init(struct rng *rng, uint64_t seed)

@@ -5,9 +5,9 @@
  *   start -> LOGIN -- token --> WAIT -- connected --> ACTIVE -- failed --> PAUSE --+--> retry or end
  *
  * An attempt is retried if the server has certainly not started to process it, if the token was refused
- * (after a new login), or if a learner refused it (on another endpoint). Methods with API_REPEAT_ANY_TIME are
- * also retried after Unavailable. The pauses are those of etcd's client: none until a majority of the
- * endpoints has been tried, then 25 ms +- 10 %.
+ * (after a new login), or if a learner or an unfit member refused it (on another endpoint). Methods with
+ * API_REPEAT_ANY_TIME are also retried after Unavailable. The pauses are those of etcd's client: none until a majority
+ * of the endpoints has been tried, then 25 ms +- 10 %.
  */
 #include "client/internal.h"
 
@@ -183,7 +183,7 @@ static bool may_repeat(const struct operation *operation, const struct client_er
      * without a new login. */
     bool has_token = operation->token != NULL || operation->client->token != NULL;
     if (error->known == API_ERROR_AUTH_OLD_REVISION && !has_token) return true;
-    if (error->known == API_ERROR_NOT_SUPPORTED_FOR_LEARNER)
+    if (error->known == API_ERROR_NOT_SUPPORTED_FOR_LEARNER || error->known == API_ERROR_UNFIT)
         return operation->pinned == NULL && operation->client->connection_count > 1;
     if (operation->is_probe && error->known == API_OK) return false;
     return operation->repeat == API_REPEAT_ANY_TIME && error->code == GRPC_UNAVAILABLE;

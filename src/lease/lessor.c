@@ -2,6 +2,7 @@
 
 #include "backend/backend.h"
 #include "base/container.h"
+#include "base/digest.h"
 #include "base/duration.h"
 #include "base/heap.h"
 #include "base/list.h"
@@ -47,12 +48,25 @@ struct lessor {
     struct lease_key *keys; /* hash table by key */
     struct heap expiries;
     struct heap checkpoints;
+    uint64_t digest;
 };
 
 int64_t lessor_min_ttl(unsigned election_ticks, int64_t tick)
 {
     int64_t shortest = (int64_t)(3 * (uint64_t)election_ticks / 2) * tick;
     return (shortest + SECOND - 1) / SECOND;
+}
+
+/* A member raises a short TTL to a minimum that depends on its own election timeout, which is at most 50 s. */
+static uint64_t digest_of_lease(const struct lease *lease)
+{
+    enum { HIGHEST_MIN_TTL = 75 };
+    return digest_of_pair((uint64_t)lease->id, lease->ttl > HIGHEST_MIN_TTL ? (uint64_t)lease->ttl : 0);
+}
+
+uint64_t lessor_digest(const struct lessor *lessor)
+{
+    return lessor->digest;
 }
 
 /* ---- rows ---- */
@@ -106,6 +120,7 @@ static struct lease *add_lease(struct lessor *lessor, const struct lease *fields
     lease->remaining_ttl = fields->remaining_ttl;
     lease->expires_at = FOREVER;
     HASH_ADD(hh, lessor->leases, id, sizeof(lease->id), lease);
+    lessor->digest += digest_of_lease(lease);
     return lease;
 }
 
@@ -123,6 +138,7 @@ static void drop_lease(struct lessor *lessor, struct lease *lease)
     heap_remove(&lessor->checkpoints, &lease->checkpoint);
     while (lease->keys != NULL) drop_key(lessor, lease->keys);
     HASH_DEL(lessor->leases, lease);
+    lessor->digest -= digest_of_lease(lease);
     free(lease);
 }
 

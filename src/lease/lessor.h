@@ -152,5 +152,7 @@ void lessor_visit_keys(const struct lessor *lessor,
 /* All ids, sorted by remaining time and then by id. Returns their number. Free *ids. */
 size_t lessor_list(const struct lessor *lessor, int64_t **ids);
 size_t lessor_count(const struct lessor *lessor);
+/* Of the ids and granted TTLs of all leases (base/digest.h). */
+uint64_t lessor_digest(const struct lessor *lessor);
 
 #endif

@@ -1,5 +1,6 @@
 #include "member/marker_files.h"
 
+#include "backend/backend.h"
 #include "base/buf.h"
 #include "base/error_combine.h"
 #include "fs/files.h"
@@ -120,7 +121,7 @@ struct error *marker_load_origin(struct member *member)
     recovery->may_be_published = saved == NO_ORIGIN_FILE && has_only_heard_others(member);
 
     uint64_t last_term = raft_memory_storage_last_term(recovery->log);
-    if (last_term == CLUSTER_FIRST_TERM) {
+    if (last_term == CLUSTER_FIRST_TERM && backend_damage(member->backend) == NULL) {
         member->unsaved.has_origin = !recovery->may_be_published; /* the next start must decide alike */
         return member_newest_revision(member->backend, &recovery->origin);
     }
@@ -236,8 +237,22 @@ struct error *marker_load_fence(struct member *member, uint64_t last_term)
 
 /* ---- starting ---- */
 
+struct error *marker_set_diverged(const struct member *member, bool has_diverged)
+{
+    return has_diverged ? save(member, "diverged", mem_strdup("diverged 1\n")) : forget(member, "diverged");
+}
+
+struct error *marker_load_diverged(struct member *member)
+{
+    char *path = path_of(member, "diverged");
+    struct error *error = fs_exists(member->wal_options.fs, path, &member->recovery.has_diverged);
+    free(path);
+    return error;
+}
+
 struct error *marker_begin(const struct member *member)
 {
+    if (!member->recovery.has_diverged) TRY(marker_set_diverged(member, false));
     if (!member->recovery.is_fenced) TRY(marker_lift_fence(member));
     return member->unsaved.has_origin ? marker_save_origin(member) : NULL;
 }

@@ -34,7 +34,10 @@ static struct error *open_backend(const struct member_options *options, struct m
     /* Reserve enough address space for a file that reaches its quota. */
     if (options->quota_bytes > UINT64_C(2) << 30) backend.initial_map_size = options->quota_bytes / 10 * 11;
     TRY(datadir_create(&member->directory, options->fs, options->logger));
-    struct error *error = backend_open(options->fs, member->directory.database, &backend, &member->backend);
+    const char *path = member->directory.database;
+    struct error *error = options->database_damage != NULL
+                              ? backend_open_placeholder(options->fs, path, &backend, &member->backend)
+                              : backend_open(options->fs, path, &backend, &member->backend);
     if (error == NULL && preload != NULL) preload_begin(preload, member->backend);
     if (error == NULL) error = backend_verify(member->backend);
     if (error_is(error, ERROR_CORRUPT)) return error_wrap(error, "the database cannot be used");
@@ -77,6 +80,17 @@ static struct error *explain_no_database(struct fs *fs, const char *path)
                         path, target);
     free(target);
     return error;
+}
+
+/* A link leads nowhere, and not because a repair was interrupted after it had set the file aside. */
+static bool lacks_volume(struct fs *fs, const char *path)
+{
+    char *target = fs_follow_links(fs, path), *kept = mem_printf("%s" BACKEND_DAMAGED_SUFFIX, target);
+    bool is_link = strcmp(target, path) != 0, has_target = false, has_kept = false;
+    error_free(error_first(fs_exists(fs, target, &has_target), fs_exists(fs, kept, &has_kept)));
+    free(kept);
+    free(target);
+    return is_link && !has_target && !has_kept;
 }
 
 /* The index of the last entry whose effects the database contains. */
@@ -406,6 +420,40 @@ static void give_to_raft(struct raft_memory_storage *log, const struct wal_conte
     assert(result == RAFT_OK);
 }
 
+/* Brings the database in line with the snapshot and the log. */
+static struct error *match_database(const struct member_options *options, struct member *member,
+                                    struct preload *preload, struct membership_sources *sources)
+{
+    const struct raft_snapshot *snapshot = sources->snapshot;
+    if (applied_index(member) < snapshot->index) {
+        mvcc_stored_keys_free(preload_end(preload)); /* they are from the database that is replaced */
+        TRY(install_received(options, member, snapshot));
+    }
+    member->recovery.keys = preload_end(preload); /* membership_correct may add to the active batch */
+    TRY(marker_read_origin(member, &sources->origin));
+    TRY(membership_check_pair(member->backend, member->id, sources));
+    return membership_correct(member->backend, sources);
+}
+
+/* The placeholder stands for all committed entries, so that raft has the members that they lead to. */
+static struct error *fill_placeholder(const struct member_options *options, struct member *member,
+                                      const struct membership_sources *sources, uint64_t committed)
+{
+    struct standing standing;
+    backend_set_consistent(member->backend, committed, 0);
+    TRY(membership_correct(member->backend, sources));
+    TRY(backend_commit_active(member->backend));
+    backend_condemn(member->backend, options->database_damage);
+
+    struct error *error = standing_init(&standing, options, member);
+    bool is_voter = standing.own != NULL && !standing.own->is_learner;
+    bool is_alone = options->force_new_cluster || (is_voter && cluster_voter_count(standing.cluster) == 1);
+    standing_deinit(&standing);
+    if (error != NULL || !is_alone) return error;
+    member->fault = MEMBER_FAULT_ONLY_DATABASE;
+    return error_new(ERROR_CORRUPT, "no other voter has a database");
+}
+
 /* A database is replaced only when the log has passed all checks. */
 static struct error *load_log(const struct member_options *options, struct member *member,
                               struct preload *preload, const struct raft_snapshot *snapshot,
@@ -429,16 +477,13 @@ static struct error *load_log(const struct member_options *options, struct membe
     const struct raft_entries *entries = &content->entries;
     uint64_t last_term = entries->count > 0 ? entries->items[entries->count - 1].term : snapshot->term;
     if (!options->force_new_cluster) TRY(marker_load_fence(member, last_term));
+    if (!options->force_new_cluster) TRY(marker_load_diverged(member));
     TRY(check_log_is_whole(member, snapshot, content));
     TRY(membership_check_v2_keys(&sources, content->hard_state.commit, options->pass_over_v2_keys));
-    if (applied_index(member) < snapshot->index) {
-        mvcc_stored_keys_free(preload_end(preload)); /* they are from the database that is replaced */
-        TRY(install_received(options, member, snapshot));
-    }
-    member->recovery.keys = preload_end(preload); /* membership_correct may add to the active batch */
-    TRY(marker_read_origin(member, &sources.origin));
-    TRY(membership_check_pair(member->backend, member->id, &sources));
-    TRY(membership_correct(member->backend, &sources));
+    member->fault = MEMBER_FAULT_DATABASE;
+    TRY(options->database_damage != NULL
+            ? fill_placeholder(options, member, &sources, content->hard_state.commit)
+            : match_database(options, member, preload, &sources));
     restore_commit(member, &content->hard_state);
     if (options->force_new_cluster) TRY(force_alone(options, member, snapshot, content));
     log_info(options->logger, "restarting local member", LOG_HEX("cluster-id", member->cluster_id),
@@ -470,6 +515,7 @@ static struct error *load_snapshot_and_log(const struct member_options *options,
 {
     struct raft_snapshot snapshot = {0};
     struct wal_content content = {0};
+    member->fault = MEMBER_FAULT_LOG;
     struct error *error = load_snapshot(options, member, &snapshot);
     if (error == NULL) error = load_log(options, member, preload, &snapshot, &content);
     if (error != NULL) error = blame_broken_snapshot(options, member, snapshot.index, error);
@@ -483,8 +529,11 @@ static struct error *restart(const struct member_options *options, struct member
     struct preload preload = {0};
     bool has_database = false;
     TRY(find_database(options->fs, member->directory.database, &has_database));
+    if (has_database || !lacks_volume(options->fs, member->directory.database))
+        member->fault = MEMBER_FAULT_DATABASE;
     /* It is created before the log. An empty one in its place could not show what the log has lost. */
-    if (!has_database) return explain_no_database(options->fs, member->directory.database);
+    if (!has_database && options->database_damage == NULL)
+        return explain_no_database(options->fs, member->directory.database);
     /* The database's lock protects the whole directory, so do not read anything else before it is held. */
     struct error *error = open_backend(options, member, &preload);
     if (error == NULL) error = load_snapshot_and_log(options, member, &preload);
@@ -563,6 +612,6 @@ struct error *member_close(struct member *member)
     mvcc_stored_keys_free(member->recovery.keys);
     raft_entries_deinit(&member->unsaved.entries);
     datadir_deinit(&member->directory);
-    *member = (struct member){0};
+    *member = (struct member){.fault = member->fault};
     return error;
 }

@@ -61,6 +61,9 @@ struct member_options {
     bool force_new_cluster;                   /* make this member the only one of its cluster */
     bool pass_over_v2_keys; /* ignore keys written through the v2 API; otherwise they are an error */
     bool no_sync;
+    /* If not NULL, why the database is unusable. It is left alone, and the member gets a placeholder that holds only the
+ * members, as the log has them. That is refused if there is no other voter. */
+    const char *database_damage;
     uint64_t quota_bytes; /* determines the address space for the backend */
     struct fs *fs;
     const struct logger *logger;
@@ -78,7 +81,16 @@ struct member_options {
     void *purge_context;
 };
 
+/* What is to blame if member_open, or node_new after it, has found damage. */
+enum member_fault {
+    MEMBER_FAULT_OTHER, /* such as a volume that is not mounted */
+    MEMBER_FAULT_LOG,   /* or the .snap file that it continues from */
+    MEMBER_FAULT_DATABASE,
+    MEMBER_FAULT_ONLY_DATABASE, /* no other voter has one */
+};
+
 struct member {
+    enum member_fault fault; /* stays when the member is closed */
     uint64_t id;
     uint64_t cluster_id;
     bool is_new;

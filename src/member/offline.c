@@ -17,3 +17,15 @@ struct node_config member_offline_config(void)
         .logger = &log_discard,
     };
 }
+
+struct node_config member_replay_config(const struct node_config *member)
+{
+    struct node_config config = member_offline_config();
+    config.tick = member->tick;
+    config.election_ticks = member->election_ticks;
+    config.max_learners = member->max_learners;
+    config.lease_checkpoint_persist = member->lease_checkpoint_persist;
+    config.pass_over_v2_keys = member->pass_over_v2_keys;
+    config.hash_password = member->hash_password;
+    return config;
+}

@@ -117,6 +117,7 @@ static bool visit_compacted(void *context, const struct mvcc_row *row)
     struct compaction *compaction = slice->compaction;
     bool kept = mvcc_index_compact(slice->store->index, row->key, compaction->revision, row->revision);
     row_hasher_add(&compaction->hasher, row, kept);
+    if (!kept && !row->deleted) slice->store->digest -= digest_of(backend_checksum(row->key_value));
     if (!kept) slice->removed[slice->removed_count++] = mvcc_row_key_of(row->revision, row->deleted);
     compaction->next = (struct mvcc_revision){row->revision.main, row->revision.sub + 1};
     slice->bytes += row->key_value.size;

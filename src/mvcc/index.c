@@ -539,8 +539,8 @@ static void note_newest(struct mvcc_index *index, struct mvcc_revision revision)
     if (revision.main > index->newest) index->newest = revision.main;
 }
 
-void mvcc_index_put(struct mvcc_index *index, struct bytes key, struct mvcc_revision revision,
-                    struct mvcc_entry *entry)
+uint32_t *mvcc_index_put(struct mvcc_index *index, struct bytes key, struct mvcc_revision revision,
+                         struct mvcc_entry *entry)
 {
     note_newest(index, revision);
     struct mvcc_index_leaf *leaf = find_leaf(index, key);
@@ -557,6 +557,7 @@ void mvcc_index_put(struct mvcc_index *index, struct bytes key, struct mvcc_revi
     }
     bool alive = key_record_find(record, revision.main, entry);
     assert(alive);
+    return &record->checksum;
 }
 
 bool mvcc_index_tombstone(struct mvcc_index *index, struct bytes key, struct mvcc_revision revision)
@@ -581,10 +582,12 @@ void mvcc_index_restore(struct mvcc_index *index, const struct key_record *recor
                     : bytes_compare(key_record_key(record), key_record_key(leaf->slots[node->count - 1]));
     assert(order >= 0);
     note_newest(index, revision);
-    if (order == 0)
+    if (order == 0) {
         append(index, leaf, node->count - 1u, revision, !key_record_alive(record));
-    else
+        leaf->slots[node->count - 1]->checksum = record->checksum;
+    } else {
         insert_record(index, leaf, node->count, key_record_copy(record));
+    }
 }
 
 bool mvcc_index_compact(struct mvcc_index *index, struct bytes key, int64_t at, struct mvcc_revision revision)

@@ -7,7 +7,7 @@
  *                                    and version, or a history of all revisions, oldest first
  *
  * Nearly every key of a real store has a single revision after compaction. Such a key costs one small
- * allocation (16 bytes and the key, plus 16 bytes if the key was ever updated) and a slot of 8 bytes.
+ * allocation (20 bytes and the key, plus 16 bytes if the key was ever updated) and a slot of 8 bytes.
  *
  * Revisions of a key must be added in ascending order. Lookups take a main revision `at` and return the state
  * after it; INT64_MAX means the newest state. The index does not know what was compacted, so the caller must
@@ -34,6 +34,7 @@ struct mvcc_entry {
     int64_t created;
     int64_t version;
     bool is_superseded; /* set by lookups: the key has a later revision */
+    uint32_t checksum;  /* the backend_checksum of its row; unknown if it is superseded */
 };
 
 /* The keys with from <= key < to. If `open` is set, there is no upper bound and `to` is ignored. */
@@ -49,9 +50,10 @@ void mvcc_index_free(struct mvcc_index *index);
 
 /* ---- changes ---- */
 
-/* Adds a put of `key` at `revision`. Sets *entry to the key's new state; entry->key points into the index. */
-void mvcc_index_put(struct mvcc_index *index, struct bytes key, struct mvcc_revision revision,
-                    struct mvcc_entry *entry);
+/* Adds a put of `key` at `revision`. Sets *entry to the key's new state; entry->key points into the index.
+ * The row is made from *entry, so the caller then stores its checksum in the place that is returned. */
+uint32_t *mvcc_index_put(struct mvcc_index *index, struct bytes key, struct mvcc_revision revision,
+                         struct mvcc_entry *entry);
 /* Adds a tombstone at `revision`. Returns false, and changes nothing, if the key is not alive. */
 bool mvcc_index_tombstone(struct mvcc_index *index, struct bytes key, struct mvcc_revision revision);
 /* Adds a key or, if it is already the last one, a revision of it. `record` has one revision and is copied.

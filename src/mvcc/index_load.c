@@ -14,14 +14,14 @@ struct index_row {
 };
 
 void index_rows_add(struct index_rows *rows, struct bytes key, struct mvcc_revision revision, bool tombstone,
-                    int64_t created, int64_t version, int64_t lease)
+                    int64_t created, int64_t version, int64_t lease, uint32_t checksum)
 {
     if (rows->arena == NULL) rows->arena = arena_new();
     ARRAY_RESERVE(rows->items, rows->capacity, rows->count + 1);
     struct key_moment moment = {revision.main, key_moment_pack(revision, tombstone), 0};
-    rows->items[rows->count++] =
-        (struct index_row){.record = key_record_new(rows->arena, key, moment, created, version),
-                           .lease = tombstone ? 0 : lease};
+    struct key_record *record = key_record_new(rows->arena, key, moment, created, version);
+    record->checksum = checksum;
+    rows->items[rows->count++] = (struct index_row){.record = record, .lease = tombstone ? 0 : lease};
 }
 
 void index_rows_join(struct index_rows *rows, struct index_rows *newer)

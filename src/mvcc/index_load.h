@@ -25,7 +25,7 @@ struct index_rows {
 /* Adds a row, and copies its key. `created` and `version` matter only for the first row of a key, whose earlier
  * history may be compacted. That row may be a tombstone. `lease` is 0 if the key has none. */
 void index_rows_add(struct index_rows *rows, struct bytes key, struct mvcc_revision revision, bool tombstone,
-                    int64_t created, int64_t version, int64_t lease);
+                    int64_t created, int64_t version, int64_t lease, uint32_t checksum);
 /* Moves all rows of `newer` to the end of `rows`. */
 void index_rows_join(struct index_rows *rows, struct index_rows *newer);
 /* Adds the rows to an empty index, and attaches keys to the leases of their newest rows. Leaves `rows` empty. */

@@ -25,9 +25,10 @@ static struct history *record_history(const struct key_record *record)
 static struct key_record *allocate(struct arena *arena, enum key_record_kind kind, struct bytes key)
 {
     assert(key.size <= MVCC_KEY_MAX);
-    size_t size = sizeof(struct key_record) + key_record_tail_size(kind) + key.size;
+    size_t size = offsetof(struct key_record, tail) + key_record_tail_size(kind) + key.size;
     struct key_record *record = arena == NULL ? mem_alloc(size) : arena_alloc(arena, size);
     record->head = (uint32_t)kind << KEY_RECORD_KIND_SHIFT | (uint32_t)key.size;
+    record->checksum = 0;
     bytes_copy(record->tail + key_record_tail_size(kind), key);
     return record;
 }
@@ -146,6 +147,7 @@ bool key_record_find(const struct key_record *record, int64_t at, struct mvcc_en
     entry->created = key_past_created(&past, end - 1);
     entry->version = key_past_version(&past, end - 1);
     entry->is_superseded = record->main > at;
+    entry->checksum = record->checksum;
     return true;
 }
 
@@ -203,6 +205,7 @@ void key_record_trim(struct key_record **slot, uint32_t drop)
     if (past.count - drop == 1) {
         struct key_record *record =
             key_record_new(NULL, key_record_key(*slot), past.moments[drop], created, version);
+        record->checksum = (*slot)->checksum;
         key_record_free(*slot);
         *slot = record;
         return;

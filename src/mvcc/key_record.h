@@ -26,7 +26,8 @@ struct arena;
 struct key_record {
     int64_t main;
     uint32_t sub;
-    uint32_t head; /* kind and key size */
+    uint32_t head;     /* kind and key size */
+    uint32_t checksum; /* the backend_checksum of the newest revision's row */
     uint8_t tail[];
 };
 

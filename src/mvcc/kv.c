@@ -115,7 +115,7 @@ static struct error *append_span(struct kv *kv, const struct mvcc_span *span, st
         if (!span->open && bytes_compare(entry.key, span->to) >= 0) break;
         if (alive == 0) continue;
         struct bytes row;
-        TRY(mvcc_read(kv->store, entry.modified, &row));
+        TRY(mvcc_read(kv->store, &entry, &row));
         wire_bytes_field(response, DELETE_PREV_KVS, row);
     }
     return NULL;
@@ -258,7 +258,7 @@ static struct error *load_for(struct txn *txn, const Etcdserverpb__Compare *comp
     int target = (int)compare->target;
     if (target != COMPARE_TARGET(VALUE) && target != COMPARE_TARGET(LEASE)) return NULL;
     struct bytes row;
-    TRY(mvcc_read(txn->kv->store, entry->modified, &row));
+    TRY(mvcc_read(txn->kv->store, entry, &row));
     if (mvcc_key_value_parse(row, key_value)) return NULL;
     return error_new(ERROR_CORRUPT, "revision %lld.%lld is not a KeyValue", (long long)entry->modified.main,
                      (long long)entry->modified.sub);

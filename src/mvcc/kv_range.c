@@ -1,4 +1,6 @@
+#include "backend/backend.h"
 #include "base/arena.h"
+#include "base/error_combine.h"
 #include "base/memory.h"
 #include "base/number.h"
 #include "mvcc/kv_state.h"
@@ -142,41 +144,60 @@ static size_t response_size(const struct kv_range_job *job)
     return job->pieces.size + job->out.size + job->splice_bytes;
 }
 
-static void close_piece(struct kv_range_job *job)
+static void close_frame(struct kv_range_job *job)
 {
-    struct bytes frame = buf_bytes(&job->out);
-    struct backend_copy **later = job->later;
-    if (later != NULL && response_size(job) > LATER_BYTES_MAX) {
-        backend_copies_run_one(later); /* a long job takes its copies back, and so lets go of their pages */
-        later = NULL;
-    }
-    if (job->splice_count > 0)
-        blob_list_add(&job->pieces,
-                      backend_splice(job->kv->store->backend, frame, job->splices, job->splice_count, later));
-    else if (frame.size > 0)
-        blob_list_add(&job->pieces, blob_from(frame));
-    job->splice_count = job->splice_bytes = 0;
+    assert(job->splice_count == 0);
+    if (job->out.size > 0) blob_list_add(&job->pieces, blob_from(buf_bytes(&job->out)));
     buf_clear(&job->out);
 }
 
-static void close_full_piece(struct kv_range_job *job)
+static struct error *close_piece(struct kv_range_job *job)
 {
-    if (job->in_slices && job->out.size >= PIECE_SIZE) close_piece(job);
+    struct backend_copy *at_once = NULL;
+    bool is_long = job->later != NULL && response_size(job) > LATER_BYTES_MAX;
+    /* A long job takes its copies back, and so lets go of their pages. */
+    if (is_long) TRY(backend_copies_run_one(job->later));
+    if (job->splice_count == 0) {
+        close_frame(job);
+        return NULL;
+    }
+
+    blob_list_add(&job->pieces,
+                  backend_splice(job->kv->store->backend, buf_bytes(&job->out), job->splices,
+                                 job->splice_count, job->later == NULL || is_long ? &at_once : job->later));
+    job->splice_count = job->splice_bytes = 0;
+    buf_clear(&job->out);
+    return backend_copies_run(&at_once);
 }
 
-static void write_row(struct kv_range_job *job, struct bytes row)
+static struct error *close_full_piece(struct kv_range_job *job)
 {
-    if (!job->in_slices || row.size < SPLICED_ROW_MIN || response_size(job) < SPLICED_FROM) {
+    return job->in_slices && job->out.size >= PIECE_SIZE ? close_piece(job) : NULL;
+}
+
+static bool is_spliced(const struct kv_range_job *job, struct bytes row)
+{
+    return job->in_slices && row.size >= SPLICED_ROW_MIN && response_size(job) >= SPLICED_FROM;
+}
+
+/* `row` was read ahead and is not checked yet, or its data is NULL. A spliced row is checked when it is copied. */
+static struct error *write_row(struct kv_range_job *job, const struct mvcc_entry *entry, struct bytes row)
+{
+    bool is_usable = row.data != NULL && !entry->is_superseded;
+    if (is_usable && !is_spliced(job, row)) is_usable = backend_checksum(row) == entry->checksum;
+    if (!is_usable) TRY(mvcc_read(job->kv->store, entry, &row));
+    if (entry->is_superseded || !is_spliced(job, row)) {
         wire_bytes_field(&job->out, RANGE_KVS, row);
-        return;
+        return NULL;
     }
     wire_tag(&job->out, RANGE_KVS, WIRE_LENGTH);
     wire_varint(&job->out, row.size);
 
     if (job->splices == NULL) job->splices = mem_alloc(SPLICES_MAX * sizeof(*job->splices));
     assert(job->splice_count < SPLICES_MAX);
-    job->splices[job->splice_count++] = (struct backend_splice){job->out.size, row};
+    job->splices[job->splice_count++] = (struct backend_splice){job->out.size, row, entry->checksum};
     job->splice_bytes += row.size;
+    return NULL;
 }
 
 static void write_parsed(struct buf *out, const struct mvcc_key_value *key_value)
@@ -207,7 +228,7 @@ static struct error *find_lease(const struct kv_range_job *job, const struct mvc
     }
     struct bytes row;
     struct mvcc_key_value key_value;
-    TRY(mvcc_read(job->kv->store, entry->modified, &row));
+    TRY(mvcc_read(job->kv->store, entry, &row));
     TRY(parse_row(entry, row, &key_value));
     *lease = key_value.lease;
     return NULL;
@@ -222,9 +243,7 @@ static struct error *write_item(struct kv_range_job *job, const struct item *ite
                                                          .version = item->entry.version,
                                                          .lease = item->lease});
     } else {
-        struct bytes row = item->row;
-        if (row.data == NULL) TRY(mvcc_read(job->kv->store, item->entry.modified, &row));
-        write_row(job, row);
+        TRY(write_row(job, &item->entry, item->row));
     }
     job->written++;
     return NULL;
@@ -258,7 +277,7 @@ static struct error *gather(struct kv_range_job *job, const struct mvcc_entry *e
     if (job->request->sort_target == SORT_TARGET(VALUE)) {
         struct bytes row;
         struct mvcc_key_value key_value;
-        TRY(mvcc_read(job->kv->store, entry->modified, &row));
+        TRY(mvcc_read(job->kv->store, entry, &row));
         item.row = arena_copy(job->arena, row);
         TRY(parse_row(entry, item.row, &key_value));
         item.value = key_value.value;
@@ -364,7 +383,7 @@ static struct error *walk(struct kv_range_job *job, size_t max_keys)
             stop_at(job, entry->key, false);
             return error;
         }
-        close_full_piece(job);
+        TRY(close_full_piece(job));
         over = i + 1 == max_keys || slice_is_large(job, before);
         if (over) stop_at(job, entry->key, true);
     }
@@ -380,7 +399,7 @@ static struct error *write_sorted(struct kv_range_job *job, size_t max_keys)
         job->looked_at++;
         TRY(write_item(job, &job->heap[0]));
         heap_pop(job);
-        close_full_piece(job);
+        TRY(close_full_piece(job));
     }
     if (job->heap_count == 0 || job->written == job->limit) job->phase = PHASE_DONE;
     return NULL;
@@ -479,7 +498,8 @@ struct error *kv_range_step(struct kv_range_job *job, size_t max_keys, bool *don
 {
     assert(max_keys > 0);
     struct error *error = job_step(job, max_keys);
-    if (job->splice_count > 0) close_piece(job); /* the rows are only borrowed */
+    /* The rows are only borrowed. Damage comes first, because the job would go on after ERROR_WOULD_BLOCK. */
+    if (job->splice_count > 0) error = error_first(close_piece(job), error);
     *done = job->phase == PHASE_DONE;
     return error;
 }
@@ -502,7 +522,7 @@ uint64_t kv_range_finish(struct kv_range_job *job, struct blob_list *response)
     if (response != NULL) {
         assert(job->phase == PHASE_DONE && response->count == 0);
         job_end(job);
-        close_piece(job);
+        close_frame(job);
         *response = job->pieces;
         job->pieces = (struct blob_list){0};
     }

@@ -64,6 +64,12 @@ int64_t mvcc_revision(const struct mvcc_store *store)
     return store->revision;
 }
 
+bool mvcc_digest(const struct mvcc_store *store, uint64_t *digest)
+{
+    *digest = digest_of_pair(store->digest, (uint64_t)store->revision);
+    return store->compactions == NULL;
+}
+
 int64_t mvcc_compact_revision(const struct mvcc_store *store)
 {
     return store->compact_revision;
@@ -94,14 +100,11 @@ bool mvcc_find(const struct mvcc_store *store, struct bytes key, int64_t at, str
     return mvcc_index_find(store->index, key, at, entry);
 }
 
-struct error *mvcc_read(struct mvcc_store *store, struct mvcc_revision revision, struct bytes *key_value)
+struct error *mvcc_read(struct mvcc_store *store, const struct mvcc_entry *entry, struct bytes *key_value)
 {
-    struct mvcc_row_key row = mvcc_row_key_of(revision, false);
-    bool found;
-    TRY(backend_get(store->backend, BUCKET_KEY, mvcc_row_key_bytes(&row), &found, key_value));
-    if (found) return NULL;
-    return error_new(ERROR_CORRUPT, "revision %lld.%lld is in the index but not in the backend",
-                     (long long)revision.main, (long long)revision.sub);
+    struct mvcc_row_key row = mvcc_row_key_of(entry->modified, false);
+    return backend_get_revision(store->backend, mvcc_row_key_bytes(&row),
+                                entry->is_superseded ? NULL : &entry->checksum, key_value);
 }
 
 void mvcc_read_many(struct mvcc_store *store, const struct mvcc_revision *revisions, size_t count,
@@ -121,7 +124,7 @@ struct error *mvcc_get(struct mvcc_store *store, struct bytes key, int64_t at, b
                        struct mvcc_entry *entry, struct bytes *key_value)
 {
     *found = mvcc_find(store, key, at, entry);
-    return *found ? mvcc_read(store, entry->modified, key_value) : NULL;
+    return *found ? mvcc_read(store, entry, key_value) : NULL;
 }
 
 struct mvcc_span mvcc_span_of(struct bytes key, struct bytes range_end, struct buf *scratch)
@@ -234,10 +237,12 @@ void mvcc_txn_put(struct mvcc_store *store, struct bytes key, struct bytes value
     assert(key.size > 0);
     struct mvcc_revision revision = next_revision(store);
     struct mvcc_entry entry;
-    mvcc_index_put(store->index, key, revision, &entry);
+    uint32_t *checksum = mvcc_index_put(store->index, key, revision, &entry);
     struct mvcc_key_value key_value = {key, entry.created, revision.main, entry.version, value, lease};
     struct blob *blob = blob_new(mvcc_key_value_size(&key_value));
     mvcc_key_value_put(blob->data, &key_value);
+    *checksum = backend_checksum(blob_bytes(blob));
+    store->digest += digest_of(*checksum);
     add_change(store, revision, false, entry.created, key.size, blob, blob->size);
     if (store->leases.attach == NULL) return;
     if (lease != 0)

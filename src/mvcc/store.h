@@ -68,6 +68,9 @@ void mvcc_close(struct mvcc_store *store);
 
 int64_t mvcc_revision(const struct mvcc_store *store);
 int64_t mvcc_compact_revision(const struct mvcc_store *store);
+/* A digest of the revision and of all stored puts, which costs nothing to ask for. Tombstones are left out, because
+ * releases of etcd keep different ones. Returns false during a compaction, whose progress differs between members. */
+bool mvcc_digest(const struct mvcc_store *store, uint64_t *digest);
 const struct mvcc_index *mvcc_index(const struct mvcc_store *store);
 const struct mvcc_leases *mvcc_leases(const struct mvcc_store *store);
 
@@ -81,11 +84,11 @@ enum mvcc_status mvcc_check_revision(const struct mvcc_store *store, int64_t rev
  * next change. */
 bool mvcc_find(const struct mvcc_store *store, struct bytes key, int64_t at, struct mvcc_entry *entry);
 /* Reads the encoded KeyValue of a revision found in the index. It is borrowed until the backend's next change
- * (put, delete, seal, committed). Returns ERROR_CORRUPT if the row is missing. */
-struct error *mvcc_read(struct mvcc_store *store, struct mvcc_revision revision, struct bytes *key_value)
+ * (put, delete, seal, committed). Returns ERROR_CORRUPT if the row is missing or damaged. */
+struct error *mvcc_read(struct mvcc_store *store, const struct mvcc_entry *entry, struct bytes *key_value)
     __attribute__((warn_unused_result));
-/* Reads up to MVCC_READ_MANY_MAX revisions at once, which is faster. A result whose data is NULL must be read with
- * mvcc_read. */
+/* Reads up to MVCC_READ_MANY_MAX revisions at once, which is faster. The results are not checked. One whose data is
+ * NULL, or that does not have the checksum of its entry, must be read with mvcc_read. */
 enum { MVCC_READ_MANY_MAX = 16 };
 void mvcc_read_many(struct mvcc_store *store, const struct mvcc_revision *revisions, size_t count,
                     struct bytes *key_values);

@@ -3,6 +3,7 @@
 #define MVCC_STORE_STATE_H
 
 #include "base/buf.h"
+#include "base/digest.h"
 #include "mvcc/store.h"
 
 /* Finds out, in slices, whether a compaction at a revision keeps anything at all. If it keeps nothing, etcd
@@ -39,6 +40,7 @@ struct mvcc_store {
     struct mvcc_index *index;
     int64_t revision;
     int64_t compact_revision;
+    uint64_t digest; /* of the rows of all puts */
 
     bool in_txn;
     bool has_size_table; /* a usage job has one; there is memory for only one */

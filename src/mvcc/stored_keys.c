@@ -20,6 +20,7 @@ struct mvcc_stored_keys {
     uint64_t consistent_index; /* the backend's consistent index when the keys were read */
     int64_t revision;          /* the revision of the last row; 0: there are no rows */
     struct mvcc_index *index;
+    uint64_t digest;
     struct arena *arena; /* holds the `leased` list */
     struct leased_key *leased, **leased_end;
 };
@@ -28,6 +29,7 @@ struct mvcc_stored_keys {
 struct restore {
     struct index_rows rows;
     struct mvcc_revision first, last;
+    uint64_t digest;
     struct error *error;
 };
 
@@ -47,8 +49,10 @@ static struct error *restore_row(struct restore *restore, struct bytes row, stru
         return error_new(ERROR_CORRUPT, "bucket key: revision %lld.%lld is not a KeyValue",
                          (long long)revision.main, (long long)revision.sub);
 
+    uint32_t checksum = backend_checksum(value);
+    if (!tombstone) restore->digest += digest_of(checksum);
     index_rows_add(&restore->rows, key_value.key, revision, tombstone, key_value.created, key_value.version,
-                   key_value.lease);
+                   key_value.lease, checksum);
     if (restore->last.main == 0) restore->first = revision;
     restore->last = revision;
     return NULL;
@@ -73,6 +77,7 @@ static struct error *join(struct restore parts[BACKEND_PARTS_MAX])
             error = error_new(ERROR_CORRUPT, "bucket key: revision %lld.%lld occurs twice",
                               (long long)part->first.main, (long long)part->first.sub);
         if (part->rows.count > 0) all->last = part->last;
+        all->digest += part->digest;
         index_rows_join(&all->rows, &part->rows);
     }
     return error;
@@ -95,6 +100,7 @@ static struct mvcc_stored_keys *build(struct restore *all, uint64_t consistent_i
         .consistent_index = consistent_index,
         .revision = all->last.main,
         .index = mvcc_index_new(),
+        .digest = all->digest,
         .arena = arena_new(),
         .leased_end = &keys->leased,
     };
@@ -119,6 +125,7 @@ void mvcc_stored_keys_move(struct mvcc_stored_keys *keys, struct mvcc_store *sto
 {
     assert(keys->index != NULL && keys->consistent_index == backend_consistent_index(store->backend));
     store->index = keys->index;
+    store->digest = keys->digest;
     keys->index = NULL;
     if (keys->revision > store->revision) store->revision = keys->revision;
     if (store->leases.attach == NULL) return;

@@ -111,7 +111,8 @@ static int compare_size(const void *revision, const void *element)
                                  (struct mvcc_revision){size->main, size->sub});
 }
 
-static struct error *read_value_size(const struct usage_job *job, struct mvcc_revision revision, size_t *size)
+static struct error *read_value_size(const struct usage_job *job, const struct key_record *record,
+                                     struct mvcc_revision revision, size_t *size)
 {
     const struct size_table *table = &job->table;
     const struct size *known =
@@ -124,7 +125,11 @@ static struct error *read_value_size(const struct usage_job *job, struct mvcc_re
 
     struct bytes row;
     struct mvcc_key_value parsed;
-    TRY(mvcc_read(job->store, revision, &row));
+    const struct mvcc_entry entry = {.modified = revision,
+                                     .is_superseded =
+                                         mvcc_revision_compare(revision, key_record_newest(record)) < 0,
+                                     .checksum = record->checksum};
+    TRY(mvcc_read(job->store, &entry, &row));
     if (!mvcc_key_value_parse(row, &parsed))
         return error_new(ERROR_CORRUPT, "the row of revision %lld.%lld is malformed",
                          (long long)revision.main, (long long)revision.sub);
@@ -162,7 +167,7 @@ static struct error *count_versions(struct usage_job *job, const struct key_reco
         size_t value_size = 0;
         job->next = key_moment_revision(&past.moments[i]);
         if (job->work >= work_end) return NULL;
-        if (is_put) TRY(read_value_size(job, job->next, &value_size));
+        if (is_put) TRY(read_value_size(job, record, job->next, &value_size));
         if (is_put && i + 1 == since) job->usage.bytes_before = key_size + value_size;
         if (is_put && i + 1 == end) {
             job->usage.keys = 1;

@@ -415,7 +415,7 @@ static struct error *carry_out(struct node *node, const struct entry_kind *kind,
     TRY(decode(node, kind, application));
     uint64_t began = node_clock(node);
     int64_t revision = mvcc_revision(node->store);
-    TRY(run_entry(node, kind, application));
+    TRY(node_strand(node, application->waiter, run_entry(node, kind, application)));
     tell_observer(node, kind, application, revision, began);
     if (application->waiter != NULL) {
         application->waiter->node.began = began;
@@ -556,15 +556,22 @@ struct error *node_replay_entry(struct node *node, const struct raft_entry *entr
 
 /* ---- batches ---- */
 
+/* A member that needs a repair still passes over the entries that have no effect, as raft expects after a restart. */
+static bool can_apply(const struct node *node)
+{
+    return node_needs_repair(node) ? node->applied < node_data_index(node) : !node_backend_is_behind(node);
+}
+
 static struct error *apply_batch(struct node *node, struct node_apply_batch *batch, size_t *budget)
 {
     struct raft_entries *entries = &batch->message.entries;
-    while (batch->next<entries->count && * budget> 0 && !node_backend_is_behind(node)) {
+    while (batch->next<entries->count && * budget> 0 && can_apply(node)) {
         if (!node_may_apply(node, &entries->items[batch->next])) {
             *budget = 0;
             break;
         }
         TRY(apply_entry(node, &entries->items[batch->next]));
+        node_record_digest(node);
         batch->next++;
         --*budget;
         node_seal_when_due(node);

@@ -117,7 +117,9 @@ static void fence_if_foreign_leader(struct node *node, const struct raft_message
 
 static struct error *step(struct node *node, const struct raft_message *message)
 {
+    if (node_repair_intercepts(node, message)) return NULL;
     enum raft_result result = raft_step_from_peer(node->raft, message);
+    if (result == RAFT_OK && message->type == RAFT_SNAP) node_repair_hear_snapshot(node, message);
     if (result == RAFT_LOG_LOST)
         node_healing_begin(node, "the leader expects entries that the log does not have");
     else if (result == RAFT_LOG_DIVERGED)
@@ -147,6 +149,10 @@ struct error *node_message(struct node *node, const struct raft_message *message
     if (node->stand_in.is_in_step && message->type == RAFT_SNAP)
         return error_new(ERROR_INVALID, "raft message refused: a snapshot must wait for the node");
 
+    if (message->type == RAFT_NODE_REPORT) {
+        if (!node_needs_peer_view(node, message->from)) node_hear_report(node, message);
+        return NULL;
+    }
     if (node_needs_peer_view(node, message->from)) {
         hold(node, message);
         return NULL;

@@ -204,6 +204,15 @@ static bool is_own_question(const struct node *node, const struct raft_entries *
            be64_get(question.data + 8) > node->healing.earlier_questions;
 }
 
+/* The higher term makes the leader a follower, which then campaigns at once. */
+void node_demand_reelection(struct node *node, uint64_t leader, uint64_t term)
+{
+    node_send(node, (struct raft_message){.type = RAFT_TIMEOUT_NOW,
+                                          .from = node->config.member_id,
+                                          .to = leader,
+                                          .term = term + 1});
+}
+
 static void hear_read_index(struct node *node, const struct raft_message *answer)
 {
     struct node_healing *healing = &node->healing;
@@ -212,11 +221,8 @@ static void hear_read_index(struct node *node, const struct raft_message *answer
     if (answer->term > healing->first_term)
         catch_up(node, answer->term, (struct raft_position){answer->term, answer->index},
                  "a new leader has committed without it");
-    else /* the higher term makes the leader a follower, which then campaigns at once */
-        node_send(node, (struct raft_message){.type = RAFT_TIMEOUT_NOW,
-                                              .from = node->config.member_id,
-                                              .to = answer->from,
-                                              .term = answer->term + 1});
+    else
+        node_demand_reelection(node, answer->from, answer->term);
 }
 
 static bool all_have_campaigned(const struct node *node)

@@ -408,7 +408,7 @@ static struct error *step_jobs(struct node *node)
     while (request != NULL) {
         node_queue_remove(request);
         node_work_begin(request, node_clock(node));
-        TRY(work_on(node, request));
+        TRY(node_strand(node, request, work_on(node, request)));
         node_work_end(node, request);
         request = node_may_read_more(node) ? next_job(node) : NULL;
     }

@@ -164,7 +164,7 @@ void node_publish(struct node *node)
     if (node->publishing && node->now < node->publish_retry) return;
     /* Or a crash could leave it published without a past, like a member whose directory was emptied. */
     if (!node_has_past(node) && !node->config.imitates_etcd) return;
-    if (node_is_healing(node)) return;
+    if (node_is_healing(node) || node_needs_repair(node)) return;
     if (node->applied == 0) return; /* a new member learns the cluster version from the first entries */
     if (node_awaits_releases(node)) return;
     buf_clear(&node->scratch);
@@ -182,12 +182,16 @@ void node_write_members(struct node *node, struct buf *out, uint32_t field)
         cluster_member_encode(out, field, cluster_member_at(node->cluster, i));
 }
 
+bool node_is_other_voter(const struct node *node, uint64_t id)
+{
+    const struct cluster_member *member = cluster_member(node->cluster, id);
+    return member != NULL && !member->is_learner && id != node->config.member_id;
+}
+
 static bool has_other_voter(const struct node *node)
 {
-    for (size_t i = 0; i < cluster_member_count(node->cluster); i++) {
-        const struct cluster_member *member = cluster_member_at(node->cluster, i);
-        if (!member->is_learner && member->id != node->config.member_id) return true;
-    }
+    for (size_t i = 0; i < cluster_member_count(node->cluster); i++)
+        if (node_is_other_voter(node, cluster_member_at(node->cluster, i)->id)) return true;
     return false;
 }
 
@@ -211,7 +215,8 @@ enum node_hand_over node_hand_over(struct node *node)
     if (node->soft.role != RAFT_LEADER) return NODE_HAND_OVER_NOT_LEADER;
     for (size_t i = 0; i < raft_progress_count(node->raft); i++) {
         struct raft_progress_status other = raft_progress_at(node->raft, i);
-        if (!other.voter || other.id == node->config.member_id) continue;
+        if (!other.voter || other.id == node->config.member_id || node_peer_is_unfit(node, other.id))
+            continue;
         const struct node_peer *peer = node_find_peer(node, other.id);
         bool is_active = other.recent_active || (peer != NULL && node->now < peer->counts_until);
         if (!is_active || (peer != NULL && peer->is_lost)) continue;

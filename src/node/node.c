@@ -81,6 +81,7 @@ void node_tick(struct node *node, int64_t now, uint64_t wall_ms)
     node_account_waiting(node);
     if (dozes(node)) {
         raft_tick(node->raft);
+        node_fitness_tick(node);
         node->next_tick += node->config.tick;
         if (now < node->next_tick) return;
     }
@@ -92,6 +93,7 @@ void node_tick(struct node *node, int64_t now, uint64_t wall_ms)
     else
         raft_tick(node->raft);
     observe_beat(node);
+    node_fitness_tick(node);
 }
 
 void node_peer_unreachable(struct node *node, uint64_t id)
@@ -102,22 +104,7 @@ void node_peer_unreachable(struct node *node, uint64_t id)
 void node_stop(struct node *node)
 {
     node->stopped = true;
-    struct node_request_queue *queues[] = {&node->proposed,           &node->member_changes,
-                                           &node->changes_held,       &node->compaction.requests,
-                                           &node->reads_waiting,      &node->reads_asked,
-                                           &node->reads_confirmed,    &node->reads_local,
-                                           &node->settling,           &node->jobs.queue,
-                                           &node->cache.reads_missed, &node->cache.reads_fetching,
-                                           &node->transfers,          &node->unidentified};
-    for (size_t i = 0; i < sizeof(queues) / sizeof(queues[0]); i++) {
-        struct node_request *request;
-        while ((request = TAILQ_FIRST(queues[i])) != NULL) {
-            node_queue_remove(request);
-            if (request->node.registered) node_withdraw(node, request);
-            if (request->node.job != NULL) node_job_abandon(node, request);
-            node_reply(node, request, API_ERROR_STOPPED);
-        }
-    }
+    node_fail_requests(node);
     node_observe_position(node, NODE_STOPPING);
 }
 
@@ -181,14 +168,12 @@ static struct error *serve(struct node *node)
     return NULL;
 }
 
-struct error *node_run(struct node *node)
+static struct error *run(struct node *node)
 {
-    TRY(node_check_fence(node));
-    node->more = false;
     node_compact_log(node); /* only entries of earlier runs, which observers have already seen */
     if (node->healing.has_just_begun) node_healing_start_over(node);
     node_expire_proposals(node);
-    if (leads(node) && !node->stopped) {
+    if (leads(node) && !node->stopped && node_is_fit(node)) {
         node_maintain_leases(node);
         node_agree_on_version(node);
         node_leave_hung_disk(node);
@@ -213,7 +198,18 @@ struct error *node_run(struct node *node)
         node_install_when_due(node);
         return NULL;
     }
-    return serve(node);
+    if (!node_needs_repair(node)) return serve(node);
+    node_write_commit_when_due(node);
+    return NULL;
+}
+
+struct error *node_run(struct node *node)
+{
+    TRY(node_check_fence(node));
+    node->more = false;
+    TRY(node_notice_damage(node, NULL));
+    TRY(node_notice_damage(node, run(node)));
+    return node->run_is_long ? NULL : node_fitness_run(node);
 }
 
 struct error *node_run_briefly(struct node *node)
@@ -245,12 +241,12 @@ static int64_t next_wake(const struct node *node)
     if (dozes(node)) at += node->config.tick;
     if (node->failover.campaigns.next != 0) earlier(&at, node->failover.campaigns.next);
     earlier(&at, node_read_wake_at(node));
-    if (node_is_installing(node)) return at;
+    if (node_is_installing(node) || node_needs_repair(node)) return at;
     if (backend_pending_operations(node->backend) > 0 && !backend_in_flight(node->backend))
         earlier(&at, node_seal_time(node));
     if (node_can_compact(node)) earlier(&at, node->compaction.next_at);
     earlier(&at, watch_hub_wake_at(node->watches));
-    if (leads(node) && !node->stopped) {
+    if (leads(node) && !node->stopped && node_is_fit(node)) {
         /* Leases are checked at intervals, so the next check may be later than the next expiry. A stopped
          * node checks no leases. */
         int64_t expiry = lessor_wake_at(node->lessor);
@@ -270,6 +266,7 @@ void node_collect(struct node *node, struct node_ready *ready)
         .peer_messages = node_outbox_take(&node->peer_messages),
         .snapshots = node_outbox_take(&node->snapshots),
         .fetch = node_next_fetch(node),
+        .rebuild = node_next_rebuild(node),
         .more = node->more,
         .wake_at = next_wake(node),
         .published = node->published,
@@ -324,6 +321,7 @@ void node_free(struct node *node)
     mvcc_close(node->store);
     node_fence_deinit(node);
     node_healing_deinit(node);
+    node_repair_deinit(node);
     raft_free(node->raft);
     if (node->log != NULL) raft_memory_storage_deinit(node->log);
     free(node->log);

@@ -40,6 +40,9 @@
  * While a snapshot is being installed, raft continues to vote, append and answer heartbeats. Everything that
  * reads or changes the applied state waits.
  *
+ * A member whose database is damaged, differs from the others' or hangs is unfit (fitness.c). It refuses requests, and
+ * takes part in raft as before. If need be, it gets another database by the same path (repair.c).
+ *
  * Long work. An entry is applied in one piece, and may delete a million keys. The node does not try to foresee
  * that. It lends raft to the caller for every entry, and for every read that is not done in slices. If a run
  * takes long, the caller lets a second thread stand in, so that heartbeats, votes and appends go on:
@@ -217,6 +220,17 @@ static inline size_t node_response_size(const struct node_request *request)
     return request->response == NULL ? 0 : request->response->size + request->response_rest.size;
 }
 
+/* Whether a member may answer from its data, or why not. Members send each other these numbers. */
+enum node_fitness { NODE_FIT, NODE_HUNG, NODE_DAMAGED, NODE_DIVERGED, NODE_FITNESSES };
+/* For logs and metrics, such as "damaged". */
+const char *node_fitness_name(enum node_fitness fitness) __attribute__((returns_nonnull));
+
+/* Operators still need to see who an unfit member is, and what ails it. */
+static inline bool node_answers_while_unfit(enum node_operation operation)
+{
+    return operation == NODE_STATUS || operation == NODE_MEMBER_LIST;
+}
+
 /* ---- setup ---- */
 
 struct node_limits {
@@ -258,9 +272,13 @@ struct node_config {
     /* For the simulator: as etcd does, it renews leases without asking a majority, and publishes itself before it
      * has stored anything. */
     bool imitates_etcd;
-    bool asks_peer_views;      /* the caller attends to node_needs_peer_view; otherwise it is never true */
-    uint64_t snapshot_count;   /* applied entries between two snapshots on disk */
-    uint64_t catch_up_entries; /* applied entries kept in memory for slow followers */
+    bool repairs; /* it asks the leader for a database if its own is damaged or has diverged */
+    bool
+        tolerates_divergence; /* it only warns if its data differ, because one of etcd's checks is in charge */
+    const char *disk;         /* names the device of the database, for warnings; may be NULL */
+    bool asks_peer_views;     /* the caller attends to node_needs_peer_view; otherwise it is never true */
+    uint64_t snapshot_count;  /* applied entries between two snapshots on disk */
+    uint64_t catch_up_entries;       /* applied entries kept in memory for slow followers */
     int64_t backend_batch_interval;  /* nanoseconds */
     uint64_t backend_batch_limit;    /* operations */
     uint64_t small_batch_bytes;      /* batches that take less memory are further apart on average, */
@@ -322,6 +340,7 @@ struct node_recovery {
     struct mvcc_stored_keys *keys; /* NULL: the node reads them from the backend */
     int64_t origin;                /* the revision with which it founded its cluster; 0: unknown */
     bool is_fenced;                /* until it has healed: its last NODE_FENCE_RAISE was not lifted */
+    bool has_diverged;             /* its last NODE_MARK_DIVERGED was not taken back */
     /* It is new, and has heard from the others under a program that publishes a member before its first entry. */
     bool may_be_published;
 };
@@ -414,6 +433,8 @@ void node_peer_unreachable(struct node *node, uint64_t id);
 void node_peer_gone(struct node *node, uint64_t id);
 /* This member's election timeout; 0: it does not tell. In a fast election, shorter timeouts come first. */
 void node_peer_election_timeout(struct node *node, uint64_t id, int64_t timeout);
+/* Whether this member takes messages of the type RAFT_NODE_REPORT. Call it whenever a new connection has told. */
+void node_peer_takes_reports(struct node *node, uint64_t id, bool takes_reports);
 /* A connection to this member has been up since this time; 0: there is no connection. */
 void node_peer_active(struct node *node, uint64_t id, int64_t since);
 /* Reports whether a message of node_ready.snapshots was sent. Call this exactly once for each of them. */
@@ -429,7 +450,7 @@ struct version node_version_limit(const char *max_cluster_version);
 
 /* The oldest log write that was handed out is durable now. */
 void node_log_persisted(struct node *node, struct node_log_write *write);
-/* The batch is committed (backend_commit has returned). Gives it back to the backend. */
+/* backend_commit has returned, without an error or with ERROR_CORRUPT. Gives it back to the backend. */
 struct error *node_backend_committed(struct node *node, struct backend_batch *batch)
     __attribute__((warn_unused_result));
 /* backend_fetch has returned for node_ready.fetch. */
@@ -439,6 +460,12 @@ struct error *node_backend_replaced(struct node *node) __attribute__((warn_unuse
 /* The work of node_ready.install is done and `state` was built from the new backend. The node takes that
  * state and leaves its previous one in `state`. Free it on another thread, because that takes long. */
 void node_installed(struct node *node, struct node_state *state);
+/* That work has failed with this ERROR_CORRUPT, which is borrowed. The member needs yet another database. */
+void node_install_failed(struct node *node, const struct error *error);
+/* The work of node_ready.rebuild is done. If it has failed with ERROR_CORRUPT, the node begins again. */
+void node_rebuilt(struct node *node, bool success);
+/* Changes node_config.tolerates_divergence. */
+void node_tolerate_divergence(struct node *node, bool tolerates);
 
 /* The result of node_hand_over. */
 enum node_hand_over {
@@ -456,7 +483,8 @@ void node_stop(struct node *node);
 
 /* Does the work that is due: raft's readies, applying, one slice each of large ranges, compaction
  * and watches that catch up. After an error the member must stop and send nothing. ERROR_FENCED
- * says that its data belong to another history than its cluster's: pass that to marker_fence (member/marker_files.h). */
+ * says that its data belong to another history than its cluster's: pass that to marker_fence (member/marker_files.h).
+ * ERROR_CORRUPT says that they are damaged, and that no other member can replace them. */
 struct error *node_run(struct node *node) __attribute__((warn_unused_result));
 /* The same, for a thread that the stand-in would need, because it writes the log or talks to peers. Work that
  * may take long is left to node_run, and node_ready.more is set. */
@@ -479,6 +507,7 @@ struct node_log_write {
     bool has_snapshot_file; /* it was saved as node_ready.snapshot_file, so only the record is left */
     /* What node_recovery.is_fenced says at the next start. It changes after all earlier writes are durable. */
     enum { NODE_FENCE_SAME, NODE_FENCE_RAISE, NODE_FENCE_LIFT } fence;
+    enum { NODE_MARK_SAME, NODE_MARK_DIVERGED, NODE_MARK_REPAIRED } mark; /* for node_recovery.has_diverged */
     void *state; /* private to the node, like the next */
     int64_t handed_at;
 };
@@ -493,6 +522,13 @@ enum { NODE_FETCH_MAX = 32 };
 struct node_fetch {
     struct bolt_extent extents[NODE_FETCH_MAX];
     size_t count;
+};
+
+/* Entries from which a database is built, because the leader sends its whole log instead of its database. Entry 1
+ * begins a new one. With entry `last` it is complete, and counts as the database received for that index. */
+struct node_rebuild {
+    struct raft_entries entries;
+    uint64_t last;
 };
 
 struct node_ready {
@@ -513,8 +549,11 @@ struct node_ready {
     const struct node_fetch *fetch;
     /* If not 0, replace the backend by the database received for this index: call backend_install,
      * node_state_open and node_installed. Until then the caller owns the backend's node side, and no batch is
-     * outstanding. A failure here is fatal. */
+     * outstanding. Any failure but that for node_install_failed is fatal. */
     uint64_t install;
+    /* If not NULL, pass it to member_rebuild (member/repair.h) and then call node_rebuilt. Until then it stays valid, and
+ * no other one is handed out. */
+    const struct node_rebuild *rebuild;
     bool more;               /* work is left: take inputs and call node_run again soon */
     int64_t wake_at;         /* call node_tick and node_run no later than this */
     bool published;          /* ready for clients: the cluster knows the member's name */
@@ -564,6 +603,7 @@ struct node_status {
     uint64_t proposals_pending;
     uint64_t log_writes_pending;
     bool has_fence; /* the member is healing, and the file that says so is durable */
+    enum node_fitness fitness;
     bool alarm_nospace;
     bool alarm_corrupt;
     bool auth_enabled;
@@ -606,6 +646,8 @@ struct node_metrics {
     metric_counter learner_promotes, learner_promote_failures[API_ERROR_COUNT];
     metric_counter heartbeat_send_failures;
     metric_gauge applying_snapshot, is_healing;
+    metric_gauge fitness; /* enum node_fitness */
+    metric_counter repairs;
     metric_gauge saved_snapshot; /* index of the newest one that is durable and recorded in the log */
     /* Nanoseconds since the log's disk last finished a write, while others wait; 0: none waits. */
     metric_gauge log_waits;

@@ -20,6 +20,10 @@
  *   snapshot.c  snapshots: saved, sent and received
  *   fence.c     messages from peers, and whether this member may take part
  *   healing.c   how a member that has lost a part of its log comes to take part again
+ *   fitness.c   whether this member may answer from its data
+ *   reports.c   what members tell each other about that
+ *   comparison.c     whether their data are equal
+ *   repair.c    how an unfit member gets another database
  *   members.c   configuration changes, publishing this member
  *   peers.c     the connections to other members, and their releases; a leader that is gone
  *   versions.c  the cluster version and the version of the database schema
@@ -156,6 +160,11 @@ void node_reply_blob(struct node *node, struct node_request *request, struct blo
 void node_reply_text(struct node *node, struct node_request *request, const char *text);
 void node_queue_put(struct node_request_queue *queue, struct node_request *request);
 void node_queue_remove(struct node_request *request);
+/* Returns `error`. If there is one, it has interrupted the work on this request, which node_fail_requests must find. */
+struct error *node_strand(struct node *node, struct node_request *request, struct error *error)
+    __attribute__((warn_unused_result));
+/* Answers all waiting requests with API_ERROR_STOPPED, which leaves open whether they have an effect. */
+void node_fail_requests(struct node *node);
 /* Appends all requests of `from`. */
 void node_queue_move_all(struct node_request_queue *from, struct node_request_queue *to);
 struct kv_header node_kv_header(const struct node *node);
@@ -351,6 +360,8 @@ void node_read_submit(struct node *node, struct node_request *request);
 /* All renewals that have arrived before this time are served. Leases that expire later must not end yet. */
 int64_t node_renewed_until(const struct node *node);
 struct error *node_read_serve(struct node *node) __attribute__((warn_unused_result));
+/* Answers any request to an unfit member at once. */
+void node_read_serve_unfit(struct node *node, struct node_request *request);
 struct error *node_serve_settled(struct node *node) __attribute__((warn_unused_result));
 
 /* ---- read_rounds.c ---- */
@@ -499,7 +510,12 @@ bool node_is_installing(const struct node *node);
  * the backend's node side. */
 bool node_backend_is_away(const struct node *node);
 uint64_t node_backend_size(const struct node *node);
+/* The last entry whose effects the data have. After a restart or a repair, the applied index is lower for a while. */
+uint64_t node_data_index(const struct node *node);
 void node_install_when_due(struct node *node);
+/* Installs the database that was received for an entry of the log, which stays as it is. Does nothing while a batch
+ * is in flight. */
+void node_install_beside_log(struct node *node, uint64_t index);
 
 /* ---- recover.c ---- */
 /* Makes `state` the node's state and leaves the previous one in it (at first, an empty one). */
@@ -549,6 +565,8 @@ struct node_healing {
     struct raft_position floor;
 };
 
+/* Makes the leader of `term` stand for re-election, after which it knows nothing about the logs of the others. */
+void node_demand_reelection(struct node *node, uint64_t leader, uint64_t term);
 /* The member has found that it has lost what `evidence` says. */
 void node_healing_begin(struct node *node, const char *evidence);
 /* For a member that was healing when it stopped. Call this once raft exists. */
@@ -565,7 +583,116 @@ void node_healing_fenced(struct node *node);
 /* Sends the questions that are due, and lifts the fence. Raft must have nothing ready. */
 void node_heal(struct node *node);
 
+/* ---- fitness.c ---- */
+struct node_condition {
+    enum node_fitness fitness;
+    int64_t unfit_since;
+    /* Ticks are counted instead of time, so that a paused process does not blame its disk. */
+    uint64_t commit_ticks, last_commit_ticks, fetch_ticks;
+    uint64_t stand_in_ticks; /* of the current long run; belongs to the stand-in */
+};
+
+static inline bool node_fitness_needs_repair(enum node_fitness fitness)
+{
+    return fitness == NODE_DAMAGED || fitness == NODE_DIVERGED;
+}
+
+void node_become_unfit(struct node *node, enum node_fitness cause, const char *evidence);
+void node_become_fit(struct node *node);
+/* Makes the member unfit if anybody has found damage in the backend. Then `error`, which may be NULL, is dealt with if
+ * it is ERROR_CORRUPT; any other one is returned. */
+struct error *node_notice_damage(struct node *node, struct error *error) __attribute__((warn_unused_result));
+/* For how many ticks the database has kept this member waiting: now, or in its last commit. */
+uint64_t node_database_ticks(const struct node *node);
+/* For each tick of raft, in node_tick and in the stand-in. */
+void node_fitness_tick(struct node *node);
+void node_fitness_stand_in_tick(struct node *node);
+/* For the end of each run that was not long. */
+struct error *node_fitness_run(struct node *node) __attribute__((warn_unused_result));
+
+/* ---- comparison.c ---- */
+enum { NODE_DIGESTS = 11, NODE_RECENT_DIGESTS = 64 };
+
+/* The digest of a member's data after the entry at `index`; 0: none. */
+struct node_digest {
+    uint64_t index, value;
+};
+
+struct node_comparison {
+    struct node_digest reported[NODE_DIGESTS];      /* [n]: at the last index that is a multiple of 4^n */
+    struct node_digest recent[NODE_RECENT_DIGESTS]; /* each at its index modulo their number */
+    uint64_t outvoted_at; /* a majority agrees on other data at this index; 0: not so */
+    bool was_outvoted;    /* before this member was restarted */
+    bool is_due;
+    int64_t warn_at;
+};
+
+/* For each applied entry. */
+void node_record_digest(struct node *node);
+void node_compare(struct node *node);
+/* Whether a fit member has other data, and no majority confirms this one's. */
+bool node_is_disputed(struct node *node);
+/* The data were replaced. */
+void node_forget_digests(struct node *node);
+
+/* ---- reports.c ---- */
+struct node_report {
+    enum node_fitness fitness;
+    bool wants_database, has_database; /* for its repair: from the leader; received, and not yet installed */
+    bool wants_answer;
+    uint64_t index; /* of the last entry in its data */
+    uint64_t database_ticks;
+    struct node_digest digests[NODE_DIGESTS];
+};
+
+struct node_reporting {
+    int64_t next_at;
+    int64_t hurry_until;
+};
+
+/* For a while, this member reports at every tick, and asks the others to answer. */
+void node_hurry_reports(struct node *node);
+void node_report_when_due(struct node *node);
+void node_hear_report(struct node *node, const struct raft_message *message);
+/* This member's report if it is at most so many election timeouts old; otherwise NULL. */
+const struct node_report *node_fresh_report(struct node *node, uint64_t id, int64_t elections);
+bool node_peer_is_unfit(struct node *node, uint64_t id);
+
+/* ---- repair.c ---- */
+struct node_repair {
+    int64_t ask_at, warn_at;
+    int64_t hopeless_since;        /* all other voters need a repair, too; 0: not so */
+    struct raft_position received; /* of the database that waits to be installed; index 0: none */
+    uint64_t count;                /* repairs that each began within an hour of the one before */
+    int64_t last_at;
+
+    /* From a leader that takes no reports */
+    uint64_t feigns_after;   /* the log is said to be empty to the leaders of later terms; 0: to none */
+    uint64_t taken, rebuilt; /* of their entries, the last that was accepted, and the last that was applied */
+    struct node_rebuild next, handed; /* for node_ready.rebuild */
+    size_t next_bytes;
+
+    int64_t donate_at; /* at the leader: the earliest time to send its database again */
+};
+
+void node_repair_begin(struct node *node);
+/* Another database was installed, by whichever path. */
+void node_repair_end(struct node *node);
+void node_repair_deinit(struct node *node);
+bool node_wants_database(const struct node *node);
+/* Returns true if the message is dealt with, and not for raft. */
+bool node_repair_intercepts(struct node *node, const struct raft_message *message);
+/* Raft has had this RAFT_SNAP. */
+void node_repair_hear_snapshot(struct node *node, const struct raft_message *message);
+/* Returns ERROR_CORRUPT if no other member has a database to give. */
+struct error *node_repair_run(struct node *node) __attribute__((warn_unused_result));
+const struct node_rebuild *node_next_rebuild(struct node *node);
+/* For a fit leader: sends its database to a member that wants it. */
+void node_donate(struct node *node);
+
 /* ---- members.c ---- */
+/* Whether `id` is a voter, and not this member. */
+bool node_is_other_voter(const struct node *node, uint64_t id);
 /* Applies the form in which members of 3.4 and 3.5 log cluster versions and member attributes. */
 struct error *node_apply_v2_request(struct node *node, const struct raft_entry *entry)
     __attribute__((warn_unused_result));
@@ -600,6 +727,10 @@ struct node_peer {
     int64_t heartbeat_at;         /* when the last heartbeat was sent to it */
     int64_t election_timeout;     /* 0: unknown */
     int64_t counts_until; /* it counts as active, although a quorum check has made raft forget its answers */
+    enum { NODE_REPORTS_UNKNOWN, NODE_REPORTS_TAKEN, NODE_REPORTS_NOT_TAKEN } reports;
+    struct node_report report;                                             /* its latest */
+    int64_t reported_at;                                                   /* 0: never */
+    enum { NODE_DATA_UNKNOWN, NODE_DATA_EQUAL, NODE_DATA_DIFFERENT } data; /* compared with this member's */
 };
 
 /* The fast election after the leader's process has exited. */
@@ -802,6 +933,7 @@ struct node {
     uint64_t durable_index, durable_term;
     uint64_t install_index, install_term; /* 0: none */
     bool install_collected;
+    bool install_keeps_log;               /* see node_install_beside_log */
     uint64_t away_size, away_size_in_use; /* the backend's size before it was replaced */
 
     /* Applied state */
@@ -871,6 +1003,10 @@ struct node {
     /* The state of single modules. Each struct is defined above, with the functions of its file. */
     struct node_fence fence;
     struct node_healing healing;
+    struct node_condition condition;
+    struct node_comparison comparison;
+    struct node_reporting reporting;
+    struct node_repair repair;
     struct node_stand_in stand_in;
     struct node_failover failover;
     struct node_versions versions;
@@ -890,6 +1026,17 @@ struct node {
     bool removed;
     struct node_metrics metrics;
 };
+
+static inline bool node_is_fit(const struct node *node)
+{
+    return node->condition.fitness == NODE_FIT;
+}
+
+/* If so, the applied state may hold half an entry. Nothing more is applied to it or committed. */
+static inline bool node_needs_repair(const struct node *node)
+{
+    return node_fitness_needs_repair(node->condition.fitness);
+}
 
 static inline int64_t node_election_timeout(const struct node *node)
 {

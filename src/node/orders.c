@@ -9,11 +9,13 @@ enum { DOWNGRADE_ENABLED_FIELD = 1, DOWNGRADE_VERSION_FIELD = 2, RESPONSE_VERSIO
 
 /* ---- MoveLeader ---- */
 
-static enum api_error check_transferee(const struct node *node, uint64_t target)
+static enum api_error check_transferee(struct node *node, uint64_t target)
 {
     if (node->soft.role != RAFT_LEADER) return API_ERROR_NOT_LEADER;
     const struct cluster_member *member = cluster_member(node->cluster, target);
-    return member == NULL || member->is_learner ? API_ERROR_BAD_LEADER_TRANSFEREE : API_OK;
+    return member == NULL || member->is_learner || node_peer_is_unfit(node, target)
+               ? API_ERROR_BAD_LEADER_TRANSFEREE
+               : API_OK;
 }
 
 void node_move_leader(struct node *node, struct node_request *request)

@@ -74,6 +74,7 @@ void node_fetched(struct node *node)
     for (size_t i = 0; i < node->cache.fetch.count; i++)
         bolt_residency_add(&node->cache.residency, node->cache.fetch.extents[i]);
     node->cache.fetch.count = 0;
+    node->condition.fetch_ticks = 0;
 
     for (enum node_scan i = 0; i < NODE_SCANS; i++)
         if (node->cache.scans[i].is_fetching) node->cache.scans[i] = (struct node_scan_wait){0};

@@ -158,7 +158,7 @@ void node_peer_gone(struct node *node, uint64_t id)
     if (status.soft_state.lead != id || !raft_may_elect_fast(node->raft)) return;
     (void)raft_forget_leader(node->raft);
     node->failover.expects_leader_until = node->now + node_election_timeout(node);
-    if (status.is_learner) return;
+    if (status.is_learner || !node_is_fit(node)) return;
 
     int64_t step = node->config.tick / 2, before = 0, others = 0, head_start = 0;
     for (size_t i = 0; i < raft_progress_count(node->raft); i++) {

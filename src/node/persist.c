@@ -231,6 +231,7 @@ static void pace_seals(struct node *node)
 void node_seal_when_due(struct node *node)
 {
     if (node_is_installing(node) || backend_in_flight(node->backend) || node->config.is_offline) return;
+    if (node_needs_repair(node)) return;
     size_t pending = backend_pending_operations(node->backend);
     bool index_moved = backend_consistent_index(node->backend) > node->backend_durable;
     bool is_large = backend_pending_bytes(node->backend) > node->config.limits.batch_bytes ||
@@ -268,7 +269,9 @@ struct error *node_backend_committed(struct node *node, struct backend_batch *ba
     node->sealed = NULL;
     node->backend_durable = node->sealed_index;
     node->batches_committed = node->batches_sealed;
-    TRY(backend_committed(node->backend, batch));
+    node->condition.last_commit_ticks = node->condition.commit_ticks;
+    node->condition.commit_ticks = 0;
+    TRY(node_notice_damage(node, backend_committed(node->backend, batch)));
     node_snapshot_committed(node);
     return NULL;
 }
@@ -277,5 +280,5 @@ struct error *node_backend_replaced(struct node *node)
 {
     /* While the caller owns the backend's node side, leave it alone. Reads move to the new file with the
      * next commit. */
-    return node_backend_is_away(node) ? NULL : backend_refresh(node->backend);
+    return node_backend_is_away(node) ? NULL : node_notice_damage(node, backend_refresh(node->backend));
 }

@@ -87,11 +87,14 @@ static void serve_status(struct node *node, struct node_request *request)
     Etcdserverpb__StatusResponse response = ETCDSERVERPB__STATUS_RESPONSE__INIT;
     Etcdserverpb__DowngradeInfo downgrade = ETCDSERVERPB__DOWNGRADE_INFO__INIT;
     struct cluster_downgrade info = cluster_downgrade(node->cluster);
-    char *errors[NODE_ALARMS_MAX + 1], storage_version[NODE_VERSION_SIZE], target[NODE_VERSION_SIZE] = "";
+    char *errors[NODE_ALARMS_MAX + 2], storage_version[NODE_VERSION_SIZE], target[NODE_VERSION_SIZE] = "";
     arena_reset(node->arena);
     if (status.leader == 0 && !node->config.is_offline)
         errors[response.n_errors++] =
             arena_string(node->arena, bytes_from_string(api_error_text(API_ERROR_NO_LEADER)));
+    if (!node_is_fit(node))
+        errors[response.n_errors++] =
+            arena_string(node->arena, bytes_from_string(api_error_text(API_ERROR_UNFIT)));
     for (size_t i = 0; i < node->alarm_count; i++)
         errors[response.n_errors++] =
             arena_printf(node->arena, "memberID:%llu alarm:%s ",
@@ -106,7 +109,8 @@ static void serve_status(struct node *node, struct node_request *request)
     response.raftappliedindex = status.applied;
     response.raftterm = status.term;
     response.islearner = status.is_learner;
-    response.storageversion = node_storage_version(node, storage_version);
+    if (!node_needs_repair(node) && !node_backend_is_away(node))
+        response.storageversion = node_storage_version(node, storage_version);
     response.dbsizequota = (int64_t)node->config.limits.quota_bytes;
     downgrade.enabled = info.enabled;
     if (info.enabled) node_format_version(target, info.target);
@@ -214,7 +218,7 @@ struct error *node_serve_settled(struct node *node)
         node_queue_remove(request);
         if (request->operation == NODE_HASH) {
             node_work_begin(request, node_clock(node));
-            TRY(node_job_begin(node, request));
+            TRY(node_strand(node, request, node_job_begin(node, request)));
             node_work_end(node, request);
             node->more = true; /* this run has already served its jobs */
             continue;
@@ -283,7 +287,7 @@ static struct error *serve(struct node *node, struct node_request *request)
     node_work_begin(request, node_clock(node));
     struct error *error = serve_operation(node, request);
     node_work_end(node, request);
-    return error;
+    return node_strand(node, request, error);
 }
 
 /* Compares, and the lists of leases and of their keys, are not done in slices. */
@@ -321,18 +325,19 @@ static struct error *serve_queue(struct node *node, struct node_request_queue *q
         node_queue_remove(request);
         node_queue_put(&now, request);
     }
+    struct error *error = NULL;
     request = TAILQ_FIRST(&now);
     while (request != NULL && node_may_serve(node, request)) {
         node_queue_remove(request);
-        TRY(serve_beside_raft(node, request));
+        error = serve_beside_raft(node, request);
         request = TAILQ_FIRST(&now);
-        if (!node_may_read_more(node)) break;
+        if (error != NULL || !node_may_read_more(node)) break;
     }
-    if (request == NULL) return NULL;
+    if (request == NULL) return error;
     node->more = true;
     node_queue_move_all(queue, &now);
     node_queue_move_all(&now, queue);
-    return NULL;
+    return error;
 }
 
 struct error *node_read_serve(struct node *node)
@@ -345,4 +350,13 @@ struct error *node_read_serve(struct node *node)
     }
     TRY(serve_queue(node, &node->reads_confirmed));
     return node_jobs_run(node);
+}
+
+void node_read_serve_unfit(struct node *node, struct node_request *request)
+{
+    bool is_local = node_answers_while_unfit(request->operation) && !needs_round(node, request);
+    if (is_local && node_authorize(node, request) == API_OK)
+        error_free(serve_operation(node, request)); /* these operations cannot fail */
+    else
+        node_reply(node, request, API_ERROR_UNFIT); /* also for a token that is newer than its data */
 }

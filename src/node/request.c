@@ -84,6 +84,33 @@ void node_reply_text(struct node *node, struct node_request *request, const char
     request_leaves(node, request);
 }
 
+struct error *node_strand(struct node *node, struct node_request *request, struct error *error)
+{
+    if (error != NULL && request != NULL && !node->config.is_offline)
+        node_queue_put(&node->reads_local, request);
+    return error;
+}
+
+void node_fail_requests(struct node *node)
+{
+    struct node_request_queue *queues[] = {&node->proposed,           &node->member_changes,
+                                           &node->changes_held,       &node->compaction.requests,
+                                           &node->reads_waiting,      &node->reads_asked,
+                                           &node->reads_confirmed,    &node->reads_local,
+                                           &node->settling,           &node->jobs.queue,
+                                           &node->cache.reads_missed, &node->cache.reads_fetching,
+                                           &node->transfers,          &node->unidentified};
+    for (size_t i = 0; i < sizeof(queues) / sizeof(queues[0]); i++) {
+        struct node_request *request;
+        while ((request = TAILQ_FIRST(queues[i])) != NULL) {
+            node_queue_remove(request);
+            if (request->node.registered) node_withdraw(node, request);
+            if (request->node.job != NULL) node_job_abandon(node, request);
+            node_reply(node, request, API_ERROR_STOPPED);
+        }
+    }
+}
+
 /* As in etcd, the term is that of the last applied entry. Patroni refuses members with a lower term than it has seen,
  * so it must not see the terms that a member reaches in failed elections. */
 struct kv_header node_kv_header(const struct node *node)
@@ -133,7 +160,10 @@ void node_submit(struct node *node, struct node_request *request)
         node_reply(node, request, API_ERROR_STOPPED);
         return;
     }
-    if (!node_hold_request(node, request)) node_dispatch(node, request);
+    if (!node_is_fit(node))
+        node_read_serve_unfit(node, request);
+    else if (!node_hold_request(node, request))
+        node_dispatch(node, request);
 }
 
 void node_dispatch(struct node *node, struct node_request *request)

@@ -210,7 +210,7 @@ bool node_is_sending_snapshot(const struct node *node)
 
 bool node_is_installing(const struct node *node)
 {
-    return node->received_index > node->applied;
+    return node->received_index > node->applied || node_backend_is_away(node);
 }
 
 bool node_backend_is_away(const struct node *node)
@@ -221,6 +221,13 @@ bool node_backend_is_away(const struct node *node)
 uint64_t node_backend_size(const struct node *node)
 {
     return node_backend_is_away(node) ? node->away_size : backend_size(node->backend);
+}
+
+uint64_t node_data_index(const struct node *node)
+{
+    uint64_t index =
+        node_backend_is_away(node) ? node->install_index : backend_consistent_index(node->backend);
+    return index > node->applied ? index : node->applied;
 }
 
 static void skip_entries(struct node *node)
@@ -248,6 +255,17 @@ void node_snapshot_durable(struct node *node, const struct raft_snapshot *snapsh
     node->durable_term = snapshot->term;
 }
 
+static void begin_install(struct node *node, uint64_t index, bool keeps_log)
+{
+    assert(index >= node->applied && !node_backend_is_away(node));
+    if (own_in_progress(node) && !node->snapshot_written) end_own(node);
+    node->away_size = backend_size(node->backend);
+    node->away_size_in_use = backend_size_in_use(node->backend);
+    node->install_index = index;
+    node->install_keeps_log = keeps_log;
+    node->install_collected = false;
+}
+
 void node_install_when_due(struct node *node)
 {
     if (node->durable_index <= node->applied || node_backend_is_away(node)) return;
@@ -255,21 +273,25 @@ void node_install_when_due(struct node *node)
     log_info(node->logger, "applying snapshot", LOG_UINT("current-applied-index", node->applied),
              LOG_UINT("incoming-leader-snapshot-index", node->durable_index),
              LOG_UINT("incoming-leader-snapshot-term", node->durable_term));
-    node->away_size = backend_size(node->backend);
-    node->away_size_in_use = backend_size_in_use(node->backend);
-    node->install_index = node->durable_index;
     node->install_term = node->durable_term;
-    node->install_collected = false;
+    begin_install(node, node->durable_index, false);
+}
+
+void node_install_beside_log(struct node *node, uint64_t index)
+{
+    if (!backend_in_flight(node->backend)) begin_install(node, index, true);
 }
 
 /* Everything in the new backend is committed, and uncommitted changes to the old one are gone. */
 static void take_backend_back(struct node *node)
 {
-    assert(backend_consistent_index(node->backend) == node->install_index);
-    node->applied = node->install_index;
-    node_set_applied_term(node, node->install_term);
-    node->applied_bytes = 0;
-    node->backend_durable = node->sealed_index = node->applied;
+    assert(node_backend_is_away(node) && node->install_collected);
+    if (!node->install_keeps_log) {
+        node->applied = node->install_index;
+        node_set_applied_term(node, node->install_term);
+        node->applied_bytes = 0;
+    }
+    node->backend_durable = node->sealed_index = node->install_index;
     node->batches_committed = ++node->batches_sealed;
     node->seal_now = false;
     node->seal_at = node->now + node->config.backend_batch_interval;
@@ -278,12 +300,35 @@ static void take_backend_back(struct node *node)
     node->install_index = 0;
 }
 
+void node_install_failed(struct node *node, const struct error *error)
+{
+    take_backend_back(node);
+    backend_condemn(node->backend, error->text);
+    if (node_needs_repair(node))
+        node_repair_begin(node);
+    else
+        node_become_unfit(node, NODE_DAMAGED, error->text);
+}
+
+/* Raft has not seen this database, and the changes of members in it are skipped like all its entries. */
+static void give_members_to_raft(struct node *node)
+{
+    struct raft_conf_state state = {0};
+    cluster_conf_state(node->cluster, &state);
+    struct error *error = raft_restore_conf_state(node->raft, node_data_index(node), &state);
+    if (error != NULL) backend_condemn(node->backend, error->text);
+    error_free(error);
+    raft_conf_state_deinit(&state);
+}
+
 void node_installed(struct node *node, struct node_state *state)
 {
-    assert(node_backend_is_away(node) && node->install_collected);
+    assert(backend_consistent_index(node->backend) == node->install_index);
     node_jobs_restart(node);
     take_backend_back(node);
     node_exchange_state(node, state);
+    if (node->install_keeps_log) give_members_to_raft(node);
+    node_forget_digests(node);
     auth_tokens_forget_all(node->tokens); /* a skipped entry may have ended them */
     watch_hub_restore(node->watches, node->store);
     node_observe_position(node, NODE_INSTALLED);
@@ -294,4 +339,5 @@ void node_installed(struct node *node, struct node_state *state)
     node->more = true;
     log_info(node->logger, "applied snapshot", LOG_UINT("current-applied-index", node->applied),
              LOG_INT("revision", mvcc_revision(node->store)));
+    if (node_needs_repair(node)) node_repair_end(node);
 }

@@ -5,9 +5,9 @@
  *     the stand-in                         ticks, messages, log writes
  *
  * The stand-in owns raft, the fence, the in-memory log, the progress of log writes, the queue of entries to apply,
- * what is known about snapshots, and the outboxes for the log and for peers. The node owns everything else. Both may
- * read what only changes while raft is not lent: the cluster, the time, the applied index, the size of the backend,
- * and node_pipeline.
+ * what is known about snapshots, the peers' reports, and the outboxes for the log and for peers. The node owns
+ * everything else. Both may read what only changes while raft is not lent: the cluster, the time, the applied index,
+ * the size of the backend, and node_pipeline.
  *
  * What raft reports for the rest of the node (a new leader, term or commit index, confirmed reads) is deferred
  * until the next node_tick. Until then no further entry is applied.
@@ -99,6 +99,7 @@ void node_stand_in_begin(struct node *node, int64_t now)
     if (now < node->next_tick) return;
     node->next_tick = now + node->config.tick;
     raft_tick(node->raft);
+    node_fitness_stand_in_tick(node);
 }
 
 /* Renewals are not forwarded while authentication is enabled: the leader relies on this member to check permissions,

@@ -26,6 +26,7 @@ void node_status(const struct node *node, struct node_status *status)
         .leases = lessor_count(node->lessor),
         .proposals_pending = HASH_CNT(node.waiter, node->waiters),
         .log_writes_pending = node->disk.writes_pending,
+        .fitness = node->condition.fitness,
         .has_fence = node->healing.stage >= NODE_ASKING,
         .alarm_nospace = node_alarm_active(node, ETCDSERVERPB__ALARM_TYPE__NOSPACE),
         .alarm_corrupt = node_alarm_active(node, ETCDSERVERPB__ALARM_TYPE__CORRUPT),
@@ -79,6 +80,7 @@ void node_update_gauges(struct node *node)
     node_show_alarms(node);
 
     metric_set(&metrics->applying_snapshot, node_is_installing(node));
+    metric_set(&metrics->fitness, status.fitness);
     metric_set(&metrics->log_waits, node_log_waits(node));
     metric_set(&metrics->auth_enabled, status.auth_enabled);
     metric_set(&metrics->auth_revision, (int64_t)status.auth_revision);

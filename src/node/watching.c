@@ -6,7 +6,9 @@
 
 struct watch_stream *node_watch_open(struct node *node, void *owner)
 {
-    return watch_stream_open(node->watches, owner, node->now);
+    struct watch_stream *stream = watch_stream_open(node->watches, owner, node->now);
+    if (!node_is_fit(node)) watch_stream_abort(stream);
+    return stream;
 }
 
 /* Returns NULL, or why the user may not. */
@@ -64,7 +66,7 @@ void node_watch_run(struct node *node, struct watch_stream *stream, const struct
 void node_watch_request(struct node *node, struct watch_stream *stream, const struct node_identity *identity,
                         const void *watch_request)
 {
-    if (!node_hold_watch(node, stream, identity, watch_request))
+    if (node_is_fit(node) && !node_hold_watch(node, stream, identity, watch_request))
         node_watch_run(node, stream, identity, watch_request);
 }
 

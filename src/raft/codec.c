@@ -365,7 +365,7 @@ static struct error *read_message(struct raft_message *message, struct bytes inp
         switch (key_of(&field)) {
         case FIELD(1, WIRE_VARINT):
             if (may_be_bound(field.value - RAFT_CODEC_BOUND)) field.value -= RAFT_CODEC_BOUND;
-            TRY(check_enum(name, field.value, RAFT_MESSAGE_TYPES));
+            if (field.value != RAFT_NODE_REPORT) TRY(check_enum(name, field.value, RAFT_MESSAGE_TYPES));
             message->type = (enum raft_message_type)field.value;
             break;
         case FIELD(2, WIRE_VARINT):

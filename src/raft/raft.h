@@ -239,7 +239,9 @@ enum raft_message_type {
     RAFT_STORAGE_APPLY = 21,       /* local: apply these committed entries */
     RAFT_STORAGE_APPLY_RESP = 22,  /* local: they are applied */
     RAFT_FORGET_LEADER = 23,       /* makes a follower forget its leader, so that it can vote */
-    RAFT_MESSAGE_TYPES
+    RAFT_MESSAGE_TYPES,
+    /* Not in etcd, and not for raft: it travels with raft's messages from node to node (node/reports.c). */
+    RAFT_NODE_REPORT = 2000,
 };
 
 struct raft_message;
@@ -468,6 +470,14 @@ void raft_report_snapshot(struct raft *raft, uint64_t id, bool success);
  * log that does. The floor is not stored. */
 void raft_set_floor(struct raft *raft, uint64_t term, struct raft_position floor);
 void raft_remove_floor(struct raft *raft);
+
+/* For a follower that replaces its applied state while it keeps its log. */
+
+/* Tells the leader that this member has the entries up to `index`, which must be committed. */
+void raft_acknowledge_committed(struct raft *raft, uint64_t index);
+/* Takes the configuration of a state at `index`, whose changes will therefore not be applied. */
+struct error *raft_restore_conf_state(struct raft *raft, uint64_t index, const struct raft_conf_state *state)
+    __attribute__((warn_unused_result));
 void raft_transfer_leader(struct raft *raft, uint64_t transferee);
 enum raft_result raft_forget_leader(struct raft *raft);
 /* Asks for an index from which reads are linearizable (Raft dissertation, 6.4). The answer is a

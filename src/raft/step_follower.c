@@ -15,6 +15,12 @@ static void acknowledge(struct raft *raft, uint64_t leader, uint64_t index)
     raft_send(raft, (struct raft_message){.to = leader, .type = RAFT_APP_RESP, .index = index});
 }
 
+void raft_acknowledge_committed(struct raft *raft, uint64_t index)
+{
+    assert(index <= raft->log.committed);
+    if (raft->role == RAFT_FOLLOWER && raft->lead != RAFT_NONE) acknowledge(raft, raft->lead, index);
+}
+
 static void reject_append(struct raft *raft, const struct raft_message *message)
 {
     note_debug(raft->logger,
@@ -149,6 +155,20 @@ static enum raft_result handle_snapshot(struct raft *raft, const struct raft_mes
               raft->log.committed, restored ? "restored" : "ignored", snapshot->index, snapshot->term);
     acknowledge(raft, message->from, restored ? raft_log_last_index(&raft->log) : raft->log.committed);
     return RAFT_OK;
+}
+
+struct error *raft_restore_conf_state(struct raft *raft, uint64_t index, const struct raft_conf_state *state)
+{
+    assert(index <= raft->log.committed);
+    /* A later snapshot has brought its own. And nobody campaigns before it has applied all committed changes. */
+    if (raft_log_first_index(&raft->log) > index + 1 || raft->role != RAFT_FOLLOWER) return NULL;
+
+    struct raft_members members = {0};
+    struct error *error =
+        raft_confchange_restore(&raft->members, raft_log_last_index(&raft->log), state, &members);
+    if (error == NULL) raft_switch_members(raft, &members);
+    raft_members_deinit(&members);
+    return error;
 }
 
 enum raft_result raft_handle_leader_message(struct raft *raft, const struct raft_message *message)

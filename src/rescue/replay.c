@@ -111,7 +111,7 @@ static struct error *find_attached_leases(struct mvcc_store *store, struct lease
         struct mvcc_key_value key_value;
         struct bytes row;
         if (alive == 0) continue;
-        TRY(mvcc_read(store, entry.modified, &row));
+        TRY(mvcc_read(store, &entry, &row));
         if (mvcc_key_value_parse(row, &key_value) && key_value.lease != 0 &&
             !leases->exists(leases->context, key_value.lease))
             ARRAY_ADD(ids->items, ids->count, key_value.lease);

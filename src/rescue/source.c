@@ -188,7 +188,7 @@ static struct error *read_database(struct examination *examination)
     free(target);
     ARRAY_ADD_IN(source->arena, source->parts.items, source->parts.count, part);
     /* Look for the set-aside database: a repair may have been interrupted between its two renames. */
-    path = arena_printf(source->arena, "%s" RESCUE_DAMAGED_SUFFIX, path);
+    path = arena_printf(source->arena, "%s" BACKEND_DAMAGED_SUFFIX, path);
     return exists(examination->fs, path) ? read_file(examination, path, &file) : NULL;
 }
 

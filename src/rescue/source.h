@@ -79,7 +79,4 @@ void rescue_source_note_removal(struct rescue_source *source, const struct rescu
 /* Whether a's log is more up to date than b's, as in a raft election: by last term, then by last index. */
 bool rescue_source_is_further(const struct rescue_source *a, const struct rescue_source *b);
 
-/* A repair keeps the old database under its name plus this suffix. */
-#define RESCUE_DAMAGED_SUFFIX ".damaged"
-
 #endif

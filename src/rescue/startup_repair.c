@@ -1,29 +1,17 @@
 #include "rescue/startup_repair.h"
 
+#include "backend/backend.h"
 #include "base/shell_word.h"
 #include "rescue/rescue.h"
 
 #include <errno.h>
 #include <stdlib.h>
 
-/* Copies only those settings of the member that affect how entries are applied. */
-static struct node_config replay_config(const struct node_config *member)
-{
-    struct node_config config = member_offline_config();
-    config.tick = member->tick;
-    config.election_ticks = member->election_ticks;
-    config.max_learners = member->max_learners;
-    config.lease_checkpoint_persist = member->lease_checkpoint_persist;
-    config.pass_over_v2_keys = member->pass_over_v2_keys;
-    config.hash_password = member->hash_password;
-    return config;
-}
-
 /* Sets the damaged database aside, and installs the new one. `target` has its links resolved, so a symbolic link
  * survives. */
 static struct error *replace(struct fs *fs, const char *built, const char *target)
 {
-    char *damaged = mem_printf("%s" RESCUE_DAMAGED_SUFFIX, target), *folder = fs_parent(target);
+    char *damaged = mem_printf("%s" BACKEND_DAMAGED_SUFFIX, target), *folder = fs_parent(target);
     bool exists = false;
     struct error *error = fs_exists(fs, target, &exists);
     if (error == NULL && exists) error = fs_rename(fs, target, damaged);
@@ -82,7 +70,7 @@ struct error *rescue_repair(const struct member_options *options, const struct n
                             uint64_t map_size, bool *is_repaired)
 {
     const struct rescue_options rescue = {.fs = options->fs,
-                                          .node = replay_config(node),
+                                          .node = member_replay_config(node),
                                           .map_size = map_size,
                                           .is_repair = true};
     struct rescue_source *source = NULL;
@@ -99,12 +87,6 @@ struct error *rescue_repair(const struct member_options *options, const struct n
     rescue_source_free(source);
     error_free(member_close(&locked)); /* nothing was written to the log */
     return error;
-}
-
-bool rescue_may_help(const struct error *error)
-{
-    return error_is(error, ERROR_CORRUPT) || error_is(error, ERROR_TORN) ||
-           error_is(error, ERROR_NOT_FOUND) || (error_is(error, ERROR_IO) && error->system == EIO);
 }
 
 struct error *rescue_advise(const struct member_options *options, struct error *error)

@@ -686,9 +686,8 @@ static void free_some(struct watch_stream *stream)
     free(stream);
 }
 
-void watch_stream_close(struct watch_stream *stream)
+static void silence(struct watch_stream *stream)
 {
-    struct watch_hub *hub = stream->hub;
     send_waiting_batches(stream);
     stream->overflowed = true; /* so nothing more is queued for it */
     struct mail *next;
@@ -696,6 +695,27 @@ void watch_stream_close(struct watch_stream *stream)
         next = mail->next;
         watch_message_free(CONTAINER(mail, struct watch_message, mail));
     }
+}
+
+void watch_stream_abort(struct watch_stream *stream)
+{
+    if (stream->overflowed) return;
+    silence(stream);
+    struct watch_message *message = watch_message_new(0);
+    message->is_aborted = true;
+    enqueue(stream, message);
+}
+
+void watch_hub_abort_streams(struct watch_hub *hub)
+{
+    struct watch_stream *stream;
+    TAILQ_FOREACH (stream, &hub->streams, link) watch_stream_abort(stream);
+}
+
+void watch_stream_close(struct watch_stream *stream)
+{
+    struct watch_hub *hub = stream->hub;
+    silence(stream);
     heap_remove(&hub->progress, &stream->progress);
     uncount_unsent(stream, stream->unsent_bytes);
     TAILQ_REMOVE(&hub->streams, stream, link);

@@ -62,6 +62,7 @@ struct watch_message {
     /* Not a response (size 0) but the last message: the client sends requests without reading.
      * Close the stream. */
     bool overflow;
+    bool is_aborted;   /* like overflow, after watch_stream_abort */
     bool is_history;   /* its events were read from the store, for a watcher that was behind */
     bool is_merged;    /* it has several revisions of a synced watcher */
     bool is_compacted; /* it ends a watcher whose revision is compacted */
@@ -138,6 +139,10 @@ struct watch_stream *watch_stream_open(struct watch_hub *hub, void *owner, int64
 /* Ends the stream's watchers and drops responses that were not taken. If they are many, watch_hub_run
  * frees them in portions, and they count in the statistics until then. */
 void watch_stream_close(struct watch_stream *stream);
+/* Drops the responses that were not taken yet, and gives the stream a last message. After an error of the store, do
+ * this with all streams: their responses may hold a part of a revision. */
+void watch_stream_abort(struct watch_stream *stream);
+void watch_hub_abort_streams(struct watch_hub *hub);
 
 /* `bytes` (watch_message.size) of messages taken earlier were sent to the client. */
 void watch_delivered(struct watch_stream *stream, size_t bytes);

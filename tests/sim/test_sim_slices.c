@@ -479,7 +479,7 @@ static void rows_that_are_copied_later_outlast_their_compaction(void **state)
         largest_removal(world);
     }
 
-    backend_copies_run(&call.request.copies);
+    assert_null(backend_copies_run(&call.request.copies));
     on_reply(NULL, &call.request);
     assert_int_equal(call.checksum, crc32c(0, at_once.data, at_once.size));
     assert_int_equal(backend_open_read_transactions(node->backend), 1);

@@ -138,6 +138,15 @@ struct error *backend_get(struct backend *backend, enum backend_bucket id, struc
     return NULL;
 }
 
+struct error *backend_get_revision(struct backend *backend, struct bytes key, const uint32_t *checksum,
+                                   struct bytes *value)
+{
+    bool found = false;
+    TRY(backend_get(backend, BUCKET_KEY, key, &found, value));
+    if (found && (checksum == NULL || backend_checksum(*value) == *checksum)) return NULL;
+    return error_new(ERROR_CORRUPT, "a row is missing or damaged");
+}
+
 /* Leaves all rows to backend_get, which can fail. */
 void backend_multi_get(struct backend *backend, enum backend_bucket id, const struct bytes *keys,
                        size_t count, struct bytes *values)

@@ -142,8 +142,8 @@ static void a_lone_tombstone_is_restored(void **state)
     (void)state;
     struct mvcc_index *index = mvcc_index_new();
     struct index_rows rows = {0};
-    index_rows_add(&rows, key_of("foo"), time_flag_revision(5, 0), true, 0, 0, 0);
-    index_rows_add(&rows, key_of("bar"), time_flag_revision(6, 0), false, 3, 4, 0);
+    index_rows_add(&rows, key_of("foo"), time_flag_revision(5, 0), true, 0, 0, 0, 0);
+    index_rows_add(&rows, key_of("bar"), time_flag_revision(6, 0), false, 3, 4, 0, 0);
     index_rows_load(&rows, index, &(const struct mvcc_leases){0});
     assert_int_equal(mvcc_index_keys(index), 2);
     assert_absent(index, "foo", 5);
@@ -163,7 +163,7 @@ static void the_empty_key_can_be_restored(void **state)
     (void)state;
     struct mvcc_index *index = mvcc_index_new();
     struct index_rows rows = {0};
-    index_rows_add(&rows, BYTES_EMPTY, time_flag_revision(1000, 0), false, 0, 0, 0);
+    index_rows_add(&rows, BYTES_EMPTY, time_flag_revision(1000, 0), false, 0, 0, 0, 0);
     index_rows_load(&rows, index, &(const struct mvcc_leases){0});
     struct mvcc_span all = {.from = BYTES_LITERAL("\0"), .open = true};
     assert_int_equal(mvcc_index_count(index, &all, INT64_MAX), 0);
@@ -596,7 +596,8 @@ static void loading_rows_gives_the_same_index_as_changing_keys(void **state)
         bool deleted =
             rng_below(&rng, 4) == 0 && mvcc_index_tombstone(changed, key, time_flag_revision(2 + i, 0));
         if (!deleted) mvcc_index_put(changed, key, time_flag_revision(2 + i, 0), &entry);
-        index_rows_add(part, key, time_flag_revision(2 + i, 0), deleted, entry.created, entry.version, 2 + i);
+        index_rows_add(part, key, time_flag_revision(2 + i, 0), deleted, entry.created, entry.version, 2 + i,
+                       0);
     }
     for (size_t i = 1; i < PARTS; i++) index_rows_join(&rows[0], &rows[i]);
     index_rows_load(&rows[0], loaded, &(const struct mvcc_leases){.context = changed, .attach = attach});

@@ -21,6 +21,7 @@
 #include "bolt/bolt.h"
 #include "bolt/page.h"
 #include "member/restore.h"
+#include "member/repair.h"
 #include "rescue/rescue.h"
 #include "rescue/startup_repair.h"
 #include "sim/sim_member.h"
@@ -800,7 +801,7 @@ static bool start_or_repair(struct draw *draw, bool may_lose_power)
     bool is_repaired = false;
     struct error *error = sim_member_start(draw->client.member, 0);
     if (error == NULL) return true;
-    if (!rescue_may_help(error)) fail("the refusal would not name the doctor: %s", error->text);
+    if (!member_is_damage(error)) fail("the refusal would not name the doctor: %s", error->text);
     error_free(error);
     if (may_lose_power) {
         fs_sim_crash(draw->client.disk, FS_SIM_KEEP_ALL);

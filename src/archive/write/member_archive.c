@@ -466,7 +466,7 @@ struct error *member_archive_step(struct member_archive *archive)
     const struct member_archive_view *view = &archive->view;
     archive->fits = false;
     TRY(look_at_member(archive));
-    if (view->is_corrupt) return error_new(ERROR_CORRUPT, "this member has a CORRUPT alarm");
+    if (view->is_corrupt) return error_new(ERROR_CORRUPT, "this member has a CORRUPT alarm, or is unfit");
     TRY(list_series(archive));
     try_candidate(archive);
     struct error *error = archive->writer == NULL ? NULL : continue_series(archive);

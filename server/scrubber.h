@@ -1,0 +1,15 @@
+/* scrubber: reads the member's files from the device again and again, at --scrub-rate, so that damage is found while
+ * the other members still have what it has destroyed. A pass reads the database, and then the part of the log that a
+ * restart needs. It runs on the control loop, and reads in libuv's pool. */
+#ifndef SERVER_SCRUBBER_H
+#define SERVER_SCRUBBER_H
+
+struct scrubber;
+struct server;
+
+/* Returns NULL if scrubbing is off. */
+struct scrubber *scrubber_start(struct server *server) __attribute__((warn_unused_result));
+/* Runs the loop until the current step has ended, and frees the scrubber. Accepts NULL. */
+void scrubber_stop(struct scrubber *scrubber);
+
+#endif

@@ -1,0 +1,37 @@
+/* Reads the database from the device, to find damage in pages that nobody uses or that the page cache hides. */
+#include "backend/backend_internal.h"
+#include "fs/fs.h"
+
+/* With the write lock, no other file can get the name between these steps. */
+static struct error *open_device(struct backend *backend, struct backend_reader *reader,
+                                 struct fs_file **device)
+{
+    TRY(backend_read_begin(backend, reader));
+    struct error *error = fs_open(backend->fs, backend->path, FS_READ, device);
+    if (error_is(error, ERROR_NOT_FOUND)) {
+        error_free(error);
+        error =
+            error_new(ERROR_CORRUPT, "%s was removed or moved while the member was running", backend->path);
+    }
+    TRY(bolt_note_damage(reader->file->bolt, error));
+    fs_file_bypass_cache(*device);
+    return backend_check_path(backend);
+}
+
+struct error *backend_scrub(struct backend *backend, uint64_t *offset, uint64_t *bytes)
+{
+    struct backend_reader reader = {0};
+    struct fs_file *device = NULL;
+    pthread_mutex_lock(&backend->write_lock);
+    struct error *error = open_device(backend, &reader, &device);
+    pthread_mutex_unlock(&backend->write_lock);
+
+    if (error == NULL) error = bolt_scrub(reader.tx, device, *offset);
+    uint64_t left = error == NULL && *offset < bolt_size(reader.tx) ? bolt_size(reader.tx) - *offset : 0;
+    *bytes += left < BOLT_SCRUB_STEP ? left : BOLT_SCRUB_STEP;
+    *offset = left > BOLT_SCRUB_STEP ? *offset + BOLT_SCRUB_STEP : 0;
+
+    if (device != NULL) error_free(fs_file_close(device));
+    backend_read_end(&reader);
+    return error;
+}

@@ -1,0 +1,108 @@
+#include "member/repair.h"
+
+#include "backend/backend.h"
+#include "base/memory.h"
+#include "member/offline.h"
+#include "mvcc/store.h"
+#include "node/replay.h"
+#include "wal/snap.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <stdlib.h>
+
+/* ---- at the start ---- */
+
+bool member_is_damage(const struct error *error)
+{
+    if (error_is(error, ERROR_IO)) return error->system == EIO;
+    return error_is(error, ERROR_CORRUPT) || error_is(error, ERROR_TORN) || error_is(error, ERROR_NOT_FOUND);
+}
+
+struct error *member_load_damaged(const struct member_options *options, struct member *member,
+                                  struct error *error, member_load *load, void *context)
+{
+    error_free(member_close(member)); /* nothing was written */
+    if (!member_is_damage(error)) return error;
+
+    if (member->fault == MEMBER_FAULT_DATABASE) {
+        struct member_options without = *options;
+        without.database_damage = error->text;
+        if (call_succeeds(load(context, &without))) {
+            error_free(error);
+            return NULL;
+        }
+        error_free(member_close(member));
+    }
+    return error;
+}
+
+/* ---- while it runs ---- */
+
+struct error *member_install(const struct member *member, uint64_t index)
+{
+    char *path = snap_database_path(member->directory.snap, index);
+    struct error *error = backend_install(member->backend, path, index);
+    if (error_is(error, ERROR_CORRUPT)) error_free(fs_remove(member->wal_options.fs, path));
+    free(path);
+    return error;
+}
+
+/* Returns the file's path as a new string. A start removes such a file. */
+static char *close_rebuild(struct member_rebuild *rebuild, const struct member *member)
+{
+    node_free(rebuild->node);
+    if (rebuild->backend != NULL) error_free(backend_close(rebuild->backend)); /* each commit has synced it */
+    *rebuild = (struct member_rebuild){0};
+    return mem_printf("%s.tmp.rebuild", member->directory.database);
+}
+
+void member_rebuild_abandon(struct member_rebuild *rebuild, const struct member *member)
+{
+    if (rebuild->backend == NULL) return;
+    char *path = close_rebuild(rebuild, member);
+    error_free(fs_remove(member->wal_options.fs, path));
+    free(path);
+}
+
+static struct error *begin_rebuild(struct member_rebuild *rebuild, const struct member *member,
+                                   const struct node_config *config)
+{
+    struct fs *fs = member->wal_options.fs;
+    const struct node_config replay = member_replay_config(config);
+    char *path = close_rebuild(rebuild, member);
+    struct error *error = fs_remove_tree(fs, path);
+    if (error == NULL) error = backend_open(fs, path, &(const struct backend_options){0}, &rebuild->backend);
+    free(path);
+    return error != NULL ? error : node_replay_new(&replay, rebuild->backend, &rebuild->node);
+}
+
+static struct error *apply(struct member_rebuild *rebuild, const struct raft_entry *entry,
+                           const struct node_limits *limits)
+{
+    struct mvcc_store *store = node_store(rebuild->node);
+    int64_t finished;
+    TRY(node_replay_entry(rebuild->node, entry));
+    while (mvcc_compact_pending(store))
+        TRY(mvcc_compact_step(store, (size_t)limits->compaction_rows, &finished));
+    return backend_pending_bytes(rebuild->backend) > limits->batch_bytes
+               ? backend_commit_active(rebuild->backend)
+               : NULL;
+}
+
+struct error *member_rebuild(struct member_rebuild *rebuild, const struct member *member,
+                             const struct node_config *config, const struct node_rebuild *part)
+{
+    if (part->entries.items[0].index == 1) TRY(begin_rebuild(rebuild, member, config));
+    assert(backend_consistent_index(rebuild->backend) + 1 == part->entries.items[0].index);
+    for (size_t i = 0; i < part->entries.count; i++)
+        TRY(apply(rebuild, &part->entries.items[i], &config->limits));
+    if (backend_consistent_index(rebuild->backend) < part->last) return NULL;
+
+    TRY(backend_commit_active(rebuild->backend));
+    const struct snap_options snap = {.fs = member->wal_options.fs, .logger = member->wal_options.logger};
+    char *path = close_rebuild(rebuild, member);
+    struct error *error = snap_receive_database(&snap, member->directory.snap, path, part->last);
+    free(path);
+    return error;
+}

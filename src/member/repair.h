@@ -1,0 +1,38 @@
+/* repair: the work on files with which a member replaces damaged data by a copy from its cluster. The server and the
+ * simulator share it. node/repair.c decides what to do while the member runs; at its start, this does:
+ *
+ *     the database is damaged   it starts unfit, with its log and a placeholder, and asks the leader for a database
+ *     the log is damaged        it has forgotten promises, so it starts over, fenced (start_over.h)
+ */
+#ifndef MEMBER_REPAIR_H
+#define MEMBER_REPAIR_H
+
+#include "member/member.h"
+
+/* Whether a start may have failed with this error because of damaged or missing files. */
+bool member_is_damage(const struct error *error);
+
+/* Opens the member and creates its node: member_open, node_new, and whatever belongs between them. */
+typedef struct error *member_load(void *context, const struct member_options *options);
+/* Takes the error with which `load` has failed for `member`. If that is damage which other members can repair, this
+ * loads the member in one of the two ways. After an error the member is closed, and member->fault is set. */
+struct error *member_load_damaged(const struct member_options *options, struct member *member,
+                                  struct error *error, member_load *load, void *context)
+    __attribute__((warn_unused_result));
+
+/* The first step of node_ready.install. A received database that turns out to be damaged is removed. */
+struct error *member_install(const struct member *member, uint64_t index) __attribute__((warn_unused_result));
+
+/* A database that is being built from the leader's entries. Initialize it with zeros. One thread at a time. */
+struct member_rebuild {
+    struct backend *backend;
+    struct node *node;
+};
+/* Carries out node_ready.rebuild for a node with this configuration. */
+struct error *member_rebuild(struct member_rebuild *rebuild, const struct member *member,
+                             const struct node_config *config, const struct node_rebuild *part)
+    __attribute__((warn_unused_result));
+/* Closes and removes an unfinished database. */
+void member_rebuild_abandon(struct member_rebuild *rebuild, const struct member *member);
+
+#endif

@@ -1,0 +1,291 @@
+/* Gets another database for a member whose own is damaged or has diverged. Its log stays as it is, so it forgets no
+ * promise and needs no fence. The damaged file stays too, until the new one has arrived and passed its checks.
+ *
+ * The new database must be at least as far as the old one. It is installed once the log has its last entry, which makes
+ * the directory the same as after a crash; and as then, the entries up to that one are skipped. If the log lacks that
+ * entry, raft takes the snapshot as it does for any member that has fallen behind.
+ *
+ * A leader that takes reports sends its database when asked. Any other one, such as etcd, does so only for a member
+ * that lacks old entries. So this member feigns an empty log:
+ *
+ *     it has the leader re-elected, which forgets what the member has ─▶ it rejects appends ─┬─▶ a snapshot arrives
+ *                                    the leader still has entry 1: a database is built from what it sends ◀─┘
+ *
+ * To claim less than one has is always safe. Votes still go by the real log. tests/model/healing.pml has the model.
+ */
+#include "node/node_internal.h"
+
+#include <assert.h>
+#include <sys/param.h>
+
+enum {
+    PROMPT_REPAIRS = 3, /* further ones wait for 1 s, 2 s, 4 s and so on */
+    DOUBLINGS_MAX = 9,
+    RETRY_ELECTIONS = 2, /* election timeouts until a step is repeated */
+};
+
+static int64_t retry_time(const struct node *node)
+{
+    return node->now + RETRY_ELECTIONS * node_election_timeout(node);
+}
+
+static const char *disk_of(const struct node *node)
+{
+    return node->config.disk != NULL ? node->config.disk : "unknown";
+}
+
+/* ---- beginning and end ---- */
+
+static void stop_feigning(struct node_repair *repair)
+{
+    raft_entries_deinit(&repair->next.entries);
+    repair->next = (struct node_rebuild){0};
+    repair->feigns_after = repair->taken = repair->rebuilt = repair->next_bytes = 0;
+}
+
+void node_repair_deinit(struct node *node)
+{
+    raft_entries_deinit(&node->repair.next.entries);
+    raft_entries_deinit(&node->repair.handed.entries);
+}
+
+void node_repair_begin(struct node *node)
+{
+    struct node_repair *repair = &node->repair;
+    repair->count = node->now - repair->last_at < HOUR ? repair->count + 1 : 1;
+    repair->last_at = repair->ask_at = node->now;
+    repair->received.index = 0;
+    repair->hopeless_since = 0;
+    if (repair->count > PROMPT_REPAIRS) {
+        int64_t pause = SECOND << MIN(repair->count - PROMPT_REPAIRS - 1, DOUBLINGS_MAX);
+        repair->ask_at += pause;
+        log_error(node->logger,
+                  "this member's database is damaged again and again; replace its disk or memory",
+                  LOG_STRING("disk", disk_of(node)), LOG_STRING("path", backend_path(node->backend)),
+                  LOG_UINT("times", repair->count), LOG_DURATION("next-attempt-in", pause));
+    }
+    repair->warn_at = node->config.repairs ? repair->ask_at + node->request_timeout : node->now;
+}
+
+void node_repair_end(struct node *node)
+{
+    stop_feigning(&node->repair);
+    node->repair.received.index = 0;
+    metric_add(&node->metrics.repairs, 1);
+    log_warn(node->logger, "this member has replaced its database by the leader's",
+             LOG_STRING("cause", node_fitness_name(node->condition.fitness)),
+             LOG_STRING("disk", disk_of(node)), LOG_STRING("path", backend_path(node->backend)),
+             LOG_UINT("index", node_data_index(node)),
+             LOG_STRING("advice", "check the disk and the memory of its host"));
+    node_become_fit(node);
+}
+
+bool node_wants_database(const struct node *node)
+{
+    if (!node_needs_repair(node) || !node->config.repairs || node->now < node->repair.ask_at) return false;
+    return node->repair.received.index == 0 && !node_is_installing(node) && !node_is_healing(node);
+}
+
+/* ---- a leader that takes reports ---- */
+
+void node_donate(struct node *node)
+{
+    /* The member needs a moment to say that it has the database. */
+    if (node_is_sending_snapshot(node)) node->repair.donate_at = retry_time(node);
+    if (node->now < node->repair.donate_at) return;
+
+    for (const struct node_peer *peer = node->peers; peer < node->peers + node->peer_count; peer++) {
+        if (!peer->report.wants_database || node_fresh_report(node, peer->id, 1) == NULL) continue;
+        /* A second copy of wrong data would outvote the last good one. */
+        if (peer->report.index > node->applied || node_is_disputed(node)) continue;
+
+        struct node_peer_message *out = mem_zalloc(1, sizeof(*out));
+        out->message = (struct raft_message){.type = RAFT_SNAP,
+                                             .from = node->config.member_id,
+                                             .to = peer->id,
+                                             .term = node->term,
+                                             .snapshot = mem_zalloc(1, sizeof(struct raft_snapshot))};
+        node_snapshot_hold(node, out);
+        node->repair.donate_at = retry_time(node);
+        node->more = true;
+    }
+}
+
+void node_repair_hear_snapshot(struct node *node, const struct raft_message *message)
+{
+    struct node_repair *repair = &node->repair;
+    const struct raft_snapshot *snapshot = message->snapshot;
+    struct raft_status status = raft_status(node->raft);
+    if (!node_needs_repair(node) || message->term != status.hard_state.term) return;
+
+    stop_feigning(repair); /* raft has told the leader the truth */
+    if (snapshot->index >= node_data_index(node) && snapshot->index <= status.hard_state.commit)
+        repair->received = (struct raft_position){snapshot->term, snapshot->index};
+}
+
+/* ---- any other leader ---- */
+
+static void feign_empty_log(struct node *node)
+{
+    struct node_repair *repair = &node->repair;
+    const struct node_peer *leader = node_find_peer(node, node->soft.lead);
+    if (leader == NULL || leader->reports == NODE_REPORTS_UNKNOWN) return;
+    if (leader->reports == NODE_REPORTS_TAKEN) {
+        stop_feigning(repair);
+        return;
+    }
+    bool is_reelected = repair->feigns_after != 0 && node->term > repair->feigns_after;
+    if (is_reelected || node->committed == 0 || repair->handed.entries.count > 0) return;
+
+    repair->feigns_after = node->term;
+    repair->next.last = node->committed;
+    repair->ask_at = retry_time(node);
+    node_demand_reelection(node, leader->id, node->term);
+}
+
+static void take_entries(struct node *node, const struct raft_entries *entries)
+{
+    struct node_repair *repair = &node->repair;
+    for (size_t i = 0; i < entries->count && repair->taken < repair->next.last; i++) {
+        struct raft_entry entry = entries->items[i];
+        if (entry.index != repair->taken + 1 || repair->next_bytes > node->config.limits.log_backlog_bytes)
+            continue;
+        entry.data = blob_ref(entry.data);
+        raft_entries_append_owned(&repair->next.entries, entry);
+        repair->next_bytes += sizeof(entry) + blob_bytes(entry.data).size;
+        repair->taken++;
+    }
+}
+
+/* Only entries that were committed before this leader's term are taken, so their terms need no check. */
+bool node_repair_intercepts(struct node *node, const struct raft_message *message)
+{
+    struct node_repair *repair = &node->repair;
+    if (repair->feigns_after == 0 || message->type != RAFT_APP || message->term <= repair->feigns_after)
+        return false;
+    struct raft_status status = raft_status(node->raft);
+    if (message->term != status.hard_state.term || message->from != status.soft_state.lead) return true;
+
+    take_entries(node, &message->entries);
+    if (repair->rebuilt < repair->taken) return true; /* node_rebuilt answers */
+    if (message->index <= repair->rebuilt)
+        raft_acknowledge_committed(node->raft, repair->rebuilt);
+    else
+        node_send(node, (struct raft_message){.type = RAFT_APP_RESP,
+                                              .from = status.id,
+                                              .to = message->from,
+                                              .term = message->term,
+                                              .index = message->index,
+                                              .reject = true,
+                                              .reject_hint = repair->rebuilt});
+    return true;
+}
+
+const struct node_rebuild *node_next_rebuild(struct node *node)
+{
+    struct node_repair *repair = &node->repair;
+    if (repair->next.entries.count == 0 || repair->handed.entries.count > 0 || node->stopped) return NULL;
+    repair->handed = repair->next;
+    repair->next.entries = (struct raft_entries){0};
+    repair->next_bytes = 0;
+    return &repair->handed;
+}
+
+void node_rebuilt(struct node *node, bool success)
+{
+    struct node_repair *repair = &node->repair;
+    assert(repair->handed.entries.count > 0);
+    const struct raft_entry *entry = &repair->handed.entries.items[repair->handed.entries.count - 1];
+    struct raft_position end = {entry->term, entry->index};
+    raft_entries_deinit(&repair->handed.entries);
+    repair->handed = (struct node_rebuild){0};
+    if (repair->feigns_after == 0) return; /* the database comes another way */
+
+    if (!success) {
+        stop_feigning(repair);
+        node_repair_begin(node);
+    } else if (end.index == repair->next.last) {
+        stop_feigning(repair);
+        repair->received = end;
+    } else {
+        repair->rebuilt = end.index;
+        raft_acknowledge_committed(node->raft, end.index);
+    }
+}
+
+/* ---- what is due in a run ---- */
+
+/* A voter that is silent may come back with sound data, and would need this member's vote. */
+static bool may_have_donor(struct node *node)
+{
+    bool is_listed = cluster_local_member(node->cluster) != NULL;
+    bool has_unlisted_leader =
+        node->soft.lead != RAFT_NONE && cluster_member(node->cluster, node->soft.lead) == NULL;
+    if (!is_listed || has_unlisted_leader) return true;
+
+    for (size_t i = 0; i < cluster_member_count(node->cluster); i++) {
+        uint64_t id = cluster_member_at(node->cluster, i)->id;
+        if (!node_is_other_voter(node, id)) continue;
+        const struct node_report *report = node_fresh_report(node, id, 2 * RETRY_ELECTIONS);
+        if (report == NULL || !node_fitness_needs_repair(report->fitness) || report->has_database)
+            return true;
+    }
+    return false;
+}
+
+/* The member stays for a moment, so that the others hear its report and stop, too. */
+static struct error *require_donor(struct node *node)
+{
+    struct node_repair *repair = &node->repair;
+    if (may_have_donor(node)) {
+        repair->hopeless_since = 0;
+        return NULL;
+    }
+    if (repair->hopeless_since == 0) repair->hopeless_since = node->now;
+    bool has_waited = node->now - repair->hopeless_since >= RETRY_ELECTIONS * node_election_timeout(node);
+    if (!has_waited && cluster_member_count(node->cluster) > 1) return NULL;
+    return error_new(ERROR_CORRUPT, "the database %s is damaged (%s), and no other voter has a sound copy",
+                     backend_path(node->backend), backend_damage(node->backend));
+}
+
+static void warn_of_waiting(struct node *node)
+{
+    bool has_leader = node->soft.lead != RAFT_NONE && node->soft.role != RAFT_LEADER;
+    const char *reason = "the leader has not sent its database yet";
+    const char *advice =
+        "wait if the database is large; otherwise see the logs of this member and of the leader";
+    if (!node->config.repairs) {
+        reason = "--self-heal is off";
+        advice = "restart it with --self-heal=true";
+    } else if (!has_leader) {
+        reason = "no member with sound data leads";
+        advice = "start the other members. If they are lost, stop this one and run \"etcdutl doctor\" on its "
+                 "data directory";
+    }
+    log_warn(node->logger, "this member is still unfit", LOG_STRING("reason", reason),
+             LOG_STRING("advice", advice));
+    node->repair.warn_at = node->now + MINUTE;
+}
+
+static bool log_has_durably(const struct node *node, struct raft_position position)
+{
+    const struct raft_memory_storage *log = node->log;
+    if (position.index > raft_memory_storage_last_index(log)) return false;
+    if (position.index <= log->compacted_index) return true;
+    return log->entries.items[position.index - log->compacted_index - 1].term == position.term;
+}
+
+struct error *node_repair_run(struct node *node)
+{
+    struct node_repair *repair = &node->repair;
+    if (node_is_installing(node)) return NULL;
+    if (repair->received.index != 0) {
+        if (log_has_durably(node, repair->received)) node_install_beside_log(node, repair->received.index);
+        return NULL;
+    }
+
+    TRY(require_donor(node));
+    if (node_wants_database(node)) feign_empty_log(node);
+    if (node->now >= repair->warn_at) warn_of_waiting(node);
+    return NULL;
+}
