@@ -1,6 +1,7 @@
 #include "server/fatal_signals.h"
 
 #include "base/optional_call.h"
+#include "fs/fs.h"
 #include "server/process/signals.h"
 #include "server/recorder/flight_recorder.h"
 #include "server/server_internal.h"
@@ -19,6 +20,8 @@ static struct {
     uv_async_t async;
     atomic_int number; /* the first signal; 0: none has come */
     atomic_bool is_own, lacks_memory, is_told;
+    atomic_bool is_catching;
+    struct sigaction former_bus_action;
 } state;
 
 static void tell(uv_async_t *async)
@@ -75,15 +78,35 @@ static void restore_defaults(void)
     }
 }
 
+static void on_bus_error(int number, siginfo_t *info, void *context)
+{
+    if (info->si_code == BUS_ADRERR && fs_real_blank_page(info->si_addr)) return;
+
+    bool is_reported = state.is_catching;
+    if (is_reported) on_signal(number, info, context);
+    if (signals_is_own_fault(number, info))
+        sigaction(number, &state.former_bus_action, NULL); /* the fault repeats */
+    else if (!is_reported)
+        signals_end_by(number);
+}
+
+void fatal_signals_blank_bad_pages(void)
+{
+    const struct sigaction action = {.sa_sigaction = on_bus_error, .sa_flags = SA_SIGINFO | SA_RESTART};
+    sigaction(SIGBUS, &action, &state.former_bus_action);
+}
+
 void fatal_signals_catch(struct server *server)
 {
     uv_async_init(loop_uv(server->control), &state.async, tell);
     state.async.data = server;
+    state.is_catching = true;
     for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++) signals_catch(numbers[i], on_signal);
 }
 
 void fatal_signals_release(void)
 {
+    state.is_catching = false;
     restore_defaults();
     signals_prepare();
     if (state.number != 0) signals_end_by(state.number);

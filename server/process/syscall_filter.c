@@ -4,6 +4,7 @@
 #include "base/optional_call.h"
 
 #include <errno.h>
+#include <linux/fs.h>
 #include <sched.h>
 #include <seccomp.h>
 #include <signal.h>
@@ -156,13 +157,14 @@ static int add_names(scmp_filter_ctx filter)
     return failure;
 }
 
-/* Allows clone without namespaces or vfork, and a few harmless ioctls. clone3 stays refused because a filter cannot
+/* Allows clone without namespaces or vfork, and the ioctls that we use. clone3 stays refused because a filter cannot
  * read its flags; glibc then uses clone. vfork is refused because its child has no signal handlers, so SIGSYS would
  * kill the child at execve. */
 static int add_arguments(scmp_filter_ctx filter)
 {
-    static const scmp_datum_t requests[] = {FIONBIO, FIONREAD,     FIOCLEX,    TIOCOUTQ,
-                                            TCGETS,  SIOCGIFINDEX, SIOCGIFNAME};
+    static const scmp_datum_t requests[] = {FIONBIO,     FIONREAD,        FIOCLEX,
+                                            TIOCOUTQ,    TCGETS,          SIOCGIFINDEX,
+                                            SIOCGIFNAME, FS_IOC_GETFLAGS, FS_IOC_SETFLAGS};
     const scmp_datum_t never = CLONE_VFORK | CLONE_NEWNS | CLONE_NEWUSER | CLONE_NEWPID | CLONE_NEWNET |
                                CLONE_NEWIPC | CLONE_NEWUTS | CLONE_NEWCGROUP;
     int failure = seccomp_rule_add(filter, SCMP_ACT_ALLOW, SCMP_SYS(clone), 1,

@@ -202,6 +202,16 @@ void fs_file_bypass_cache(struct fs_file *file)
     file->vtable->bypass_cache(file);
 }
 
+bool fs_file_is_direct(struct fs_file *file)
+{
+    return file->vtable->is_direct(file);
+}
+
+bool fs_file_avoid_copy_on_write(struct fs_file *file)
+{
+    return file->vtable->avoid_copy_on_write(file);
+}
+
 struct error *fs_output_write(struct fs_output *output, const void *data, size_t size)
 {
     const uint8_t *at = data;

@@ -84,10 +84,16 @@ struct fs_file_vtable {
     bool (*is_cached)(struct fs_file *file, uint64_t offset);
     /* May have no effect. The range may exceed the file. */
     void (*advise)(struct fs_file *file, uint64_t offset, uint64_t size, enum fs_advice advice);
-    /* Makes later writes go straight to the disk (O_DIRECT), if the file system can do that. They still need a sync.
-     * From now on the file must not be read through this handle, and the address, size and offset of each write must
-     * be multiples of FS_BLOCK. */
+    /* Makes later reads and writes go straight to the disk (O_DIRECT). Their address, size and offset must be
+     * multiples of FS_BLOCK, and writes still need a sync. The handle must not be mapped, nor read if it is writable.
+     * If the file system refuses, each read first drops its range from the page cache, as FS_DONT_NEED does. */
     void (*bypass_cache)(struct fs_file *file);
+    /* Whether O_DIRECT is in effect. A file system may refuse it as late as at the first read or write. One
+     * that accepts and ignores it, as ext4 does with data=journal, goes unnoticed. */
+    bool (*is_direct)(struct fs_file *file);
+    /* Returns whether the file system copies on write, so that overwriting a block takes new space. If the file
+     * is empty, also asks for it to be exempt. btrfs grants that, and then keeps no checksums of its data. */
+    bool (*avoid_copy_on_write)(struct fs_file *file);
 };
 
 struct fs_file {
@@ -126,6 +132,9 @@ struct fs *fs_real(void);
 void fs_real_lock_maps(void);
 /* If the system has refused such a lock since the last call, its errno; otherwise 0. The file works anyway. */
 int fs_real_take_lock_failure(void);
+/* For a handler of SIGBUS; async-signal-safe. If `address` is in a map of fs_real, makes its page read as zeros
+ * until it is unmapped, whatever is written to the file, and returns true. */
+bool fs_real_blank_page(const void *address);
 /* The error of an operation that was to create `path`. Tells a lack of inodes from one of space. */
 struct error *fs_real_creation_error(int system, const char *operation, const char *path)
     __attribute__((returns_nonnull, warn_unused_result));
@@ -183,6 +192,8 @@ void fs_file_forget(struct fs_file *file, const uint8_t *data, uint64_t length);
 bool fs_file_is_cached(struct fs_file *file, uint64_t offset);
 void fs_file_advise(struct fs_file *file, uint64_t offset, uint64_t size, enum fs_advice advice);
 void fs_file_bypass_cache(struct fs_file *file);
+bool fs_file_is_direct(struct fs_file *file);
+bool fs_file_avoid_copy_on_write(struct fs_file *file);
 
 /* A long file that is written from its beginning to its end while other files on the disk are in use. The
  * data is synced in portions. With a single sync at the end, a gigabyte in the page cache would delay every

@@ -14,13 +14,17 @@
 #include <fcntl.h>
 #include <ftw.h>
 #include <limits.h>
+#include <linux/fs.h>
+#include <linux/magic.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
+#include <sys/ioctl.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
+#include <sys/statfs.h>
 #include <sys/statvfs.h>
 #include <sys/uio.h>
 #include <time.h>
@@ -44,7 +48,8 @@ struct real_file {
     int descriptor;
     char *path;
     bool is_writable;
-    bool is_direct; /* it has O_DIRECT */
+    bool bypasses_cache; /* fs_file_bypass_cache was called */
+    bool is_direct;      /* it has O_DIRECT */
     /* The newest map, if it is to be locked, and how many of its bytes are. */
     _Atomic(const uint8_t *) map;
     uint64_t map_length, locked;
@@ -97,20 +102,6 @@ static struct error *real_close(struct fs_file *file)
     return error;
 }
 
-static struct error *real_pread(struct fs_file *file, void *data, size_t size, uint64_t offset, size_t *read)
-{
-    struct real_file *real = real_of(file);
-    TRY(check_range(real, offset, size));
-    while (*read < size) {
-        ssize_t got = pread(real->descriptor, (uint8_t *)data + *read, size - *read, (off_t)(offset + *read));
-        if (got < 0 && errno == EINTR) continue;
-        if (got < 0) return error_system(errno, "read %s", real->path);
-        if (got == 0) break;
-        *read += (size_t)got;
-    }
-    return NULL;
-}
-
 /* Returns false if the file system refuses. */
 static bool set_direct(struct real_file *real, bool is_direct)
 {
@@ -121,13 +112,50 @@ static bool set_direct(struct real_file *real, bool is_direct)
 
 static void real_bypass_cache(struct fs_file *file)
 {
+    real_of(file)->bypasses_cache = true;
     (void)set_direct(real_of(file), true);
 }
 
-/* A file system may accept O_DIRECT and then refuse the writes, for example if its blocks are larger than ours. */
+static bool real_is_direct(struct fs_file *file)
+{
+    return real_of(file)->is_direct;
+}
+
+static bool real_avoid_copy_on_write(struct fs_file *file)
+{
+    const uint32_t zfs_magic = 0x2fc12fc1;
+    int descriptor = real_of(file)->descriptor, flags = 0;
+    struct statfs status;
+    if (OPTIONAL_CALL(OPTIONAL_STATFS, fstatfs(descriptor, &status)) != 0) return false;
+    if ((uint32_t)status.f_type != BTRFS_SUPER_MAGIC) return (uint32_t)status.f_type == zfs_magic;
+
+    if (ioctl(descriptor, FS_IOC_GETFLAGS, &flags) != 0) return true;
+    flags = (flags & ~(FS_COMPR_FL | FS_NOCOMP_FL)) | FS_NOCOW_FL;
+    (void)ioctl(descriptor, FS_IOC_SETFLAGS, &flags);
+    return true;
+}
+
+/* A file system may accept O_DIRECT and then refuse its use, for example if its blocks are larger than ours. */
 static bool falls_back_on_cache(struct real_file *real, int system)
 {
     return real->is_direct && system == EINVAL && set_direct(real, false);
+}
+
+static struct error *real_pread(struct fs_file *file, void *data, size_t size, uint64_t offset, size_t *read)
+{
+    struct real_file *real = real_of(file);
+    TRY(check_range(real, offset, size));
+    while (*read < size) {
+        if (real->bypasses_cache && !real->is_direct) fs_file_advise(file, offset, size, FS_DONT_NEED);
+        ssize_t got = pread(real->descriptor, (uint8_t *)data + *read, size - *read, (off_t)(offset + *read));
+        int system = errno;
+        if (got < 0 && (system == EINTR || falls_back_on_cache(real, system))) continue;
+        if (got < 0) return error_system(system, "read %s", real->path);
+        if (got == 0) break;
+        *read += (size_t)got;
+        if (real->is_direct && *read % FS_BLOCK != 0) break; /* the end of the file */
+    }
+    return NULL;
 }
 
 static struct error *real_pwrite(struct fs_file *file, const void *data, size_t size, uint64_t offset)
@@ -262,6 +290,44 @@ static void lock_new_map(struct real_file *real, const uint8_t *map, uint64_t le
     lock_map_up_to(real, size);
 }
 
+/* The maps that exist. A signal handler reads this list, so it has no lock, and slots are reused but never freed. */
+struct map_slot {
+    atomic_uintptr_t start; /* 0: the slot is free */
+    atomic_size_t length;   /* 0 while `start` changes */
+    struct map_slot *next;
+};
+static _Atomic(struct map_slot *) map_slots;
+
+static void remember_map(const void *map, size_t length)
+{
+    struct map_slot *slot = map_slots;
+    while (slot != NULL && !atomic_compare_exchange_strong(&slot->start, &(uintptr_t){0}, (uintptr_t)map))
+        slot = slot->next;
+    if (slot == NULL) {
+        slot = mem_zalloc(1, sizeof(*slot));
+        slot->start = (uintptr_t)map;
+        while (!atomic_compare_exchange_weak(&map_slots, &slot->next, slot)) continue;
+    }
+    slot->length = length;
+}
+
+static struct map_slot *find_map(const void *address)
+{
+    for (struct map_slot *slot = map_slots; slot != NULL; slot = slot->next) {
+        uintptr_t start = slot->start;
+        if ((uintptr_t)address - start < slot->length && slot->start == start) return slot;
+    }
+    return NULL;
+}
+
+bool fs_real_blank_page(const void *address)
+{
+    if (find_map(address) == NULL) return false;
+    size_t size = (size_t)getpagesize();
+    void *page = (void *)((uintptr_t)address / size * size);
+    return mmap(page, size, PROT_READ, MAP_PRIVATE | MAP_ANONYMOUS | MAP_FIXED, -1, 0) == page;
+}
+
 static struct error *real_map(struct fs_file *file, uint64_t length, const uint8_t **data)
 {
     struct real_file *real = real_of(file);
@@ -272,12 +338,18 @@ static struct error *real_map(struct fs_file *file, uint64_t length, const uint8
     (void)fcntl(real->descriptor, F_SETFL, O_NOATIME);
     (void)OPTIONAL_CALL(OPTIONAL_FADVISE, posix_fadvise(real->descriptor, 0, 0, POSIX_FADV_RANDOM));
     *data = mapped;
+    remember_map(mapped, (size_t)length);
     if (atomic_load(&locks_maps)) lock_new_map(real, mapped, length);
     return NULL;
 }
 
 static void real_unmap(struct fs_file *file, const uint8_t *data, uint64_t length)
 {
+    struct map_slot *slot = find_map(data);
+    assert(slot != NULL);
+    slot->length = 0;
+    slot->start = 0;
+
     const uint8_t *newest = data;
     (void)atomic_compare_exchange_strong(&real_of(file)->map, &newest, NULL);
     int result = munmap((void *)(uintptr_t)data, (size_t)length);
@@ -333,6 +405,8 @@ static const struct fs_file_vtable real_file_vtable = {
     .is_cached = real_is_cached,
     .advise = real_advise,
     .bypass_cache = real_bypass_cache,
+    .is_direct = real_is_direct,
+    .avoid_copy_on_write = real_avoid_copy_on_write,
 };
 
 struct error *fs_real_creation_error(int system, const char *operation, const char *path)

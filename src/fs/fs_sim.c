@@ -218,7 +218,7 @@ static struct error *sim_discard(struct fs_file *base)
 static struct error *sim_pread(struct fs_file *base, void *data, size_t size, uint64_t offset, size_t *read)
 {
     struct sim_file *file = file_of(base);
-    assert(!file->is_direct);
+    assert(!file->is_direct || (!file->writable && ((uintptr_t)data | size | offset) % FS_BLOCK == 0));
     lock_sim(file->sim);
     struct error *error = begin_on_file(file, FS_SIM_READ, NULL);
     const struct sim_content *content = &file->inode->content;
@@ -425,6 +425,17 @@ static void sim_bypass_cache(struct fs_file *base)
     file_of(base)->is_direct = true;
 }
 
+static bool sim_is_direct(struct fs_file *base)
+{
+    return file_of(base)->is_direct;
+}
+
+static bool sim_avoid_copy_on_write(struct fs_file *base)
+{
+    (void)base;
+    return false;
+}
+
 static const struct fs_file_vtable sim_file_vtable = {
     .close = sim_close,
     .discard = sim_discard,
@@ -442,6 +453,8 @@ static const struct fs_file_vtable sim_file_vtable = {
     .is_cached = sim_is_cached,
     .advise = sim_advise,
     .bypass_cache = sim_bypass_cache,
+    .is_direct = sim_is_direct,
+    .avoid_copy_on_write = sim_avoid_copy_on_write,
 };
 
 /* --- the file system --- */
