@@ -15,8 +15,9 @@
 #include <stdlib.h>
 
 enum {
-    IDLE_FRACTION = 512,    /* no next segment is prepared before this fraction of a segment was written */
-    FILLED_FRACTION = 4,    /* a filled segment is used up to this fraction before the next one is filled */
+    IDLE_FRACTION = 512, /* no next segment is prepared before this fraction of a segment was written */
+    FILLED_FRACTION = 4, /* a filled segment is used up to this fraction before the next one is filled */
+    RECORD_EXTRA = 64,   /* bytes; enough for the frame around any data, or for the record of a hard state */
     LARGE_SYNC = 256 << 10, /* bytes; beside so many, a commit of the file system's journal costs little */
 };
 
@@ -45,7 +46,10 @@ struct wal {
     bool is_next_begun;           /* wal_begin_next has returned one that was not taken back yet */
     bool is_next_missed;          /* the last one could not be made */
     bool is_filled;               /* the current segment was filled with zeros before use */
-    char *failure;                /* text of the first failure; nothing is written after it */
+    bool is_copy_on_write;        /* its file system is of that kind */
+    uint64_t allocated;           /* its size before it was written to */
+    enum write_mode { MODE_NOT_LOGGED, MODE_UNKNOWN, MODE_CACHED, MODE_DIRECT } logged_mode;
+    char *failure; /* text of the first failure; nothing is written after it */
     enum error_kind failure_kind;
 };
 
@@ -106,8 +110,25 @@ static struct error *start_writing(struct wal *wal, uint64_t offset)
     const struct wal_segment *tail = tail_of(wal);
     struct error *error = wal_writer_start(&wal->writer, tail->file, offset);
     if (error != NULL) return error_wrap(error, "wal: continue %s at %" PRIu64, tail->path, offset);
-    if (!wal->options.no_sync) fs_file_bypass_cache(tail->file);
-    return NULL;
+    if (!wal->options.no_sync && !wal->options.no_direct_io) fs_file_bypass_cache(tail->file);
+    wal->is_copy_on_write = fs_file_avoid_copy_on_write(tail->file);
+    return fs_file_size(tail->file, &wal->allocated);
+}
+
+static bool may_fill(const struct wal *wal)
+{
+    return !wal->options.no_sync && !wal->options.no_zero_fill && !wal->is_copy_on_write;
+}
+
+/* Only a write shows whether the file system accepts direct I/O. */
+static void log_mode(struct wal *wal)
+{
+    enum write_mode mode = fs_file_is_direct(tail_of(wal)->file) ? MODE_DIRECT : MODE_CACHED;
+    if (wal->logged_mode == MODE_NOT_LOGGED || wal->logged_mode == mode) return;
+    wal->logged_mode = mode;
+    log_info(wal->options.logger, "WAL write mode", LOG_BOOL("direct-io", mode == MODE_DIRECT),
+             LOG_BOOL("zero-fill", may_fill(wal)),
+             LOG_BOOL("copy-on-write-file-system", wal->is_copy_on_write));
 }
 
 static struct error *write_pending(struct wal *wal)
@@ -126,6 +147,7 @@ static struct error *write_pending(struct wal *wal)
     }
     wal->written += size;
     wal->unsynced = true;
+    log_mode(wal);
     return NULL;
 }
 
@@ -216,7 +238,7 @@ static struct wal_spare *new_spare(struct wal *wal)
 /* Filling doubles the bytes that go to the disk. That pays only for small syncs, and if the segment will be used. */
 static bool is_worth_filling(const struct wal *wal)
 {
-    return !wal->options.no_sync && wal->usual_sync < LARGE_SYNC &&
+    return may_fill(wal) && wal->usual_sync < LARGE_SYNC &&
            (!wal->is_filled || wal->writer.offset >= segment_size(wal) / FILLED_FRACTION);
 }
 
@@ -258,7 +280,7 @@ struct error *wal_prepare(struct wal *wal)
     TRY(check_usable(wal));
     if (wal->next != NULL) return NULL;
     struct wal_spare *spare = new_spare(wal);
-    spare->has_zeros = true;
+    spare->has_zeros = may_fill(wal);
     wal_spare_make(spare, NULL);
     struct error *error = spare->error;
     spare->error = NULL;
@@ -331,6 +353,14 @@ static struct error *cut(struct wal *wal)
 
 /* --- saving --- */
 
+/* Called before about `size` bytes are saved. On a full disk a segment cannot grow, but the next one has its space. */
+static struct error *make_room(struct wal *wal, uint64_t size)
+{
+    bool fits_here = wal_offset(wal) + size <= wal->allocated;
+    bool fits_next = wal->next != NULL && size < wal->next->size;
+    return !fits_here && fits_next ? cut(wal) : NULL;
+}
+
 static struct error *write_if_large(struct wal *wal)
 {
     /* Syncs are slower in a segment that was not filled, so switch to a filled one as soon as there is
@@ -343,6 +373,10 @@ static struct error *write_if_large(struct wal *wal)
 static struct error *save(struct wal *wal, const struct raft_hard_state *state,
                           const struct raft_entry *entries, size_t count)
 {
+    uint64_t size = RECORD_EXTRA;
+    for (size_t i = 0; i < count; i++) size += raft_encoded_entry_size(&entries[i]) + RECORD_EXTRA;
+    TRY(make_room(wal, size));
+
     for (size_t i = 0; i < count; i++) {
         append_entry(wal, &entries[i]);
         /* Do not start a new segment here, because a save must not be split. */
@@ -372,8 +406,11 @@ struct error *wal_save_snapshot(struct wal *wal, uint64_t index, uint64_t term,
     assert(index == 0 || conf_state != NULL);
     struct buf encoded = {0};
     wal_encode_snapshot(&encoded, index, term, conf_state);
-    append_record(wal, WAL_SNAPSHOT, buf_bytes(&encoded));
+    struct error *error = make_room(wal, encoded.size + RECORD_EXTRA);
+    if (error == NULL) append_record(wal, WAL_SNAPSHOT, buf_bytes(&encoded));
     buf_deinit(&encoded);
+    if (error != NULL) return note_failure(wal, error);
+
     if (index > wal->last_index) wal->last_index = index;
     return NULL;
 }
@@ -643,6 +680,7 @@ static struct error *resume(struct wal *wal)
 
 struct error *wal_resume(struct wal *wal)
 {
+    wal->logged_mode = MODE_UNKNOWN;
     if (!wal->is_unchanged) return NULL;
     wal->is_unchanged = false;
     return note_failure(wal, resume(wal));

@@ -38,7 +38,7 @@ struct wal;
 struct wal_spare;
 
 enum {
-    WAL_SEGMENT_SIZE = 64000000, /* bytes; a new segment is started after the save that exceeds this */
+    WAL_SEGMENT_SIZE = 64000000, /* bytes; exceeded by one save, unless the next segment is ready */
     WAL_PENDING_MAX = 4 << 20,   /* bytes collected in memory before they are written */
 };
 
@@ -63,6 +63,8 @@ struct wal_options {
     void *now_context;
     uint64_t segment_size; /* 0: WAL_SEGMENT_SIZE; tests use smaller ones */
     bool no_sync;          /* --unsafe-no-fsync */
+    bool no_direct_io;     /* --wal-direct-io=false */
+    bool no_zero_fill;     /* --wal-zero-fill=false */
     /* Optional; called by the thread that writes when a segment was added or released, so that wal_purge may
      * have something to do. */
     void (*on_purgeable)(void *context);
@@ -130,7 +132,8 @@ struct error *wal_open(const struct wal_options *options, const char *directory,
                        uint64_t term, struct wal **wal, struct wal_content *content)
     __attribute__((warn_unused_result));
 /* Makes an opened log durable and ready for appending. What follows the last complete record is removed,
- * after its segment was copied durably to NAME.broken. Does nothing to a log that is ready. */
+ * after its segment was copied durably to NAME.broken. A log that is ready stays as it is. The next write
+ * logs whether direct I/O and zero-filling are in effect. */
 struct error *wal_resume(struct wal *wal) __attribute__((warn_unused_result));
 /* Combines both steps. */
 struct error *wal_recover(const struct wal_options *options, const char *directory, uint64_t index,

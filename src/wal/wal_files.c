@@ -538,7 +538,8 @@ static struct error *copy_segment(const struct wal_options *options, const struc
 {
     char *broken = mem_printf("%s.broken", segment->path), *directory = fs_parent(segment->path);
     struct fs_file *copy = NULL;
-    log_info(options->logger, "repairing", LOG_STRING("path", segment->path), LOG_STRING("copy", broken));
+    log_warn(options->logger, "repairing the WAL: cutting off an incomplete write at its end",
+             LOG_STRING("path", segment->path), LOG_STRING("copy", broken));
     struct error *error = fs_open(options->fs, broken, FS_WRITE | FS_CREATE | FS_TRUNCATE, &copy);
     if (error == NULL) {
         error = copy_content(segment->file, copy, chunk, end, size);

@@ -24,6 +24,7 @@ static struct error *check_space(const struct wal_spare *spare)
 struct error *wal_make_segment(struct fs *fs, const char *path, uint64_t size, struct fs_file **file)
 {
     TRY(fs_open(fs, path, FS_WRITE | FS_CREATE | FS_TRUNCATE, file));
+    (void)fs_file_avoid_copy_on_write(*file);
     struct error *error = fs_file_lock(*file, FS_LOCK_SEGMENT);
     if (error == NULL) error = fs_file_allocate(*file, size);
     if (error == NULL) return NULL;

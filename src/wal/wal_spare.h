@@ -5,6 +5,9 @@
  * also commit the file system's journal, and wait for everything else in it. Overwriting a block changes only
  * data.
  *
+ * Where the file system copies on write, zeros would only use up the allocated space. And since the log writes its
+ * last block again and again, allocating is not enough there either: the segment must be exempt from copying.
+ *
  * The zeros go through the page cache, because with direct I/O they delay the log's own writes more. They do not stay
  * there, where they would only displace the database.
  */

@@ -739,6 +739,25 @@ static void a_nearly_full_disk_is_left_to_the_data(void **state)
     fs_sim_free(sim);
 }
 
+static void on_a_full_disk_a_record_that_does_not_fit_goes_to_the_allocated_segment(void **state)
+{
+    (void)state;
+    static const uint8_t data[40000] = {1};
+    struct fs_sim *sim = new_disk(26);
+    struct wal_options options = options_of(sim, 1 << 16);
+    struct wal *wal = NULL;
+    options.no_zero_fill = true;
+    must(wal_create(&options, directory, BYTES_LITERAL("metadata"), &wal));
+    save(wal, (struct raft_hard_state){.term = 1}, 1, 1, bytes_of(data, sizeof(data)));
+    must(wal_sync(wal));
+    expect_next_is_only_allocated(wal);
+    fs_sim_set_capacity(sim, fs_sim_used(sim));
+    save(wal, (struct raft_hard_state){.term = 1}, 1, 2, bytes_of(data, sizeof(data)));
+    assert_int_equal(wal_sequence(wal), 1);
+    must(wal_close(wal));
+    fs_sim_free(sim);
+}
+
 static void opening_removes_segments_that_were_made_ahead(void **state)
 {
     (void)state;
@@ -807,6 +826,7 @@ int main(void)
         cmocka_unit_test(the_log_moves_to_a_segment_that_was_filled_ahead),
         cmocka_unit_test(the_log_may_fill_segments_faster_than_they_are_made),
         cmocka_unit_test(a_nearly_full_disk_is_left_to_the_data),
+        cmocka_unit_test(on_a_full_disk_a_record_that_does_not_fit_goes_to_the_allocated_segment),
         cmocka_unit_test(opening_removes_segments_that_were_made_ahead),
         cmocka_unit_test(a_segment_is_filled_with_rests),
         cmocka_unit_test(a_segment_that_cannot_be_made_ahead_holds_up_nothing),
