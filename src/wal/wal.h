@@ -176,7 +176,7 @@ struct error *wal_prepare(struct wal *wal) __attribute__((warn_unused_result));
 /* --- releasing and closing --- */
 
 /* Releases the segments that contain only entries below `index`, the position of a snapshot, so that
- * wal_purge can remove them. */
+ * wal_purge can remove them. The snapshot must be durable and committed. May finish a renewal (wal_scrub.h). */
 struct error *wal_release(struct wal *wal, uint64_t index) __attribute__((warn_unused_result));
 /* Removes the oldest segments until `keep` are left (0 removes nothing), and stops at one that is in use. May
  * be called on any thread. */

@@ -8,6 +8,7 @@
 #include "base/wire.h"
 #include "raft/codec.h"
 #include "wal/names.h"
+#include "wal/wal_scrub.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -399,6 +400,7 @@ struct error *wal_read_segments(const struct wal_segments *segments, uint64_t in
     struct error *error = NULL;
     struct wal_source *sources = sources_of(segments, &error);
     struct wal_decoder decoder = {.sources = sources, .count = segments->count};
+    for (size_t i = 0; i < segments->count; i++) sources[i].digest = &segments->items[i].digest;
     struct reading reading = {.index = index, .term = term, .last_index = index, .content = content};
     if (error == NULL) error = walk(&decoder, visit_all, &reading);
     if (error_is(error, ERROR_TORN)) {
@@ -594,7 +596,25 @@ struct error *wal_purge(const struct wal_options *options, const char *directory
     for (size_t i = 0; error == NULL && !busy && segments.count - i > keep; i++) {
         error = remove_unlocked(options, &segments.items[i], &busy);
         if (error == NULL && !busy) (*removed)++;
+        error = error_ignore(ERROR_NOT_FOUND, error); /* wal_segments_retire was faster */
     }
     wal_segments_deinit(&segments);
+    return error;
+}
+
+/* The oldest goes first, so that a crash leaves no gap. wal_purge may be removing them too. */
+struct error *wal_segments_retire(struct fs *fs, const char *directory, uint64_t end, uint64_t damaged)
+{
+    struct wal_segments segments = {0};
+    char *kept = mem_printf("%s/" WAL_DAMAGED_SEGMENT, directory);
+    struct error *error = wal_segments_list(fs, &log_discard, directory, &segments);
+    for (size_t i = 0; error == NULL && i < segments.count && segments.items[i].sequence < end; i++) {
+        const char *path = segments.items[i].path;
+        error = segments.items[i].sequence == damaged ? fs_rename(fs, path, kept) : fs_remove(fs, path);
+        error = error_ignore(ERROR_NOT_FOUND, error);
+        if (error == NULL) error = fs_sync_directory(fs, directory);
+    }
+    wal_segments_deinit(&segments);
+    free(kept);
     return error;
 }

@@ -9,7 +9,8 @@ struct wal_segment {
     uint64_t sequence;
     uint64_t index; /* index of the first entry that may be in it, from its name */
     char *path;
-    struct fs_file *file; /* NULL: not open */
+    struct fs_file *file;     /* NULL: not open */
+    struct wal_digest digest; /* of what wal_read_segments has read, and what was written since */
 };
 
 struct wal_segments {
@@ -51,6 +52,10 @@ struct error *wal_read_segments(const struct wal_segments *segments, uint64_t in
  * to NAME.broken. */
 struct error *wal_segment_keep_rest(const struct wal_options *options, const struct wal_segment *segment,
                                     uint64_t offset, uint64_t size) __attribute__((warn_unused_result));
+
+/* Durably removes the segments before sequence number `end`. The one numbered `damaged` is only renamed. */
+struct error *wal_segments_retire(struct fs *fs, const char *directory, uint64_t end, uint64_t damaged)
+    __attribute__((warn_unused_result));
 
 /* Encodes a walpb.Snapshot. conf_state may be NULL. */
 void wal_encode_snapshot(struct buf *out, uint64_t index, uint64_t term,

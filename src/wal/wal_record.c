@@ -54,6 +54,12 @@ static size_t count_blanks(struct bytes bytes, uint64_t offset)
     return count;
 }
 
+void wal_digest_add(struct wal_digest *digest, struct bytes bytes)
+{
+    digest->crc = crc32c(digest->crc, bytes.data, bytes.size);
+    digest->size += bytes.size;
+}
+
 /* --- writing --- */
 
 /* The size of the body before the data: type, CRC, and tag and size of the data. All types are below 128. */
@@ -346,6 +352,11 @@ static struct error *next_in_source(struct wal_decoder *decoder, struct wal_reco
     if ((body + padding) % 8 != 0 || !parse_record(record, bytes_of(at, (size_t)body)))
         return bad_frame(decoder, frame, header, "wal: a record is malformed");
     TRY(check_chain(decoder, record, frame, header));
+    struct wal_digest *digest = current_source(decoder)->digest;
+    if (digest != NULL) {
+        wal_digest_add(digest, bytes_of(&(const uint64_t){htole64(header)}, WAL_FRAME_HEADER));
+        wal_digest_add(digest, frame);
+    }
     decoder->offset += WAL_FRAME_HEADER + body + padding;
     decoder->place++;
     return NULL;

@@ -64,11 +64,19 @@ struct wal_record {
     struct bytes data; /* valid until the next call */
 };
 
+/* The first `size` bytes of a segment, and their CRC-32C. Unlike the CRCs in the records, it covers every byte. */
+struct wal_digest {
+    uint64_t size;
+    uint32_t crc;
+};
+void wal_digest_add(struct wal_digest *digest, struct bytes bytes);
+
 /* A file to decode. Borrowed. */
 struct wal_source {
     struct fs_file *file;
     const char *path;
     uint64_t size;
+    struct wal_digest *digest; /* optional; each valid frame is added to it */
 };
 
 /* Reads the records of consecutive files. Initialise it with zeros and set `sources` and `count`. */

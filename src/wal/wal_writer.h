@@ -39,6 +39,11 @@ static inline size_t wal_writer_pending(const struct wal_writer *writer)
     return writer->frames.size - writer->fresh;
 }
 
+static inline struct bytes wal_writer_new_frames(const struct wal_writer *writer)
+{
+    return bytes_skip(buf_bytes(&writer->frames), writer->fresh);
+}
+
 /* The position in the segment that byte `at` of `frames` will have. It must belong to a new frame. */
 static inline uint64_t wal_writer_position(const struct wal_writer *writer, size_t at)
 {

@@ -1,0 +1,38 @@
+/* wal_ledger: what the writer of a log shares with its scrub (wal_scrub.h): the files that a restart needs, and
+ * what they must hold. Any thread may use it, and its lock is never held during I/O. Private to wal. */
+#ifndef WAL_WAL_LEDGER_H
+#define WAL_WAL_LEDGER_H
+
+#include "wal/wal_files.h"
+
+#include <pthread.h>
+
+#define WAL_NO_SEGMENT UINT64_MAX
+
+struct wal_position {
+    uint64_t index, term;
+};
+
+struct wal_ledger {
+    struct fs *fs;
+    const char *directory;
+    pthread_mutex_t lock;           /* guards the next two */
+    struct wal_segments segments;   /* without paths and files */
+    struct wal_position snapshot;   /* index 0: none */
+    _Atomic uint64_t newest;        /* the sequence number of the last segment */
+    _Atomic uint64_t renewal_index; /* only the scrub changes it while it is 0, otherwise only the writer */
+    uint64_t damaged; /* a sequence number, or WAL_NO_SEGMENT for the .snap file; set before renewal_index */
+};
+
+struct wal_ledger *wal_ledger_of(struct wal *wal);
+void wal_ledger_init(struct wal_ledger *ledger, struct fs *fs, const char *directory);
+void wal_ledger_deinit(struct wal_ledger *ledger);
+/* Adds or updates the newest segment. It must have its name, and be synced as far as its digest goes. */
+void wal_ledger_note(struct wal_ledger *ledger, const struct wal_segment *segment);
+/* Forgets the segments before `sequence`, and the former snapshot. Call it before their files can be removed. */
+void wal_ledger_release(struct wal_ledger *ledger, uint64_t sequence, struct wal_position snapshot);
+/* Returns the first segment from `sequence` on. If there is none, its number is WAL_NO_SEGMENT. */
+struct wal_segment wal_ledger_segment(struct wal_ledger *ledger, uint64_t sequence);
+struct wal_position wal_ledger_snapshot(struct wal_ledger *ledger);
+
+#endif
