@@ -15,6 +15,7 @@
 
 #define NEW_TIMEOUT     SECOND        /* to wait for a response when creating a cluster */
 #define RUNNING_TIMEOUT (10 * SECOND) /* the same when joining one */
+#define ASK_AGAIN       (100 * MILLISECOND)
 #define RESOLVE_TIMEOUT (30 * SECOND)
 /* Only a cluster with a quorum can tell whether a downgrade is in progress. A cluster that grows from one
  * member to two has no quorum until the second member runs, so a longer wait would leave it without a
@@ -450,20 +451,21 @@ static bool lists_member(struct members *members)
     return false;
 }
 
-/* The address may belong to another cluster by now, or to one that has removed this member. */
-static bool counts_on(struct bootstrap *bootstrap, const char *url, uint64_t cluster_id, uint64_t id)
+/* The address may belong to another cluster by now, or to one that has removed this member. A `cluster_id` of 0
+ * matches any. The caller frees members->items. */
+static bool counts_on(struct members *members, const char *url, uint64_t cluster_id)
 {
-    struct members members = {.bootstrap = bootstrap, .is_final = lists_member, .id = id};
+    struct bootstrap *bootstrap = members->bootstrap;
     struct cluster_urls urls = {0};
     struct asking asking;
+    members->is_final = lists_member;
     cluster_urls_append(&urls, bytes_from_string(url));
     asking_init(&asking, bootstrap, &urls);
     bool is_listed = ask_all(&asking, bootstrap, "/members", bootstrap->request_timeout, take_member_list,
-                             &members) != NULL;
+                             members) != NULL;
     asking_deinit(&asking);
-    members_free(members.items, members.count);
     cluster_urls_deinit(&urls);
-    return is_listed && members.cluster_id == cluster_id;
+    return is_listed && (cluster_id == 0 || members->cluster_id == cluster_id);
 }
 
 /* If this member was the leader, the others need an election before they can answer. */
@@ -479,14 +481,63 @@ struct error *bootstrap_check_force(void *context, const struct cluster *cluster
     const char *alive = ask_for_downgrade(bootstrap, &urls, bootstrap->request_timeout, &enabled);
     /* A change of the leader ends the reads that wait. */
     if (alive == NULL) alive = ask_for_downgrade(bootstrap, &urls, DOWNGRADE_TIMEOUT, &enabled);
-    if (alive != NULL && counts_on(bootstrap, alive, cluster_id, id))
+    struct members members = {.bootstrap = bootstrap, .id = id};
+    if (alive != NULL && counts_on(&members, alive, cluster_id))
         error = error_new(
             ERROR_INVALID,
             "--force-new-cluster: this member's cluster has a quorum without it (asked at %s), and may have "
             "newer data. Start without this flag; or, to abandon that cluster, stop its members first",
             alive);
+    members_free(members.items, members.count);
     cluster_urls_deinit(&urls);
     return error;
+}
+
+/* ---- starting over ---- */
+
+struct working {
+    struct members members;
+    uint64_t cluster_id;
+    const char *stranger; /* the URL of a cluster that works, but does not count on this member */
+};
+
+static bool is_working(void *context, const struct answer *answer)
+{
+    struct working *working = context;
+    if (!is_downgrade(&(bool){false}, answer)) return false;
+    if (counts_on(&working->members, answer->url, working->cluster_id)) return true;
+    working->stranger = answer->url;
+    return false;
+}
+
+struct error *bootstrap_find_working(void *context, const struct cluster_urls *urls, uint64_t id,
+                                     uint64_t *cluster_id, int64_t *origin)
+{
+    struct bootstrap *bootstrap = context;
+    struct working working = {.members = {.bootstrap = bootstrap, .id = id}, .cluster_id = *cluster_id};
+    bool works = false;
+    for (int64_t end = clock_monotonic() + bootstrap->request_timeout; !works && clock_monotonic() < end;) {
+        struct asking asking;
+        asking_init(&asking, bootstrap, urls);
+        works = ask_all(&asking, bootstrap, "/downgrade/enabled", bootstrap->request_timeout / 4, is_working,
+                        &working) != NULL;
+        asking_deinit(&asking);
+        if (!works) nanosleep(&(const struct timespec){.tv_nsec = ASK_AGAIN}, NULL);
+    }
+    if (!works) {
+        members_free(working.members.items, working.members.count);
+        if (working.stranger == NULL)
+            return error_new(ERROR_UNAVAILABLE, "none of them has confirmed a quorum without it");
+        return error_new(ERROR_INVALID, "the cluster at %s is another one, or does not list it",
+                         working.stranger);
+    }
+
+    bootstrap_deinit(bootstrap);
+    bootstrap->remotes = working.members.items;
+    bootstrap->remote_count = working.members.count;
+    bootstrap->cluster_id = *cluster_id = working.members.cluster_id;
+    *origin = working.members.origin;
+    return check_versions(bootstrap, id);
 }
 
 /* ---- resolving host names ---- */

@@ -5,6 +5,7 @@
  *                                        and for the same check
  *                         GET /version, /downgrade/enabled   to check that this release may join
  *     a forced cluster    GET /downgrade/enabled, /members   to check that the others have no quorum
+ *     starting over       the same, and GET /version         to check that they have one
  *
  * Each request goes to all members at once, and the first response that settles it counts. The functions block the
  * calling thread, within etcd's time limits, and use their own loop.
@@ -26,7 +27,7 @@ struct bootstrap {
     size_t max_learners;
     int64_t request_timeout; /* nanoseconds */
 
-    /* Set by bootstrap_find_running: all members of the running cluster, including this one. */
+    /* Set by bootstrap_find_running and bootstrap_find_working: all members of the running cluster, including this one. */
     struct cluster_member *remotes;
     size_t remote_count;
     uint64_t cluster_id;
@@ -44,6 +45,11 @@ struct error *bootstrap_find_running(void *context, const struct cluster_initial
                                      struct member_running *running) __attribute__((warn_unused_result));
 struct error *bootstrap_check_force(void *context, const struct cluster *cluster, uint64_t cluster_id,
                                     uint64_t id) __attribute__((warn_unused_result));
+/* The start_over_ask of member/start_over.h. It asks again and again until request_timeout has passed. Members
+ * that run etcd 3.4 count toward the quorum, but cannot answer. */
+struct error *bootstrap_find_working(void *context, const struct cluster_urls *urls, uint64_t id,
+                                     uint64_t *cluster_id, int64_t *origin)
+    __attribute__((warn_unused_result));
 /* Compares two lists of URLs after resolving their host names, which takes at most 30 seconds. */
 bool bootstrap_same_urls(void *context, const struct cluster_urls *a, const struct cluster_urls *b);
 
