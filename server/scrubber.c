@@ -5,19 +5,25 @@
 #include "base/clock.h"
 #include "base/container.h"
 #include "base/duration.h"
-#include "base/memory.h"
 #include "server/server_internal.h"
+#include "wal/wal_scrub.h"
 
-#include <stdlib.h>
+#include <stdatomic.h>
 
-enum { STEP_BYTES = 4 << 20 }; /* read in one go, to save wake-ups */
+#define RENEWAL_INTERVAL (100 * MILLISECOND)
+
+enum { READ_BYTES = 512 << 10, STEP_BYTES = 4 << 20 }; /* a step has several reads, to save wake-ups */
 
 struct scrubber {
     struct server *server;
     struct loop_timer timer;
+    struct wal_scrub *log;
+    struct engine_task renewal;
+    _Atomic uint64_t renewal_index; /* for that task; 0: it is not posted */
     uv_work_t work;
     bool is_reading; /* the pool has the remaining fields */
 
+    bool is_at_log;
     uint64_t offset; /* in the database */
     uint64_t bytes;  /* read in this step */
     bool is_pass_over;
@@ -31,11 +37,30 @@ static int64_t pause_between_passes(const struct server *server)
     return (int64_t)((UINT64_C(80) << 20) * SECOND / server->options->scrub_rate);
 }
 
-static struct error *read_some(struct scrubber *scrubber)
+static struct error *read_log(struct scrubber *scrubber)
 {
-    TRY(backend_scrub(scrubber->server->member.backend, &scrubber->offset, &scrubber->bytes));
-    scrubber->is_pass_over = scrubber->offset == 0;
-    return NULL;
+    struct server *server = scrubber->server;
+    struct wal_scrub_progress progress;
+    struct error *error = wal_scrub_step(scrubber->log, READ_BYTES, &progress);
+    scrubber->bytes += progress.bytes;
+    scrubber->is_at_log = !progress.ends_pass;
+    scrubber->is_pass_over = progress.ends_pass;
+    if (!error_is(error, ERROR_CORRUPT)) return error;
+
+    metric_add(&server->metrics.node->repairs, 1);
+    log_warn(server->logger, "the WAL is damaged; renewing it from this member's database",
+             LOG_STRING("error", error->text), LOG_STRING("advice", "check the disk that holds this file"));
+    return error;
+}
+
+/* Damage needs no report from here, because the node learns of it from the backend. */
+static struct error *read_database(struct scrubber *scrubber)
+{
+    struct error *error =
+        backend_scrub(scrubber->server->member.backend, &scrubber->offset, &scrubber->bytes);
+    scrubber->is_at_log = scrubber->offset == 0;
+    scrubber->is_pass_over = false;
+    return error;
 }
 
 static void step(uv_work_t *work)
@@ -43,7 +68,7 @@ static void step(uv_work_t *work)
     struct scrubber *scrubber = CONTAINER(work, struct scrubber, work);
     background_thread();
     scrubber->bytes = 0;
-    do scrubber->error = read_some(scrubber);
+    do scrubber->error = scrubber->is_at_log ? read_log(scrubber) : read_database(scrubber);
     while (scrubber->error == NULL && !scrubber->is_pass_over && scrubber->bytes < STEP_BYTES);
 }
 
@@ -55,27 +80,46 @@ static void step_is_done(uv_work_t *work, int status)
     int64_t pause = (int64_t)(scrubber->bytes * (uint64_t)SECOND / server->options->scrub_rate);
     (void)status;
 
-    if (error != NULL && !error_is(error, ERROR_CORRUPT)) /* damage is reported by whoever repairs it */
+    if (error != NULL && !error_is(error, ERROR_CORRUPT))
         log_warn(server->logger, "failed to scrub the data directory", LOG_STRING("error", error->text));
-    if (error == NULL && scrubber->is_pass_over) metric_add(&server->metrics.scrubs, 1);
-    if (error != NULL || scrubber->is_pass_over) pause += pause_between_passes(server);
+    if (scrubber->is_pass_over) metric_add(&server->metrics.scrubs, 1);
+    if (scrubber->is_pass_over) pause += pause_between_passes(server);
+    if (wal_scrub_renewal_index(scrubber->log) != 0) pause = 0;
     error_free(error);
     scrubber->is_reading = false;
     loop_timer_set(server->control, &scrubber->timer, clock_monotonic() + pause);
+}
+
+static void ask_for_snapshot(struct engine *engine, struct node *node, struct engine_task *task)
+{
+    (void)engine;
+    node_save_snapshot_from(node,
+                            atomic_exchange(&CONTAINER(task, struct scrubber, renewal)->renewal_index, 0));
 }
 
 static void step_is_due(struct loop *loop, struct loop_timer *timer)
 {
     struct scrubber *scrubber = CONTAINER(timer, struct scrubber, timer);
     if (scrubber->server->is_stopping) return;
-    scrubber->is_reading = uv_queue_work(loop_uv(loop), &scrubber->work, step, step_is_done) == 0;
+    uint64_t index = wal_scrub_renewal_index(scrubber->log);
+    if (index == 0) {
+        scrubber->is_reading = uv_queue_work(loop_uv(loop), &scrubber->work, step, step_is_done) == 0;
+        return;
+    }
+
+    if (atomic_exchange(&scrubber->renewal_index, index) == 0)
+        engine_post(scrubber->server->engine, &scrubber->renewal);
+    loop_timer_set(loop, timer, clock_monotonic() + RENEWAL_INTERVAL);
 }
 
-struct scrubber *scrubber_start(struct server *server)
+struct scrubber *scrubber_start(struct server *server, struct wal *wal)
 {
     if (server->options->scrub_rate == 0) return NULL;
-    struct scrubber *scrubber = mem_zalloc(1, sizeof(*scrubber));
-    *scrubber = (struct scrubber){.server = server, .timer.run = step_is_due};
+    struct scrubber *scrubber = arena_alloc(server->memory, sizeof(*scrubber));
+    *scrubber = (struct scrubber){.server = server,
+                                  .timer.run = step_is_due,
+                                  .log = wal_scrub_new(wal, server->member.directory.snap),
+                                  .renewal.run = ask_for_snapshot};
     loop_timer_set(server->control, &scrubber->timer, clock_monotonic() + pause_between_passes(server));
     return scrubber;
 }
@@ -85,5 +129,5 @@ void scrubber_stop(struct scrubber *scrubber)
     if (scrubber == NULL) return;
     while (scrubber->is_reading) loop_run_once(scrubber->server->control, 10 * MILLISECOND);
     loop_timer_clear(scrubber->server->control, &scrubber->timer);
-    free(scrubber);
+    wal_scrub_free(scrubber->log);
 }

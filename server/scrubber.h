@@ -6,10 +6,11 @@
 
 struct scrubber;
 struct server;
+struct wal;
 
-/* Returns NULL if scrubbing is off. */
-struct scrubber *scrubber_start(struct server *server) __attribute__((warn_unused_result));
-/* Runs the loop until the current step has ended, and frees the scrubber. Accepts NULL. */
+/* Returns NULL if scrubbing is off. The scrubber lives in the server's arena. */
+struct scrubber *scrubber_start(struct server *server, struct wal *wal) __attribute__((warn_unused_result));
+/* Runs the loop until the current step has ended. Call it before the engine stops. Accepts NULL. */
 void scrubber_stop(struct scrubber *scrubber);
 
 #endif

@@ -6,6 +6,7 @@
 #include "base/parallel.h"
 #include "config.h"
 #include "member/repair.h"
+#include "member/start_over.h"
 #include "password/password.h"
 #include "rescue/startup_repair.h"
 #include "server/conditions/conditions.h"
@@ -482,13 +483,31 @@ static struct error *rebuild_and_load(struct server *server, const struct member
     return error;
 }
 
+/* The same. */
+static struct error *start_over_and_load(struct server *server, const struct member_options *member,
+                                         struct error *error)
+{
+    struct error *refusal = start_over(member, bootstrap_find_working, &server->bootstrap, error->text);
+    if (refusal == NULL) {
+        error_free(error);
+        return load_member(server, member);
+    }
+    error = error_wrap(error, "%s", refusal->text);
+    error_free(refusal);
+    return error;
+}
+
 static struct error *load_or_repair(struct server *server, const struct member_options *member)
 {
     struct error *error = load_member(server, member);
     if (!server->was_initialized || !member_is_damage(error)) return error;
-    if (server->options->self_heal)
-        error = member_load_damaged(member, &server->member, error, load_member, server);
-    if (server->member.fault == MEMBER_FAULT_ONLY_DATABASE) error = rebuild_and_load(server, member, error);
+    if (!server->options->self_heal) return rescue_advise(member, error);
+
+    error = member_load_damaged(member, &server->member, error, load_member, server);
+    if (server->member.fault == MEMBER_FAULT_LOG)
+        error = start_over_and_load(server, member, error);
+    else if (server->member.fault == MEMBER_FAULT_ONLY_DATABASE)
+        error = rebuild_and_load(server, member, error);
     return member_is_damage(error) ? rescue_advise(member, error) : error;
 }
 
@@ -526,6 +545,8 @@ static struct error *open_member(struct server *server)
         .force_new_cluster = options->force_new_cluster,
         .pass_over_v2_keys = options_pass_over_v2_keys(options),
         .no_sync = options->unsafe_no_fsync,
+        .wal_no_direct_io = !options->wal_direct_io,
+        .wal_no_zero_fill = !options->wal_zero_fill,
         .quota_bytes = options_quota(options),
         .fs = fs_real(),
         .logger = server->logger,
@@ -605,6 +626,7 @@ static struct error *start_engine(struct server *server)
 {
     TRY(member_begin(&server->member));
     TRY(startup_defragment(server->options, server->member.backend, server->logger));
+    server->scrubber = scrubber_start(server, server->member.wal);
     server->member.wal = NULL;
     check_start(server);
     TRY(start_archiver(server));
@@ -705,6 +727,7 @@ static struct error *check_initially(struct server *server)
 
 static struct error *start(struct server *server)
 {
+    fatal_signals_blank_bad_pages();
     TRY(ports_limit(server));
     TRY(security_init(&server->security, server->options, server->logger));
     struct thread_plan threads;
@@ -768,7 +791,7 @@ struct error *server_run(const struct options *options, const struct logger *log
     lifecycle_catch_signals(server);
     fatal_signals_catch(server);
     housekeeping_start(server);
-    server->scrubber = scrubber_start(server);
+
     server->compactor = compactor_new(&(const struct compactor_config){
         .loop = server->control,
         .engine = server->engine,

@@ -76,7 +76,7 @@ static const struct counter_row node_rows[] = {
     GAUGE("etcd_server_snapshot_apply_in_progress_total", applying_snapshot,
           "1 while this member replaces its database with the leader's snapshot."),
     COUNTER("etcd_server_heals_total", repairs,
-            "Times that this member has replaced its damaged or diverged database by the leader's."),
+            "Times that this member has replaced its database by the leader's, or renewed its damaged WAL."),
     COUNTER("etcd_mvcc_put_total", puts, "Puts applied on this member, including those inside transactions."),
     COUNTER("etcd_mvcc_delete_total", deletes,
             "Deletes applied on this member, including those inside transactions and one for each key of an "
@@ -662,7 +662,7 @@ static void write_fitness(struct metrics_writer *writer, struct metrics_sources 
         metrics_sample(writer, labels, metric_gauge_read(&sources->node->fitness) == cause);
     }
     metrics_begin(writer, "etcd_disk_scrubs_total", "counter",
-                  "Passes of the scrub that have read the whole database and log, and found them sound.");
+                  "Passes of the scrub over the database and the WAL.");
     metrics_sample(writer, "", (double)metric_read(&sources->scrubs));
 }
 

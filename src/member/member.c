@@ -7,6 +7,7 @@
 #include "member/marker_files.h"
 #include "member/membership.h"
 #include "member/preload.h"
+#include "member/start_over.h"
 #include "raft/memory_storage.h"
 #include "wal/snap.h"
 
@@ -553,6 +554,7 @@ struct error *member_open(const struct member_options *options, struct member *m
 {
     bool has_log = false;
     *member = (struct member){0};
+    TRY(start_over_resume(options));
     member->wal_options = (struct wal_options){
         .fs = options->fs,
         .logger = options->logger,
@@ -561,6 +563,8 @@ struct error *member_open(const struct member_options *options, struct member *m
         .now_context = options->now_context,
         .segment_size = options->wal_segment_size,
         .no_sync = options->no_sync,
+        .no_direct_io = options->wal_no_direct_io,
+        .no_zero_fill = options->wal_no_zero_fill,
         .on_purgeable = options->on_purgeable,
         .purge_context = options->purge_context,
     };

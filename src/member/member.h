@@ -61,6 +61,7 @@ struct member_options {
     bool force_new_cluster;                   /* make this member the only one of its cluster */
     bool pass_over_v2_keys; /* ignore keys written through the v2 API; otherwise they are an error */
     bool no_sync;
+    bool wal_no_direct_io, wal_no_zero_fill; /* as in struct wal_options */
     /* If not NULL, why the database is unusable. It is left alone, and the member gets a placeholder that holds only the
  * members, as the log has them. That is refused if there is no other voter. */
     const char *database_damage;

@@ -23,17 +23,22 @@ struct error *member_load_damaged(const struct member_options *options, struct m
                                   struct error *error, member_load *load, void *context)
 {
     error_free(member_close(member)); /* nothing was written */
-    if (!member_is_damage(error)) return error;
+    if (!member_is_damage(error) || member->fault != MEMBER_FAULT_DATABASE) return error;
 
-    if (member->fault == MEMBER_FAULT_DATABASE) {
-        struct member_options without = *options;
-        without.database_damage = error->text;
-        if (call_succeeds(load(context, &without))) {
-            error_free(error);
-            return NULL;
-        }
-        error_free(member_close(member));
+    struct member_options without = *options;
+    without.database_damage = error->text;
+    struct error *failure = load(context, &without);
+    if (failure == NULL) {
+        error_free(error);
+        return NULL;
     }
+
+    error_free(member_close(member));
+    if (!member_is_damage(failure)) {
+        member->fault = MEMBER_FAULT_OTHER; /* such as a fence, or a full disk */
+        error = error_wrap(error, "%s", failure->text);
+    }
+    error_free(failure);
     return error;
 }
 

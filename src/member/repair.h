@@ -1,8 +1,6 @@
 /* repair: the work on files with which a member replaces damaged data by a copy from its cluster. The server and the
- * simulator share it. node/repair.c decides what to do while the member runs; at its start, this does:
- *
- *     the database is damaged   it starts unfit, with its log and a placeholder, and asks the leader for a database
- *     the log is damaged        it has forgotten promises, so it starts over, fenced (start_over.h)
+ * simulator share it. node/repair.c decides what to do. This is for the database; a damaged log is dealt with by
+ * wal/wal_scrub.h while the member runs, and by start_over.h at its start.
  */
 #ifndef MEMBER_REPAIR_H
 #define MEMBER_REPAIR_H
@@ -14,8 +12,9 @@ bool member_is_damage(const struct error *error);
 
 /* Opens the member and creates its node: member_open, node_new, and whatever belongs between them. */
 typedef struct error *member_load(void *context, const struct member_options *options);
-/* Takes the error with which `load` has failed for `member`. If that is damage which other members can repair, this
- * loads the member in one of the two ways. After an error the member is closed, and member->fault is set. */
+/* Takes the error with which `load` has failed for `member`. If its database is to blame, this loads it
+ * again with a placeholder: it starts unfit, and asks the leader for a database.
+ * After an error the member is closed, and member->fault is set. */
 struct error *member_load_damaged(const struct member_options *options, struct member *member,
                                   struct error *error, member_load *load, void *context)
     __attribute__((warn_unused_result));

@@ -464,6 +464,9 @@ void node_installed(struct node *node, struct node_state *state);
 void node_install_failed(struct node *node, const struct error *error);
 /* The work of node_ready.rebuild is done. If it has failed with ERROR_CORRUPT, the node begins again. */
 void node_rebuilt(struct node *node, bool success);
+/* Has a snapshot saved at this index or a later one. Call it repeatedly: until the index is applied, each call
+ * proposes an entry without an effect. */
+void node_save_snapshot_from(struct node *node, uint64_t index);
 /* Changes node_config.tolerates_divergence. */
 void node_tolerate_divergence(struct node *node, bool tolerates);
 

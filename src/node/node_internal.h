@@ -921,8 +921,9 @@ struct node {
     uint64_t applied_bytes;  /* size of the entries that were applied since the last one was begun */
     /* Being saved; it waits until the backend is committed up to its index. index 0: none. */
     struct raft_snapshot snapshot;
-    bool snapshot_has_file; /* it was handed out as node_ready.snapshot_file */
-    bool snapshot_written;  /* it was handed out in a log write */
+    uint64_t snapshot_wanted; /* see node_save_snapshot_from */
+    bool snapshot_has_file;   /* it was handed out as node_ready.snapshot_file */
+    bool snapshot_written;    /* it was handed out in a log write */
     /* Snapshots sent to other members */
     struct node_held_snapshots snapshots_held;   /* waiting for the backend to be sealed */
     struct node_held_snapshots snapshots_sealed; /* waiting for the sealed batch to be committed */

@@ -50,10 +50,19 @@ static bool is_forced(const struct node *node)
     return node->versions.newer_index > node->snapshot_index;
 }
 
+void node_save_snapshot_from(struct node *node, uint64_t index)
+{
+    if (node->applied >= index)
+        node->snapshot_wanted = index;
+    else if (node_is_fit(node) && !node_cannot_propose(node) && node->applied == node->committed)
+        node_propose_internal(node, NODE_FIELD_ALARM, BYTES_EMPTY); /* it lists the alarms */
+}
+
 /* After a restart the members are those at the backend's index, so an earlier point cannot be described. */
 static bool is_due(const struct node *node)
 {
     if (node->applied < backend_consistent_index(node->backend)) return false;
+    if (node->snapshot_wanted > node->snapshot_index) return true;
     return node->applied > node->snapshot_index + node->config.snapshot_count ||
            node->applied_bytes > node->config.limits.snapshot_bytes || is_forced(node);
 }

@@ -1,0 +1,284 @@
+"""A member whose database is damaged, has diverged or hangs gives no wrong answer, and comes back by itself.
+
+test_drawn_damage.py and the simulator draw the damage. Here it is aimed at each way in which data are used.
+"""
+import contextlib
+import os
+from pathlib import Path
+
+import pytest
+from harness.client import grpc, put_op, refusal, rpc
+from harness.member import stopped_thread
+from harness.programs import ETCD34, ETCD35, LAST_RELEASE, OURS, built, run
+from harness.waiting import holds_for, wait_for
+from restoring import restore, save
+
+UNFIT, FIT, REPLACED = "this member is unfit", "this member is fit again", "has replaced its database"
+NO_SCRUB, FAST_SCRUB = "--scrub-rate=0", f"--scrub-rate={256 << 20}"
+RIGHT, WRONG = b"balance=1000" + b"." * 600, b"balance=9000" + b"." * 600
+SERVING, NOT_SERVING = b"\x08\x01", b"\x08\x02"
+
+
+def commit(member):
+    member.client.raw("/etcdserverpb.Maintenance/Hash", b"")
+
+
+def filled(cluster):
+    """The account lies in the middle of the file and of a list, where later writes do not touch it."""
+    client = cluster.start()[0].client
+    client.fill((b"a%d" % number, b"x" * 600) for number in range(30))
+    client.put(b"account", RIGHT)
+    client.fill((b"z%d" % number, b"x" * 600) for number in range(30))
+    cluster.catch_up()
+    for member in cluster:
+        commit(member)
+    return cluster
+
+
+def damage(member, path=None):
+    with open(path or member.db, "r+b") as file:
+        data, at = file.read(), -1
+        assert RIGHT in data
+        while (at := data.find(RIGHT, at + 1)) >= 0:
+            os.pwrite(file.fileno(), WRONG, at)
+
+
+def damage_and_read(member):
+    damage(member)
+    assert refusal(member.client.get, b"account", serializable=True).code() == grpc.StatusCode.UNAVAILABLE
+
+
+def check_healed(cluster, member, times=1):
+    member.wait_for_log(REPLACED, times)
+    member.wait_until_ready()
+    cluster.change(lambda client: client.put(b"later"))
+    cluster.catch_up()
+    assert not any(other.records(UNFIT) for other in cluster.others(member) if other.release.ours)
+
+
+def watch_history(client):
+    return client.events(2, 62)
+
+
+def watch_previous(client):
+    stream = client.watch_once(rpc.WatchCreateRequest(key=b"account", prev_kv=True))
+    next(stream)
+    client.later("put_", key=b"account").exception()
+    return next(stream)
+
+
+def read_superseded(client):
+    return client.get(b"account", revision=client.put(b"account").header.revision - 1)
+
+
+def pay(client):
+    compare = rpc.Compare(result=rpc.Compare.EQUAL, target=rpc.Compare.VALUE, key=b"account", value=RIGHT)
+    return client.txn(compare=[compare], success=[put_op(b"paid")])
+
+
+USES = {
+    "get": lambda client: client.get(b"account"),
+    "list": lambda client: client.everything(),
+    "sorted list": lambda client: client.everything(sort_target=rpc.RangeRequest.VALUE, sort_order=rpc.RangeRequest.ASCEND),
+    "old revision": read_superseded,
+    "compare": pay,
+    "previous value": lambda client: client.delete(b"account", prev_kv=True),
+    "watch of history": watch_history,
+    "watch with previous values": watch_previous,
+    "hash": lambda client: client.hash_kv(),
+    "compaction": lambda client: client.compact(client.revision()),
+    "defragmentation": lambda client: client.defragment(),
+    "snapshot": lambda client: list(client.channel.unary_stream("/etcdserverpb.Maintenance/Snapshot")(b"")),
+}
+
+
+@pytest.mark.parametrize("use", USES)
+def test_whoever_meets_damage_fails_and_the_leader_hands_over_and_heals(sandbox, use):
+    cluster = filled(sandbox.cluster(3, NO_SCRUB))
+    victim = cluster.leader()
+    damage(victim)
+    refusal(USES[use], victim.client)
+    check_healed(cluster, victim)
+    assert WRONG in Path(f"{victim.db}.damaged").read_bytes()
+    assert victim.metric("etcd_server_heals_total") == 1
+
+
+@pytest.mark.parametrize("harm", [damage, lambda member: os.remove(member.db), lambda member: os.truncate(member.db, 8192)],
+                         ids=["flipped", "removed", "truncated"])
+@pytest.mark.parametrize("is_running", [True, False])
+def test_damage_that_nobody_uses_is_found_by_the_scrub_or_the_start(sandbox, harm, is_running):
+    cluster = filled(sandbox.cluster(3, FAST_SCRUB, "--feature-gates=InitialCorruptCheck=true"))
+    victim = cluster.followers()[0]
+    if not is_running:
+        victim.stop()
+    harm(victim)
+    if not is_running:
+        victim.start()
+    check_healed(cluster, victim)
+    wait_for("a pass", lambda: victim.metric("etcd_disk_scrubs_total") > 0)
+
+
+def test_an_unfit_member_turns_clients_away_and_still_makes_the_quorum(sandbox):
+    cluster = filled(sandbox.cluster(3, "--self-heal=false"))
+    leader, (victim, other) = cluster.leader(), cluster.followers()
+    watch = victim.client.watch_once(rpc.WatchCreateRequest(key=b"other"))
+    health = victim.client.channel.unary_stream("/grpc.health.v1.Health/Watch")(b"")
+    assert next(watch).created and next(health) == SERVING
+
+    damage_and_read(victim)
+    assert refusal(next, watch).code() == grpc.StatusCode.UNAVAILABLE and next(health) == NOT_SERVING
+    health.cancel()
+    assert [victim.http(path).status for path in ("/readyz", "/health", "/livez")] == [503, 503, 200]
+    assert victim.metric("etcd_server_unfit", cause="damaged") == 1
+    assert "unfit" in victim.ctl("endpoint", "status").stdout
+    for release in (OURS, ETCD35) * 5:
+        run(release.etcdctl, f"--endpoints={victim.endpoint},{leader.endpoint}", "put", "k", "v")
+
+    other.kill()
+    leader.client.put(b"with the vote of the unfit")
+    assert not victim.records(REPLACED)
+
+
+def test_the_longest_log_of_an_unfit_member_reaches_the_only_sound_one(sandbox):
+    cluster = filled(sandbox.cluster(3))
+    leader, (victim, behind) = cluster.leader(), cluster.followers()
+    behind.stop()
+    leader.client.put(b"acknowledged")
+    leader.kill()
+    victim.stop()
+    damage(victim)
+    victim.spawn()
+    behind.start()
+    victim.wait_until_ready()
+    assert victim.records(REPLACED) and victim.client.get(b"acknowledged").count == 1
+
+
+@pytest.mark.parametrize("release", [ETCD34, ETCD35, LAST_RELEASE])
+@pytest.mark.parametrize("has_first_entry", [True, False])
+def test_a_member_heals_from_another_release_which_then_opens_its_directory(sandbox, release, has_first_entry):
+    cluster = filled(sandbox.cluster([release, release, OURS]))
+    victim = cluster[2]
+    if not has_first_entry:
+        snapshot = save(victim)
+        cluster.stop()
+        for member in cluster:
+            restore(member, snapshot)
+        cluster.start()
+    damage_and_read(victim)
+    check_healed(cluster, victim)
+    victim.stop()
+    victim.release = release
+    assert victim.start().client.get(b"account").kvs[0].value == RIGHT
+
+
+@pytest.mark.parametrize("size", [1, 3])
+def test_a_log_that_is_damaged_while_it_is_in_use_is_renewed_and_etcd_opens_it(sandbox, size):
+    cluster = filled(sandbox.cluster(size, FAST_SCRUB, "--max-cluster-version=3.5"))
+    victim = cluster[0]
+    damage(victim, next(path for path in Path(victim.data).glob("member/wal/*.wal") if RIGHT in path.read_bytes()))
+    victim.wait_for_log("renewed the WAL")
+    victim.kill()
+    victim.release, victim.flags = ETCD35, []
+    assert victim.start().client.get(b"account").kvs[0].value == RIGHT
+    assert not victim.records(UNFIT)
+
+
+def edit(member, bucket):
+    """Changes a row of a stopped member in a way that no checksum shows."""
+    tool = built("tests/bolt/bolt_tool")
+    key, value = run(tool, "dump", member.db, bucket).stdout.splitlines()[-1].split(" ")
+    run(tool, "put", member.db, bucket, key, f"{value[:-2]}{int(value[-2:], 16) ^ 1:02x}")
+
+
+@pytest.mark.parametrize("bucket", ["key", "lease", "authRoles"])
+def test_a_minority_with_other_data_stays_unfit_across_a_restart_until_it_has_healed(sandbox, bucket):
+    cluster = filled(sandbox.cluster(3))
+    victim = cluster[0]
+    victim.client.grant(1000)
+    victim.ctl("role", "add", "reader")
+    victim.ctl("role", "grant-permission", "reader", "read", "a")
+    victim.stop()
+    edit(victim, bucket)
+    victim.spawn("--self-heal=false")
+    victim.wait_for_log(UNFIT)
+    cluster[1].client.put(b"the others go on")
+    victim.stop()
+    victim.spawn()
+    check_healed(cluster, victim)
+    assert "member/diverged" in victim.records(UNFIT)[-1]["error"]
+    victim.stop()
+    assert len(victim.start().records(UNFIT)) == 2
+
+
+def test_of_two_members_that_differ_neither_gives_up_its_data(sandbox):
+    cluster = filled(sandbox.cluster(2))
+    cluster[0].stop()
+    edit(cluster[0], "key")
+    cluster[0].start()
+    for member in cluster:
+        member.wait_for_log("no majority shows which is right")
+        assert not member.records(UNFIT)
+
+
+@pytest.mark.parametrize("size", [1, 3])
+def test_members_without_a_sound_donor_stop_with_the_way_out(sandbox, size):
+    cluster = filled(sandbox.cluster(size, NO_SCRUB))
+    for member in cluster:
+        damage(member)
+    refusal(pay, cluster[0].client)
+    for member in cluster:
+        assert member.ended() == 1
+        assert f"etcdutl doctor {member.data}" in member.log()
+        assert WRONG in Path(member.db).read_bytes()
+
+
+def test_repeated_damage_backs_off_and_names_the_disk(sandbox):
+    cluster = filled(sandbox.cluster(3))
+    victim = cluster.followers()[0]
+    for times in range(1, 5):
+        assert not victim.records("again and again")
+        damage_and_read(victim)
+        check_healed(cluster, victim, times)
+    device = os.stat(victim.db).st_dev
+    assert f"{os.major(device)}:{os.minor(device)}" in victim.records("again and again")[0]["disk"]
+
+
+def test_the_archive_of_a_healed_member_restores_the_right_data(sandbox):
+    cluster = sandbox.cluster(3)
+    victim, backups = cluster[0], sandbox.path("backups")
+    victim.flags = [*victim.flags, f"--backup-dir={backups}"]
+    filled(cluster)
+    damage(victim)
+    refusal(pay, victim.client)
+    check_healed(cluster, victim)
+    victim.stop()
+    damage(victim)
+    victim.start()
+    check_healed(cluster, victim, 2)
+    victim.client.put(b"last", b"write")
+
+    def archived(key):
+        return run(OURS.etcdctl, "--from", backups, "get", "--print-value-only", key, status=None).stdout.strip()
+    wait_for("the last write in the archive", lambda: archived("last") == "write", pause=0.5)
+    assert archived("account") == RIGHT.decode()
+
+
+def test_a_leader_whose_database_hangs_withdraws_until_it_goes_on(sandbox):
+    cluster = sandbox.cluster(3, "--election-timeout=500", "--heartbeat-interval=50").start()
+    victim = cluster.leader()
+    with stopped_thread(victim, "etcd-backend"):
+        victim.client.put(b"key")
+        victim.wait_for_log(UNFIT)
+        cluster.leader(among=cluster.others(victim)).client.put(b"meanwhile")
+        assert victim.http("/livez").status == 503
+    victim.wait_for_log(FIT)
+    assert victim.client.get(b"meanwhile").count == 1 and not victim.records(REPLACED)
+
+
+def test_nobody_withdraws_if_all_databases_hang(sandbox):
+    cluster = sandbox.cluster(3, "--election-timeout=500", "--heartbeat-interval=50").start()
+    with contextlib.ExitStack() as stack:
+        for member in cluster:
+            stack.enter_context(stopped_thread(member, "etcd-backend"))
+        cluster.change(lambda client: client.put(b"key"))
+        holds_for("all serve", lambda: not any(member.records(UNFIT) for member in cluster), 4)
