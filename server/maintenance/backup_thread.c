@@ -4,6 +4,7 @@
 #include "base/arena.h"
 #include "base/background.h"
 #include "base/detached_thread.h"
+#include "base/error_combine.h"
 #include "base/memory.h"
 #include "bolt/bolt.h"
 #include "net/loop.h"
@@ -136,7 +137,8 @@ struct error *backup_thread_look(const struct backup_thread_config *config, stru
     if (error == NULL) error = backup_origin_read(&thread->reader, &thread->origin);
     end_reader(thread);
     thread->work = look;
-    return start(thread, error, started);
+    /* A member whose database is damaged must start to get another. It just knows of no backup until then. */
+    return start(thread, error_ignore(ERROR_CORRUPT, error), started);
 }
 
 struct error *backup_thread_make(const struct backup_thread_config *config, struct backup_thread **started)
