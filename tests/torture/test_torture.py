@@ -1,5 +1,6 @@
 """Two minutes of `make torture`, and that its disks really lose what was not synced."""
 import concurrent.futures
+import mmap
 import os
 import re
 
@@ -27,19 +28,33 @@ def test_these_seeds_have_every_kind_of_fault():
     assert {fault for seed in SEEDS for step in schedule.draw(seed).steps for fault in step.faults} == set(faults.FAULTS)
 
 
-def _lose_power():
+def _append(path):
+    with open(path, "wb", buffering=0) as file:
+        file.write(b"synced")
+        os.fsync(file.fileno())
+        file.write(b", and more")
+
+
+def _overwrite_directly(path):
+    """As the log does. This changes no metadata, so only the device's cache can lose it."""
+    with open(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_DIRECT), "wb") as file, mmap.mmap(-1, 4096) as block:
+        for text in b"", b"synced", b", and more":
+            os.fsync(file.fileno())
+            block.write(text)
+            os.pwrite(file.fileno(), block, 0)
+
+
+def _lose_power(write):
     if not disk.prepare():
         pytest.skip(f"a disk needs {disk.NEEDS}")
     with Sandbox(in_memory=True) as sandbox:
         device = disk.Disk(sandbox, sandbox.path("disk"))
-        with open(device.folder / "log", "wb", buffering=0) as file:
-            file.write(b"synced")
-            os.fsync(file.fileno())
-            file.write(b", and more")
+        write(device.folder / "log")
         device.lose_power()
-        return (device.folder / "log").read_bytes()
+        return (device.folder / "log").read_bytes().rstrip(b"\0")
 
 
-def test_a_power_failure_loses_what_was_not_synced():
+@pytest.mark.parametrize("write", [_append, _overwrite_directly])
+def test_a_power_failure_loses_what_was_not_synced(write):
     with concurrent.futures.ThreadPoolExecutor() as thread:  # it keeps the mount namespace to itself
-        assert thread.submit(_lose_power).result() == b"synced"
+        assert thread.submit(_lose_power, write).result() == b"synced"
