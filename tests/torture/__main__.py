@@ -85,7 +85,7 @@ def _summary(results, seconds):
     return (f"{failed} failed{f', {starved} broken off' * bool(starved)} of {len(seeds)} seeds from {min(seeds)} to {max(seeds)} "
             f"{listed(partners)} in {seconds:.0f} s: {operations['operations']} operations ({operations['unanswered']} unanswered), "
             f"{operations['events']} events, {struck.total()} faults {listed(struck)}, {mishaps.total()} mishaps of connections "
-            f"{listed(mishaps)}, {operations['calms']} looks for an early election")
+            f"{listed(mishaps)}, {operations['calms']} looks for an early election, {operations['reports']} reports of damage or healing")
 
 
 def main():

@@ -13,7 +13,7 @@ import itertools
 import math
 from typing import NamedTuple
 
-from .history import Call, Calm, Event, Exit, Hash, LeaseCall, Outage, Rules, Status, Version, Watch
+from .history import Call, Calm, Event, Exit, Hash, LeaseCall, Outage, Report, Rules, Status, Version, Watch
 
 FIRST_REVISION = 2  # 1 is the empty store
 # A follower waits at least ten ticks for its leader. The first may come at once, and etcd may have one or two queued.
@@ -219,7 +219,13 @@ def service(facts):
         yield f"gave up at {record.at:.3f} s: {record.what}"
 
 
-CHECKS = at_most_once, linearizable, watches, watch_headers, leases, elections, agreement, service
+def false_alarms(facts):
+    for record in facts[Report]:
+        if not record.was_damaged:
+            yield f"nothing had damaged {record.member}, but it has logged {record.line}"
+
+
+CHECKS = at_most_once, linearizable, watches, watch_headers, leases, elections, agreement, service, false_alarms
 
 
 def check(history):

@@ -14,6 +14,7 @@ import time
 from collections.abc import Callable
 from typing import NamedTuple
 
+from harness import damage as damages
 from harness.client import grpc
 from harness.programs import OURS, run
 
@@ -452,3 +453,54 @@ def majority_rolled_back(world, rng):
             world.wait(f"{leader} takes a write, or the others notice their loss", lambda: _is_noticed(world, leader))
     for member in resumable:
         shutil.rmtree(member.data.with_name("copy"), ignore_errors=True)
+
+
+# ---- damaged files ----
+#
+# A member whose log is damaged may lose its end, and take that for a torn write. So it starts only as one that is rolled back does:
+# after all other voters have applied a later write.
+
+def _damage(world, rng, victim, plan, survivors):
+    if not plan.is_running:
+        rng.choice((world.stop, world.kill))(victim)
+        if plan.place in damages.IN_LOG:
+            world.spread_write(survivors)
+    victim.is_damaged = True
+    done = damages.apply(victim, rng, plan)
+    if not plan.is_running:
+        world.start(victim)
+    return done
+
+
+def _await_healing(world, victims):
+    world.recover()
+    world.wait(f"{victims} vote again", lambda: not any((victim.data / "member/fenced").exists() for victim in victims))
+
+
+@fault(0, Role.FRAMES)  # it has steps of its own
+def damage(world, rng):
+    """Strikes a minority, and the other faults strike while that heals. At the end the victims are restarted: startup reads
+    everything, so no damage waits for the scrub and adds to the next. That also ends their backing off."""
+    voters = world.voters()
+    victims = _pick(world, rng, [voter for voter in voters if voter.release is OURS], rng.randint(1, (len(voters) - 1) // 2))
+    survivors, plans = [voter for voter in voters if voter not in victims], {victim: damages.draw(rng) for victim in victims}
+    _await_healing(world, voters)
+    for victim, plan in plans.items():
+        victim.is_taken = plan.is_running and plan.place in damages.IN_LOG
+        if plan.needs_past:
+            damages.remember(victim)
+            time.sleep(damages.AGING)
+    world.read_reports()
+    yield {victim: done for victim, plan in plans.items() if (done := _damage(world, rng, victim, plan, survivors))}
+    _await_healing(world, victims)
+    for victim in victims:
+        world.stop(victim)
+        world.spread_write(survivors)
+        world.start(victim)
+    _await_healing(world, victims)
+    world.read_reports()
+    for victim in victims:
+        victim.is_taken = victim.is_damaged = False
+
+
+DAMAGE, = (one for one in FAULTS if one.run is damage)

@@ -121,8 +121,15 @@ class Exit(NamedTuple):
     status: int
 
 
+class Report(NamedTuple):
+    """A member has logged that it is damaged, has diverged, or has healed."""
+    member: str
+    line: str
+    was_damaged: bool  # by a fault that was in force
+
+
 _TYPES = {kind.__name__: kind for kind in (Rules, Change, Version, Request, Call, LeaseCall, Event, Batch, Watch, Calm, Status, Hash,
-                                           Outage, Exit)}
+                                           Outage, Exit, Report)}
 
 
 def _encode(value):

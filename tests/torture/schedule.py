@@ -6,9 +6,10 @@ from typing import NamedTuple
 
 from harness.programs import ETCD35, ETCD36, ETCD37, FIRST_RELEASE, LAST_RELEASE, OURS, SECOND_RELEASE, THIRD_RELEASE, Release
 
-from .faults import FAULTS, Role
+from .faults import DAMAGE, FAULTS, Role
 
 STEPS = 10
+DAMAGE_STEPS = 2  # in addition
 # Which release stands beside ours. The seed's last digits choose, so that any twenty seeds in a row have them all.
 PARTNERS = (OURS, ETCD35, OURS, LAST_RELEASE, OURS, ETCD35, OURS, ETCD36, OURS, OURS,
             OURS, ETCD35, OURS, THIRD_RELEASE, OURS, SECOND_RELEASE, OURS, ETCD37, OURS, FIRST_RELEASE)
@@ -48,10 +49,10 @@ def partner_of(seed):
     return PARTNERS[seed % len(PARTNERS)]
 
 
-def _draw_step(rng, faults, election_timeout):
+def _draw_step(rng, faults, election_timeout, first=None):
     def one_of(some):
         return rng.choices(some, [fault.weight for fault in some])[0]
-    first = one_of(faults)
+    first = first or one_of(faults)
     more = 0 if first.role is Role.ALONE else rng.choice((0, 1, 1, 2))
     overlapping = [fault for fault in faults if fault.role is Role.OVERLAPS]
     return Step(faults=(first, *(one_of(overlapping) for _ in range(more))),
@@ -71,6 +72,8 @@ def draw(seed, without=()):
     settings = {"latency": rng.choice((0, 0, 0.002, 0.01)), "fast_election": rng.random() < 0.8, "has_proxies": rng.random() < 0.3,
                 "shares_proxy": rng.random() < (0.3 if partner is OURS else 0.6), "snapshot_count": rng.choice((50, 200, 10000))}
     steps = [_draw_step(rng, faults, election_timeout) for _ in range(STEPS)]
+    for _ in range(0 if DAMAGE.name in without else DAMAGE_STEPS):
+        steps.insert(rng.randint(1, len(steps)), _draw_step(rng, faults, election_timeout, DAMAGE))
     steps = tuple(step._replace(faults=tuple(fault for fault in step.faults if fault.name not in without)) for step in steps)
     return Schedule(seed, partner, (partner,) * foreign + (OURS,) * (size - foreign), election_timeout, steps=steps,
                     without=tuple(without), **settings)

@@ -4,7 +4,7 @@ from harness.programs import ETCD35, LAST_RELEASE, OURS
 
 from . import history, schedule
 from .checker import check
-from .history import Batch, Call, Calm, Change, Event, Exit, Hash, LeaseCall, Outage, Request, Rules, Status, Version, Watch
+from .history import Batch, Call, Calm, Change, Event, Exit, Hash, LeaseCall, Outage, Report, Request, Rules, Status, Version, Watch
 from .limits import is_resumable, limits_of
 
 pytestmark = pytest.mark.quick
@@ -164,6 +164,11 @@ def test_members_that_differ_are_found():
 @pytest.mark.parametrize("record", [Outage(95, "m1 takes a write"), Exit("m1", 3, 1)])
 def test_service_that_does_not_return_is_found(record):
     assert failed(record) == {"service"}
+
+
+def test_a_member_that_heals_without_damage_is_found():
+    assert failed(Report("m1", "unfit", was_damaged=True)) == set()
+    assert failed(Report("m1", "unfit", was_damaged=False)) == {"false_alarms"}
 
 
 def test_a_saved_history_is_judged_alike(tmp_path):

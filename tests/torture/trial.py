@@ -15,7 +15,7 @@ from harness.sandbox import Sandbox
 from . import checker, faults, history, schedule
 from .checker import Finding
 from .clients import BULK, BulkWriter, Locker, Writer, prefix_range
-from .history import Call, Calm, Hash, LeaseCall, Watch
+from .history import Call, Calm, Hash, LeaseCall, Report, Watch
 from .patience import LIMIT, Starved
 from .watchers import THIRD_PARTY, LaggingWatcher, RoamingWatcher, Watcher
 from .world import IDLE_PAUSE, TIMEOUT, GaveUp, World
@@ -109,6 +109,7 @@ class Trial:
                     process.kill()
                 for client in clients:
                     client.join(LIMIT)
+                world.read_reports()
         for client in clients:
             if client.error:
                 raise client.error
@@ -123,6 +124,7 @@ def _count(records):
         elif isinstance(record, Watch):
             counts["events"] += sum(len(batch.events) for batch in record.batches)
         counts["calms"] += isinstance(record, Calm)
+        counts["reports"] += isinstance(record, Report)
     return counts
 
 

@@ -1,17 +1,19 @@
 """The cluster of one trial: its members behind their relays, and what can be waited for."""
 import contextlib
 import copy
+import json
 import signal
 import subprocess
 import time
 
 from harness.client import grpc
+from harness.damage import reports
 from harness.member import STAYS_AT_35, Member
 from harness.programs import ETCD35, OURS
 
 from .clients import Recorder
 from .disk import Disk
-from .history import Exit, Outage, Request, Rules, Status
+from .history import Exit, Outage, Report, Request, Rules, Status
 from .limits import Limit, limits_of
 from .patience import LIMIT, PATIENCE, attempts
 from .relays import HOST, Network
@@ -38,6 +40,8 @@ class Machine(Member):
         self.member_id = None
         self.is_voter = False
         self.is_taken = False  # by a fault
+        self.is_damaged = False
+        self.reports_read = 0
         self.connection = self.connect()
 
     def patient(self, timeout):
@@ -195,6 +199,14 @@ class World:
         open_stream = member.patient(PATIENCE / 2).watch_once
         self.wait(f"a watch at {member} reaches revision {last}",
                   lambda: any(batch.reached >= last for batch in self.recorder.watch(member, open_stream, "", self.compacted + 1)))
+
+    def read_reports(self):
+        """Adds to the history what the members, removed ones too, have logged about damage since the last call."""
+        for member in self.sandbox.processes:
+            if isinstance(member, Machine):
+                new = reports(member)[member.reports_read:]
+                member.reports_read += len(new)
+                self.history.extend(Report(member.name, json.dumps(record), member.is_damaged) for record in new)
 
     def found(self):
         self.members = [Machine(self, release) for release in self.schedule.releases]
