@@ -118,6 +118,20 @@ def test_damage_that_nobody_uses_is_found_by_the_scrub_or_the_start(sandbox, har
     wait_for("a pass", lambda: victim.metric("etcd_disk_scrubs_total") > 0)
 
 
+def test_the_scrub_finds_damage_that_the_page_cache_hides(sandbox):
+    cluster, device = sandbox.cluster(3, FAST_SCRUB), sandbox.path("device")
+    victim = cluster[0]
+    run("mkfs.ext4", "-q", device, "64M")
+    sandbox.mount(victim.data, "-o", "loop", device)
+    victim.flags = [*victim.flags, f"--wal-dir={sandbox.path('wal')}"]
+    filled(cluster)
+    victim.freeze()
+    damage(victim, device)
+    assert WRONG not in Path(victim.db).read_bytes()
+    victim.thaw()
+    check_healed(cluster, victim)
+
+
 def test_an_unfit_member_turns_clients_away_and_still_makes_the_quorum(sandbox):
     cluster = filled(sandbox.cluster(3, "--self-heal=false"))
     leader, (victim, other) = cluster.leader(), cluster.followers()

@@ -9,6 +9,7 @@
     network       cuts, delay and loss between members; relay does the like in front of one port
     terminal      a program on a pseudo-terminal, and its screen
     bare_host     a root file system with only busybox, behind a real sshd
+    damage        draws damage to a member's files, and says whether it must be found
     dns           a name server
     flight        reads what a flight recorder has kept
     guides        runs the commands of the manual, and compares the outputs that it shows

@@ -1,0 +1,113 @@
+/* Damage to an open file is found exactly if it hits a page in use, and is never copied. */
+#include "tests/bolt/support.h"
+
+enum { ROWS = 200, PAGE = BOLT_DEFAULT_PAGE_SIZE };
+
+struct file {
+    struct fs_sim *sim;
+    struct bolt *db;
+    struct fs_file *device;
+};
+
+static struct bolt_tx *put_rows(struct bolt *db, unsigned count, uint8_t filler)
+{
+    struct bolt_tx *tx;
+    struct bolt_bucket bucket;
+    uint8_t key[REVISION_KEY_SIZE], value[2 * PAGE];
+    memset(value, filler, sizeof(value));
+    must(bolt_begin_write(db, &tx));
+    must(bolt_bucket_create(tx, BYTES_LITERAL("key"), &bucket));
+    for (unsigned i = 0; i < count; i++)
+        must(bolt_put(&bucket, revision_key(i, key), bytes_of(value, i % 50 == 49 ? sizeof(value) : 100)));
+    return tx;
+}
+
+/* It has branches, leaves and overflow pages, in use and free. */
+static struct file open_file(void)
+{
+    struct file file = {.sim = fs_sim_new(&(struct fs_sim_options){.seed = 1, .file_size = 4 << 20})};
+    must(bolt_open(fs_sim_fs(file.sim), "/db", NULL, &file.db));
+    must(fs_open(fs_sim_fs(file.sim), "/db", FS_READ, &file.device));
+    must(bolt_commit(put_rows(file.db, ROWS, 1)));
+    must(bolt_commit(put_rows(file.db, ROWS, 2)));
+    return file;
+}
+
+static void close_file(struct file *file)
+{
+    must(fs_file_close(file->device));
+    must(bolt_close(file->db));
+    fs_sim_free(file->sim);
+}
+
+static struct error *discard(void *context, struct bytes chunk)
+{
+    (void)context;
+    (void)chunk;
+    return NULL;
+}
+
+static void the_tree_the_image_and_the_scrub_agree_on_each_page(void **state)
+{
+    (void)state;
+    struct file file = open_file();
+    struct bolt_tx *tx;
+    struct bolt_stats stats;
+    uint64_t found = 0, size;
+    bolt_stats(file.db, &stats);
+    must(bolt_begin_read(file.db, &tx));
+
+    for (uint64_t page = 2; page < stats.size / PAGE; page++) {
+        uint64_t offset = page * PAGE + page * 97 % PAGE;
+        assert_true(fs_sim_flip_bit(file.sim, "/db", offset, 3));
+        bool is_sound = call_succeeds(bolt_compact_size(tx, &size));
+        assert_int_equal(call_succeeds(bolt_write_to(tx, discard, NULL)), is_sound);
+        assert_int_equal(call_succeeds(bolt_scrub(tx, file.device, 0)), is_sound);
+        found += !is_sound;
+        assert_true(fs_sim_flip_bit(file.sim, "/db", offset, 3));
+    }
+    assert_true(stats.in_use < stats.size);
+    assert_int_equal(found, stats.in_use / PAGE - 2);
+    bolt_end_read(tx);
+    close_file(&file);
+}
+
+static void the_scrub_needs_only_the_newer_meta_page(void **state)
+{
+    (void)state;
+    struct file file = open_file();
+    struct bolt_tx *tx;
+    struct bolt_stats stats;
+    bolt_stats(file.db, &stats);
+    must(bolt_begin_read(file.db, &tx));
+    for (uint64_t page = 0; page < 2; page++) {
+        assert_true(fs_sim_flip_bit(file.sim, "/db", page * PAGE + 40, 0));
+        assert_int_equal(call_succeeds(bolt_scrub(tx, file.device, 0)), page != stats.txid % 2);
+        assert_true(fs_sim_flip_bit(file.sim, "/db", page * PAGE + 40, 0));
+    }
+    bolt_end_read(tx);
+    close_file(&file);
+}
+
+static void a_page_that_is_damaged_during_a_transaction_is_not_copied(void **state)
+{
+    (void)state;
+    struct file file = open_file();
+    struct bolt_tx *tx = put_rows(file.db, 1, 3);
+    for (uint64_t page = 2; page < bolt_size(tx) / PAGE; page++)
+        assert_true(fs_sim_flip_bit(file.sim, "/db", page * PAGE + PAGE / 2, 0));
+    assert_null(bolt_damage(file.db));
+    assert_false(call_succeeds(bolt_commit(tx)));
+    assert_non_null(bolt_damage(file.db));
+    close_file(&file);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_tree_the_image_and_the_scrub_agree_on_each_page),
+        cmocka_unit_test(the_scrub_needs_only_the_newer_meta_page),
+        cmocka_unit_test(a_page_that_is_damaged_during_a_transaction_is_not_copied),
+    };
+    return cmocka_run_group_tests_name("bolt_checksums", tests, NULL, NULL);
+}
