@@ -115,9 +115,11 @@ static void check_disks(struct server *server)
     const char *fullest = NULL, *most_crowded = NULL;
     int64_t now = clock_monotonic();
     bool may_warn = server->vitals.warned_at == 0 || now - server->vitals.warned_at >= WARN_INTERVAL;
+    bool is_damaged = metric_gauge_read(&server->metrics.node->fitness) == NODE_DAMAGED;
 
     server->vitals.disks_seen = (struct vitals_disks){0};
     for (size_t i = 0; i < sizeof(paths) / sizeof(paths[0]); i++) {
+        if (paths[i] == directory->database && is_damaged) continue; /* it may run on a placeholder */
         if (count_inodes(paths[i], &server->vitals.disks_seen.inodes)) most_crowded = paths[i];
         uint64_t space = UINT64_MAX;
         struct error *error = fs_space(fs_real(), paths[i], &space);
@@ -290,6 +292,18 @@ static void warn_of_lost_lines(struct vitals *vitals)
     log_warn(&conditions_unlogged, "lines of the log are being lost", LOG_STRING("error", why));
 }
 
+static void report_fitness(struct server *server, Cetcdpb__Report *report, struct arena *arena)
+{
+    static const Cetcdpb__Report__Fitness told[NODE_FITNESSES] = {
+        [NODE_HUNG] = CETCDPB__REPORT__FITNESS__HUNG,
+        [NODE_DAMAGED] = CETCDPB__REPORT__FITNESS__DAMAGED,
+        [NODE_DIVERGED] = CETCDPB__REPORT__FITNESS__DIVERGED};
+    report->fitness = told[metric_gauge_read(&server->metrics.node->fitness)];
+    report->never_heals = !server->options->self_heal;
+    report->heals = metric_read(&server->metrics.node->repairs);
+    if (server->node_config.disk != NULL) report->disk = arena_strdup(arena, server->node_config.disk);
+}
+
 void vitals_measure(struct server *server)
 {
     struct vitals *vitals = &server->vitals;
@@ -319,6 +333,7 @@ void vitals_measure(struct server *server)
     report.throttled_percent = vitals->throttled_percent;
     report_memory(vitals, &report, now);
     report_descriptors(server, &report);
+    report_fitness(server, &report, arena);
 
     warn_of_drops(server);
     warn_of_lost_lines(vitals);

@@ -483,6 +483,7 @@ bool conditions_heard_of_trouble(uint64_t member_id)
     bool has_trouble =
         stored != NULL && (clock_monotonic() - stored->at > 2 * SECOND || !stored->report->is_serving ||
                            stored->report->is_stopping || stored->report->last_words[0] != 0 ||
+                           stored->report->fitness != CETCDPB__REPORT__FITNESS__FIT ||
                            stored->report->log_wait * MILLISECOND >= SECOND);
     pthread_mutex_unlock(&state.mutex);
     return has_trouble;

@@ -23,15 +23,16 @@ static const char *const milestones[] = {
     "permanently removed", "cluster version is updated", "has been downgraded", "this member ",
     /* data */
     "alarm", "finished scheduled compaction", "defragment", "database snapshot", "applying snapshot",
-    "applied snapshot", "repairing", "abled authentication",
+    "applied snapshot", "repairing", "renewed the WAL", "abled authentication",
     /* troubles that have ended */
     " again", "has resumed", NULL};
 
 static const char *const harmless_texts[] = {
     /* what happened; "response" holds only counts */
-    "error", "reason", "signal", "alarm", "prefix", "response", "response type", "too-many", "system-call",
+    "error", "reason", "cause", "signal", "alarm", "prefix", "response", "response type", "too-many",
+    "system-call",
     /* files */
-    "path", "data-dir", "wal-dir", "cert-file",
+    "path", "data-dir", "wal-dir", "cert-file", "disk", "kept-data-dir", "kept-wal-dir",
     /* clients */
     "address", "remote", "remote-addr", "server-name", "client",
     /* members */
