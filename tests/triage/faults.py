@@ -344,11 +344,11 @@ def directory_of_another_cluster(scene, victim):
 def log_damaged(scene, victim):
     stop_and_keep_copy(scene, victim)
     log = next((victim.data / "member/wal").glob("*.wal"))
-    for path in scene.rng.choice([[victim.db, log], [log]]):  # with a sound log, it would rebuild its database
+    for path in scene.rng.choice([[victim.db, log], [log]]):
         with open(path, "r+b") as file:
             file.seek(16)
             file.write(scene.rng.randbytes(8192))
-    victim.spawn()
+    victim.spawn("--self-heal=false")
 
 
 # ---- The process ----

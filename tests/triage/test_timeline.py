@@ -113,6 +113,10 @@ STORIES = {
     "defragmenting.past": ("m2", line("m2", AT + 30, "finished defragmenting directory", took="30s") + slow("m2")),
     "no-space.past": ("", lasting("m2", "failed to apply request", error="etcdserver: no space") + line("m2", AT + 99, "alarm disarmed")),
     "corrupt.past": ("", line("m1", AT, "alarm raised", alarm="CORRUPT")),
+    "member-unfit.past": ("m2", line("m2", AT, "this member is unfit, and has stopped serving clients", "error", cause="diverged")),
+    "member-healed.past": ("m2", line("m2", AT, "this member is unfit, and has stopped serving clients", "error", cause="damaged")
+                           + line("m2", AT + 5, "this member has replaced its database by the leader's")),
+    "errors-reported.past-log": ("m2", line("m2", AT, "the WAL is damaged; starting over with a copy from the other members")),
     "reads-everything.past": ("m2", slow("m2", response="range_response_count:90000 size:400000000") + slow("m2")),
     "slow-requests.past-compaction": ("m2", line("m2", AT + 30, "finished scheduled compaction", took="30s") + slow("m2")),
     "unexplained.past-leader": ("m1", lasting("m1", "leader failed to send out heartbeat on time", exceeded_duration="3s") + slow("m2")),

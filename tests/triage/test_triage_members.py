@@ -161,8 +161,8 @@ def test_data_differs(sandbox):
     victim.stop()
     key, value = run(tool, "dump", victim.db, "key").stdout.splitlines()[-1].split(" ")
     run(tool, "put", victim.db, "key", key, f"{value[:-2]}{int(value[-2:], 16) ^ 1:02x}")
-    victim.start()
-    first_is("hashes-differ", cluster, says=victim.name)
+    victim.start("--corrupt-check-time=1h")  # or it would heal
+    assert "replace" not in first_is("hashes-differ", cluster, says=victim.name)["advice"]
     alarm = {"memberID": victim.id(), "alarm": rpc.CORRUPT}
     client.alarm(action=rpc.AlarmRequest.ACTIVATE, **alarm)
     first_is("corrupt", cluster, health="CRITICAL", says=victim.name)

@@ -425,6 +425,9 @@ static void inspect_process(const struct check *check, const struct postmortem_s
 
     if (run_has_served(log, check->run, log->count) || !(subject->is_late || subject->is_refused)) return;
     if (subject->is_late) {
+        const struct member_log_line *unfit = find_step(check, SIGN_UNFIT);
+        if (unfit != NULL && find_step(check, SIGN_RUN_IS_FIT) == NULL)
+            ADD_FACT(UNFIT, .text = unfit->error, .sign = SIGN_UNFIT);
         inspect_peers(check);
         inspect_locks(check);
     }

@@ -12,6 +12,8 @@ enum {
     BURSTS_APART = 3,      /* closer repetitions may be the retries of one command */
     BACKOFF_LONGEST = 150, /* the longest backoff of a gRPC client, with jitter */
     FILES_MISSED = 35,     /* a member whose files are gone stops within this time */
+    AFTERMATH = 30,        /* failed calls are remembered this long after a repair */
+    DISPUTE_REPEATS = 70,  /* a member whose data still differs warns again within this time */
 };
 
 static size_t times_within(const Cetcdpb__Condition *condition, double seconds)
@@ -95,6 +97,37 @@ static bool gather_contradiction(const struct gathering *on, const Cetcdpb__Cond
     return sign == SIGN_RESTORED_APART || sign == SIGN_STARTED_EMPTY;
 }
 
+/* Adds the facts on a member that refuses its clients because of its database, or that has done so. */
+static void gather_fitness(const struct gathering *on)
+{
+    const Cetcdpb__Report *report = on->report;
+    const Cetcdpb__Condition *found = gather_logged(on, SIGN_UNFIT, INFINITY);
+    const char *evidence = found == NULL ? NULL : found->detail;
+    bool recurs = gather_logged(on, SIGN_DAMAGE_RECURS, INFINITY) != NULL;
+
+    if (report->disk[0] != 0) ADD_FACT(on, DEVICE, .text = report->disk);
+    if (report->heals > 0) ADD_FACT(on, HEALED, .value = (double)report->heals, .text = evidence);
+    if (recurs) ADD_FACT(on, DAMAGE_RECURS);
+    if (gather_logged(on, SIGN_HEALED, AFTERMATH) != NULL) ADD_FACT(on, JUST_HEALED);
+    if (gather_logged(on, SIGN_DATA_DISPUTED, DISPUTE_REPEATS) != NULL) ADD_FACT(on, DISPUTED);
+    if (report->fitness == CETCDPB__REPORT__FITNESS__FIT || HAS(on, DOWN)) return;
+
+    enum sign cause = report->fitness == CETCDPB__REPORT__FITNESS__HUNG       ? SIGN_UNFIT_HUNG
+                      : report->fitness == CETCDPB__REPORT__FITNESS__DIVERGED ? SIGN_UNFIT_DIVERGED
+                                                                              : SIGN_UNFIT_DAMAGED;
+    ADD_FACT(on, UNFIT, .sign = cause, .text = evidence, .degree = recurs);
+    if (cause == SIGN_UNFIT_HUNG)
+        ADD_FACT(on, DATABASE_HANGS);
+    else if (report->never_heals)
+        ADD_FACT(on, NEVER_HEALS);
+}
+
+static bool is_of_fitness(enum sign sign)
+{
+    return sign == SIGN_UNFIT || sign == SIGN_HEALED || sign == SIGN_DAMAGE_RECURS ||
+           sign == SIGN_DATA_DISPUTED;
+}
+
 /* Whether a TLS rejection is outdated, because the certificates were renewed after it. */
 static bool predates_renewal(const struct gathering *on, enum sign sign, double age)
 {
@@ -106,11 +139,14 @@ static bool predates_renewal(const struct gathering *on, enum sign sign, double 
 void gather_log(const struct gathering *on)
 {
     const struct model_member *member = on->member;
+    if (on->report != NULL) gather_fitness(on);
     for (size_t i = 0; on->report != NULL && i < on->report->n_conditions; i++) {
         const Cetcdpb__Condition *condition = on->report->conditions[i];
-        if (gather_contradiction(on, condition)) continue;
+        if (gather_contradiction(on, condition) || is_of_fitness(gather_sign(condition))) continue;
 
         enum sign sign = sign_of_condition(condition);
+        if (sign == SIGN_LOG_LOST && gather_logged(on, SIGN_LOG_DAMAGED, INFINITY) != NULL)
+            continue; /* it has started over */
         enum fact_kind kind = condition->n_recent == 0 ? F_NONE : kind_of(condition, sign);
         if (kind == F_NONE) continue;
         const struct fact *known = facts_own(on->facts, on->subject, kind);

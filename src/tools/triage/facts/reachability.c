@@ -60,6 +60,7 @@ static const char *words_of(const struct model_fetch *fetch)
 /* Classifies a failed Status. If the port has never answered one, its HTTP pages may show what kind of port it is. */
 static enum sign sign_at(const struct model_member *member)
 {
+    if (member->status.sign == SIGN_UNFIT) return SIGN_UNFIT; /* it has refused the login */
     if (member->trouble != MODEL_OTHER_TROUBLE || member->status.answered != 0 || member->advertised.good)
         return member->status.sign;
     if (member->metrics.good)

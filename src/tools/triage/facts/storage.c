@@ -183,9 +183,9 @@ static void gather_hashes(const struct gathering *on)
     EACH_MEMBER (each, on) {
         const struct model_member *member = each->member;
         size_t answers[3] = {0};
-        if (!member->listed || !member->is_up) continue;
+        if (!member->listed || !member->is_up || HAS(each, UNFIT)) continue;
         EACH_MEMBER (peer, on)
-            if (peer->member->listed) answers[have_same_data(member, peer->member)]++;
+            if (peer->member->listed && !HAS(peer, UNFIT)) answers[have_same_data(member, peer->member)]++;
         hashes =
             gather_join(on, hashes, ", ",
                         TEXT("%s is at revision %" PRId64 "%s", LABEL(member), member->revision,

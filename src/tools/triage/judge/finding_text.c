@@ -93,8 +93,9 @@ static void write_advice(const struct phrase *phrase, const struct model_verdict
                      (HAVING(VOTER) & ~missing.others & facts_bit(phrase->subject)) != 0;
 
     const char *condition = "", *advice = row->advice;
-    if ((effects & LOSES_DATA) != 0 && (mask_count(HAVING(VOTER)) < 3 || verdict->reads != MODEL_YES ||
-                                        finding->is_guess || finding->resource != CETCDPB__RESOURCE__DATA))
+    bool has_copies = mask_count(HAVING(VOTER) & ~HAVING(UNFIT)) >= 3 && verdict->reads == MODEL_YES;
+    if ((effects & LOSES_DATA) != 0 &&
+        (!has_copies || finding->is_guess || finding->resource != CETCDPB__RESOURCE__DATA))
         condition = "keep a copy of its data directory and check its mounts. It is not safe to replace it "
                     "now: see recovery.md",
         advice = "";
@@ -132,7 +133,7 @@ static void append_endpoints(struct buf *out, const struct facts *facts, uint64_
  * cannot serve it. Returns false if no endpoint can take the command. */
 static bool write_target(struct buf *out, const struct facts *facts, enum next_target target, size_t subject)
 {
-    uint64_t sound = HAVING(ANSWERS) & HAVING(VOTER) & ~HAVING(KNOWS_NO_LEADER);
+    uint64_t sound = HAVING(ANSWERS) & HAVING(VOTER) & ~(HAVING(KNOWS_NO_LEADER) | HAVING(UNFIT));
     if ((sound & ~HAVING(CANNOT_READ)) != 0) sound &= ~HAVING(CANNOT_READ);
     if (target == TO_OWN ||
         (target == TO_CLUSTER && !HOLDS(MISLEADS) && (HAVING(GIVEN) & HAVING(ANSWERS)) != 0))

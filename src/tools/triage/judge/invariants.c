@@ -22,11 +22,12 @@ static bool hides_trouble(const struct facts *facts, struct judgement *judgement
     return true;
 }
 
-/* If writes have just committed, "can write: no" needs a more recent reason: an alarm, no leader or dead members. */
+/* If writes have just committed, "can write: no" needs a more recent reason: an alarm, no leader, or dead or unfit
+ * members. */
 static bool denies_writes(const struct facts *facts, struct judgement *judgement)
 {
     if (judgement->verdict.writes != MODEL_NO || (HAVING(WRITES_COMMIT) & HAVING(ANSWERS)) == 0 ||
-        HOLDS(ALARMED) || !HOLDS(HAS_LEADER) || HAVING(DEAD) != 0)
+        HOLDS(ALARMED) || !HOLDS(HAS_LEADER) || (HAVING(DEAD) | HAVING(UNFIT)) != 0)
         return false;
     judgement->verdict.writes = MODEL_NOT_KNOWN;
     return true;

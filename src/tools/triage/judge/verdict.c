@@ -71,8 +71,10 @@ static bool is_surely_down(const struct facts *facts, int quorum)
 static void judge_service(const struct facts *facts, int quorum, struct model_verdict *verdict)
 {
     uint64_t voters = HAVING(VOTER), alive = voters & ~(HAVING(DEAD) & HAVING(REFUSES)),
-             answering = voters & HAVING(ANSWERS);
-    bool has_quorum = HOLDS(HAS_LEADER) && mask_count(alive) >= quorum;
+             answering = voters & HAVING(ANSWERS) & ~HAVING(UNFIT);
+    /* Unfit members vote, and one of them may even lead, but they serve nobody. */
+    bool are_all_unfit = HAVING(UNFIT) != 0 && (voters & ~(verdict_missing(facts) | HAVING(UNFIT))) == 0;
+    bool has_quorum = HOLDS(HAS_LEADER) && mask_count(alive) >= quorum && !are_all_unfit;
     bool are_all_unread = answering != 0 && (answering & ~HAVING(CANNOT_READ)) == 0;
     bool is_stuck = are_all_unread || (HAVING(WRITES_STUCK) & HAVING(LEADER)) != 0 ||
                     mask_count(alive & ~(HAVING(DISK_HANGS) | HAVING(WRITES_STUCK))) < quorum;

@@ -297,6 +297,9 @@ static void read_details(struct classifier *classifier, const struct log_line *l
     case EVENT_CORRUPT:
         read_alarm(classifier, line, event);
         break;
+    case EVENT_UNFIT:
+        event->sign = find_sign(classifier, AT_PAST, FIELD("", "cause"));
+        break;
     case EVENT_FAILS:
         if (has(line->message, sign_entry(SIGN_RUN_HEARS_END)->patterns))
             event->peer_id = peer_of(classifier, line);

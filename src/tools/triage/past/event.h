@@ -24,6 +24,9 @@ enum event_kind {
     EVENT_MEMBER_REMOVED,
     EVENT_QUOTA_ENDS,
     EVENT_CORRUPT_ENDS,
+    EVENT_UNFIT, /* the sign is the cause */
+    EVENT_FIT,
+    EVENT_LOG_DAMAGED,
     /* The remaining kinds repeat while a problem lasts, so lines that follow closely merge into one event. */
     EVENT_NO_LEADER,
     EVENT_FIRST_REPEATING = EVENT_NO_LEADER,

@@ -38,6 +38,17 @@ static void conclude_alarms(struct history *history, enum event_kind raised, enu
     }
 }
 
+/* A member is unfit until it says otherwise, or starts again. */
+static void conclude_unfit(struct history *history, const struct event *event)
+{
+    const struct event *start =
+        history_first(history, EVENT_STARTS, event->member, ANY_MEMBER, event->end + 1, history->seen.end);
+    int64_t end = start != NULL ? start->begin : history->seen.end;
+    const struct event *fit = history_first(history, EVENT_FIT, event->member, ANY_MEMBER, event->end, end);
+    const struct span span = {event->begin, fit != NULL ? fit->end : end};
+    history_conclude(history, F_WAS_UNFIT, event, span)->context = fit != NULL ? F_FIT_AGAIN : F_NONE;
+}
+
 static void conclude_rejection(struct history *history, const struct event *event)
 {
     struct timed_fact *timed = history_conclude(history, F_REFUSED_TLS, event, span_of(event));
@@ -111,13 +122,15 @@ void warnings_conclude(struct history *history)
         [EVENT_DEFRAGMENTS] = F_DEFRAGMENTED, [EVENT_COMPACTS] = F_COMPACTED,
         [EVENT_LARGE_READ] = F_READ_MUCH,     [EVENT_SLOW_CALL] = F_CALLS_WAITED,
         [EVENT_FAILED_CALL] = F_CALLS_FAILED, [EVENT_REFUSED_CALL] = F_REFUSED_CALLS,
-        [EVENT_UNHEALTHY] = F_WAS_UNHEALTHY,
+        [EVENT_UNHEALTHY] = F_WAS_UNHEALTHY,  [EVENT_LOG_DAMAGED] = F_LOG_WAS_DAMAGED,
     };
 
     for (enum event_kind kind = EVENT_NONE + 1; kind < EVENT_KINDS; kind++)
         EACH_IN (event, history->events[kind]) {
             if (plain[kind] != F_NONE)
                 conclude_plain(history, event, plain[kind]);
+            else if (kind == EVENT_UNFIT)
+                conclude_unfit(history, event);
             else if (kind == EVENT_ERROR || kind == EVENT_OTHER_ERROR)
                 conclude_error(history, event);
             else if ((kind == EVENT_FAILS || kind == EVENT_PANICS) && event->member == FACTS_CLUSTER)
