@@ -5,6 +5,7 @@
 #include "base/shell_word.h"
 #include "base/temporary.h"
 #include "fs/output_file.h"
+#include "member/marker_files.h"
 #include "member/restore.h"
 #include "shell/base/progress.h"
 #include "shell/offline/etcdutl.h"
@@ -151,6 +152,7 @@ struct finding {
     struct rescue_outcome outcome;
     const char *failure; /* why there is no outcome, or NULL */
     enum rescue_verdict verdict;
+    bool needs_donor; /* it can start, but serves only with a database from its leader */
     const struct rescue_source *better_copy; /* another directory of the same member, or NULL */
 };
 
@@ -208,6 +210,44 @@ static bool is_better_copy(const struct examination *examination, size_t a, size
            (a < b && !rescue_source_is_further(sources[b], sources[a]));
 }
 
+static bool has_other_voters(const struct rescue_source *source)
+{
+    return source->voters > 1 || (source->voters == 1 && source->voter_ids[0] != source->log.member_id);
+}
+
+static bool has_diverged(const struct rescue_source *source)
+{
+    struct member member = {.wal_options.fs = fs_real()};
+    datadir_init(&member.directory, source->root, "");
+    error_free(marker_load_diverged(&member));
+    datadir_deinit(&member.directory);
+    return member.recovery.has_diverged;
+}
+
+/* Whether the member would start unfit, and ask its leader for a database (member/repair.h). */
+static bool asks_for_database(const struct rescue_source *source)
+{
+    if (!source->is_directory || !has_other_voters(source)) return false;
+    if (source->log_refusal != NULL || source->fence != NULL || source->lacks_volume) return false;
+    return has_diverged(source) || (!source->has_usable_database && !source->hides_damage);
+}
+
+/* Whether some voter of the cluster of `source` has sound files, or was not examined. */
+static bool may_have_donor(const struct examination *examination, const struct rescue_source *source)
+{
+    for (size_t k = 0; k < source->voters; k++) {
+        bool is_damaged = false;
+        for (size_t i = 0; i < examination->sources.count; i++) {
+            const struct rescue_source *other = examination->sources.items[i];
+            const struct finding *finding = &examination->findings[i];
+            if (other->log.member_id == source->voter_ids[k] && finding->better_copy == NULL)
+                is_damaged = finding->verdict != RESCUE_USABLE || asks_for_database(other);
+        }
+        if (!is_damaged) return true;
+    }
+    return false;
+}
+
 static struct error *examine(struct examination *examination)
 {
     const struct sources *sources = &examination->sources;
@@ -217,6 +257,11 @@ static struct error *examine(struct examination *examination)
     for (size_t i = 0; i < sources->count; i++)
         for (size_t k = 0; k < sources->count; k++)
             if (is_better_copy(examination, k, i)) findings[i].better_copy = sources->items[k];
+    for (size_t i = 0; i < sources->count; i++) {
+        if (!asks_for_database(sources->items[i])) continue;
+        findings[i].needs_donor = may_have_donor(examination, sources->items[i]);
+        findings[i].verdict = findings[i].needs_donor ? RESCUE_REPAIRABLE : RESCUE_NEEDED;
+    }
     struct finding *overall = &findings[sources->count > 1 ? sources->count : 0];
     examination->overall = overall;
     if (sources->count > 1) TRY(try_rescue(examination, sources->items, sources->count, overall));
@@ -254,7 +299,13 @@ static void say_verdict(struct buf *out, const struct rescue_source *source, con
         [RESCUE_NEEDED] = "The member cannot continue with these files.",
         [RESCUE_FENCED] = "The files are usable, but the member must not rejoin its cluster.",
     };
-    if (source->is_directory)
+    if (source->is_directory && has_diverged(source))
+        rescue_report_paragraph(out, "  ", "Its data has diverged from that of a majority of the members.");
+    if (finding->needs_donor)
+        rescue_report_paragraph(out, "  ",
+                                "The member can start, and will take its leader's database. That needs "
+                                "another voter with sound data, and --self-heal, which is the default.");
+    else if (source->is_directory)
         rescue_report_paragraph(out, "  ", "%s", of_members[finding->verdict]);
     else if (finding->verdict == RESCUE_USABLE)
         rescue_report_paragraph(out, "  ", "It can be restored.");
@@ -311,6 +362,7 @@ struct votes {
     size_t all; /* 0: unknown */
     size_t starting, broken;
     size_t healing; /* starting voters that must catch up before they vote */
+    size_t unfit;   /* starting voters that need a donor */
 };
 
 static struct votes count_votes(const struct examination *examination)
@@ -334,6 +386,7 @@ static struct votes count_votes(const struct examination *examination)
                 continue;
             is_there = true;
             starts = starts || can_start(&examination->findings[i]);
+            votes.unfit += examination->findings[i].needs_donor;
             votes.healing += can_start(&examination->findings[i]) && sources->items[i]->must_heal;
         }
         votes.starting += starts;
@@ -412,7 +465,7 @@ static bool advise_on_members(struct buf *out, const struct examination *examina
 
     /* Members that must heal need a quorum of the others, or all voters running. */
     size_t voting = votes.starting == votes.all ? votes.all : votes.starting - votes.healing;
-    bool has_quorum = votes.all == 0 ? starting > 0 : voting > votes.all / 2;
+    bool has_quorum = votes.all == 0 ? starting > 0 : voting > votes.all / 2 && votes.starting > votes.unfit;
     bool may_live = votes.all == 0 || votes.all > votes.broken + votes.all / 2;
     if (broken == 0 && starting > 0)
         rescue_report_paragraph(out, "", "Start the %s%s.", starting < directories ? "other " : "",
@@ -429,6 +482,10 @@ static bool advise_on_members(struct buf *out, const struct examination *examina
 
     for (size_t i = 0; i < sources->count; i++)
         if (needs_replacing(examination, i)) say_replace_command(out, sources->items[i]);
+    if (loses_nothing)
+        rescue_report_paragraph(out, "",
+                                "Unless it runs upstream etcd, first try to start it: a member whose log is "
+                                "damaged starts over by itself while the others have a quorum.");
     return has_quorum;
 }
 
@@ -441,7 +498,8 @@ static void advise(struct buf *out, const struct examination *examination)
     int64_t reached = 0; /* the highest revision that one directory gives alone */
 
     for (size_t i = 0; i < sources->count; i++) {
-        if (sources->items[i] == furthest) best = &examination->findings[i];
+        if (sources->items[i] == furthest && !examination->findings[i].needs_donor)
+            best = &examination->findings[i];
         if (sources->items[i]->is_directory && examination->findings[i].outcome.revision > reached)
             reached = examination->findings[i].outcome.revision;
         directories += sources->items[i]->is_directory;
@@ -473,7 +531,8 @@ static void advise(struct buf *out, const struct examination *examination)
         rescue_report_paragraph(out, "", "%s%s.", out->size > before ? "Otherwise: " : "", overall->failure);
     } else {
         rescue_report_paragraph(out, "", "%s a new cluster from these files:",
-                                out->size > before ? "Otherwise create" : "Make");
+                                out->size > before ? "If the cluster cannot be brought back, create"
+                                                   : "Make");
         say_rescue_command(out, sources);
         say_result(out, "It will have", &overall->outcome);
         rescue_report_losses(out, &overall->outcome, SHOWN);

@@ -1,4 +1,4 @@
-"""On damaged files the server names the file and the position, refuses to start, and changes nothing.
+"""On damaged files a lone member names the file and the position, refuses to start, and changes nothing.
 It repairs only a torn end of the log, and a database that it can rebuild exactly. etcdutl refuses damaged files."""
 import hashlib
 import itertools

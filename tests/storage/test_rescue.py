@@ -516,8 +516,34 @@ def test_a_follower_that_has_repaired_itself_has_the_same_data_as_the_others(san
     follower.stop()
     zero_pages_with(follower.db, b"a mark")
     write_some(leader.client, steps=10, compact=False)
-    assert follower.start().records("rebuilt the database")
+    said = " ".join(utl("doctor", follower.data, status=2).stdout.split())
+    assert "will take its leader's database" in said
+    assert "--force-new-cluster" not in said
+    assert "etcdutl doctor" in follower.start_refused("--self-heal=false")
+    assert follower.start().records("has replaced its database by the leader's")
     cluster.catch_up()
+
+
+def test_voters_that_are_all_damaged_exit_and_the_advice_brings_everything_back(cluster):
+    for member in cluster:
+        member.client.put(member.name.encode(), b"mark of " + member.name.encode())
+        member.client.fill((b"%s/%d" % (member.name.encode(), number), bytes(700)) for number in range(20))
+    cluster.catch_up()
+    first, before = cluster[0], values(cluster[0])
+    cluster.stop()
+    for member in cluster:
+        zero_pages_with(member.db, b"mark of " + member.name.encode())
+        member.spawn()
+    for member in cluster:
+        assert member.ended() == 1
+        assert f"`etcdutl doctor {member.data}`" in member.log()
+    said = utl("doctor", *(member.data for member in cluster), status=2).stdout
+    assert "can start" not in said
+    assert "member replace" not in said
+    rescued = utl(*shlex.split(re.search(r"^    etcdutl (rescue .*)$", said, re.M)[1])).stdout
+    assert "Nothing is lost" in rescued
+    first.data = Path(re.search(r"--data-dir (\S+)", rescued)[1])
+    assert values(first.start()) == before
 
 
 def test_members_fill_each_others_gaps(cluster):
