@@ -122,6 +122,31 @@ groups:
           summary: "A member of {{ $labels.job }} has damaged or different data."
           manual: durability.md#data-corruption
 
+      - alert: EtcdMemberUnfit
+        expr: etcd_server_unfit{job=~".*etcd.*"} > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} refuses its clients, and has not healed: its database is {{ $labels.cause }}."
+          manual: recovery.md#a-member-is-unfit
+
+      # A member that heals at its start does so before the first scrape.
+      - alert: EtcdMemberHealed
+        expr: |
+          increase(etcd_server_heals_total{job=~".*etcd.*"}[1h]) > 0
+          or (etcd_server_heals_total{job=~".*etcd.*"} > 0 and time() - process_start_time_seconds{job=~".*etcd.*"} < 3600)
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has replaced a damaged or diverged database. Check its disk and memory."
+          manual: recovery.md#a-member-is-unfit
+
+      - alert: EtcdDamageRecurs
+        expr: increase(etcd_server_heals_total{job=~".*etcd.*"}[1d]) > 2.5
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} is damaged again and again. Replace its disk or memory."
+          manual: recovery.md#a-member-is-unfit
+
   - name: etcd-backups
     rules:
       - alert: EtcdBackupsOff

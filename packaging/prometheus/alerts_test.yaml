@@ -221,6 +221,54 @@ tests:
               summary: A member of etcd-bad has damaged or different data.
               manual: durability.md#data-corruption
 
+  - name: EtcdMemberUnfit
+    interval: 1m
+    input_series:
+      - {series: 'etcd_server_unfit{job="etcd-good", instance="m1", cause="damaged"}', values: 0x28 1 1}
+      - {series: 'etcd_server_unfit{job="etcd-bad", instance="m1", cause="damaged"}', values: 1x60}
+    alert_rule_test:
+      - alertname: EtcdMemberUnfit
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: etcd-bad, instance: m1, cause: damaged}
+            exp_annotations:
+              summary: "m1 refuses its clients, and has not healed: its database is damaged."
+              manual: recovery.md#a-member-is-unfit
+
+  - name: EtcdMemberHealed
+    interval: 1m
+    input_series:
+      - {series: 'etcd_server_heals_total{job="etcd-good", instance="m1"}', values: 1x60}
+      - {series: 'etcd_server_heals_total{job="etcd-bad", instance="m1"}', values: 0x9 1x50}
+      - {series: 'etcd_server_heals_total{job="etcd-bad", instance="m2"}', values: 1x60}
+      - {series: 'process_start_time_seconds{job="etcd-bad", instance="m2"}', values: 0x60}
+    alert_rule_test:
+      - alertname: EtcdMemberHealed
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: etcd-bad, instance: m1}
+            exp_annotations:
+              summary: "m1 has replaced a damaged or diverged database. Check its disk and memory."
+              manual: recovery.md#a-member-is-unfit
+          - exp_labels: {severity: warning, job: etcd-bad, instance: m2}
+            exp_annotations:
+              summary: "m2 has replaced a damaged or diverged database. Check its disk and memory."
+              manual: recovery.md#a-member-is-unfit
+
+  - name: EtcdDamageRecurs
+    interval: 1m
+    input_series:
+      - {series: 'etcd_server_heals_total{job="etcd-good", instance="m1"}', values: 0x9 1x9 2x40}
+      - {series: 'etcd_server_heals_total{job="etcd-bad", instance="m1"}', values: 0x9 1x4 2x4 3x40}
+    alert_rule_test:
+      - alertname: EtcdDamageRecurs
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: etcd-bad, instance: m1}
+            exp_annotations:
+              summary: "m1 is damaged again and again. Replace its disk or memory."
+              manual: recovery.md#a-member-is-unfit
+
   - name: EtcdBackupsOff
     interval: 1m
     input_series:
