@@ -8,6 +8,7 @@ from diagnosis import comes, faults, goes, look
 from harness.flight import wait_for_samples
 from harness.programs import OURS, built, installed, run
 from harness.waiting import wait_for
+from hosts import Host
 
 MARK = b"amount=1000"
 UNFIT, FIT = "this member is unfit, and", "this member is fit again"
@@ -84,6 +85,12 @@ def test_a_member_that_is_unfit_from_its_start(sandbox, flags):
         enable_authentication(cluster.leader())
     victim.spawn("--self-heal=false").wait_for_log(UNFIT, times=2)
     assert only("member-unfit.healing-off", cluster, *flags, beside=["restarts"])["sign"] == "UNFIT_DIVERGED"
+
+    host = Host(sandbox.path("host"))  # with authentication and no other endpoint, only its log tells
+    host.process(812, ["etcd", f"--listen-client-urls={victim.endpoint}", "--log-outputs=/etcd.log"])
+    host.write("/etcd.log", victim.log())
+    report = json.loads(host.ctl("--endpoints", victim.endpoint, *flags, "diagnose", "-w", "json", status=None).stdout)
+    assert faults(report)[0]["id"] == "member-unfit"
 
 
 @pytest.mark.parametrize(("count", "restarts"), [(1, True), (2, True), (2, False)])
