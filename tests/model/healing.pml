@@ -8,9 +8,16 @@
  *
  * With LOSSES above 1, entries and terms that no log has any more are excused. So is an entry that was committed only
  * through a later one which is gone: nobody can tell it from one that was never committed (Raft paper, figure 8).
+ *
+ * With REPAIRS (src/node/repair.c), it is the database of a member of VICTIMS that is damaged, at any time and any number
+ * of times, and its log stays. Any leader may donate, or behave as etcd does. Must hold too: a fit member's database
+ * has only committed entries that its log has, and never goes back. And one fit member is enough for a repair,
+ * if the two are a majority.
  */
 #ifdef ONLY_SAFETY
 #define ROUNDS 0
+#elif defined(REPAIRS)
+#define ROUNDS 2 /* elections in repair_from */
 #else
 #define ROUNDS 5 /* of heal_all */
 #endif
@@ -324,15 +331,141 @@ inline heal_all() {
     has_ended = 1
 }
 
+/* ---- a database that is replaced beside the log ---- */
+
+#ifdef REPAIRS
+typedef Repair {
+    byte applied;                       /* the index of its database */
+    bit is_unfit;
+    bit has_received;
+    byte received;                      /* the index of a database that waits for the log */
+    byte feigns_after, last, rebuilt    /* the term in which it began to feign, and the entries that it wants and has */
+}
+Repair r[VOTERS];
+
+#define unfit(x) r[x].is_unfit
+#define wants_database(x) (unfit(x) && !r[x].has_received)
+#define has_committed(x, index) ((index) == 0 || (index) <= chosen_count && holds(x, index))
+#define can_apply(x) (!unfit(x) && has_committed(x, r[x].applied + 1))
+#define intercepts(x, leader) (r[x].feigns_after != 0 && m[leader].term > r[x].feigns_after)
+
+/* Also after a restart, or if the received file is damaged. */
+inline begin_repair(x) {
+    r[x].is_unfit = 1;
+    r[x].has_received = 0;
+    r[x].received = 0;
+    r[x].feigns_after = 0;
+    r[x].last = 0;
+    r[x].rebuilt = 0
+}
+
+inline receive(x, index) {
+    k = index;
+    begin_repair(x);
+    r[x].has_received = 1;
+    r[x].received = k
+}
+
+/* This covers etcd's snapshot, too. Where raft would take a snapshot in place of entries, appends stand for that. */
+#define can_donate(leader, x) (can_reach(leader, x) && wants_database(x) && !unfit(leader) && r[leader].applied >= r[x].applied)
+
+#ifdef REPAIR_AHEAD_OF_THE_LOG
+#define can_install(x) r[x].has_received
+#else
+#define can_install(x) (r[x].has_received && has_committed(x, r[x].received))
+#endif
+inline install(x) {
+    assert(r[x].received >= r[x].applied);
+    for (n : 1 .. r[x].received) { assert(has_committed(x, n)) }
+    r[x].applied = r[x].received;
+    begin_repair(x);
+    r[x].is_unfit = 0
+}
+
+/* The demand for a new election needs no step, as above. */
+#define can_feign(x) (wants_database(x) && r[x].feigns_after == 0 && m[x].role == FOLLOWER && has_committed(x, 1))
+inline feign(x) {
+    r[x].feigns_after = m[x].term;
+#ifdef REPAIR_TAKES_UNCOMMITTED
+    r[x].last = m[x].last
+#else
+    for (n : 1 .. m[x].last) { r[x].last = (has_committed(x, n) -> n : r[x].last) }
+    skip
+#endif
+}
+
+/* The entry goes into the new database, not into the log, and is acknowledged without a look at its term. */
+#define can_rebuild(leader, x) (can_reach(leader, x) && intercepts(x, leader) && m[leader].match[x] <= r[x].rebuilt)
+inline rebuild(leader, x) {
+    become_follower(x, m[leader].term);
+    r[x].rebuilt++;
+    assert(has_committed(leader, r[x].rebuilt) && holds(x, r[x].rebuilt));
+    m[leader].match[x] = r[x].rebuilt;
+    if
+    :: r[x].rebuilt == r[x].last -> receive(x, r[x].last)
+    :: else
+    fi
+}
+
+inline lead_pair(leader, x) {
+    k = max(m[leader].term, m[x].term);
+    become_follower(leader, k);
+    campaign(leader);
+    assert(can_vote(x, leader));
+    vote(x, leader);
+    do
+    :: can_append(leader, x) -> append(leader, x)
+    :: else -> break
+    od;
+    advance_commit(leader)
+}
+
+/* One schedule in which all others are down. With the longer log, the unfit member leads first and then hands over. */
+inline repair_from(donor, x) {
+    begin_repair(x);
+#ifndef UNFIT_NEVER_LEADS
+    if
+    :: end(x) > end(donor) -> lead_pair(x, donor)
+    :: else
+    fi;
+#endif
+    lead_pair(donor, x);
+    r[donor].applied = m[donor].commit;
+    assert(can_donate(donor, x));
+    receive(x, r[donor].applied);
+    assert(can_install(x));
+    install(x);
+    has_ended = 1
+}
+#else
+#define intercepts(x, leader) false
+#endif
+
 proctype pair(byte a; byte b) provided (!has_ended) {
     do
     :: d_step { alone && can_campaign(a) && !is_healing(a) && may_vote_in(a, m[a].term + 1) -> campaign(a); react() }
     :: d_step { grants(b, a) && may_support(b, a) && may_support(a, a) -> vote(b, a); react() }
     :: d_step { alone && m[a].role != FOLLOWER -> become_follower(a, m[a].term); react() }
     :: d_step { alone && can_propose(a) -> add(a, m[a].term) }
-    :: d_step { can_append(a, b) && !asks(b) && may_answer(b, m[a].term) -> append(a, b); react() }
+    :: d_step { can_append(a, b) && !asks(b) && !intercepts(b, a) && may_answer(b, m[a].term) -> append(a, b); react() }
     :: d_step { alone && can_commit(a) -> advance_commit(a) }
 
+#ifdef REPAIRS
+    :: d_step { alone && can_apply(a) -> r[a].applied++ }
+    :: d_step { alone && has(VICTIMS, a) && (unfit(a) || count(unfit) == 0) -> begin_repair(a) }
+    :: d_step { can_donate(a, b) -> become_follower(b, m[a].term); receive(b, r[a].applied) }
+    :: d_step { alone && can_feign(a) -> feign(a) }
+    :: d_step { can_rebuild(a, b) -> rebuild(a, b) }
+    :: d_step { alone && can_install(a) -> install(a) }
+    :: d_step { unfit(b) && !unfit(a) && is_majority(only(a) | only(b)) -> repair_from(a, b) }
+#ifdef REPAIR_VOTES_BY_FEIGNED_LOG
+    :: d_step { r[b].feigns_after != 0 && m[a].role == CANDIDATE && m[b].term < m[a].term -> vote(b, a) }
+#endif
+
+    :: goal("an unfit member leads", unfit(1) && leads(1))
+    :: goal("a database waits for the log", r[1].has_received && !can_install(1))
+    :: goal("a database is half rebuilt", r[1].rebuilt > 0)
+#else
     :: d_step { alone && can_lose(a) && m[a].last > 0 -> lose_entry(a); react() }
     :: d_step { alone && can_lose_ballot(a) -> lose_ballot(a); react() }
     :: d_step { can_get_back(a, b) -> get_back(a, b); react() }
@@ -359,6 +492,7 @@ proctype pair(byte a; byte b) provided (!has_ended) {
 #endif
     :: goal("a member catches up without one", h[1].stage == CATCHING_UP && count(leads) == 0)
     :: goal("as many ask as may have lost something", count(asks) == LOSSES)
+#endif
     od
 }
 

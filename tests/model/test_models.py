@@ -48,6 +48,8 @@ SEARCHES = [
            "healing-votes-below-floor"),
     Search("healing", "VOTERS=3 TERMS=2 ENTRIES=0 LOSSES=2", optimization="-O1"),
     Search("healing", "VOTERS=2 TERMS=2 ENTRIES=1 LOSSES=2", "healing-keeps-its-floor"),
+    Search("healing", "VOTERS=3 TERMS=2 ENTRIES=2 REPAIRS VICTIMS=2",
+           "repair-ahead-of-the-log repair-takes-uncommitted repair-votes-by-feigned-log unfit-never-leads"),
 
     Search("shortcuts", "VOTERS=3 TERMS=3 ENTRIES=1", **SOAK),
     Search("proposals", "VOTERS=3 TERMS=3 ENTRIES=3 EPOCHS=1 OTHER_WRITES=1 PROPOSER=1", **SOAK),
@@ -110,6 +112,6 @@ def test_a_model_that_cannot_elect_misses_a_goal(tmp_path):
 
 
 def test_every_bug_in_the_models_is_looked_for():
-    settings = {"SLOW_DISK", "ONLY_SAFETY", "ROOM", "CANDIDATES", "VICTIMS"}
+    settings = {"SLOW_DISK", "ONLY_SAFETY", "ROOM", "CANDIDATES", "VICTIMS", "REPAIRS"}
     switches = {name for model in HERE.glob("*.pml") for name in re.findall(r"^#ifn?def (\w+)", model.read_text(), re.M)}
     assert switches - settings == {switch(bug) for search in SEARCHES for bug in search.bugs.split()}
