@@ -127,9 +127,12 @@ void node_fitness_tick(struct node *node)
     uint64_t ticks =
         goes_on ? node_database_ticks(node) : MAX(condition->commit_ticks, condition->fetch_ticks);
     uint64_t elections = ticks / node->config.election_ticks;
-    if (elections >= HUNG_ELECTIONS - 1) node_hurry_reports(node);
+    bool is_stuck = elections >= HUNG_ELECTIONS - 1;
+    if (is_stuck) node_hurry_reports(node);
 
-    bool hangs = elections >= HUNG_ELECTIONS && another_keeps_up(node);
+    /* A hang that all members share does not end for all in the same moment. */
+    condition->outpaced_ticks = is_stuck && another_keeps_up(node) ? condition->outpaced_ticks + 1 : 0;
+    bool hangs = condition->outpaced_ticks >= node->config.election_ticks;
     if (hangs && node_is_fit(node))
         node_become_unfit(node, NODE_HUNG, "the disk does not finish a read or write of the database");
     else if (!hangs && !node_is_fit(node))

@@ -590,6 +590,7 @@ struct node_condition {
     /* Ticks are counted instead of time, so that a paused process does not blame its disk. */
     uint64_t commit_ticks, last_commit_ticks, fetch_ticks;
     uint64_t stand_in_ticks; /* of the current long run; belongs to the stand-in */
+    uint64_t outpaced_ticks; /* for which another database has kept up while this one is stuck */
 };
 
 static inline bool node_fitness_needs_repair(enum node_fitness fitness)
