@@ -31,6 +31,7 @@ struct seen {
     uint64_t voted_for;
     uint64_t asked_term, asked_life; /* term, and number of the start, in which it last asked for votes */
     int64_t led_at;                  /* when it last knew a leader */
+    bool is_edited;
 };
 
 struct sim_checker {
@@ -259,6 +260,10 @@ static void check_state(struct sim_checker *checker, size_t member)
                          ULL(applied > status.applied ? applied : status.applied), ULL(status.committed));
         return;
     }
+    /* A damaged member may have stopped within an entry, or have only a placeholder. */
+    bool is_damaged = metric_gauge_read(&node_metrics(sim_member_node(place))->fitness) >= NODE_DAMAGED;
+    if (is_damaged || checker->members[member].is_edited) return;
+
     int64_t expected = applied == 0 ? 1 : sim_model_entry(checker->model, applied)->revision;
     if (status.revision != expected)
         sim_checker_fail(checker,
@@ -317,6 +322,11 @@ void sim_checker_forget(struct sim_checker *checker, size_t member)
 {
     struct seen *seen = &checker->members[member];
     seen->voted_term = seen->voted_for = seen->asked_term = 0;
+}
+
+void sim_checker_excuse(struct sim_checker *checker, size_t member, bool is_edited)
+{
+    checker->members[member].is_edited = is_edited;
 }
 
 void sim_checker_event(struct sim_checker *checker, const struct sim_event *event)

@@ -59,6 +59,8 @@ void sim_checker_event(struct sim_checker *checker, const struct sim_event *even
 void sim_checker_observe(struct sim_checker *checker, size_t member);
 /* The member has got another data directory, so it does not remember how it has voted. */
 void sim_checker_forget(struct sim_checker *checker, size_t member);
+/* Whether the member's database was edited, so that its revision may be wrong. */
+void sim_checker_excuse(struct sim_checker *checker, size_t member, bool is_edited);
 /* The member has made a backup, which is this file on its disk. */
 void sim_checker_backup(struct sim_checker *checker, size_t member, const char *path);
 

@@ -255,6 +255,7 @@ static void make_member(struct place *place, const char *initial_cluster,
         .plain_one_in = options->plain_one_in,
         .imitates_etcd = options->imitates_etcd,
         .never_heals = options->never_heals,
+        .repairs = options->repairs,
         .logger = options->logger,
         .on_reply = on_reply,
         .on_watch = on_watch,
@@ -600,17 +601,25 @@ size_t sim_cluster_find(const struct sim_cluster *cluster, uint64_t id)
     return cluster->options.members;
 }
 
+static void tell_of(struct sim_member *told, const struct sim_member *other)
+{
+    struct node *node = sim_member_node(told);
+    uint64_t id = sim_member_id(other);
+    node_peer_version(node, id, SIM_MEMBER_VERSION);
+    if (!sim_member_options(told)->repairs || !sim_member_is_up(other)) return;
+
+    node_peer_takes_reports(node, id, !sim_member_imitates_etcd(told) && !sim_member_imitates_etcd(other));
+    node_peer_active(node, id, 1);
+}
+
 /* Members learn each other's versions once, when they connect. Connections are not simulated. */
 static void introduce(struct sim_cluster *cluster, struct place *newcomer)
 {
     for (size_t i = 0; i < cluster->options.members; i++) {
         struct place *other = &cluster->places[i];
         if (other == newcomer || sim_member_id(other->member) == 0) continue;
-        node_peer_version(sim_member_node(newcomer->member), sim_member_id(other->member),
-                          SIM_MEMBER_VERSION);
-        if (sim_member_is_up(other->member))
-            node_peer_version(sim_member_node(other->member), sim_member_id(newcomer->member),
-                              SIM_MEMBER_VERSION);
+        tell_of(newcomer->member, other->member);
+        if (sim_member_is_up(other->member)) tell_of(other->member, newcomer->member);
     }
 }
 

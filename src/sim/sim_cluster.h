@@ -79,6 +79,7 @@ struct sim_cluster_options {
     uint64_t long_one_in;            /* see sim_member_options */
     uint64_t plain_one_in;           /* the same */
     bool imitates_etcd, never_heals; /* the same */
+    bool repairs;                    /* the same */
     bool has_disks_on_heap;          /* see fs_sim_options; a file may then have 32 MiB */
     bool shortcuts;                  /* the same; members are then also told when a connection is refused */
     uint64_t

@@ -7,11 +7,13 @@
 #include "member/log.h"
 #include "member/marker_files.h"
 #include "member/member.h"
+#include "member/repair.h"
 #include "member/restore.h"
 #include "wal/snap.h"
 
 #include <assert.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #define DATA_DIRECTORY "/member"
 #define CLUSTER_TOKEN  "sim"
@@ -50,6 +52,11 @@ struct sim_member {
     int64_t batch_done;
     const struct node_fetch *fetch; /* current fetch */
     int64_t fetch_done;
+    int64_t stalled_until;
+
+    const struct node_rebuild *part; /* entries that are being applied to `rebuild` */
+    struct member_rebuild rebuild;
+    int64_t part_done;
 
     /* Installing a received database: first the file is put in place, then the state is built from it. */
     uint64_t installing; /* index of the database; 0: none */
@@ -215,6 +222,7 @@ static void configure(struct sim_member *member, struct node_config *config)
         .election_ticks = 10,
         .pre_vote = !member->no_pre_vote,
         .no_check_quorum = member->no_check_quorum,
+        .repairs = member->options.repairs,
         .asks_peer_views = true,
         .snapshot_count = member->options.snapshot_count != 0 ? member->options.snapshot_count : 10000,
         .catch_up_entries = member->options.catch_up_entries != 0 ? member->options.catch_up_entries : 50,
@@ -242,6 +250,26 @@ static void configure(struct sim_member *member, struct node_config *config)
     };
 }
 
+static struct error *load(void *context, const struct member_options *options)
+{
+    struct sim_member *member = context;
+    TRY(member_open(options, &member->member));
+    member->id = member->member.id;
+    member->cluster_id = member->member.cluster_id;
+    configure(member, &member->config);
+    uint64_t plain_one_in = member->options.plain_one_in;
+    member->config.shortcuts =
+        member->options.shortcuts && (plain_one_in == 0 || !rng_chance(&member->rng, 1, plain_one_in));
+    member->config.fast_election = member->config.shortcuts;
+    if (member->config.shortcuts && member->config.seed % 2 == 0) {
+        member->config.small_batch_bytes = 256 << 10;
+        member->config.small_batch_delay = 900 * MILLISECOND;
+    }
+    member->config.imitates_etcd = member->options.imitates_etcd && !member->config.shortcuts;
+    return node_new(&member->config, &member->member.recovery, member->now, wall_ms(member->now),
+                    &member->node);
+}
+
 struct error *sim_member_start(struct sim_member *member, int64_t now)
 {
     struct fs *fs = fs_sim_fs(member->disk);
@@ -262,22 +290,10 @@ struct error *sim_member_start(struct sim_member *member, int64_t now)
         .log_bytes = member->limits.log_memory_bytes,
     };
     assert(member->node == NULL);
-    TRY(member_open(&open, &member->member));
-    member->id = member->member.id;
-    member->cluster_id = member->member.cluster_id;
-    configure(member, &member->config);
-    uint64_t plain_one_in = member->options.plain_one_in;
-    member->config.shortcuts =
-        member->options.shortcuts && (plain_one_in == 0 || !rng_chance(&member->rng, 1, plain_one_in));
-    member->config.fast_election = member->config.shortcuts;
-    if (member->config.shortcuts && member->config.seed % 2 == 0) {
-        member->config.small_batch_bytes = 256 << 10;
-        member->config.small_batch_delay = 900 * MILLISECOND;
-    }
-    member->config.imitates_etcd = member->options.imitates_etcd && !member->config.shortcuts;
     member->now = now;
-    struct error *error =
-        node_new(&member->config, &member->member.recovery, now, wall_ms(now), &member->node);
+    struct error *error = load(member, &open);
+    if (member->options.repairs && member_is_damage(error))
+        error = member_load_damaged(&open, &member->member, error, load, member);
     if (error == NULL) error = member_begin(&member->member);
     if (error != NULL) {
         node_free(member->node);
@@ -295,6 +311,8 @@ struct error *sim_member_start(struct sim_member *member, int64_t now)
     member->writing = NULL;
     member->batch = NULL;
     member->writes_done = member->batch_done = member->fetch_done = member->install_step = INT64_MAX;
+    member->part_done = INT64_MAX;
+    member->stalled_until = 0;
     member->installing = 0;
     member->lives++;
     member->ready = (struct node_ready){.wake_at = now};
@@ -316,6 +334,12 @@ static int64_t write_time(struct sim_member *member)
 static int64_t long_time(struct sim_member *member, int64_t average)
 {
     return average == 0 ? write_time(member) * LONG_WRITES : some_time(member, average);
+}
+
+/* The node deals with damage. */
+static struct error *unless_damage(const struct sim_member *member, struct error *error)
+{
+    return member->options.repairs ? error_ignore(ERROR_CORRUPT, error) : error;
 }
 
 static void begin_writing(struct sim_member *member)
@@ -352,7 +376,7 @@ static struct error *end_commit(struct sim_member *member)
     if (error == NULL)
         error = snap_save(&member->log.snap, member->log.snap_directory, &member->snapshot_file);
     raft_snapshot_deinit(&member->snapshot_file);
-    return error_first(error, node_backend_committed(member->node, batch));
+    return error_first(unless_damage(member, error), node_backend_committed(member->node, batch));
 }
 
 static struct error *end_fetch(struct sim_member *member)
@@ -361,6 +385,14 @@ static struct error *end_fetch(struct sim_member *member)
     TRY(backend_fetch(member->member.backend, member->fetch->extents, member->fetch->count));
     node_fetched(member->node);
     return NULL;
+}
+
+static struct error *end_part(struct sim_member *member)
+{
+    member->part_done = INT64_MAX;
+    struct error *error = member_rebuild(&member->rebuild, &member->member, &member->config, member->part);
+    node_rebuilt(member->node, error == NULL);
+    return unless_damage(member, error);
 }
 
 static void begin_install(struct sim_member *member)
@@ -374,9 +406,9 @@ static void begin_install(struct sim_member *member)
 
 static struct error *put_in_place(struct sim_member *member)
 {
-    char *path = snap_database_path(member->member.directory.snap, member->installing);
-    struct error *error = backend_install(member->member.backend, path, member->installing);
-    free(path);
+    if (member->part_done != INT64_MAX) TRY(end_part(member)); /* one thread does both */
+    member_rebuild_abandon(&member->rebuild, &member->member);
+    struct error *error = member_install(&member->member, member->installing);
     member->is_in_place = true;
     member->install_step = member->now + long_time(member, member->options.install_time);
     return error;
@@ -385,14 +417,21 @@ static struct error *put_in_place(struct sim_member *member)
 static struct error *continue_install(struct sim_member *member)
 {
     struct node_state *state = NULL;
-    if (!member->is_in_place) return put_in_place(member);
-    TRY(node_state_open(&member->config, member->member.backend, &state));
-    node_installed(member->node, state);
+    struct error *error = member->is_in_place
+                              ? node_state_open(&member->config, member->member.backend, &state)
+                              : put_in_place(member);
+    if (error_is(error, ERROR_CORRUPT))
+        node_install_failed(member->node, error);
+    else if (error == NULL && state != NULL)
+        node_installed(member->node, state);
+    else
+        return error;
+
     node_state_free(state);
     member->installing = 0;
     member->install_step = INT64_MAX;
-    member->installs++;
-    return NULL;
+    member->installs += error == NULL;
+    return unless_damage(member, error);
 }
 
 static struct error *write_file(struct fs *fs, const char *path, struct bytes content)
@@ -467,15 +506,17 @@ static struct error *begin_reading(struct sim_member *member, struct raft_messag
     struct reading *reading = mem_zalloc(1, sizeof(*reading));
     uint64_t index = message->snapshot->index, found = 0;
     struct error *error = backend_read_begin(member->member.backend, &reading->reader);
+    if (error == NULL) error = backend_reader_index(&reading->reader, &found);
     if (error != NULL) {
+        backend_read_end(&reading->reader);
         free(reading);
-        return error;
+        node_snapshot_reported(member->node, message->to, false);
+        return unless_damage(member, error);
     }
     reading->message = raft_message_take(message);
     reading->done = done;
     reading->next = member->readings;
     member->readings = reading;
-    TRY(backend_reader_index(&reading->reader, &found));
     if (found == index) return NULL;
     return error_new(ERROR_CORRUPT, "a snapshot at index %llu is to be sent with an image at %llu",
                      (unsigned long long)index, (unsigned long long)found);
@@ -496,10 +537,12 @@ static struct error *end_reading(struct sim_member *member, struct reading *read
         struct blob *image = blob_from(buf_bytes(&content));
         member->options.on_snapshot(member->options.context, &reading->message, image);
         blob_unref(image);
+    } else {
+        node_snapshot_reported(member->node, reading->message.to, false);
     }
     buf_deinit(&content);
     reading_free(reading);
-    return error;
+    return unless_damage(member, error);
 }
 
 static struct error *end_readings(struct sim_member *member)
@@ -560,13 +603,18 @@ static struct error *collect(struct sim_member *member)
     TRY(take_snapshots(member, true));
     if (member->ready.batch != NULL) {
         member->batch = member->ready.batch;
-        member->batch_done = member->now + write_time(member);
+        member->batch_done = MAX(member->now, member->stalled_until) + write_time(member);
     }
     if (member->ready.snapshot_file != NULL)
         raft_snapshot_copy(&member->snapshot_file, member->ready.snapshot_file);
     if (member->ready.fetch != NULL) {
         member->fetch = member->ready.fetch;
-        member->fetch_done = member->now + long_time(member, member->options.fetch_time);
+        member->fetch_done =
+            MAX(member->now, member->stalled_until) + long_time(member, member->options.fetch_time);
+    }
+    if (member->ready.rebuild != NULL) {
+        member->part = member->ready.rebuild;
+        member->part_done = member->now + write_time(member);
     }
     if (member->ready.install != 0) begin_install(member);
     return NULL;
@@ -662,10 +710,16 @@ static void fall(struct sim_member *member)
     if (member->batch != NULL) error_free(node_backend_committed(member->node, member->batch));
     /* Returning the writes may have produced replies to them. */
     node_collect(member->node, &member->ready);
-    assert(member->ready.replies == NULL && member->ready.watch_messages == NULL);
+    assert(member->ready.replies == NULL);
+    /* Streams end if the batch has revealed damage. No callback may see a node that takes lost writes for durable. */
+    for (struct mail *mail = member->ready.watch_messages, *next; mail != NULL; mail = next) {
+        next = mail->next;
+        watch_message_free((struct watch_message *)(void *)mail);
+    }
     take_peer_messages(member, false);
     error_free(take_snapshots(member, false));
     drop_readings(member);
+    member_rebuild_abandon(&member->rebuild, &member->member);
     raft_snapshot_deinit(&member->snapshot_file);
     node_free(member->node);
     member->node = NULL;
@@ -691,6 +745,7 @@ int64_t sim_member_next(const struct sim_member *member)
     if (member->busy_until != 0) return member->busy_until < next ? member->busy_until : next;
     if (member->batch_done < next) next = member->batch_done;
     if (member->fetch_done < next) next = member->fetch_done;
+    if (member->part_done < next) next = member->part_done;
     if (member->install_step < next) next = member->install_step;
     return next;
 }
@@ -707,10 +762,13 @@ static struct error *run(struct sim_member *member)
     if (member->writes_done <= member->now) TRY(end_writing(member));
     if (member->batch_done <= member->now) TRY(end_commit(member));
     if (member->fetch_done <= member->now) TRY(end_fetch(member));
+    if (member->part_done <= member->now) TRY(end_part(member));
     if (member->install_step <= member->now) TRY(continue_install(member));
     TRY(end_readings(member));
     bool is_brief = member->options.long_one_in != 0 && rng_chance(&member->rng, 1, 2);
     TRY(is_brief ? node_run_briefly(member->node) : node_run(member->node));
+    if (!member->options.repairs && member->installing == 0 && backend_damage(member->member.backend) != NULL)
+        return error_new(ERROR_CORRUPT, "%s", backend_damage(member->member.backend));
     if (member->busy_until != 0) return stand_in(member);
     TRY(collect(member));
     begin_writing(member);
@@ -785,6 +843,16 @@ void sim_member_set_safeguards(struct sim_member *member, bool pre_vote, bool ch
 void sim_member_set_write_time(struct sim_member *member, int64_t write_time)
 {
     member->options.write_time = write_time;
+}
+
+void sim_member_stall_database(struct sim_member *member, int64_t until)
+{
+    member->stalled_until = until;
+}
+
+void sim_member_set_plain(struct sim_member *member, uint64_t one_in)
+{
+    member->options.plain_one_in = one_in;
 }
 
 struct error *sim_member_purge(struct sim_member *member)

@@ -58,6 +58,7 @@ struct sim_member_options {
     uint64_t plain_one_in; /* at one of this many starts it has none after all, like an etcd; 0: never */
     bool imitates_etcd;    /* at those starts, as in node_config */
     bool never_heals;      /* it fails with ERROR_FENCED instead, as the laboratory teaches */
+    bool repairs;          /* as the server does; otherwise it exchanges no reports, and damage ends it */
     const struct logger *logger;
     const struct node_observer *observer; /* borrowed; may be NULL. To it, nothing takes any time */
     /* Receive returned requests and watch responses. Called inside sim_member_run, _crash and _stop. */
@@ -137,6 +138,10 @@ void sim_member_wake(struct sim_member *member);
 void sim_member_set_safeguards(struct sim_member *member, bool pre_vote, bool check_quorum);
 /* Changes the average duration of writes, to simulate a slow disk. */
 void sim_member_set_write_time(struct sim_member *member, int64_t write_time);
+/* No commit or fetch that begins from now on ends before this time, unless the member is restarted. */
+void sim_member_stall_database(struct sim_member *member, int64_t until);
+/* Changes sim_member_options.plain_one_in. */
+void sim_member_set_plain(struct sim_member *member, uint64_t one_in);
 
 /* The next entry or read for which the node lends raft takes this long. */
 void sim_member_prolong_next(struct sim_member *member, int64_t time);
