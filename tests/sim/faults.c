@@ -229,7 +229,7 @@ static void flip_bit(struct world *world)
 {
     size_t member = some_member(world);
     /* A damaged member and one whose past is gone could be a majority. */
-    if (operator_has_removed(world, member) || world->mistakes.are_made) return;
+    if (operator_has_removed(world, member) || world->mistakes.are_made || world->damage.is_on) return;
     if (is_up(world, member)) crash(world, member);
     fate_of(world, member)->flip_seed = rng_next(&world->faults.rng) | 1;
 }
@@ -258,6 +258,7 @@ static void maybe_cut_power(struct world *world, size_t member, uint64_t operati
 
 void faults_disk_error(struct world *world, size_t member, const struct error *error)
 {
+    if (damage_explains(world, member, error)) return;
     if (!fate_of(world, member)->may_fail) world_give_up(world, "m%zu: %s", member, error->text);
     if (!is_up(world, member)) crash(world, member);
 }
@@ -735,9 +736,11 @@ static void restart(struct world *world, size_t member)
         flips_start(world, member, seed, world->faults.flips);
     }
     if (is_up(world, member) || operator_replaces(world, member)) return;
+    bool has_old_rows = world->plan->seed >= PLAN_SEED_OLD_ROWS && !world->damage.is_on;
     /* The disk may refuse this; the member then starts with the rows it has. */
-    if (world->plan->seed >= PLAN_SEED_OLD_ROWS && !world->faults.flips && !world->mistakes.are_made)
+    if (has_old_rows && !world->faults.flips && !world->mistakes.are_made)
         error_free(old_rows_write(disk_of(world, member)));
+    damage_choose_program(world, member);
     world_tell(world, "m%zu starts", member);
     struct error *error = sim_cluster_start(world->cluster, member);
     if (error == NULL) return;
@@ -802,7 +805,8 @@ void faults_init(struct world *world, struct rng *rng)
                                          .crash_at = INT64_MAX,
                                          .defragment_at = INT64_MAX};
     faults->next = later(world, 5 * SECOND);
-    if (world->mistakes.are_made) return;
+    faults->membership = world->damage.changes_members;
+    if (world->mistakes.are_made || world->damage.is_on) return;
     /* Only some seeds have these, so that the seeds known to catch a planted bug keep doing so. */
     faults->membership = world->plan->seed % 10 == 7 || world->plan->seed % 10 == 9;
     faults->flips = world->plan->seed % 10 == 5;

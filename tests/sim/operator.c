@@ -28,7 +28,7 @@ static bool has_spare_voter(const struct world *world, size_t asked)
             cluster_member(seen_by(world, asked), sim_member_id(sim_cluster_member(world->cluster, i)));
         voters += member != NULL && !member->is_learner && !world->operator.removed[i];
     }
-    return voters > VOTERS_MIN;
+    return voters > (size_t)VOTERS_MIN + world->damage.is_on; /* a damaged one must stay a minority */
 }
 
 bool operator_has_removed(const struct world *world, size_t member)

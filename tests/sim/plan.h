@@ -22,6 +22,8 @@
 #define PLAN_SEED_OLD_ROWS (UINT64_C(1) << 32)
 /* From this one on they do not, but operators make mistakes in every seed, not only in every tenth. */
 #define PLAN_SEED_MISTAKES (UINT64_C(1) << 33)
+/* From this one on, databases are damaged instead, and members repair them (damage.h). */
+#define PLAN_SEED_DAMAGE UINT64_C(20000000000)
 
 enum { PLAN_CHOICES_MAX = 1 << 16, PLAN_TEXT_SIZE = 2048 };
 

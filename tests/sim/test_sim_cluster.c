@@ -64,6 +64,7 @@ static void print_totals(const struct totals *totals, double seconds)
            (double)totals->checks / seconds * 60);
     flips_print(&faults->flips);
     mistakes_print(&totals->mistakes);
+    damage_print(&totals->damage);
     fflush(stdout);
 }
 
@@ -164,6 +165,7 @@ int main(int argc, char **argv)
     if (argc == 1 && status == 0) status = run_many(PLAN_SEED_ETCD, DEFAULT_SEEDS, jobs);
     if (argc == 1 && status == 0) status = run_many(PLAN_SEED_OLD_ROWS, DEFAULT_SEEDS, jobs);
     if (argc == 1 && status == 0) status = run_many(PLAN_SEED_MISTAKES, DEFAULT_SEEDS, jobs);
+    if (argc == 1 && status == 0) status = run_many(PLAN_SEED_DAMAGE, 4 * DEFAULT_SEEDS, jobs);
     if (argc == 1 && status == 0) status = check_repeatable(first) ? 0 : 1;
     return status;
 }

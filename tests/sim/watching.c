@@ -5,6 +5,7 @@
 
 #include <assert.h>
 #include <stdio.h>
+#include <sys/param.h>
 
 static bool chance(struct follower *follower, uint64_t numerator, uint64_t denominator)
 {
@@ -121,6 +122,7 @@ static void begin_following(struct workload *workload, struct follower *follower
     struct node *node = sim_member_node(sim_cluster_member(workload->cluster, follower->member));
     follower->stream = node_watch_open(node, follower);
     follower->undelivered = 0;
+    follower->has_ended = false;
     rewind_some(workload, follower);
     for (size_t i = 0; i < follower->count; i++) create_watcher(workload, follower, &follower->watchers[i]);
 }
@@ -169,13 +171,19 @@ static void follow(struct workload *workload, struct follower *follower)
         workload->quiet || plan_begin(workload->world->plan, line, follower->number++, &follower->rng);
     /* Some clients read nothing for a long time. */
     int64_t pause = chance(follower, 1, 25) ? 6 * SECOND : 800 * MILLISECOND;
-    if (workload->quiet) pause = 50 * MILLISECOND;
+    if (workload->quiet)
+        pause = 50 * MILLISECOND;
+    else if (workload->world->damage.is_on)
+        pause = MIN(pause, 2 * SECOND); /* the silence is shorter */
     follower->wake_at = sim_cluster_now(workload->cluster) + some_time(follower, pause);
+    bool is_idle = follower->stream != NULL && follower->undelivered == 0 && !follower->has_ended &&
+                   !any_canceled(follower);
+    if (is_idle && workload->quiet && workload->world->damage.is_on) return; /* saves time */
     if (follower->stream != NULL) read_on(workload, follower);
     if (!made) return;
     if (follower->stream == NULL)
         begin_following(workload, follower);
-    else if (any_canceled(follower) || (!workload->quiet && chance(follower, 1, 20)))
+    else if (follower->has_ended || any_canceled(follower) || (!workload->quiet && chance(follower, 1, 20)))
         stop_following(workload, follower);
     else if (chance(follower, 1, 3))
         ask_progress(workload, follower);
@@ -216,6 +224,13 @@ void workload_watch(struct workload *workload, size_t member, struct watch_messa
     struct follower *follower = message->owner;
     assert(follower->stream != NULL && follower->member == member);
     sim_checker_observe(workload->checker, member);
+    if (message->is_aborted || damage_excuses(workload->world, member)) follower->has_ended = true;
+    if (follower->has_ended) {
+        workload->world->damage.counts.of[DAMAGE_STREAM_ENDED] += message->is_aborted;
+        watch_message_free(message);
+        return;
+    }
+
     buf_clear(&workload->bytes);
     buf_append(&workload->bytes, message->head, message->head_size);
     for (size_t i = 0; i < message->part_count; i++)

@@ -27,6 +27,7 @@ struct workload *workload_new(struct world *world, struct rng *rng)
     workload->arena = arena_new();
     size_t clients = 2 + (size_t)rng_below(rng, CLIENTS - 1), holders = (size_t)rng_below(rng, HOLDERS + 1);
     workload->think_time = (rng_chance(rng, 1, 2) ? 50 : 200) * MILLISECOND;
+    if (world->damage.is_on) workload->think_time *= 3;
     if (world->is_long) workload->think_time *= 10;
     for (size_t i = 0; i < ACTORS; i++) {
         struct actor *actor = &workload->actors[i];
@@ -345,6 +346,9 @@ void workload_reply(struct workload *workload, size_t member, struct node_reques
     sim_checker_observe(workload->checker, member);
     arena_reset(workload->arena);
     take_bytes(workload, request);
+    if (request->error == API_OK && request->error_text == NULL)
+        damage_check_answer(workload->world, member, actor->begun_at);
+    if (damage_excuses(workload->world, member)) request->error = API_ERROR_STOPPED;
     if (request->error == API_OK && request->error_text == NULL) {
         response =
             message_unpack(answer_to(request->operation), buf_bytes(&workload->bytes), workload->arena, NULL);

@@ -53,6 +53,7 @@ struct follower {
     size_t count;
     size_t member;
     struct watch_stream *stream; /* NULL: none */
+    bool has_ended;              /* the stream only waits to be closed */
     size_t undelivered;
     struct rng rng;
     uint32_t number;

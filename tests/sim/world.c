@@ -13,6 +13,7 @@ enum {
     /* The same for members that defragment and make backups automatically. */
     HOUSEKEEPING_CHAOS_SECONDS = 300,
     HOUSEKEEPING_LOAD_SECONDS = 120,
+    DAMAGE_CHAOS_SECONDS = 12,
     SILENCE_SECONDS = 16, /* no new requests; running ones finish and leases expire */
     MENDING_SECONDS = 60, /* for the last mistake, after the faults have ended */
     ANSWER_SECONDS = 2,
@@ -102,6 +103,7 @@ static void on_event(void *context, const struct sim_event *event)
     etcd_peers_event(&world->etcd_peers, event);
     workload_event(world->workload, event);
     housekeeping_event(world, event);
+    damage_event(world, event);
     if (!mistakes_event(world, event)) faults_event(world, event);
     if (event->kind == SIM_EVENT_RUN) tell_leader(world, event->member);
     if (event->kind == SIM_EVENT_RECEIVE)
@@ -111,7 +113,9 @@ static void on_event(void *context, const struct sim_event *event)
 
 static bool intercept(void *context, size_t member, const struct raft_message *message)
 {
-    return mistakes_intercept(context, member, message);
+    struct world *world = context;
+    return world->damage.is_on ? damage_intercept(world, message)
+                               : mistakes_intercept(world, member, message);
 }
 
 /* ---- a run ---- */
@@ -141,10 +145,12 @@ static void run_for(struct world *world, int64_t seconds)
         if (wish < until) until = wish;
         if (turn < until) until = turn;
         if (mistakes_next(world) < until) until = mistakes_next(world);
+        if (damage_next(world) < until) until = damage_next(world);
         if (end < until) until = end;
         step_until(world, until);
         faults_run(world);
         mistakes_run(world);
+        damage_run(world);
         housekeeping_run(world);
         workload_run(world->workload);
         look(world);
@@ -246,9 +252,11 @@ static void set_up(struct world *world, struct plan *plan)
     static const size_t sizes[] = {3, 3, 3, 5, 3, 1, 4, 2, 3, 1, 7};
     struct rng rng;
     static const size_t sizes_with_mistakes[] = {3, 1, 3, 5, 1, 3, 4};
-    bool errs = plan->seed % 10 == 6 || plan->seed >= PLAN_SEED_MISTAKES;
-    *world =
-        (struct world){.plan = plan, .is_long = !errs && plan->seed % 10 == 3, .mistakes.are_made = errs};
+    bool damages = plan->seed >= PLAN_SEED_DAMAGE;
+    bool errs = !damages && (plan->seed % 10 == 6 || plan->seed >= PLAN_SEED_MISTAKES);
+    *world = (struct world){.plan = plan,
+                            .is_long = !errs && !damages && plan->seed % 10 == 3,
+                            .mistakes.are_made = errs};
     rng_init(&rng, plan->seed);
     choose_limits(world, &rng);
     world->faults.link = (struct sim_link){.delay = MILLISECOND / 2, .jitter = MILLISECOND};
@@ -277,9 +285,10 @@ static void set_up(struct world *world, struct plan *plan)
         .on_reply = on_reply,
         .on_watch = on_watch,
         .on_event = on_event,
-        .intercept = errs ? intercept : NULL,
+        .intercept = errs || damages ? intercept : NULL,
         .context = world,
     };
+    if (damages) damage_init(world, &options, &rng);
     world->cluster = sim_cluster_new(&options);
     tell_options(world, &options);
     world->operator.founders = options.members;
@@ -298,19 +307,69 @@ void totals_add(struct totals *totals, const struct totals *more)
     for (size_t i = 0; i < sizeof(*totals) / sizeof(uint64_t); i++) to[i] += from[i];
 }
 
+static void await_repairs(struct world *world)
+{
+    for (int waited = 0; !damage_is_repaired(world); waited++) {
+        if (waited == MENDING_SECONDS) {
+            tell_states(world);
+            world_give_up(world, "a damaged member is not repaired");
+        }
+        run_for(world, 1);
+    }
+}
+
+static bool is_at_rest(const struct world *world)
+{
+    const struct sim_model *model = sim_checker_model(world->checker);
+    for (size_t i = 0; i < sim_cluster_members(world->cluster); i++) {
+        struct sim_member *member = sim_cluster_member(world->cluster, i);
+        if (operator_is_without(world, i)) continue;
+        if (!sim_member_is_up(member) || !sim_member_is_settled(member) ||
+            world->damage.records[i].is_suspect)
+            return false;
+        if (sim_member_consistent_index(member) != sim_model_last_index(model)) return false;
+    }
+    return sim_model_lease_count(model) == 0 && workload_under_way(world->workload) == 0;
+}
+
+/* These phases are short, so that the time goes into damage and repairs. */
+static void run_phases_with_damage(struct world *world)
+{
+    run_for(world, DAMAGE_CHAOS_SECONDS);
+    faults_end(world);
+    await_repairs(world);
+    run_for(world, 1);
+    run_for(world, damage_begin_trial(world));
+
+    workload_quiet(world->workload);
+    for (int waited = 0, rested = 0; rested < 3 && waited < 2 * SILENCE_SECONDS; waited++) {
+        run_for(world, 1);
+        rested = is_at_rest(world) ? rested + 1 : 0;
+    }
+    damage_check_end(world);
+}
+
+static void run_phases(struct world *world)
+{
+    run_for(world, world->is_long ? HOUSEKEEPING_CHAOS_SECONDS : CHAOS_SECONDS);
+    faults_end(world);
+    for (int waited = 0; !mistakes_are_mended(world); waited++) {
+        if (waited == MENDING_SECONDS) world_give_up(world, "the member neither heals nor can be replaced");
+        run_for(world, 1);
+    }
+    run_for(world, world->is_long ? HOUSEKEEPING_LOAD_SECONDS : LOAD_SECONDS);
+    workload_quiet(world->workload);
+    run_for(world, SILENCE_SECONDS);
+}
+
 uint64_t world_run(struct plan *plan, struct totals *totals)
 {
     struct world world;
     set_up(&world, plan);
-    run_for(&world, world.is_long ? HOUSEKEEPING_CHAOS_SECONDS : CHAOS_SECONDS);
-    faults_end(&world);
-    for (int waited = 0; !mistakes_are_mended(&world); waited++) {
-        if (waited == MENDING_SECONDS) world_give_up(&world, "the member neither heals nor can be replaced");
-        run_for(&world, 1);
-    }
-    run_for(&world, world.is_long ? HOUSEKEEPING_LOAD_SECONDS : LOAD_SECONDS);
-    workload_quiet(world.workload);
-    run_for(&world, SILENCE_SECONDS);
+    if (world.damage.is_on)
+        run_phases_with_damage(&world);
+    else
+        run_phases(&world);
     workload_ask_all(world.workload);
     run_for(&world, ANSWER_SECONDS);
     check_recovered(&world);
@@ -327,12 +386,14 @@ uint64_t world_run(struct plan *plan, struct totals *totals)
         .fault_counts = world.faults.counts,
         .housekeeping = world.housekeeping.counts,
         .mistakes = world.mistakes.counts,
+        .damage = world.damage.counts,
     };
     totals_add(totals, &one);
     uint64_t trace = sim_cluster_trace(world.cluster);
     sim_cluster_free(world.cluster);
     housekeeping_free(&world);
     mistakes_free(&world);
+    damage_free(&world);
     sim_checker_free(world.checker);
     workload_free(world.workload);
     return trace;

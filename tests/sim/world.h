@@ -8,6 +8,7 @@
 #ifndef TESTS_SIM_WORLD_H
 #define TESTS_SIM_WORLD_H
 
+#include "damage.h"
 #include "etcd_peers.h"
 #include "faults.h"
 #include "housekeeping.h"
@@ -23,6 +24,7 @@ struct totals {
     struct fault_counts fault_counts;
     struct housekeeping_counts housekeeping;
     struct mistake_counts mistakes;
+    struct damage_counts damage;
 };
 
 struct world {
@@ -33,6 +35,7 @@ struct world {
     struct faults faults;
     struct operator operator;
     struct mistakes mistakes;
+    struct damage damage;
     struct etcd_peers etcd_peers;
     bool is_long; /* with housekeeping, and much longer than others */
     struct housekeeping housekeeping;
