@@ -47,7 +47,7 @@ static struct error *read_log(struct scrubber *scrubber)
     scrubber->is_pass_over = progress.ends_pass;
     if (!error_is(error, ERROR_CORRUPT)) return error;
 
-    metric_add(&server->metrics.node->repairs, 1);
+    metric_add(&server->metrics.log_repairs, 1);
     log_warn(server->logger, "the WAL is damaged; renewing it from this member's database",
              LOG_STRING("error", error->text), LOG_STRING("advice", "check the disk that holds this file"));
     return error;

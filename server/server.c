@@ -489,6 +489,7 @@ static struct error *start_over_and_load(struct server *server, const struct mem
 {
     struct error *refusal = start_over(member, bootstrap_find_working, &server->bootstrap, error->text);
     if (refusal == NULL) {
+        metric_add(&server->metrics.log_repairs, 1);
         error_free(error);
         return load_member(server, member);
     }

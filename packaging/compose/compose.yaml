@@ -37,7 +37,7 @@ x-options: &options
   ETCDCTL_KEY: /etc/etcd/tls/tls.key
 
 x-member: &member
-  image: ${CETCD_IMAGE:-cetcd:0.5.0}
+  image: ${CETCD_IMAGE:-cetcd:0.6.0}
   command: [etcd]
   restart: unless-stopped
   stop_grace_period: 30s

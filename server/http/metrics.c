@@ -75,8 +75,6 @@ static const struct counter_row node_rows[] = {
             "Learners that this member, as leader, has promoted to voters."),
     GAUGE("etcd_server_snapshot_apply_in_progress_total", applying_snapshot,
           "1 while this member replaces its database with the leader's snapshot."),
-    COUNTER("etcd_server_heals_total", repairs,
-            "Times that this member has replaced its database by the leader's, or renewed its damaged WAL."),
     COUNTER("etcd_mvcc_put_total", puts, "Puts applied on this member, including those inside transactions."),
     COUNTER("etcd_mvcc_delete_total", deletes,
             "Deletes applied on this member, including those inside transactions and one for each key of an "
@@ -661,6 +659,10 @@ static void write_fitness(struct metrics_writer *writer, struct metrics_sources 
         snprintf(labels, sizeof(labels), "cause=\"%s\"", node_fitness_name(cause));
         metrics_sample(writer, labels, metric_gauge_read(&sources->node->fitness) == cause);
     }
+    metrics_begin(writer, "etcd_server_heals_total", "counter",
+                  "Times that this member has replaced a damaged or diverged database, or a damaged WAL.");
+    metrics_sample(writer, "",
+                   (double)(metric_read(&sources->node->repairs) + metric_read(&sources->log_repairs)));
     metrics_begin(writer, "etcd_disk_scrubs_total", "counter",
                   "Passes of the scrub over the database and the WAL.");
     metrics_sample(writer, "", (double)metric_read(&sources->scrubs));

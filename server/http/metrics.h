@@ -35,7 +35,7 @@ struct metrics_sources {
     const char *version;
     uint64_t member_id;
     uint64_t quota_bytes;
-    metric_counter scrubs;
+    metric_counter scrubs, log_repairs;
     metric_gauge disk_space; /* bytes; -1: not measured yet */
     int64_t started_at;      /* nanoseconds since 1970 */
     struct snap_metrics *snap;

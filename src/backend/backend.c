@@ -5,6 +5,7 @@
 #include "base/duration.h"
 #include "base/error_combine.h"
 #include "base/memory.h"
+#include "fs/fs.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -595,6 +596,7 @@ struct error *backend_close(struct backend *backend)
     assert(atomic_load(&backend->file->users) == 1);
     struct error *error = bolt_close(backend->file->bolt);
     free(backend->file);
+    if (backend->unusable != NULL) error_free(fs_file_close(backend->unusable));
     backend_batch_unref(backend->active);
     backend_batch_unref(backend->retired);
     pthread_mutex_destroy(&backend->file_lock);

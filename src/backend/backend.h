@@ -85,7 +85,7 @@ struct blob;
 /* Opens and locks the bolt file at `path`. Creates the file and any bucket that is missing. */
 struct error *backend_open(struct fs *fs, const char *path, const struct backend_options *options,
                            struct backend **backend) __attribute__((warn_unused_result));
-/* Opens an empty database without a name, in place of the unusable one at `path`, which is left alone until
+/* Opens an empty database without a name, in place of the unusable one at `path`, which is only locked until
  * backend_install. The caller condemns it before anybody could take it for the member's data. */
 struct error *backend_open_placeholder(struct fs *fs, const char *path, const struct backend_options *options,
                                        struct backend **backend) __attribute__((warn_unused_result));

@@ -77,15 +77,19 @@ struct error *backend_open_placeholder(struct fs *fs, const char *path, const st
                                        struct backend **backend)
 {
     char *name = mem_printf("%s.tmp.placeholder", path);
-    struct error *error = fs_remove_tree(fs, name);
+    struct fs_file *unusable = NULL;
+    struct error *error = error_ignore(ERROR_NOT_FOUND, fs_open(fs, path, FS_WRITE, &unusable));
+    if (unusable != NULL) error = fs_file_lock(unusable, FS_LOCK_EXCLUSIVE);
+    if (error == NULL) error = fs_remove_tree(fs, name);
     if (error == NULL) error = backend_open(fs, name, options, backend);
     error_free(fs_remove(fs, name)); /* or it is removed with other leftovers */
     free(name);
+    if (error != NULL && unusable != NULL) error_free(fs_file_close(unusable));
     if (error != NULL) return error;
 
     free((*backend)->path);
     (*backend)->path = mem_strdup(path);
-    (*backend)->file->is_placeholder = true;
+    (*backend)->unusable = unusable;
     return NULL;
 }
 
@@ -116,8 +120,9 @@ static struct error *make_way(const struct backend *backend, struct bolt *image)
     bool exists = true;
     if (bolt_damage(backend->file->bolt) == NULL) return backend_check_path(backend);
     TRY(fs_exists(backend->fs, backend->path, &exists));
-    if (exists && !backend->file->is_placeholder) TRY(backend_check_path(backend));
-    return exists ? set_aside(backend, image) : NULL;
+    if (!exists) return NULL;
+    TRY(backend_check_path(backend));
+    return set_aside(backend, image);
 }
 
 static struct error *put_in_place(struct backend *backend, struct bolt *image)
@@ -129,6 +134,8 @@ static struct error *put_in_place(struct backend *backend, struct bolt *image)
     if (renamed) {
         backend_swap_files(backend, image, error == NULL && bolt_damage(backend->file->bolt) == NULL);
         backend->generation++;
+        if (backend->unusable != NULL) error_free(fs_file_close(backend->unusable));
+        backend->unusable = NULL;
     }
     pthread_mutex_unlock(&backend->write_lock);
     if (!renamed) error_free(bolt_close(image));

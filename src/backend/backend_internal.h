@@ -50,7 +50,6 @@ struct backend_file {
     struct backend *backend;
     struct bolt *bolt;
     atomic_uint users;
-    bool is_placeholder;
     bool lost_its_name;        /* it was replaced for good, even after a power failure */
     struct backend_file *next; /* next in backend.replaced */
 };
@@ -69,6 +68,7 @@ struct recording {
 struct backend {
     struct fs *fs;
     char *path;
+    struct fs_file *unusable; /* the locked file at `path`, while a placeholder is in use; under write_lock */
     uint64_t map_size;
     bool no_sync;
     bool read_only;

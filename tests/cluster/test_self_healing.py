@@ -3,6 +3,7 @@
 test_drawn_damage.py and the simulator draw the damage. Here it is aimed at each way in which data are used.
 """
 import contextlib
+import fcntl
 import os
 from pathlib import Path
 
@@ -244,6 +245,20 @@ def test_members_without_a_sound_donor_stop_with_the_way_out(sandbox, size):
         assert member.ended() == 1
         assert f"etcdutl doctor {member.data}" in member.log()
         assert WRONG in Path(member.db).read_bytes()
+
+
+def test_a_member_that_waits_for_a_donor_keeps_its_lock_and_tells_strangers_nothing(sandbox):
+    cluster = filled(sandbox.cluster(3))
+    cluster.stop()
+    victim = cluster[0]
+    damage(victim)
+    victim.spawn()
+    victim.wait_for_log(UNFIT)
+    with open(victim.db, "rb") as file, pytest.raises(BlockingIOError):
+        fcntl.flock(file, fcntl.LOCK_SH | fcntl.LOCK_NB)
+    assert "m2" not in victim.ctl("diagnose", status=None).stdout  # it cannot know whether that needs a login
+    cluster[1].start()
+    victim.wait_for_log(FIT)
 
 
 def test_repeated_damage_backs_off_and_names_the_disk(sandbox):

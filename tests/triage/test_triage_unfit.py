@@ -93,19 +93,12 @@ def test_a_member_that_is_unfit_from_its_start(sandbox, flags):
     assert faults(report)[0]["id"] == "member-unfit"
 
 
-@pytest.mark.parametrize(("count", "restarts"), [(1, True), (2, True), (2, False)])
-def test_without_a_donor_the_others_must_come_back(sandbox, count, restarts):
-    cluster = started(sandbox, f"--self-heal={restarts}".lower())
-    for member in cluster[0 if restarts else count:]:
-        member.stop()
-    for member in cluster[:count]:
+def test_without_a_donor_the_others_must_come_back(sandbox):
+    cluster = started(sandbox, "--self-heal=false")
+    cluster[2].stop()
+    for member in cluster[:2]:
         damage(member)
-        if restarts:
-            member.spawn()
     only("member-unfit.no-donor", cluster, beside=["quorum-lost", "member-down", "restarts"], can_write=False)
-    if restarts:
-        cluster[2].start()
-        goes("member-unfit", cluster)
 
 
 def test_a_database_that_hangs(sandbox):
