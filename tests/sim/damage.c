@@ -343,6 +343,7 @@ static void observe(struct world *world, size_t member)
             world_give_up(world, "m%zu withdraws although all databases hang", member);
     } else if (status.fitness != NODE_FIT) {
         const char *evidence = backend_damage(sim_member_backend(member_of(world, member)));
+        if (strstr(evidence, "the power is off") != NULL) return; /* a real process would be gone */
         if (!(status.fitness == NODE_DIVERGED ? record->is_edited : record->is_suspect))
             world_give_up(world, "m%zu is %s without a cause: %s", member, node_fitness_name(status.fitness),
                           evidence);
