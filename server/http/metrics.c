@@ -661,11 +661,11 @@ static void write_fitness(struct metrics_writer *writer, struct metrics_sources 
     }
     metrics_begin(writer, "etcd_server_heals_total", "counter",
                   "Times that this member has replaced a damaged or diverged database, or a damaged WAL.");
-    metrics_sample(writer, "",
+    metrics_sample(writer, NULL,
                    (double)(metric_read(&sources->node->repairs) + metric_read(&sources->log_repairs)));
     metrics_begin(writer, "etcd_disk_scrubs_total", "counter",
                   "Passes of the scrub over the database and the WAL.");
-    metrics_sample(writer, "", (double)metric_read(&sources->scrubs));
+    metrics_sample(writer, NULL, (double)metric_read(&sources->scrubs));
 }
 
 static void write_promotions(struct metrics_writer *writer, struct node_metrics *node)

@@ -138,6 +138,7 @@ static bool look(void *context, struct backlog *backlog, struct member_archive_v
         .time = clock_wall(),
         .is_leader = metric_gauge_read(&node->is_leader) != 0,
         .is_current = revision_clock_is_current(archiver->config.clock),
+        .divergences = metric_read(&node->divergences),
         .is_corrupt = archiver_is_member_corrupt(node, archiver->config.member_id),
         .is_in_doubt = metric_gauge_read(&node->alarm_corrupt) != 0,
         .keeps_former = metric_gauge_read(archiver->config.former_until) != 0,

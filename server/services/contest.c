@@ -82,7 +82,11 @@ void contest_on_close(struct grpc_call *call)
 
 void contest_fail(struct contest *contest, struct bytes text)
 {
-    if (contest->fails_silently)
+    enum api_error error = api_error_by_text(text);
+    /* Another member can go on with it. A waiter's key stays for that, as after a crash. */
+    if (error == API_ERROR_UNFIT || error == API_ERROR_STOPPED)
+        service_refuse(contest->call, error);
+    else if (contest->fails_silently)
         grpc_call_finish(contest->call, GRPC_OK, BYTES_EMPTY);
     else
         grpc_call_finish(contest->call, GRPC_UNKNOWN, text);

@@ -97,22 +97,23 @@ static bool follows_cluster(const struct grpc_call *call)
     return id == API_METHOD_WATCH || id == API_METHOD_LEASE_KEEP_ALIVE || id == API_METHOD_OBSERVE;
 }
 
+/* All calls do, except those that tell what ails the member. */
 static bool needs_fit_member(const struct grpc_call *call)
 {
     const struct service_method *method = service_method_of(call);
-    return follows_cluster(call) ||
-           (method->is_asked_of_node && !node_answers_while_unfit(method->operation));
+    return method->is_asked_of_node ? !node_answers_while_unfit(method->operation)
+                                    : !method->answers_while_unfit;
 }
 
-/* etcd's Go client repeats a read at another member after any Unavailable, but a write only after this text, which
- * tells it that nobody has seen the request (isSafeRetryMutableRPC in clientv3). */
+/* etcd's Go client repeats a range or a stream at another member after any Unavailable, but most other calls only after
+ * this text, which tells it that nobody has seen the request (isSafeRetryMutableRPC in clientv3). */
 static const char *refusal_text(const struct grpc_call *call, enum api_error error)
 {
-    bool is_write =
-        api_method(service_method_of(call)->id)->repeat == API_REPEAT_IF_UNSENT && !follows_cluster(call);
-    bool is_go = bytes_contains(grpc_call_agent(call), "grpc-go/") && !grpc_call_is_for_another(call);
-    return error == API_ERROR_UNFIT && is_write && is_go ? "there is no connection available"
-                                                         : api_error_text(error);
+    if (error != API_ERROR_UNFIT || grpc_call_is_for_another(call)) return api_error_text(error);
+    bool is_repeated =
+        grpc_call_method(call)->kind != GRPC_UNARY || service_method_of(call)->id == API_METHOD_RANGE;
+    bool is_go = bytes_contains(grpc_call_agent(call), "grpc-go/");
+    return is_go && !is_repeated ? "there is no connection available" : api_error_text(error);
 }
 
 static enum api_error check_call(const struct grpc_call *call)

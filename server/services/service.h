@@ -50,7 +50,8 @@ struct service_context {
 /* A method: its row in api/methods.def and its callbacks. */
 struct service_method {
     enum api_method_id id;
-    bool is_asked_of_node; /* service_unary_message submits the request as `operation` */
+    bool is_asked_of_node;    /* service_unary_message submits the request as `operation` */
+    bool answers_while_unfit; /* for the others; see node_answers_while_unfit */
     enum node_operation operation;
     struct grpc_method callbacks; /* set only the callbacks; the rest comes from methods.def */
 };

@@ -66,6 +66,12 @@ static void settle(struct rpc *rpc, struct grpc_call *call, void (*done)(struct 
     rpc_start(rpc, service->engine);
 }
 
+/* After damage, another member can answer. */
+static void fail_call(struct grpc_call *call, const struct error *error)
+{
+    grpc_call_fail(call, error_is(error, ERROR_CORRUPT) ? GRPC_UNAVAILABLE : GRPC_UNKNOWN, "%s", error->text);
+}
+
 /* ---- Snapshot ---- */
 
 struct snapshot {
@@ -250,7 +256,7 @@ static void portion_is_read(uv_work_t *work, int status)
     if (snapshot->error != NULL) {
         log_error(snapshot->service->logger, "failed to read the backend for a snapshot",
                   LOG_STRING("error", snapshot->error->text));
-        grpc_call_fail(snapshot->call, GRPC_UNKNOWN, "%s", snapshot->error->text);
+        fail_call(snapshot->call, snapshot->error);
     } else if (snapshot->offset == snapshot->size) {
         finish_snapshot(snapshot);
     } else if (waiting >= GRPC_SEND_HIGH) {
@@ -276,7 +282,7 @@ static void begin_sending(struct snapshot *snapshot)
 {
     struct error *error = backend_read_begin(snapshot->service->backend, &snapshot->reader);
     if (error != NULL) {
-        grpc_call_fail(snapshot->call, GRPC_UNKNOWN, "%s", error->text);
+        fail_call(snapshot->call, error);
         error_free(error);
         return;
     }
@@ -373,7 +379,7 @@ static void defragment_is_done(struct defragmentation *run, struct error *error)
     if (error == NULL)
         grpc_call_reply(defragment->call, blob_new(0));
     else
-        grpc_call_fail(defragment->call, GRPC_UNKNOWN, "%s", error->text);
+        fail_call(defragment->call, error);
     error_free(error);
     free_defragment(defragment);
 }

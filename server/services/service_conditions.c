@@ -29,6 +29,6 @@ static void on_request(struct grpc_call *call, struct bytes message)
 }
 
 const struct service_method service_conditions_methods[] = {
-    {.id = API_METHOD_CONDITIONS, .callbacks = {.on_message = on_request}},
+    {.id = API_METHOD_CONDITIONS, .answers_while_unfit = true, .callbacks = {.on_message = on_request}},
     {0},
 };

@@ -106,6 +106,8 @@ static void on_request(struct grpc_call *call, struct bytes message)
 }
 
 const struct service_method service_flight_methods[] = {
-    {.id = API_METHOD_FLIGHT_READ, .callbacks = {.on_message = on_request, .on_cancel = on_cancel}},
+    {.id = API_METHOD_FLIGHT_READ,
+     .answers_while_unfit = true,
+     .callbacks = {.on_message = on_request, .on_cancel = on_cancel}},
     {0},
 };

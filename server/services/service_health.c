@@ -110,8 +110,10 @@ static void list(struct grpc_call *call, struct bytes message)
 }
 
 const struct service_method service_health_methods[] = {
-    {.id = API_METHOD_HEALTH_CHECK, .callbacks = {.on_message = check}},
-    {.id = API_METHOD_HEALTH_WATCH, .callbacks = {.on_message = watch, .on_close = end_watch}},
-    {.id = API_METHOD_HEALTH_LIST, .callbacks = {.on_message = list}},
+    {.id = API_METHOD_HEALTH_CHECK, .answers_while_unfit = true, .callbacks = {.on_message = check}},
+    {.id = API_METHOD_HEALTH_WATCH,
+     .answers_while_unfit = true,
+     .callbacks = {.on_message = watch, .on_close = end_watch}},
+    {.id = API_METHOD_HEALTH_LIST, .answers_while_unfit = true, .callbacks = {.on_message = list}},
     {0},
 };

@@ -219,9 +219,9 @@ static bool has_diverged(const struct rescue_source *source)
 {
     struct member member = {.wal_options.fs = fs_real()};
     datadir_init(&member.directory, source->root, "");
-    error_free(marker_load_diverged(&member));
+    error_free(marker_load_marks(&member));
     datadir_deinit(&member.directory);
-    return member.recovery.has_diverged;
+    return member.recovery.marks[NODE_MARK_DIVERGED];
 }
 
 /* Whether the member would start unfit, and ask its leader for a database (member/repair.h). */
@@ -304,7 +304,8 @@ static void say_verdict(struct buf *out, const struct rescue_source *source, con
     if (finding->needs_donor)
         rescue_report_paragraph(out, "  ",
                                 "The member can start, and will take its leader's database. That needs "
-                                "another voter with sound data, and --self-heal, which is the default.");
+                                "another voter with sound data, and --self-heal, which is the default. If it "
+                                "has exited for lack of one, name the data directories of all members here.");
     else if (source->is_directory)
         rescue_report_paragraph(out, "  ", "%s", of_members[finding->verdict]);
     else if (finding->verdict == RESCUE_USABLE)

@@ -118,11 +118,10 @@ static struct error *set_aside(const struct backend *backend, struct bolt *image
 static struct error *make_way(const struct backend *backend, struct bolt *image)
 {
     bool exists = true;
-    if (bolt_damage(backend->file->bolt) == NULL) return backend_check_path(backend);
     TRY(fs_exists(backend->fs, backend->path, &exists));
     if (!exists) return NULL;
     TRY(backend_check_path(backend));
-    return set_aside(backend, image);
+    return bolt_damage(backend->file->bolt) == NULL ? NULL : set_aside(backend, image);
 }
 
 static struct error *put_in_place(struct backend *backend, struct bolt *image)

@@ -255,7 +255,8 @@ struct error *bolt_cursor_prev(struct bolt_cursor *cursor) __attribute__((warn_u
  * An image is the state of a read transaction in the form of a file, as in etcd's snapshots. It can be read
  * while the database is written to. It has exactly bolt_size(tx) bytes. They are read from the file on which
  * the transaction began, even if that file was renamed or replaced. The image begins with two new meta pages;
- * all other pages are copied unchanged, and checked. Reading it may wait for a commit.
+ * all other pages are copied unchanged, and checked. Reading it may wait for a commit, and fails from the moment
+ * at which bolt_damage is set.
  */
 
 /* Reads up to `size` bytes at `offset` of the image. *read is smaller only at the end of the image. */

@@ -42,6 +42,8 @@ struct error *bolt_image_read(const struct bolt_tx *tx, uint64_t offset, void *d
     assert(!tx->writable);
     uint64_t end = bolt_size(tx);
     *read = 0;
+    if (bolt_damage(tx->db) != NULL)
+        return error_new(ERROR_CORRUPT, "the database is damaged: %s", bolt_damage(tx->db));
     if (offset >= end) return NULL;
     if (size > end - offset) size = (size_t)(end - offset);
     for (uint64_t chunk = offset / CHUNK; chunk < (offset + size) / CHUNK; chunk++)

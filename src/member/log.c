@@ -27,8 +27,9 @@ struct error *member_log_write(struct member_log *log, const struct mail *writes
         const struct node_log_write *write = (const struct node_log_write *)(const void *)mail;
         must_sync = must_sync || write->must_sync;
         if (write->fence != NODE_FENCE_SAME) TRY(change_fence(log, write));
-        if (write->mark != NODE_MARK_SAME)
-            TRY(marker_set_diverged(log->member, write->mark == NODE_MARK_DIVERGED));
+        for (enum node_mark mark = 0; mark < NODE_MARKS; mark++)
+            if (write->marks[mark] != NODE_MARK_SAME)
+                TRY(marker_set(log->member, mark, write->marks[mark] == NODE_MARK_SET));
         if (write->snapshot != NULL) {
             TRY(save_snapshot(log, write));
             snapshot_index = write->snapshot->index;

@@ -237,22 +237,30 @@ struct error *marker_load_fence(struct member *member, uint64_t last_term)
 
 /* ---- starting ---- */
 
-struct error *marker_set_diverged(const struct member *member, bool has_diverged)
+static const char *const mark_names[NODE_MARKS] = {
+    [NODE_MARK_DIVERGED] = "diverged", [NODE_MARK_COPIED] = "copied"};
+
+struct error *marker_set(const struct member *member, enum node_mark mark, bool is_set)
 {
-    return has_diverged ? save(member, "diverged", mem_strdup("diverged 1\n")) : forget(member, "diverged");
+    const char *name = mark_names[mark];
+    return is_set ? save(member, name, mem_printf("%s 1\n", name)) : forget(member, name);
 }
 
-struct error *marker_load_diverged(struct member *member)
+struct error *marker_load_marks(struct member *member)
 {
-    char *path = path_of(member, "diverged");
-    struct error *error = fs_exists(member->wal_options.fs, path, &member->recovery.has_diverged);
-    free(path);
+    struct error *error = NULL;
+    for (enum node_mark mark = 0; mark < NODE_MARKS && error == NULL; mark++) {
+        char *path = path_of(member, mark_names[mark]);
+        error = fs_exists(member->wal_options.fs, path, &member->recovery.marks[mark]);
+        free(path);
+    }
     return error;
 }
 
 struct error *marker_begin(const struct member *member)
 {
-    if (!member->recovery.has_diverged) TRY(marker_set_diverged(member, false));
+    for (enum node_mark mark = 0; mark < NODE_MARKS; mark++)
+        if (!member->recovery.marks[mark]) TRY(marker_set(member, mark, false));
     if (!member->recovery.is_fenced) TRY(marker_lift_fence(member));
     return member->unsaved.has_origin ? marker_save_origin(member) : NULL;
 }

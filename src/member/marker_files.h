@@ -10,8 +10,8 @@
  *                      until healed                    it starts, and heals (node/healing.c); or "until replaced": it
  *                      it has lost entries ...         does not start. The last line says why
  *
- *     member/diverged  diverged 1                      its database differs from those of a majority, and has not been
- *                                                      replaced yet (node/comparison.c)
+ *     member/diverged  diverged 1                      each exists while its enum node_mark is set
+ *     member/copied    copied 1
  *
  *     member/restored  restored 1                      what `etcdutl restore` has done: the revision at which the
  *                      revision 2000000000             cluster went on, and the members whose place it took
@@ -40,8 +40,8 @@ struct error *marker_read_origin(const struct member *member, int64_t *origin)
  * member->recovery.is_fenced. Its ids and recovery.snapshot_index must be known; `last_term` is that of its log. */
 struct error *marker_load_fence(struct member *member, uint64_t last_term)
     __attribute__((warn_unused_result));
-/* Sets member->recovery.has_diverged. */
-struct error *marker_load_diverged(struct member *member) __attribute__((warn_unused_result));
+/* Sets member->recovery.marks. */
+struct error *marker_load_marks(struct member *member) __attribute__((warn_unused_result));
 /* Call this when the member starts. Saves the origin if it is unsaved, and removes markers that do not apply. */
 struct error *marker_begin(const struct member *member) __attribute__((warn_unused_result));
 
@@ -63,7 +63,7 @@ struct restore_marker marker_read_restore(const struct member *member);
 /* These create and remove the fence of a member that must heal. Both are durable when they return. */
 struct error *marker_raise_fence(const struct member *member) __attribute__((warn_unused_result));
 struct error *marker_lift_fence(const struct member *member) __attribute__((warn_unused_result));
-struct error *marker_set_diverged(const struct member *member, bool has_diverged)
+struct error *marker_set(const struct member *member, enum node_mark mark, bool is_set)
     __attribute__((warn_unused_result));
 /* Fences the member until it is replaced, and returns the ERROR_FENCED to report, with the advice. If the file cannot
  * be written, the error says that, too. */

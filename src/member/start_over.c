@@ -174,6 +174,7 @@ static struct error *carry_out(struct site *site)
     TRY(sync_name(site, site->decision));
     TRY(replace_log(site, metadata));
     TRY(replace_database(site));
+    TRY(marker_set(&site->member, NODE_MARK_DIVERGED, false));
     TRY(fs_remove(site->fs, site->decision));
     return sync_name(site, site->decision);
 }

@@ -6,6 +6,9 @@
  * and so on: however fast they go and however far apart they are, two members soon have one of these in common.
  *
  * Each member judges only itself. It has diverged if a majority of the voters agree with each other, and not with it.
+ *
+ * A copy is no witness. A member that has installed another's database agrees with that one whether it is right or not,
+ * and the two would outvote the last good copy. So it counts again only when the others have confirmed its data.
  */
 #include "node/node_internal.h"
 
@@ -13,6 +16,15 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+
+void node_set_mark(struct node *node, enum node_mark mark, bool is_set)
+{
+    if (node->marks[mark] == is_set) return;
+    node->marks[mark] = is_set;
+    struct node_log_write *write = mem_zalloc(1, sizeof(*write));
+    write->marks[mark] = is_set ? NODE_MARK_SET : NODE_MARK_CLEAR;
+    node_write_log(node, write);
+}
 
 void node_record_digest(struct node *node)
 {
@@ -34,6 +46,7 @@ void node_forget_digests(struct node *node)
 {
     node->comparison = (struct node_comparison){0};
     for (size_t i = 0; i < node->peer_count; i++) node->peers[i].data = NODE_DATA_UNKNOWN;
+    node_hurry_reports(node);
 }
 
 void node_tolerate_divergence(struct node *node, bool tolerates)
@@ -60,12 +73,17 @@ static bool is_majority(const struct node *node, size_t voters)
     return voters > cluster_voter_count(node->cluster) / 2;
 }
 
+static bool is_witness(const struct node *node, const struct node_peer *peer)
+{
+    return node_is_other_voter(node, peer->id) && !peer->report.is_copy;
+}
+
 static bool majority_has(const struct node *node, struct node_digest digest)
 {
     size_t voters = 0;
     for (const struct node_peer *peer = node->peers; peer < node->peers + node->peer_count; peer++) {
         const struct node_digest *theirs = find(peer->report.digests, digest.index);
-        voters += node_is_other_voter(node, peer->id) && theirs != NULL && theirs->value == digest.value;
+        voters += is_witness(node, peer) && theirs != NULL && theirs->value == digest.value;
     }
     return is_majority(node, voters);
 }
@@ -92,15 +110,33 @@ static void compare_with(struct node *node, struct node_peer *peer)
     }
 }
 
-bool node_is_disputed(struct node *node)
+/* How the voters' data compare with this member's, itself included. */
+struct tally {
+    size_t equal, equal_witnesses, different;
+};
+
+static struct tally take_tally(const struct node *node)
 {
-    size_t equal = !raft_status(node->raft).is_learner, different = 0;
+    bool is_voter = !raft_status(node->raft).is_learner;
+    struct tally tally = {.equal = is_voter, .equal_witnesses = is_voter && !node->marks[NODE_MARK_COPIED]};
     for (const struct node_peer *peer = node->peers; peer < node->peers + node->peer_count; peer++) {
         if (!node_is_other_voter(node, peer->id)) continue;
-        equal += peer->data == NODE_DATA_EQUAL;
-        different += peer->data == NODE_DATA_DIFFERENT;
+        tally.equal += peer->data == NODE_DATA_EQUAL;
+        tally.equal_witnesses += peer->data == NODE_DATA_EQUAL && is_witness(node, peer);
+        tally.different += peer->data == NODE_DATA_DIFFERENT;
     }
-    return different > 0 && !is_majority(node, equal);
+    return tally;
+}
+
+static bool is_confirmed(const struct node *node)
+{
+    struct tally tally = take_tally(node);
+    return is_majority(node, tally.equal_witnesses) || tally.equal == cluster_voter_count(node->cluster);
+}
+
+bool node_is_disputed(struct node *node)
+{
+    return take_tally(node).different > 0 && !is_confirmed(node);
 }
 
 static void compare_with_all(struct node *node)
@@ -115,6 +151,8 @@ static void compare_with_all(struct node *node)
             compare_with(node, peer);
     }
 
+    if (is_confirmed(node)) node_set_mark(node, NODE_MARK_COPIED, false);
+
     if (node->now < comparison->warn_at || !node_is_disputed(node)) return;
     comparison->warn_at = node->now + MINUTE;
     log_warn(node->logger, "this member's data differ from another member's",
@@ -122,13 +160,14 @@ static void compare_with_all(struct node *node)
                         comparison->outvoted_at != 0
                             ? "a majority disagrees with it, and etcd's corruption checks are in charge"
                             : "no majority shows which is right"),
-             LOG_STRING("advice", "save a snapshot of each member, and compare them with \"etcdctl diff\""));
+             LOG_STRING("advice", "save a snapshot of each member, and compare them with \"etcdctl diff\". "
+                                  "Then stop the wrong one, move its member/snap/db away, and start it"));
 }
 
 void node_compare(struct node *node)
 {
     struct node_comparison *comparison = &node->comparison;
-    if (comparison->was_outvoted) {
+    if (node->marks[NODE_MARK_DIVERGED]) {
         node_become_unfit(node, NODE_DIVERGED, "the file member/diverged in its data directory says so");
         return;
     }

@@ -31,13 +31,6 @@ const char *node_fitness_name(enum node_fitness fitness)
 
 /* ---- changes of the state ---- */
 
-static void write_mark(struct node *node, int mark)
-{
-    struct node_log_write *write = mem_zalloc(1, sizeof(*write));
-    write->mark = mark;
-    node_write_log(node, write);
-}
-
 static void set_fitness(struct node *node, enum node_fitness fitness)
 {
     node->condition.fitness = fitness;
@@ -46,13 +39,18 @@ static void set_fitness(struct node *node, enum node_fitness fitness)
     node->more = true;
 }
 
-void node_become_unfit(struct node *node, enum node_fitness cause, const char *evidence)
+static void log_unfit(const struct node *node, enum node_fitness cause, const char *evidence)
 {
-    assert(cause != NODE_FIT && !node_needs_repair(node));
     log_error(node->logger, "this member is unfit, and has stopped serving clients",
               LOG_STRING("cause", node_fitness_name(cause)), LOG_STRING("error", evidence),
               LOG_STRING("path", backend_path(node->backend)),
               LOG_HEX("local-member-id", node->config.member_id));
+}
+
+void node_become_unfit(struct node *node, enum node_fitness cause, const char *evidence)
+{
+    assert(cause != NODE_FIT && !node_needs_repair(node));
+    log_unfit(node, cause, evidence);
     if (node_is_fit(node)) node->condition.unfit_since = node->now;
     set_fitness(node, cause);
     node_fail_requests(node);
@@ -62,15 +60,17 @@ void node_become_unfit(struct node *node, enum node_fitness cause, const char *e
     if (!node_needs_repair(node)) return;
 
     backend_condemn(node->backend, evidence);
-    if (cause == NODE_DIVERGED)
-        write_mark(node, NODE_MARK_DIVERGED); /* a restart would not see it in the file */
+    if (cause == NODE_DIVERGED) {
+        node_set_mark(node, NODE_MARK_DIVERGED, true);
+        metric_add(&node->metrics.divergences, 1);
+    }
     node_repair_begin(node);
 }
 
 void node_become_fit(struct node *node)
 {
     assert(!node_is_fit(node));
-    if (node_needs_repair(node)) write_mark(node, NODE_MARK_REPAIRED);
+    if (node_needs_repair(node)) node_set_mark(node, NODE_MARK_DIVERGED, false);
     set_fitness(node, NODE_FIT);
     uint32_t ticks = node->config.election_ticks;
     raft_set_randomized_election_timeout(node->raft, ticks + (uint32_t)rng_below(&node->rng, ticks));
@@ -146,14 +146,19 @@ void node_fitness_stand_in_tick(struct node *node)
     uint64_t ticks = ++node->condition.stand_in_ticks, election = node->config.election_ticks;
     if (ticks < HUNG_ELECTIONS * election || ticks % election != 0) return;
 
+    uint64_t furthest = RAFT_NONE, index = node->applied;
     for (const struct node_peer *peer = node->peers; peer < node->peers + node->peer_count; peer++) {
-        bool is_ahead = peer->report.fitness == NODE_FIT && peer->report.index > node->applied;
+        bool is_ahead = peer->report.fitness == NODE_FIT && peer->report.index > index;
         if (!is_ahead || !node_is_other_voter(node, peer->id)) continue;
-        metric_set(&node->metrics.fitness, NODE_HUNG);
-        if (raft_status(node->raft).soft_state.role == RAFT_LEADER)
-            raft_transfer_leader(node->raft, peer->id);
-        return;
+        furthest = peer->id;
+        index = peer->report.index;
     }
+    if (furthest == RAFT_NONE) return;
+
+    if (metric_gauge_read(&node->metrics.fitness) == NODE_FIT)
+        log_unfit(node, NODE_HUNG, "it does not finish an entry or a read, while other members go on");
+    metric_set(&node->metrics.fitness, NODE_HUNG);
+    if (raft_status(node->raft).soft_state.role == RAFT_LEADER) raft_transfer_leader(node->raft, furthest);
 }
 
 /* ---- what is due in a run ---- */

@@ -331,6 +331,13 @@ struct node_config {
     void *stand_in_context;
 };
 
+/* What a member must remember about its database, because the file does not show it (comparison.c). */
+enum node_mark {
+    NODE_MARK_DIVERGED,
+    NODE_MARK_COPIED, /* it is another member's, and the rest have not confirmed it yet */
+    NODE_MARKS,
+};
+
 /* The state found on disk. node_new takes over its content. */
 struct node_recovery {
     struct backend *backend; /* open; the node uses its node side, the caller keeps ownership */
@@ -340,7 +347,7 @@ struct node_recovery {
     struct mvcc_stored_keys *keys; /* NULL: the node reads them from the backend */
     int64_t origin;                /* the revision with which it founded its cluster; 0: unknown */
     bool is_fenced;                /* until it has healed: its last NODE_FENCE_RAISE was not lifted */
-    bool has_diverged;             /* its last NODE_MARK_DIVERGED was not taken back */
+    bool marks[NODE_MARKS];        /* as its log writes have left them */
     /* It is new, and has heard from the others under a program that publishes a member before its first entry. */
     bool may_be_published;
 };
@@ -510,7 +517,7 @@ struct node_log_write {
     bool has_snapshot_file; /* it was saved as node_ready.snapshot_file, so only the record is left */
     /* What node_recovery.is_fenced says at the next start. It changes after all earlier writes are durable. */
     enum { NODE_FENCE_SAME, NODE_FENCE_RAISE, NODE_FENCE_LIFT } fence;
-    enum { NODE_MARK_SAME, NODE_MARK_DIVERGED, NODE_MARK_REPAIRED } mark; /* for node_recovery.has_diverged */
+    enum { NODE_MARK_SAME, NODE_MARK_SET, NODE_MARK_CLEAR } marks[NODE_MARKS];
     void *state; /* private to the node, like the next */
     int64_t handed_at;
 };
@@ -607,6 +614,7 @@ struct node_status {
     uint64_t log_writes_pending;
     bool has_fence; /* the member is healing, and the file that says so is durable */
     enum node_fitness fitness;
+    bool is_copy; /* it has NODE_MARK_COPIED */
     bool alarm_nospace;
     bool alarm_corrupt;
     bool auth_enabled;
@@ -650,7 +658,7 @@ struct node_metrics {
     metric_counter heartbeat_send_failures;
     metric_gauge applying_snapshot, is_healing;
     metric_gauge fitness; /* enum node_fitness */
-    metric_counter repairs;
+    metric_counter repairs, divergences;
     metric_gauge saved_snapshot; /* index of the newest one that is durable and recorded in the log */
     /* Nanoseconds since the log's disk last finished a write, while others wait; 0: none waits. */
     metric_gauge log_waits;

@@ -623,11 +623,11 @@ struct node_comparison {
     struct node_digest reported[NODE_DIGESTS];      /* [n]: at the last index that is a multiple of 4^n */
     struct node_digest recent[NODE_RECENT_DIGESTS]; /* each at its index modulo their number */
     uint64_t outvoted_at; /* a majority agrees on other data at this index; 0: not so */
-    bool was_outvoted;    /* before this member was restarted */
     bool is_due;
     int64_t warn_at;
 };
 
+void node_set_mark(struct node *node, enum node_mark mark, bool is_set);
 /* For each applied entry. */
 void node_record_digest(struct node *node);
 void node_compare(struct node *node);
@@ -641,6 +641,7 @@ struct node_report {
     enum node_fitness fitness;
     bool wants_database, has_database; /* for its repair: from the leader; received, and not yet installed */
     bool wants_answer;
+    bool is_copy;
     uint64_t index; /* of the last entry in its data */
     uint64_t database_ticks;
     struct node_digest digests[NODE_DIGESTS];
@@ -1007,6 +1008,7 @@ struct node {
     struct node_healing healing;
     struct node_condition condition;
     struct node_comparison comparison;
+    bool marks[NODE_MARKS];
     struct node_reporting reporting;
     struct node_repair repair;
     struct node_stand_in stand_in;

@@ -270,8 +270,7 @@ struct error *node_new(const struct node_config *config, struct node_recovery *r
     if (recovery->is_fenced) node_healing_resume(node);
     if (backend_damage(node->backend) != NULL)
         metric_set(&node->metrics.fitness, NODE_DAMAGED); /* until its first run */
-    if (recovery->has_diverged && cluster_member_count(node->cluster) > 1 && !config->is_offline)
-        node->comparison.was_outvoted = true;
+    memcpy(node->marks, recovery->marks, sizeof(node->marks));
     node_log_version(node);
     node_observe_position(node, NODE_STARTED);
     *result = node;

@@ -96,7 +96,7 @@ void node_donate(struct node *node)
 
     for (const struct node_peer *peer = node->peers; peer < node->peers + node->peer_count; peer++) {
         if (!peer->report.wants_database || node_fresh_report(node, peer->id, 1) == NULL) continue;
-        /* A second copy of wrong data would outvote the last good one. */
+        /* Disputed data may be the wrong ones. */
         if (peer->report.index > node->applied || node_is_disputed(node)) continue;
 
         struct node_peer_message *out = mem_zalloc(1, sizeof(*out));
@@ -129,18 +129,22 @@ static void feign_empty_log(struct node *node)
 {
     struct node_repair *repair = &node->repair;
     const struct node_peer *leader = node_find_peer(node, node->soft.lead);
-    if (leader == NULL || leader->reports == NODE_REPORTS_UNKNOWN) return;
-    if (leader->reports == NODE_REPORTS_TAKEN) {
+    if (node->soft.lead == RAFT_NONE || node->soft.role == RAFT_LEADER) return;
+    if (leader != NULL && leader->reports == NODE_REPORTS_TAKEN && leader->active_since != 0) {
         stop_feigning(repair);
         return;
     }
+    /* A leader may never say which kind it is: it may have joined, or moved, in an entry that is not applied. */
+    bool is_known = leader != NULL && leader->reports == NODE_REPORTS_NOT_TAKEN;
+    if (!is_known && node->now - node->leader_since < RETRY_ELECTIONS * node_election_timeout(node)) return;
+
     bool is_reelected = repair->feigns_after != 0 && node->term > repair->feigns_after;
     if (is_reelected || node->committed == 0 || repair->handed.entries.count > 0) return;
 
     repair->feigns_after = node->term;
     repair->next.last = node->committed;
     repair->ask_at = retry_time(node);
-    node_demand_reelection(node, leader->id, node->term);
+    node_demand_reelection(node, node->soft.lead, node->term);
 }
 
 static void take_entries(struct node *node, const struct raft_entries *entries)
@@ -244,8 +248,12 @@ static struct error *require_donor(struct node *node)
     if (repair->hopeless_since == 0) repair->hopeless_since = node->now;
     bool has_waited = node->now - repair->hopeless_since >= RETRY_ELECTIONS * node_election_timeout(node);
     if (!has_waited && cluster_member_count(node->cluster) > 1) return NULL;
-    return error_new(ERROR_CORRUPT, "the database %s is damaged (%s), and no other voter has a sound copy",
-                     backend_path(node->backend), backend_damage(node->backend));
+    return error_new(
+        ERROR_CORRUPT, "the database %s is damaged (%s), and no other voter has a sound copy%s",
+        backend_path(node->backend), backend_damage(node->backend),
+        cluster_member_count(node->cluster) > 1
+            ? ", so bring the data directories of all members together, and examine them in one command"
+            : "");
 }
 
 static void warn_of_waiting(struct node *node)

@@ -10,7 +10,7 @@
 enum { USUAL_ELECTIONS = 5, HURRY_ELECTIONS = 2 }; /* election timeouts between reports; of frequent ones */
 
 /* Field numbers of the protobuf encoding. Each digest is a field of 16 bytes: index and value, big endian. */
-enum { FITNESS = 1, WANTS_DATABASE, HAS_DATABASE, WANTS_ANSWER, INDEX, DATABASE_TICKS, DIGEST };
+enum { FITNESS = 1, WANTS_DATABASE, HAS_DATABASE, WANTS_ANSWER, INDEX, DATABASE_TICKS, IS_COPY, DIGEST };
 enum { DIGEST_SIZE = 16 };
 
 void node_peer_takes_reports(struct node *node, uint64_t id, bool takes_reports)
@@ -18,10 +18,9 @@ void node_peer_takes_reports(struct node *node, uint64_t id, bool takes_reports)
     struct node_peer *peer = node_find_or_add_peer(node, id);
     if (peer == NULL) return;
     peer->reports = takes_reports ? NODE_REPORTS_TAKEN : NODE_REPORTS_NOT_TAKEN;
-    if (takes_reports) {
-        node_hurry_reports(node);
-        return;
-    }
+    if (takes_reports) node_hurry_reports(node);
+
+    /* It may be another process, with other data. */
     peer->report = (struct node_report){0};
     peer->reported_at = 0;
     peer->data = NODE_DATA_UNKNOWN;
@@ -44,9 +43,10 @@ static void send_report(struct node *node, uint64_t to, bool wants_answer)
     wire_uint_field_nonzero(out, WANTS_DATABASE, node_wants_database(node));
     wire_uint_field_nonzero(out, HAS_DATABASE, node->repair.received.index != 0 || node_is_installing(node));
     wire_uint_field_nonzero(out, WANTS_ANSWER, wants_answer);
+    wire_uint_field_nonzero(out, IS_COPY, node->marks[NODE_MARK_COPIED]);
     wire_uint_field_nonzero(out, INDEX, node_data_index(node));
     wire_uint_field_nonzero(out, DATABASE_TICKS, node_database_ticks(node));
-    for (size_t i = 0; i < NODE_DIGESTS; i++) {
+    for (size_t i = 0; i < NODE_DIGESTS && node->comparison.reported[i].index != 0; i++) {
         uint8_t digest[DIGEST_SIZE];
         be64_put(digest, node->comparison.reported[i].index);
         be64_put(digest + 8, node->comparison.reported[i].value);
@@ -68,7 +68,7 @@ void node_report_when_due(struct node *node)
 
     for (struct node_peer *peer = node->peers; peer < node->peers + node->peer_count; peer++) {
         if (peer->reports != NODE_REPORTS_TAKEN || peer->active_since == 0) continue;
-        if (is_due || peer->report.wants_answer) send_report(node, peer->id, is_due && hurries);
+        if (is_due || (peer->report.wants_answer && !hurries)) send_report(node, peer->id, hurries);
         peer->report.wants_answer = false;
     }
 }
@@ -94,6 +94,7 @@ static bool decode(struct bytes encoded, struct node_report *report)
     report->wants_database = numbers[WANTS_DATABASE] != 0;
     report->has_database = numbers[HAS_DATABASE] != 0;
     report->wants_answer = numbers[WANTS_ANSWER] != 0;
+    report->is_copy = numbers[IS_COPY] != 0;
     report->index = numbers[INDEX];
     report->database_ticks = numbers[DATABASE_TICKS];
     return true;

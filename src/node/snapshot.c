@@ -272,6 +272,7 @@ static void begin_install(struct node *node, uint64_t index, bool keeps_log)
     node->away_size_in_use = backend_size_in_use(node->backend);
     node->install_index = index;
     node->install_keeps_log = keeps_log;
+    if (node->config.repairs) node_set_mark(node, NODE_MARK_COPIED, true);
     node->install_collected = false;
 }
 

@@ -27,6 +27,7 @@ void node_status(const struct node *node, struct node_status *status)
         .proposals_pending = HASH_CNT(node.waiter, node->waiters),
         .log_writes_pending = node->disk.writes_pending,
         .fitness = node->condition.fitness,
+        .is_copy = node->marks[NODE_MARK_COPIED],
         .has_fence = node->healing.stage >= NODE_ASKING,
         .alarm_nospace = node_alarm_active(node, ETCDSERVERPB__ALARM_TYPE__NOSPACE),
         .alarm_corrupt = node_alarm_active(node, ETCDSERVERPB__ALARM_TYPE__CORRUPT),

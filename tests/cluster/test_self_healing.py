@@ -77,6 +77,16 @@ def pay(client):
     return client.txn(compare=[compare], success=[put_op(b"paid")])
 
 
+def wait_for_lock(client):
+    lock = client.channel.unary_unary("/v3lockpb.Lock/Lock")
+    owner, waiter = (b"\x0a\x01L\x10%c" % client.grant(100, lease).ID for lease in (1, 2))
+    lock(owner)
+    waiting = lock.future(waiter)
+    wait_for("it waits", lambda: client.get(b"L/2").count)
+    refusal(client.get, b"account")
+    return waiting.result()
+
+
 USES = {
     "get": lambda client: client.get(b"account"),
     "list": lambda client: client.everything(),
@@ -86,6 +96,7 @@ USES = {
     "previous value": lambda client: client.delete(b"account", prev_kv=True),
     "watch of history": watch_history,
     "watch with previous values": watch_previous,
+    "lock that is waited for": wait_for_lock,
     "hash": lambda client: client.hash_kv(),
     "compaction": lambda client: client.compact(client.revision()),
     "defragmentation": lambda client: client.defragment(),
@@ -98,7 +109,7 @@ def test_whoever_meets_damage_fails_and_the_leader_hands_over_and_heals(sandbox,
     cluster = filled(sandbox.cluster(3, NO_SCRUB))
     victim = cluster.leader()
     damage(victim)
-    refusal(USES[use], victim.client)
+    assert refusal(USES[use], victim.client).code() == grpc.StatusCode.UNAVAILABLE
     check_healed(cluster, victim)
     assert WRONG in Path(f"{victim.db}.damaged").read_bytes()
     assert victim.metric("etcd_server_heals_total") == 1
@@ -152,6 +163,26 @@ def test_an_unfit_member_turns_clients_away_and_still_makes_the_quorum(sandbox):
     other.kill()
     leader.client.put(b"with the vote of the unfit")
     assert not victim.records(REPLACED)
+
+
+def test_clients_that_log_in_move_on_from_an_unfit_member(sandbox):
+    cluster = filled(sandbox.cluster(3, "--self-heal=false", "--bcrypt-cost=4"))
+    leader, victim = cluster.leader(), cluster.followers()[0]
+    damage_and_read(victim)
+    leader.ctl("user", "add", "root:secret")
+    leader.ctl("auth", "enable")
+    for release in (OURS, ETCD35) * 5:
+        run(release.etcdctl, f"--endpoints={victim.endpoint},{leader.endpoint}", "--user=root:secret", "put", "k", "v")
+
+
+def test_a_member_heals_from_a_leader_that_has_joined_in_its_absence(sandbox):
+    cluster = filled(sandbox.cluster(3, "--strict-reconfig-check=false"))
+    victim = cluster.followers()[0]
+    victim.stop()
+    damage(victim)
+    cluster.move_leader(cluster.join())
+    victim.spawn()
+    check_healed(cluster, victim)
 
 
 def test_the_longest_log_of_an_unfit_member_reaches_the_only_sound_one(sandbox):
@@ -223,6 +254,44 @@ def test_a_minority_with_other_data_stays_unfit_across_a_restart_until_it_has_he
     assert "member/diverged" in victim.records(UNFIT)[-1]["error"]
     victim.stop()
     assert len(victim.start().records(UNFIT)) == 2
+
+
+def test_a_copy_of_wrong_data_does_not_outvote_the_last_good_one_and_the_advice_works(sandbox):
+    cluster = filled(sandbox.cluster(3))
+    edited, copy, good = cluster
+    right = good.client.hash_kv().hash
+    cluster.stop()
+    edit(edited, "key")
+    damage(copy)
+    edited.spawn()
+    copy.start().stop()
+    copy.start()
+    good.start().wait_for_log("no majority shows which is right")
+    assert not good.records(UNFIT)
+
+    for member in edited, copy:
+        member.stop()
+        os.remove(member.db)
+    for member in edited, copy:
+        assert member.start().client.hash_kv().hash == right
+
+
+def test_the_archive_of_a_member_that_had_diverged_is_right_after_its_repair(sandbox):
+    cluster = filled(sandbox.cluster(3))
+    victim, backups = cluster[0], sandbox.path("backups")
+    right = victim.ctl("get", "--prefix", "z").stdout
+    victim.stop()
+    edit(victim, "key")
+    cluster[1].client.put(b"the newest row is right")
+
+    def archived():
+        return run(OURS.etcdctl, "--from", backups, "get", "--prefix", "z", status=None).stdout
+    victim.start(f"--backup-dir={backups}", "--corrupt-check-time=1h")
+    wait_for("the wrong value in the archive", lambda: archived() not in ("", right), pause=0.5)
+    victim.stop()
+    victim.spawn(f"--backup-dir={backups}")
+    check_healed(cluster, victim)
+    wait_for("the right value in the archive", lambda: archived() == right, pause=0.5)
 
 
 def test_of_two_members_that_differ_neither_gives_up_its_data(sandbox):

@@ -44,6 +44,7 @@ static const char *const names[DAMAGE_COUNTS] = {
     [DAMAGE_UNFIT_VOTED] = "voted while unfit",
     [DAMAGE_UNFIT_CAMPAIGNED] = "asked for a vote while unfit",
     [DAMAGE_UNFIT_CRASHED] = "crashed while unfit",
+    [DAMAGE_DISPUTE_SETTLED] = "dispute settled by an operator",
     [DAMAGE_EDIT_SENT] = "kept from spreading an edit",
     [DAMAGE_DONATED] = "repaired by a leader that takes reports",
     [DAMAGE_SENT_BY_ETCD] = "repaired from etcd's snapshot",
@@ -398,10 +399,6 @@ void damage_event(struct world *world, const struct sim_event *event)
     if (event->kind == SIM_EVENT_RECEIVE && event->text == NULL) see_received(world, event);
     if (event->kind == SIM_EVENT_CRASH && record->fitness != NODE_FIT)
         note(world, member, DAMAGE_UNFIT_CRASHED);
-    /* An installation that is the first to miss the file ends the process (backend_check_path). */
-    if (event->kind == SIM_EVENT_FAIL && record->is_suspect && record->fitness == NODE_FIT &&
-        strstr(event->text, "is no longer the file") != NULL)
-        world->faults.fates[member].may_fail = true;
     if (event->kind != SIM_EVENT_START) return;
     record->fitness = NODE_FIT;
     record->finder = backend_damage(sim_member_backend(member_of(world, member))) != NULL
@@ -529,6 +526,23 @@ static void judge_stalled(struct world *world)
         world_give_up(world, "m%zu leads although it is unfit", member);
 }
 
+/* Copies are no witnesses, so no majority may be left to outvote an edit. Then an operator follows the warning. */
+static void settle_dispute(struct world *world, size_t member)
+{
+    const struct damage_record *record = &world->damage.records[member];
+    if (!record->is_edited || record->fitness != NODE_FIT || !sim_cluster_is_up(world->cluster, member))
+        return;
+    if (!faults_have_ended(world)) return;
+
+    for (size_t i = 0; i < sim_cluster_members(world->cluster); i++) {
+        if (i == member || !sim_cluster_is_up(world->cluster, i) || !status_of(world, i).is_copy) continue;
+        faults_crash(world, member);
+        harm(world, member, DATABASE, DAMAGE_REMOVED);
+        note(world, member, DAMAGE_DISPUTE_SETTLED);
+        return;
+    }
+}
+
 void damage_run(struct world *world)
 {
     struct damage *damage = &world->damage;
@@ -539,7 +553,10 @@ void damage_run(struct world *world)
         struct damage_record *record = &damage->records[i];
         if (record->must_crash && sim_cluster_is_up(world->cluster, i)) faults_crash(world, i);
         record->must_crash = false;
-        if (damage->scrub_at <= now) scrub(world, i);
+        if (damage->scrub_at <= now) {
+            scrub(world, i);
+            settle_dispute(world, i);
+        }
         if (record->harm_at == 0 || record->harm_at > now) continue;
         if (may_harm(world, i)) harm_again(world, i);
         record->harm_at = 0;

@@ -80,7 +80,7 @@ def test_few_large_entries_do_not_make_the_log_grow(sandbox):
 
 
 def test_a_member_stops_when_its_data_directory_or_its_log_is_removed(sandbox):
-    members = sandbox.member().start(), sandbox.member().start()
+    members = sandbox.member().start(), sandbox.member("--scrub-rate=0").start()  # the scrub would renew its log
     members[0].freeze()  # or it may make new files meanwhile
     shutil.rmtree(members[0].data)
     members[0].thaw()

@@ -57,7 +57,7 @@ def test_the_volume_of_a_linked_database_is_watched(sandbox):
 
 
 def test_a_member_that_does_not_start_tells_the_others_why(sandbox):
-    cluster = sandbox.cluster().start()
+    cluster = sandbox.cluster(3, "--self-heal=false").start()
     victim = cluster.followers()[0]
     victim.stop()
     next((victim.data / "member/wal").glob("*.wal")).write_bytes(b"x" * 100_000)

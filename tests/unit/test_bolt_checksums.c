@@ -50,24 +50,34 @@ static struct error *discard(void *context, struct bytes chunk)
 static void the_tree_the_image_and_the_scrub_agree_on_each_page(void **state)
 {
     (void)state;
-    struct file file = open_file();
-    struct bolt_tx *tx;
-    struct bolt_stats stats;
+    struct bolt_stats stats = {.size = UINT64_MAX};
     uint64_t found = 0, size;
-    bolt_stats(file.db, &stats);
-    must(bolt_begin_read(file.db, &tx));
-
     for (uint64_t page = 2; page < stats.size / PAGE; page++) {
-        uint64_t offset = page * PAGE + page * 97 % PAGE;
-        assert_true(fs_sim_flip_bit(file.sim, "/db", offset, 3));
-        bool is_sound = call_succeeds(bolt_compact_size(tx, &size));
-        assert_int_equal(call_succeeds(bolt_write_to(tx, discard, NULL)), is_sound);
+        struct file file = open_file();
+        struct bolt_tx *tx;
+        bolt_stats(file.db, &stats);
+        must(bolt_begin_read(file.db, &tx));
+        assert_true(fs_sim_flip_bit(file.sim, "/db", page * PAGE + page * 97 % PAGE, 3));
+
+        bool is_sound = call_succeeds(bolt_write_to(tx, discard, NULL));
+        assert_int_equal(call_succeeds(bolt_compact_size(tx, &size)), is_sound);
         assert_int_equal(call_succeeds(bolt_scrub(tx, file.device, 0)), is_sound);
         found += !is_sound;
-        assert_true(fs_sim_flip_bit(file.sim, "/db", offset, 3));
+        bolt_end_read(tx);
+        close_file(&file);
     }
     assert_true(stats.in_use < stats.size);
     assert_int_equal(found, stats.in_use / PAGE - 2);
+}
+
+static void an_image_under_way_ends_when_its_file_is_condemned(void **state)
+{
+    (void)state;
+    struct file file = open_file();
+    struct bolt_tx *tx;
+    must(bolt_begin_read(file.db, &tx));
+    error_free(bolt_note_damage(file.db, error_new(ERROR_CORRUPT, "it has diverged")));
+    assert_false(call_succeeds(bolt_write_to(tx, discard, NULL)));
     bolt_end_read(tx);
     close_file(&file);
 }
@@ -106,6 +116,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_tree_the_image_and_the_scrub_agree_on_each_page),
+        cmocka_unit_test(an_image_under_way_ends_when_its_file_is_condemned),
         cmocka_unit_test(the_scrub_needs_only_the_newer_meta_page),
         cmocka_unit_test(a_page_that_is_damaged_during_a_transaction_is_not_copied),
     };

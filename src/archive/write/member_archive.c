@@ -38,6 +38,7 @@ struct member_archive {
     int64_t marked_at;  /* when the tail last got a new mark */
     int64_t current_at; /* when the member caught up with its cluster; 0: it is behind */
     int64_t listed_at, checksummed_at;
+    uint64_t divergences; /* those after which a new series was begun */
 };
 
 static struct error *look_at_member(struct member_archive *archive)
@@ -459,6 +460,18 @@ static struct error *manage_series(struct member_archive *archive)
     return error;
 }
 
+/* The series may hold wrong rows, and still end like the repaired database. Other members follow to the new one. */
+static struct error *begin_after_divergence(struct member_archive *archive)
+{
+    uint64_t divergences = archive->view.divergences;
+    if (archive->writer != NULL)
+        leave_series(archive, "this member's data had diverged, and may have reached it", false);
+    if (!archive->view.is_current || archive->view.is_stopping) return NULL;
+    TRY(end_reading(archive, begin_series(archive)));
+    archive->divergences = divergences;
+    return NULL;
+}
+
 /* ---- a step ---- */
 
 struct error *member_archive_step(struct member_archive *archive)
@@ -468,6 +481,7 @@ struct error *member_archive_step(struct member_archive *archive)
     TRY(look_at_member(archive));
     if (view->is_corrupt) return error_new(ERROR_CORRUPT, "this member has a CORRUPT alarm, or is unfit");
     TRY(list_series(archive));
+    if (view->divergences != archive->divergences) return begin_after_divergence(archive);
     try_candidate(archive);
     struct error *error = archive->writer == NULL ? NULL : continue_series(archive);
     if (archive->writer == NULL && error == NULL && archive->current_at != 0 && !view->is_stopping &&

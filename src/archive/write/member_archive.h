@@ -30,10 +30,11 @@
 struct member_archive_view {
     int64_t clock, time; /* the monotonic clock and the wall clock */
     bool is_leader;
-    bool is_current;   /* the member has applied all that its cluster has committed */
-    bool is_corrupt;   /* this member has a CORRUPT alarm, so nothing is written */
-    bool is_in_doubt;  /* some member has a CORRUPT alarm, so nothing is removed */
-    bool keeps_former; /* the cluster has lost its data, so earlier series must stay */
+    bool is_current;      /* the member has applied all that its cluster has committed */
+    bool is_corrupt;      /* this member is unfit or has a CORRUPT alarm, so nothing is written */
+    uint64_t divergences; /* how often its data were found to be wrong, after it may have archived them */
+    bool is_in_doubt;     /* some member has a CORRUPT alarm, so nothing is removed */
+    bool keeps_former;    /* the cluster has lost its data, so earlier series must stay */
     bool is_stopping;
     uint64_t database; /* the database's size in bytes */
     uint64_t reserve;  /* bytes that must stay free in the directory */
