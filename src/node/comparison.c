@@ -123,7 +123,9 @@ static struct tally take_tally(const struct node *node)
         if (!node_is_other_voter(node, peer->id)) continue;
         tally.equal += peer->data == NODE_DATA_EQUAL;
         tally.equal_witnesses += peer->data == NODE_DATA_EQUAL && is_witness(node, peer);
-        tally.different += peer->data == NODE_DATA_DIFFERENT;
+        /* An operator ends a dispute by stopping the wrong member. */
+        bool insists = peer->active_since != 0 && !node_fitness_needs_repair(peer->report.fitness);
+        tally.different += peer->data == NODE_DATA_DIFFERENT && insists;
     }
     return tally;
 }
@@ -144,12 +146,8 @@ static void compare_with_all(struct node *node)
     struct node_comparison *comparison = &node->comparison;
     node_record_digest(node); /* a compaction may have ended since the last entry */
     comparison->is_due = false;
-    for (struct node_peer *peer = node->peers; peer < node->peers + node->peer_count; peer++) {
-        if (peer->report.fitness == NODE_DIVERGED)
-            peer->data = NODE_DATA_UNKNOWN; /* it has given in */
-        else
-            compare_with(node, peer);
-    }
+    for (struct node_peer *peer = node->peers; peer < node->peers + node->peer_count; peer++)
+        compare_with(node, peer);
 
     if (is_confirmed(node)) node_set_mark(node, NODE_MARK_COPIED, false);
 

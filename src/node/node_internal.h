@@ -631,7 +631,7 @@ void node_set_mark(struct node *node, enum node_mark mark, bool is_set);
 /* For each applied entry. */
 void node_record_digest(struct node *node);
 void node_compare(struct node *node);
-/* Whether a fit member has other data, and no majority confirms this one's. */
+/* Whether a running member serves other data, and no majority confirms this one's. */
 bool node_is_disputed(struct node *node);
 /* The data were replaced. */
 void node_forget_digests(struct node *node);

@@ -8,8 +8,8 @@
  * - In a calm cluster, a member whose database hangs withdraws. If all hang, none does.
  *
  * An edit passes the checksums, so only the other members can reveal it. Until they have, the member's answers are
- * ignored. If it leads and sends its database meanwhile, that is lost and the member crashes: a second copy could
- * outvote the right data. Members that imitate etcd are not harmed, and nothing is edited in their clusters.
+ * ignored. If it leads and sends its database meanwhile, that is lost and the member crashes: the checker could not follow
+ * the copy. Members that imitate etcd are not harmed, and nothing is edited in their clusters.
  */
 #ifndef TESTS_SIM_DAMAGE_H
 #define TESTS_SIM_DAMAGE_H

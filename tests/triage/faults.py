@@ -348,7 +348,7 @@ def log_damaged(scene, victim):
         with open(path, "r+b") as file:
             file.seek(16)
             file.write(scene.rng.randbytes(8192))
-    victim.spawn("--self-heal=false")
+    victim.spawn(*["--self-heal=false"] * victim.release.ours)
 
 
 # ---- The process ----
