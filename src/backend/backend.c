@@ -146,7 +146,8 @@ static void tell_observer(const struct backend *backend, enum backend_bucket buc
     if (observer->row_changed != NULL) observer->row_changed(observer->context, bucket, key, value);
 }
 
-static void put_row(struct backend *backend, enum backend_bucket bucket, struct bytes key, struct bytes value)
+static void put_row(struct backend *backend, enum backend_bucket bucket, struct bytes key, struct bytes value,
+                    uint32_t checksum)
 {
     assert(bucket < BUCKET_COUNT);
     struct backend_batch *batch = backend->active;
@@ -157,20 +158,23 @@ static void put_row(struct backend *backend, enum backend_bucket bucket, struct 
     struct row *row = rows_at(rows, key, batch->arena);
     row->deleted = false;
     row->value = value;
+    row->checksum = checksum;
     tell_observer(backend, bucket, key, &value);
 }
 
 void backend_put(struct backend *backend, enum backend_bucket bucket, struct bytes key, struct bytes value)
 {
-    put_row(backend, bucket, key, arena_copy(backend->active->arena, value));
+    put_row(backend, bucket, key, arena_copy(backend->active->arena, value), 0);
 }
 
-void backend_put_blob(struct backend *backend, enum backend_bucket bucket, struct bytes key,
-                      struct blob *blob, size_t size)
+uint32_t backend_put_blob(struct backend *backend, enum backend_bucket bucket, struct bytes key,
+                          struct blob *blob, size_t size)
 {
     assert(size <= blob->size);
-    put_row(backend, bucket, key, bytes_of(blob->data, size));
+    uint32_t checksum = backend_checksum(bytes_of(blob->data, size));
+    put_row(backend, bucket, key, bytes_of(blob->data, size), checksum);
     batch_keep_blob(backend->active, blob);
+    return checksum;
 }
 
 void backend_delete(struct backend *backend, enum backend_bucket bucket, struct bytes key)
@@ -299,7 +303,7 @@ static struct error *scan_next(struct scan *scan, struct row *row, bool *any)
     *any = smallest != NULL || scan->cursor.valid;
     if (!*any) return NULL;
     if (smallest == NULL || order < 0)
-        *row = (struct row){scan->cursor.key, scan->cursor.value, scan->cursor.is_bucket};
+        *row = (struct row){scan->cursor.key, scan->cursor.value, scan->cursor.is_bucket, 0};
     else
         *row = *smallest;
     if (order >= 0)
@@ -675,7 +679,7 @@ static struct error *write_rows(const struct bolt_bucket *bucket, const struct r
     for (size_t i = 0; i < rows->count; i++) {
         const struct row *row = &rows->rows[i];
         if (!row->deleted)
-            TRY(bolt_put_borrowed(bucket, row->key, row->value));
+            TRY(bolt_put_borrowed(bucket, row->key, row->value, row->checksum));
         else if (may_exist)
             TRY(bolt_delete(bucket, row->key, NULL));
     }

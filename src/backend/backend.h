@@ -104,9 +104,9 @@ enum { BACKEND_KEY_MAX = 32768 }; /* bolt's limit */
  * earlier ones. If a key does not have 1 to BACKEND_KEY_MAX bytes, the commit fails. */
 void backend_put(struct backend *backend, enum backend_bucket bucket, struct bytes key, struct bytes value);
 /* The same, with the first `size` bytes of `blob` as the value. They are not copied; the batch takes its
- * own reference. */
-void backend_put_blob(struct backend *backend, enum backend_bucket bucket, struct bytes key,
-                      struct blob *blob, size_t size);
+ * own reference. Returns their backend_checksum. */
+uint32_t backend_put_blob(struct backend *backend, enum backend_bucket bucket, struct bytes key,
+                          struct blob *blob, size_t size);
 /* The row need not exist. */
 void backend_delete(struct backend *backend, enum backend_bucket bucket, struct bytes key);
 /* *found is false if the row does not exist. *value is borrowed until the next backend_put, delete, seal

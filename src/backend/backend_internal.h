@@ -20,6 +20,7 @@ struct row {
     struct bytes key;
     struct bytes value;
     bool deleted;
+    uint32_t checksum; /* of the value; 0: unknown */
 };
 
 /* Changes sorted by key, one per row. */

@@ -120,3 +120,19 @@ uint32_t crc32c(uint32_t previous, const void *data, size_t size)
 #endif
     return ~update_portable(~previous, data, size);
 }
+
+/* Multiplies two polynomials modulo Castagnoli's. The highest bit stands for x^0. */
+static uint32_t multiply(uint32_t a, uint32_t b)
+{
+    uint32_t product = 0;
+    for (; a != 0; a <<= 1, b = shift_bit(b)) product ^= b & -(a >> 31);
+    return product;
+}
+
+/* Each further byte multiplies the previous checksum by x^8. */
+uint32_t crc32c_combine(uint32_t previous, uint32_t of_data, size_t size)
+{
+    for (uint32_t power = UINT32_C(1) << (31 - 8); size != 0; size /= 2, power = multiply(power, power))
+        if (size % 2 != 0) previous = multiply(previous, power);
+    return previous ^ of_data;
+}

@@ -198,9 +198,10 @@ void bolt_multi_get(const struct bolt_bucket *bucket, const struct bytes *keys, 
  * fastest if each key is greater than all existing ones. */
 struct error *bolt_put(const struct bolt_bucket *bucket, struct bytes key, struct bytes value)
     __attribute__((warn_unused_result));
-/* The same without a copy. Key and value must stay as they are until the transaction has ended. */
-struct error *bolt_put_borrowed(const struct bolt_bucket *bucket, struct bytes key, struct bytes value)
-    __attribute__((warn_unused_result));
+/* The same without a copy. Key and value must stay as they are until the transaction has ended. `value_crc` is the
+ * crc32c of the value, which spares reading a large one, or 0. */
+struct error *bolt_put_borrowed(const struct bolt_bucket *bucket, struct bytes key, struct bytes value,
+                                uint32_t value_crc) __attribute__((warn_unused_result));
 /* The row need not exist; *found says whether it did. `found` may be NULL. */
 struct error *bolt_delete(const struct bolt_bucket *bucket, struct bytes key, bool *found)
     __attribute__((warn_unused_result));

@@ -94,7 +94,7 @@ static struct error *place_bucket(struct bolt_tx *tx, struct bolt_tree *tree)
     }
     store64(value, tree->page);
     store64(value + 8, tree->sequence);
-    return tree_put(tx->root, tree->name, bytes_of(value, size), true);
+    return tree_put(tx->root, tree->name, bytes_of(value, size), 0, true);
 }
 
 /* Our first commit removes a freelist that was stored in the file. Like etcd, we find the free pages by

@@ -69,12 +69,22 @@ static uint32_t mix(uint32_t value)
     return value ^ value >> 16;
 }
 
-uint32_t row_checksum(struct bytes key, struct bytes value, bool is_bucket)
+static uint32_t crc_of_key(struct bytes key, bool is_bucket)
 {
     uint8_t size[4];
     store32(size, (uint32_t)key.size);
-    uint32_t crc = crc32c(crc32c(is_bucket, size, sizeof(size)), key.data, key.size);
+    return crc32c(crc32c(is_bucket, size, sizeof(size)), key.data, key.size);
+}
+
+uint32_t row_checksum(struct bytes key, struct bytes value, bool is_bucket)
+{
+    uint32_t crc = crc_of_key(key, is_bucket);
     return mix(is_bucket ? crc : crc32c(crc, value.data, value.size));
+}
+
+uint32_t row_checksum_from(struct bytes key, size_t value_size, uint32_t value_crc)
+{
+    return mix(crc32c_combine(crc_of_key(key, false), value_crc, value_size));
 }
 
 bool meta_rows_checksum(const struct meta *meta, uint32_t *sum)

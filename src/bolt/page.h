@@ -153,6 +153,8 @@ void meta_encode(uint8_t *page, uint64_t page_id, const struct meta *meta);
  * not depend on the order, and a row is removed by subtraction. Changing any single bit of a row changes its
  * contribution. For a bucket's row only the name counts. */
 uint32_t row_checksum(struct bytes key, struct bytes value, bool is_bucket);
+/* The same for a row that is no bucket, from the crc32c of its value. */
+uint32_t row_checksum_from(struct bytes key, size_t value_size, uint32_t value_crc);
 /* Returns false if the meta page has no valid checksum. */
 bool meta_rows_checksum(const struct meta *meta, uint32_t *sum);
 void meta_set_rows_checksum(struct meta *meta, uint32_t sum);

@@ -225,6 +225,9 @@ static void split_path(struct bolt_tree *tree, const struct step *path, uint32_t
 /* The item's contribution to the checksum of all rows. */
 static uint32_t checksum_of(const struct tree_item *item)
 {
+    enum { WORTH_COMBINING = 16 << 10 };
+    if (item->value_crc != 0 && item->value_size >= WORTH_COMBINING)
+        return row_checksum_from(bytes_of(item->key, item->key_size), item->value_size, item->value_crc);
     return row_checksum(bytes_of(item->key, item->key_size), bytes_of(item->value, item->value_size),
                         item->is_bucket);
 }
@@ -295,6 +298,7 @@ static struct error *put_item(struct bolt_tree *tree, const struct tree_item *it
         leaf->bytes -= leaf->items[index].value_size;
         leaf->items[index].value = item->value;
         leaf->items[index].value_size = item->value_size;
+        leaf->items[index].value_crc = item->value_crc;
     } else {
         insert_item(tree, leaf, index, *item);
     }
@@ -305,13 +309,15 @@ static struct error *put_item(struct bolt_tree *tree, const struct tree_item *it
     return NULL;
 }
 
-struct error *tree_put(struct bolt_tree *tree, struct bytes key, struct bytes value, bool is_bucket)
+struct error *tree_put(struct bolt_tree *tree, struct bytes key, struct bytes value, uint32_t value_crc,
+                       bool is_bucket)
 {
     struct tree_item item = {
         .key = key.data,
         .key_size = (uint32_t)key.size,
         .value = value.data,
         .value_size = (uint32_t)value.size,
+        .value_crc = value_crc,
         .is_bucket = is_bucket,
     };
     if (append_to_last(tree, &item)) return NULL;

@@ -28,6 +28,7 @@ struct tree_item {
     uint64_t page;           /* branch only: the child's page */
     uint32_t key_size;
     uint32_t value_size;
+    uint32_t value_crc; /* 0: unknown */
     bool is_bucket;
 };
 
@@ -55,8 +56,8 @@ struct bolt_tree {
 
 /* Key and value must stay valid until the transaction ends. Returns ERROR_INVALID if the key belongs to a row
  * of the other kind. Any other error leaves the transaction unusable. */
-struct error *tree_put(struct bolt_tree *tree, struct bytes key, struct bytes value, bool is_bucket)
-    __attribute__((warn_unused_result));
+struct error *tree_put(struct bolt_tree *tree, struct bytes key, struct bytes value, uint32_t value_crc,
+                       bool is_bucket) __attribute__((warn_unused_result));
 /* `key` must exist. */
 struct error *tree_remove(struct bolt_tree *tree, struct bytes key) __attribute__((warn_unused_result));
 /* Gives up all pages of the tree, including those of its nested buckets. */

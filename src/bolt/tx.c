@@ -250,7 +250,7 @@ struct error *bolt_bucket_create(struct bolt_tx *tx, struct bytes name, struct b
     TRY(check_key(name));
     TRY(bolt_bucket(tx, name, bucket, &found));
     if (found) return NULL;
-    TRY(tree_put(tx->root, arena_copy(tx->arena, name), empty_bucket(tx), true));
+    TRY(tree_put(tx->root, arena_copy(tx->arena, name), empty_bucket(tx), 0, true));
     return bolt_bucket(tx, name, bucket, &found);
 }
 
@@ -287,14 +287,15 @@ struct error *bolt_put(const struct bolt_bucket *bucket, struct bytes key, struc
     assert(can_change(bucket));
     TRY(check_row(key, value));
     struct arena *arena = bucket->tree->tx->arena;
-    return tree_put(bucket->tree, arena_copy(arena, key), arena_copy(arena, value), false);
+    return tree_put(bucket->tree, arena_copy(arena, key), arena_copy(arena, value), 0, false);
 }
 
-struct error *bolt_put_borrowed(const struct bolt_bucket *bucket, struct bytes key, struct bytes value)
+struct error *bolt_put_borrowed(const struct bolt_bucket *bucket, struct bytes key, struct bytes value,
+                                uint32_t value_crc)
 {
     assert(can_change(bucket));
     TRY(check_row(key, value));
-    return tree_put(bucket->tree, key, value, false);
+    return tree_put(bucket->tree, key, value, value_crc, false);
 }
 
 struct error *bolt_delete(const struct bolt_bucket *bucket, struct bytes key, bool *found)

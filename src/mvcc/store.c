@@ -220,16 +220,17 @@ static struct mvcc_revision next_revision(const struct mvcc_store *store)
 }
 
 /* Writes the row and records the change. The row's value is the first `size` bytes of the blob. Takes
- * ownership of `blob`. */
-static void add_change(struct mvcc_store *store, struct mvcc_revision revision, bool deleted, int64_t created,
-                       size_t key_size, struct blob *blob, size_t size)
+ * ownership of `blob`. Returns the checksum of the value. */
+static uint32_t add_change(struct mvcc_store *store, struct mvcc_revision revision, bool deleted,
+                           int64_t created, size_t key_size, struct blob *blob, size_t size)
 {
     struct mvcc_row_key row = mvcc_row_key_of(revision, deleted);
-    backend_put_blob(store->backend, BUCKET_KEY, mvcc_row_key_bytes(&row), blob, size);
+    uint32_t checksum = backend_put_blob(store->backend, BUCKET_KEY, mvcc_row_key_bytes(&row), blob, size);
     ARRAY_RESERVE(store->changes, store->change_capacity, store->change_count + 1);
     /* The key is the first field: a tag of one byte, the size, then the key. */
     struct bytes key = bytes_of(blob->data + 1 + wire_varint_size(key_size), key_size);
     store->changes[store->change_count++] = (struct mvcc_change){revision, deleted, key, created, blob};
+    return checksum;
 }
 
 void mvcc_txn_put(struct mvcc_store *store, struct bytes key, struct bytes value, int64_t lease)
@@ -241,9 +242,8 @@ void mvcc_txn_put(struct mvcc_store *store, struct bytes key, struct bytes value
     struct mvcc_key_value key_value = {key, entry.created, revision.main, entry.version, value, lease};
     struct blob *blob = blob_new(mvcc_key_value_size(&key_value));
     mvcc_key_value_put(blob->data, &key_value);
-    *checksum = backend_checksum(blob_bytes(blob));
+    *checksum = add_change(store, revision, false, entry.created, key.size, blob, blob->size);
     store->digest += digest_of(*checksum);
-    add_change(store, revision, false, entry.created, key.size, blob, blob->size);
     if (store->leases.attach == NULL) return;
     if (lease != 0)
         store->leases.attach(store->leases.context, lease, key);

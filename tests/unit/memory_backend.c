@@ -103,11 +103,12 @@ void backend_put(struct backend *backend, enum backend_bucket id, struct bytes k
     bucket->count++;
 }
 
-void backend_put_blob(struct backend *backend, enum backend_bucket bucket, struct bytes key,
-                      struct blob *blob, size_t size)
+uint32_t backend_put_blob(struct backend *backend, enum backend_bucket bucket, struct bytes key,
+                          struct blob *blob, size_t size)
 {
     assert(size <= blob->size);
     backend_put(backend, bucket, key, bytes_of(blob->data, size));
+    return backend_checksum(bytes_of(blob->data, size));
 }
 
 void backend_delete(struct backend *backend, enum backend_bucket id, struct bytes key)

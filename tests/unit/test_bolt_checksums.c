@@ -1,4 +1,6 @@
 /* Damage to an open file is found exactly if it hits a page in use, and is never copied. */
+#include "base/crc32c.h"
+#include "bolt/page.h"
 #include "tests/bolt/support.h"
 
 enum { ROWS = 200, PAGE = BOLT_DEFAULT_PAGE_SIZE };
@@ -112,11 +114,24 @@ static void a_page_that_is_damaged_during_a_transaction_is_not_copied(void **sta
     close_file(&file);
 }
 
+static void a_known_crc_gives_a_row_the_same_checksum(void **state)
+{
+    (void)state;
+    static uint8_t value[1 << 20];
+    struct rng rng;
+    rng_init(&rng, 1);
+    for (size_t i = 0; i < sizeof(value); i++) value[i] = (uint8_t)rng_next(&rng);
+    for (size_t size = 0; size <= sizeof(value); size += 1 + rng_below(&rng, size / 4 + 1))
+        assert_int_equal(row_checksum_from(BYTES_LITERAL("key"), size, crc32c(0, value, size)),
+                         row_checksum(BYTES_LITERAL("key"), bytes_of(value, size), false));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_tree_the_image_and_the_scrub_agree_on_each_page),
         cmocka_unit_test(an_image_under_way_ends_when_its_file_is_condemned),
+        cmocka_unit_test(a_known_crc_gives_a_row_the_same_checksum),
         cmocka_unit_test(the_scrub_needs_only_the_newer_meta_page),
         cmocka_unit_test(a_page_that_is_damaged_during_a_transaction_is_not_copied),
     };
