@@ -7,7 +7,7 @@
  *                                    and version, or a history of all revisions, oldest first
  *
  * Nearly every key of a real store has a single revision after compaction. Such a key costs one small
- * allocation (20 bytes and the key, plus 16 bytes if the key was ever updated) and a slot of 8 bytes.
+ * allocation (16 bytes and the key, plus 16 bytes if the key was ever updated) and a slot of 8 bytes.
  *
  * Revisions of a key must be added in ascending order. Lookups take a main revision `at` and return the state
  * after it; INT64_MAX means the newest state. The index does not know what was compacted, so the caller must

@@ -18,18 +18,28 @@ static struct history *record_history(const struct key_record *record)
 {
     assert(key_record_kind(record) == KEY_RECORD_HISTORY);
     struct history *history;
-    memcpy(&history, record->tail, sizeof(history));
+    memcpy(&history, key_record_tail(record), sizeof(history));
     return history;
 }
 
-static struct key_record *allocate(struct arena *arena, enum key_record_kind kind, struct bytes key)
+static struct key_record *allocate(struct arena *arena, enum key_record_kind kind, struct bytes key,
+                                   struct key_moment newest)
 {
+    enum { NARROW_MAX = (1 << KEY_RECORD_NARROW_BITS) - 1 };
     assert(key.size <= MVCC_KEY_MAX);
-    size_t size = offsetof(struct key_record, tail) + key_record_tail_size(kind) + key.size;
+    const struct key_record_wide wide = {newest.sub & ~KEY_TOMBSTONE, (uint32_t)key.size};
+    bool is_wide = wide.sub > NARROW_MAX || wide.key_size > NARROW_MAX;
+
+    size_t size = sizeof(struct key_record) + is_wide * sizeof(wide) + key_record_tail_size(kind) + key.size;
     struct key_record *record = arena == NULL ? mem_alloc(size) : arena_alloc(arena, size);
-    record->head = (uint32_t)kind << KEY_RECORD_KIND_SHIFT | (uint32_t)key.size;
-    record->checksum = 0;
-    bytes_copy(record->tail + key_record_tail_size(kind), key);
+    *record = (struct key_record){.main = newest.main,
+                                  .kind = kind & 3,
+                                  .is_tombstone = key_moment_tombstone(&newest),
+                                  .is_wide = is_wide,
+                                  .sub = wide.sub & NARROW_MAX,
+                                  .key_size = wide.key_size & NARROW_MAX};
+    if (is_wide) *record->wide = wide;
+    bytes_copy(key_record_tail(record) + key_record_tail_size(kind), key);
     return record;
 }
 
@@ -37,12 +47,10 @@ struct key_record *key_record_new(struct arena *arena, struct bytes key, struct 
                                   int64_t created, int64_t version)
 {
     bool fresh = (moment.sub & KEY_TOMBSTONE) != 0 || (version == 1 && created == moment.main);
-    struct key_record *record = allocate(arena, fresh ? KEY_RECORD_FRESH : KEY_RECORD_AGED, key);
-    record->main = moment.main;
-    record->sub = moment.sub;
+    struct key_record *record = allocate(arena, fresh ? KEY_RECORD_FRESH : KEY_RECORD_AGED, key, moment);
     if (!fresh) {
-        memcpy(record->tail, &created, sizeof(created));
-        memcpy(record->tail + sizeof(created), &version, sizeof(version));
+        memcpy(key_record_tail(record), &created, sizeof(created));
+        memcpy(key_record_tail(record) + sizeof(created), &version, sizeof(version));
     }
     return record;
 }
@@ -83,15 +91,23 @@ void key_record_past(const struct key_record *record, struct key_past *past)
             history->moments, history->count, history->created, history->version, {0, 0, 0}};
         return;
     }
-    past->single = (struct key_moment){record->main, record->sub, 0};
+    uint32_t sub = record->is_wide ? record->wide->sub : record->sub;
+    past->single = (struct key_moment){record->main, sub | (record->is_tombstone ? KEY_TOMBSTONE : 0), 0};
     past->moments = &past->single;
     past->count = 1;
     past->created = record->main;
     past->version = 1;
     if (key_record_kind(record) == KEY_RECORD_AGED) {
-        memcpy(&past->created, record->tail, sizeof(past->created));
-        memcpy(&past->version, record->tail + sizeof(past->created), sizeof(past->version));
+        memcpy(&past->created, key_record_tail(record), sizeof(past->created));
+        memcpy(&past->version, key_record_tail(record) + sizeof(past->created), sizeof(past->version));
     }
+}
+
+struct mvcc_revision key_record_newest(const struct key_record *record)
+{
+    struct key_past past;
+    key_record_past(record, &past);
+    return key_moment_revision(&past.moments[past.count - 1]);
 }
 
 uint32_t key_past_until(const struct key_past *past, int64_t at)
@@ -164,9 +180,7 @@ static struct history *record_grow(struct key_record **slot)
         history->created = past.created;
         history->version = past.version;
         history->moments[0] = past.single;
-        *slot = allocate(NULL, KEY_RECORD_HISTORY, key_record_key(record));
-        (*slot)->main = record->main;
-        (*slot)->sub = record->sub;
+        *slot = allocate(NULL, KEY_RECORD_HISTORY, key_record_key(record), past.single);
         key_record_free(record);
     } else {
         history = record_history(record);
@@ -174,7 +188,7 @@ static struct history *record_grow(struct key_record **slot)
         assert(history->capacity < UINT32_MAX / 2);
         history = resize_history(history, history->capacity * 2);
     }
-    memcpy((*slot)->tail, &history, sizeof(history));
+    memcpy(key_record_tail(*slot), &history, sizeof(history));
     return history;
 }
 
@@ -193,7 +207,7 @@ void key_record_append(struct key_record **slot, struct mvcc_revision revision, 
     history->moments[history->count++] =
         (struct key_moment){revision.main, key_moment_pack(revision, tombstone), start};
     (*slot)->main = revision.main;
-    (*slot)->sub = key_moment_pack(revision, tombstone);
+    (*slot)->is_tombstone = tombstone;
 }
 
 void key_record_trim(struct key_record **slot, uint32_t drop)
@@ -221,7 +235,7 @@ void key_record_trim(struct key_record **slot, uint32_t drop)
     }
     if (history->capacity / 2 >= history->count) {
         history = resize_history(history, history->count);
-        memcpy((*slot)->tail, &history, sizeof(history));
+        memcpy(key_record_tail(*slot), &history, sizeof(history));
     }
 }
 
@@ -233,7 +247,7 @@ uint64_t key_record_verify(const struct key_record *record)
     if (key_record_kind(record) == KEY_RECORD_HISTORY) {
         assert(past.count >= 2 && record_history(record)->capacity >= past.count);
         assert(past.moments[past.count - 1].main == record->main &&
-               past.moments[past.count - 1].sub == record->sub);
+               key_moment_tombstone(&past.moments[past.count - 1]) == record->is_tombstone);
     }
     assert(past.moments[0].start == 0);
     for (uint32_t i = 1; i < past.count; i++) {

@@ -6,7 +6,8 @@
  *     AGED      created, version, key        one put; earlier ones of its generation were compacted
  *     HISTORY   pointer to a history, key    several revisions
  *
- * In every kind, `main` and `sub` are the newest revision.
+ * In every kind, `main` is the newest revision. The header has only 16 bytes, so in the rare record whose sub-revision
+ * or key size does not fit there, a struct key_record_wide precedes the tail.
  */
 #ifndef MVCC_KEY_RECORD_H
 #define MVCC_KEY_RECORD_H
@@ -17,19 +18,22 @@
 
 enum key_record_kind { KEY_RECORD_FRESH, KEY_RECORD_AGED, KEY_RECORD_HISTORY };
 
-enum { KEY_RECORD_KIND_SHIFT = 30 };
-_Static_assert(MVCC_KEY_MAX == (1u << KEY_RECORD_KIND_SHIFT) - 1, "kind and size share a word");
+enum { KEY_RECORD_NARROW_BITS = 14 };
 #define KEY_TOMBSTONE (1u << 31) /* flag in `sub`: the revision is a tombstone */
 
 struct arena;
 
 struct key_record {
     int64_t main;
-    uint32_t sub;
-    uint32_t head;     /* kind and key size */
     uint32_t checksum; /* the backend_checksum of the newest revision's row */
-    uint8_t tail[];
+    uint32_t kind : 2, is_tombstone : 1, is_wide : 1;
+    uint32_t sub : KEY_RECORD_NARROW_BITS; /* unused if there is a history */
+    uint32_t key_size : KEY_RECORD_NARROW_BITS;
+    struct key_record_wide {
+        uint32_t sub, key_size;
+    } wide[];
 };
+_Static_assert(sizeof(struct key_record) == 16, "the index has one for each key");
 
 /* One revision in a history. */
 struct key_moment {
@@ -49,7 +53,7 @@ struct key_past {
 
 static inline enum key_record_kind key_record_kind(const struct key_record *record)
 {
-    return (enum key_record_kind)(record->head >> KEY_RECORD_KIND_SHIFT);
+    return (enum key_record_kind)record->kind;
 }
 
 static inline size_t key_record_tail_size(enum key_record_kind kind)
@@ -60,21 +64,23 @@ static inline size_t key_record_tail_size(enum key_record_kind kind)
     return sizes[kind];
 }
 
+static inline uint8_t *key_record_tail(const struct key_record *record)
+{
+    return (uint8_t *)(uintptr_t)(record->wide + record->is_wide);
+}
+
 static inline struct bytes key_record_key(const struct key_record *record)
 {
-    return bytes_of(record->tail + key_record_tail_size(key_record_kind(record)),
-                    record->head & MVCC_KEY_MAX);
+    return bytes_of(key_record_tail(record) + key_record_tail_size(key_record_kind(record)),
+                    record->is_wide ? record->wide->key_size : record->key_size);
 }
 
 static inline bool key_record_alive(const struct key_record *record)
 {
-    return (record->sub & KEY_TOMBSTONE) == 0;
+    return !record->is_tombstone;
 }
 
-static inline struct mvcc_revision key_record_newest(const struct key_record *record)
-{
-    return (struct mvcc_revision){record->main, (int64_t)(record->sub & ~KEY_TOMBSTONE)};
-}
+struct mvcc_revision key_record_newest(const struct key_record *record);
 
 static inline struct mvcc_revision key_moment_revision(const struct key_moment *moment)
 {

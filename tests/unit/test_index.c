@@ -643,9 +643,33 @@ static void a_cursor_goes_on_while_it_deletes(void **state)
     mvcc_index_free(index);
 }
 
+static void long_keys_and_high_sub_revisions_stay_whole(void **state)
+{
+    (void)state;
+    static const size_t sizes[] = {1, 16383, 16384, 100000};
+    static const uint8_t zeros[100000];
+    for (size_t i = 0; i < 16; i++) {
+        struct mvcc_index *index = mvcc_index_new();
+        struct bytes key = bytes_of(zeros, sizes[i % 4]);
+        struct mvcc_entry entry;
+        for (int64_t at = 2; at <= 4; at++) {
+            struct mvcc_revision revision = {at, (int64_t)sizes[i / 4]};
+            *mvcc_index_put(index, key, revision, &entry) = (uint32_t)at;
+            if (at == 4) assert_true(mvcc_index_compact(index, key, at, revision));
+            assert_true(mvcc_index_find(index, key, at, &entry));
+            assert_true(bytes_equal(entry.key, key));
+            assert_int_equal(mvcc_revision_compare(entry.modified, revision), 0);
+            assert_int_equal(entry.version, at - 1);
+            assert_int_equal(entry.checksum, at);
+        }
+        mvcc_index_free(index);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(long_keys_and_high_sub_revisions_stay_whole),
         cmocka_unit_test(a_key_is_created_updated_deleted_and_created_again),
         cmocka_unit_test(compaction_keeps_what_is_seen_at_its_revision),
         cmocka_unit_test(a_tombstone_at_the_compact_revision_stays_until_the_next),
