@@ -171,7 +171,8 @@ void node_compare(struct node *node)
     }
     if (comparison->is_due) compare_with_all(node);
     if (comparison->outvoted_at == 0 || node->config.tolerates_divergence) return;
-    /* Until it has followed a leader, its log may turn out to be of another history, with the only copy of some writes (fence.c). */
+    /* Until it has followed a leader, its log may turn out to be of another history, with the only copy
+     * of some writes (fence.c). */
     if (!node->published || node_is_healing(node)) return;
 
     char evidence[128];

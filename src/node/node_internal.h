@@ -647,6 +647,10 @@ struct node_report {
     struct node_digest digests[NODE_DIGESTS];
 };
 
+void node_report_encode(const struct node_report *report, struct buf *out);
+/* Skips fields that it does not know. */
+bool node_report_decode(struct bytes encoded, struct node_report *report);
+
 struct node_reporting {
     int64_t next_at;
     int64_t hurry_until;

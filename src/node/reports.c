@@ -13,6 +13,49 @@ enum { USUAL_ELECTIONS = 5, HURRY_ELECTIONS = 2 }; /* election timeouts between 
 enum { FITNESS = 1, WANTS_DATABASE, HAS_DATABASE, WANTS_ANSWER, INDEX, DATABASE_TICKS, IS_COPY, DIGEST };
 enum { DIGEST_SIZE = 16 };
 
+void node_report_encode(const struct node_report *report, struct buf *out)
+{
+    wire_uint_field_nonzero(out, FITNESS, report->fitness);
+    wire_uint_field_nonzero(out, WANTS_DATABASE, report->wants_database);
+    wire_uint_field_nonzero(out, HAS_DATABASE, report->has_database);
+    wire_uint_field_nonzero(out, WANTS_ANSWER, report->wants_answer);
+    wire_uint_field_nonzero(out, IS_COPY, report->is_copy);
+    wire_uint_field_nonzero(out, INDEX, report->index);
+    wire_uint_field_nonzero(out, DATABASE_TICKS, report->database_ticks);
+    for (size_t i = 0; i < NODE_DIGESTS && report->digests[i].index != 0; i++) {
+        uint8_t digest[DIGEST_SIZE];
+        be64_put(digest, report->digests[i].index);
+        be64_put(digest + 8, report->digests[i].value);
+        wire_bytes_field(out, DIGEST, bytes_of(digest, sizeof(digest)));
+    }
+}
+
+bool node_report_decode(struct bytes encoded, struct node_report *report)
+{
+    struct wire_reader reader = wire_reader_of(encoded);
+    struct wire_field field;
+    uint64_t numbers[DIGEST] = {0};
+    size_t count = 0;
+    *report = (struct node_report){0};
+    while (wire_next(&reader, &field)) {
+        if (field.type == WIRE_VARINT && field.number < DIGEST) numbers[field.number] = field.value;
+        if (field.type != WIRE_LENGTH || field.number != DIGEST) continue;
+        if (field.bytes.size == DIGEST_SIZE && count < NODE_DIGESTS)
+            report->digests[count++] =
+                (struct node_digest){be64_get(field.bytes.data), be64_get(field.bytes.data + 8)};
+    }
+    if (reader.failed || numbers[FITNESS] >= NODE_FITNESSES) return false;
+
+    report->fitness = (enum node_fitness)numbers[FITNESS];
+    report->wants_database = numbers[WANTS_DATABASE] != 0;
+    report->has_database = numbers[HAS_DATABASE] != 0;
+    report->wants_answer = numbers[WANTS_ANSWER] != 0;
+    report->is_copy = numbers[IS_COPY] != 0;
+    report->index = numbers[INDEX];
+    report->database_ticks = numbers[DATABASE_TICKS];
+    return true;
+}
+
 void node_peer_takes_reports(struct node *node, uint64_t id, bool takes_reports)
 {
     struct node_peer *peer = node_find_or_add_peer(node, id);
@@ -37,21 +80,17 @@ void node_hurry_reports(struct node *node)
 
 static void send_report(struct node *node, uint64_t to, bool wants_answer)
 {
+    struct node_report report = {.fitness = node->condition.fitness,
+                                 .wants_database = node_wants_database(node),
+                                 .has_database = node->repair.received.index != 0 || node_is_installing(node),
+                                 .wants_answer = wants_answer,
+                                 .is_copy = node->marks[NODE_MARK_COPIED],
+                                 .index = node_data_index(node),
+                                 .database_ticks = node_database_ticks(node)};
+    memcpy(report.digests, node->comparison.reported, sizeof(report.digests));
     struct buf *out = &node->scratch;
     buf_clear(out);
-    wire_uint_field_nonzero(out, FITNESS, node->condition.fitness);
-    wire_uint_field_nonzero(out, WANTS_DATABASE, node_wants_database(node));
-    wire_uint_field_nonzero(out, HAS_DATABASE, node->repair.received.index != 0 || node_is_installing(node));
-    wire_uint_field_nonzero(out, WANTS_ANSWER, wants_answer);
-    wire_uint_field_nonzero(out, IS_COPY, node->marks[NODE_MARK_COPIED]);
-    wire_uint_field_nonzero(out, INDEX, node_data_index(node));
-    wire_uint_field_nonzero(out, DATABASE_TICKS, node_database_ticks(node));
-    for (size_t i = 0; i < NODE_DIGESTS && node->comparison.reported[i].index != 0; i++) {
-        uint8_t digest[DIGEST_SIZE];
-        be64_put(digest, node->comparison.reported[i].index);
-        be64_put(digest + 8, node->comparison.reported[i].value);
-        wire_bytes_field(out, DIGEST, bytes_of(digest, sizeof(digest)));
-    }
+    node_report_encode(&report, out);
     node_send(node, (struct raft_message){.type = RAFT_NODE_REPORT,
                                           .from = node->config.member_id,
                                           .to = to,
@@ -75,38 +114,13 @@ void node_report_when_due(struct node *node)
 
 /* ---- receiving ---- */
 
-static bool decode(struct bytes encoded, struct node_report *report)
-{
-    struct wire_reader reader = wire_reader_of(encoded);
-    struct wire_field field;
-    uint64_t numbers[DIGEST] = {0};
-    size_t count = 0;
-    while (wire_next(&reader, &field)) {
-        if (field.type == WIRE_VARINT && field.number < DIGEST) numbers[field.number] = field.value;
-        if (field.type != WIRE_LENGTH || field.number != DIGEST) continue;
-        if (field.bytes.size == DIGEST_SIZE && count < NODE_DIGESTS)
-            report->digests[count++] =
-                (struct node_digest){be64_get(field.bytes.data), be64_get(field.bytes.data + 8)};
-    }
-    if (reader.failed || numbers[FITNESS] >= NODE_FITNESSES) return false;
-
-    report->fitness = (enum node_fitness)numbers[FITNESS];
-    report->wants_database = numbers[WANTS_DATABASE] != 0;
-    report->has_database = numbers[HAS_DATABASE] != 0;
-    report->wants_answer = numbers[WANTS_ANSWER] != 0;
-    report->is_copy = numbers[IS_COPY] != 0;
-    report->index = numbers[INDEX];
-    report->database_ticks = numbers[DATABASE_TICKS];
-    return true;
-}
-
 /* The stand-in may call this, so the report is only stored. */
 void node_hear_report(struct node *node, const struct raft_message *message)
 {
     struct node_peer *peer = node_find_peer(node, message->from);
-    struct node_report report = {0};
+    struct node_report report;
     if (peer == NULL || peer->reports == NODE_REPORTS_NOT_TAKEN ||
-        !decode(blob_bytes(message->context), &report))
+        !node_report_decode(blob_bytes(message->context), &report))
         return;
     peer->report = report;
     peer->reported_at = node->now;
