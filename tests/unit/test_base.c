@@ -22,9 +22,12 @@
 /* A second copy of the implementation, to test both code paths: crc32c() itself uses the one that the
  * processor supports. */
 uint32_t crc32c_copy(uint32_t previous, const void *data, size_t size);
-#define crc32c crc32c_copy
+uint32_t crc32c_combine_copy(uint32_t first, uint32_t second, size_t second_size);
+#define crc32c         crc32c_copy
+#define crc32c_combine crc32c_combine_copy
 #include "base/crc32c.c"
 #undef crc32c
+#undef crc32c_combine
 
 /* --- memory --- */
 
@@ -368,6 +371,21 @@ static uint32_t crc32c_by_bits(uint32_t previous, const uint8_t *data, size_t si
         for (int bit = 0; bit < 8; bit++) crc = (crc & 1) != 0 ? crc >> 1 ^ 0x82F63B78u : crc >> 1;
     }
     return ~crc;
+}
+
+static void crc32c_of_two_parts_combines_to_that_of_the_whole(void **state)
+{
+    (void)state;
+    enum { SIZE = 1500000 };
+    uint8_t *data = mem_alloc(SIZE);
+    for (size_t i = 0; i < SIZE; i++) data[i] = (uint8_t)(i * i >> 5);
+    for (size_t head = 0; head < 50; head += 7) {
+        for (size_t tail = 0; head + tail <= SIZE; tail += 1 + tail / 2) {
+            uint32_t combined = crc32c_combine(crc32c(0, data, head), crc32c(0, data + head, tail), tail);
+            assert_int_equal(combined, crc32c(0, data, head + tail));
+        }
+    }
+    free(data);
 }
 
 static void crc32c_has_its_known_values(void **state)
@@ -812,6 +830,7 @@ int main(void)
         cmocka_unit_test(buf_grows_and_keeps_its_content),
         cmocka_unit_test(buf_consume_drops_from_the_front),
         cmocka_unit_test(buf_strings_end_with_an_uncounted_zero),
+        cmocka_unit_test(crc32c_of_two_parts_combines_to_that_of_the_whole),
         cmocka_unit_test(crc32c_has_its_known_values),
         cmocka_unit_test(crc32c_paths_agree_at_every_length_and_alignment),
         cmocka_unit_test(crc32c_of_parts_is_that_of_the_whole),
