@@ -32,6 +32,7 @@ SCRUB_PATIENCE = 120 + MEGABYTES            # two passes over the database and t
 IMMEDIATE_HEALS = 3                         # in one process; then it backs off
 THINNING = max(1, MEGABYTES // 100)         # of the lists after each damage
 VALUE_SIZES = (40, 200, 200, 700, 700, 700, 1500, 1500, 12000)
+EXPOSURE = 2.5                              # seconds for which a member works even with damage that need not be found
 PAUSE = 0.02
 
 
@@ -146,7 +147,8 @@ class Trial:
                         Reader(self.aim, self.oracle, rng)]
         self.reported = dict.fromkeys(cluster, 0)  # how many of its reports a damage explains
         self.times = []                            # of detection and of healing
-        time.sleep(damage.AGING)
+        for member in cluster:
+            damage.age(member)
 
     def check(self):
         assert not [error for worker in self.workers for error in worker.errors][:3]
@@ -192,7 +194,7 @@ class Trial:
         began = time.time()
         if not done.plan.is_running:
             victim.spawn()
-        earliest = began + damage.AGING * done.plan.is_running  # it works for a while with any damage
+        earliest = began + EXPOSURE * done.plan.is_running
         self.wait(f"{victim} finds {done}", lambda: self.new_reports(victim) or time.time() > earliest and not done.must_be_found(),
                   SCRUB_PATIENCE)
         self.wait_until_back(victim)
@@ -213,7 +215,6 @@ class Trial:
         self.aim.members = [victim]
         if plan.needs_past:
             damage.remember(victim)
-            time.sleep(damage.AGING)
         if not plan.is_running:
             self.end(victim, plan, is_killed)
         if not (done := damage.apply(victim, rng, plan)):

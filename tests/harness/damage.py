@@ -13,12 +13,13 @@ from pathlib import Path
 from typing import NamedTuple
 
 from .programs import run
+from .waiting import wait_for
 
 SECTOR, PAGE = 512, os.sysconf("SC_PAGE_SIZE")
 KINDS = "bits", "zeroed-sector", "zeroed-page", "lost-write", "misdirected-write", "truncation"
 PLACES = {"leaf": 6, "branch": 3, "overflow": 3, "root": 1, "free": 1, "meta": 1, "log": 3, "snap": 1}  # with their weights
 IN_LOG = "log", "snap"
-AGING = 2.5  # seconds under load between remember() and a lost write; a member commits once a second
+AGING = 2  # commits, after which pages have been freed and written again
 
 UNFIT = "this member is unfit, and has stopped serving clients"
 _REPORTS = (UNFIT, "this member has replaced its database by the leader's", "this member's data differ from another member's",
@@ -197,9 +198,21 @@ def _past(member):
     return member.sandbox.path(f"{member}.older-db")
 
 
+def commits(member):
+    """How many its database file has seen."""
+    return max(struct.unpack("<Q", _read(member.db, at + 64, 8))[0] for at in (0, PAGE))
+
+
+def age(member):
+    """Waits for commits. Somebody must be writing."""
+    before = commits(member)
+    wait_for(f"{member} commits", lambda: abs(commits(member) - before) >= AGING)  # defragmentation restarts the count
+
+
 def remember(member):
-    """Copies the database, for the older versions of its pages. The copy need not be consistent."""
+    """Copies the database, and waits until the copy has older versions of some pages. It need not be consistent."""
     run("cp", "--sparse=always", member.db, _past(member))
+    age(member)
 
 
 def _targets(member, rng, plan):

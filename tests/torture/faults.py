@@ -489,7 +489,6 @@ def damage(world, rng):
         victim.is_taken = plan.is_running and plan.place in damages.IN_LOG
         if plan.needs_past:
             damages.remember(victim)
-            time.sleep(damages.AGING)
     world.read_reports()
     yield {victim: done for victim, plan in plans.items() if (done := _damage(world, rng, victim, plan, survivors))}
     _await_healing(world, victims)
