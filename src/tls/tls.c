@@ -476,7 +476,8 @@ const struct transport_security *tls_http1_security(const struct tls *tls)
 
 SSL *tls_connection_new(struct tls *tls, struct tls_handshake *handshake)
 {
-    if (tls->authorities == NULL && !tls->skip_verify) trust_system_once(tls);
+    bool verifies = !tls->skip_verify && (tls->role == TLS_CLIENT || tls->require_certificate);
+    if (verifies && tls->authorities == NULL) trust_system_once(tls);
     SSL *connection = SSL_new(tls->context);
     if (connection == NULL) return NULL;
     SSL_set_app_data(connection, handshake);

@@ -1,4 +1,5 @@
 """Logins, certificates, URLs, links and clocks."""
+import os
 import re
 import time
 import types
@@ -71,6 +72,15 @@ def test_certificate_expires(sandbox, release):
     first_is("certificate-expires", [member], trust, health="DEGRADED", says="in 5 days")
     renew()
     goes("certificate-expires", [member], trust)
+
+
+def test_a_member_that_asks_for_no_certificate_does_not_wait_for_the_systems_authorities(sandbox):
+    authority = Authority(sandbox.path("ca"), "authority")
+    os.mkfifo(endless := sandbox.path("ca") / "system.pem")
+    security = Security(authority, authority.issue("m1", names="IP:127.0.0.1", start=LONG_AGO, end="491231000000Z"))
+    member = sandbox.member(security=security, env={"SSL_CERT_FILE": str(endless)}).spawn()
+    member.wait_for_log("ready to serve client requests")
+    goes("nothing-reachable", [member], f"--cacert={authority.certificate}")
 
 
 def test_wrong_client_url(sandbox, release):
