@@ -44,6 +44,12 @@ def enable_authentication(member):
         member.ctl(*command.split())
 
 
+def titles_of_the_past(member):
+    wait_for_samples(member)
+    told = json.loads(member.ctl("diagnose", member.data, "-w", "json", status=None).stdout)
+    return str([episode["text"] for episode in told["timeline"]["episodes"]])
+
+
 def only(code, members, *flags, beside=(), can_write=True):
     """Returns the finding. Nothing else may be blamed."""
     comes(members, *flags, says=f"'{code}'")
@@ -113,6 +119,22 @@ def test_a_database_that_hangs(sandbox):
     strace.kill()
     victim.wait_for_log(FIT)
     assert not faults(goes("member-unfit", cluster))
+
+
+def test_a_repair_is_told_though_the_recorder_has_samples_of_the_unfit_member(sandbox):
+    cluster = started(sandbox)
+    victim = cluster.followers()[0]
+    donors = [member for member in cluster if member is not victim]
+    wait_for("the value is in the file", lambda: MARK in victim.db.read_bytes())
+    wait_for_samples(victim)
+    for member in donors:
+        member.freeze()
+    damage(victim)
+    wait_for_samples(victim, 2)
+    for member in donors:
+        member.thaw()
+    victim.wait_for_log(FIT)
+    assert "recovered by itself from a damaged database" in titles_of_the_past(victim)
 
 
 def test_a_repair_is_remembered_and_repeated_damage_is_graver(sandbox):

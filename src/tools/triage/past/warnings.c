@@ -38,6 +38,15 @@ static void conclude_alarms(struct history *history, enum event_kind raised, enu
     }
 }
 
+static bool has_disk_hung(const struct history *history, size_t member, struct span span)
+{
+    EACH_IN (timed, history->facts)
+        if (timed->fact.kind == F_DISK_HANGS && timed->fact.subject == member &&
+            span_overlap(timed->span, span) >= 0)
+            return true;
+    return false;
+}
+
 /* A member is unfit until it says otherwise, or starts again. */
 static void conclude_unfit(struct history *history, const struct event *event)
 {
@@ -46,6 +55,8 @@ static void conclude_unfit(struct history *history, const struct event *event)
     int64_t end = start != NULL ? start->begin : history->seen.end;
     const struct event *fit = history_first(history, EVENT_FIT, event->member, ANY_MEMBER, event->end, end);
     const struct span span = {event->begin, fit != NULL ? fit->end : end};
+    /* As in the present, a database that hangs with its whole disk is no finding of its own. */
+    if (event->sign == SIGN_UNFIT_HUNG && has_disk_hung(history, event->member, span)) return;
     history_conclude(history, F_WAS_UNFIT, event, span)->context = fit != NULL ? F_FIT_AGAIN : F_NONE;
 }
 
