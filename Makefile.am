@@ -46,6 +46,7 @@ include src/grpc/module.am
 include src/mvcc/module.am
 include src/watch/module.am
 include src/accounting/module.am
+include src/rules/module.am
 include src/lease/module.am
 include src/auth/module.am
 include src/cluster/module.am

@@ -118,6 +118,9 @@ static const struct row rows[API_ERROR_COUNT] = {
     [API_ERROR_RATE_LIMITED] = {GRPC_RESOURCE_EXHAUSTED, true,
                                 PREFIX "this client has used up its --max-client-bytes-per-second; wait and "
                                        "try again"},
+    [API_ERROR_BLOCKED] = {GRPC_PERMISSION_DENIED, true, PREFIX "blocked by the operator's rule"},
+    [API_ERROR_THROTTLED] = {GRPC_RESOURCE_EXHAUSTED, true, PREFIX "throttled by the operator's rule"},
+    [API_ERROR_CAPPED] = {GRPC_RESOURCE_EXHAUSTED, true, PREFIX "capped by the operator's rule"},
     [API_ERROR_UNFIT] =
         {GRPC_UNAVAILABLE, true,
          PREFIX "this member is unfit, because its database is damaged or hangs; ask another member"},
@@ -167,7 +170,10 @@ bool api_error_is_known_to_clients(enum api_error error)
 /* A linear search through some eighty rows, and only for failed calls. */
 enum api_error api_error_by_text(struct bytes text)
 {
-    for (unsigned i = API_OK + 1; i < API_ERROR_COUNT; i++)
-        if (bytes_equal(text, bytes_from_string(rows[i].text))) return (enum api_error)i;
+    for (enum api_error error = API_OK + 1; error < API_ERROR_COUNT; error++) {
+        struct bytes known = bytes_from_string(rows[error].text);
+        if (api_error_is_of_rule(error) ? bytes_starts_with(text, known) : bytes_equal(text, known))
+            return error;
+    }
     return API_OK;
 }

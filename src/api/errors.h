@@ -119,9 +119,19 @@ enum api_error {
     API_ERROR_RANGE_STREAM_FILTER,
     /* Unavailable; not in etcd: the request had no effect, and another member may answer it */
     API_ERROR_UNFIT,
+    /* PermissionDenied, and twice ResourceExhausted; not in etcd. The text goes on with the name of the rule */
+    API_ERROR_BLOCKED,
+    API_ERROR_THROTTLED,
+    API_ERROR_CAPPED,
 
     API_ERROR_COUNT,
 };
+
+/* Whether a rule of the operator has refused the request. */
+static inline bool api_error_is_of_rule(enum api_error error)
+{
+    return error >= API_ERROR_BLOCKED && error <= API_ERROR_CAPPED;
+}
 
 /* Returns GRPC_OK for API_OK. */
 enum grpc_code api_error_code(enum api_error error);

@@ -8,6 +8,7 @@
 #include "flight.pb-c.h"
 #include "health.pb-c.h"
 #include "rpc.pb-c.h"
+#include "rules.pb-c.h"
 #include "times.pb-c.h"
 #include "usage.pb-c.h"
 #include "v3election.pb-c.h"

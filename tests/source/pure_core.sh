@@ -3,7 +3,7 @@
 # threads and clocks. What breaks this breaks the simulator.
 set -euo pipefail
 cd "$(dirname "$0")/../.." || exit 1
-core="src/raft src/mvcc src/watch src/accounting src/lease src/auth src/cluster src/node"
+core="src/raft src/mvcc src/watch src/accounting src/rules src/lease src/auth src/cluster src/node"
 forbidden='uv\.h|nghttp2|llhttp|openssl/|base/clock\.h|(net|tls|http|grpc)/|fcntl\.h|unistd\.h|pthread\.h|threads\.h|poll\.h|time\.h|netdb\.h|signal\.h|sys/(socket|mman|stat|types|uio|epoll|eventfd|time|file|select|ioctl|wait)\.h'
 status=0
 for folder in $core; do
