@@ -132,7 +132,8 @@ void rpc_try_again(struct rpc *rpc)
 
 enum grpc_code rpc_code(const struct node_request *request)
 {
-    return request->error_text != NULL ? GRPC_UNKNOWN : api_error_code(request->error);
+    return request->error == API_OK && request->error_text != NULL ? GRPC_UNKNOWN
+                                                                   : api_error_code(request->error);
 }
 
 const char *rpc_text(const struct node_request *request)

@@ -388,6 +388,9 @@ static void tell_observer(struct node *node, const struct entry_kind *kind,
 {
     const struct node_observer *observer = node->config.observer;
     int64_t revision = mvcc_revision(node->store);
+    const struct node_guard *guard = node->config.guard;
+    if (guard != NULL && revision != revision_before)
+        guard->on_changes(guard->context, node, node->kv.changes, node->kv.change_count);
     if (observer == NULL) return;
     observer->on_effect(observer->context, node,
                         &(const struct node_effect){

@@ -173,6 +173,7 @@ static struct error *run(struct node *node)
     node_compact_log(node); /* only entries of earlier runs, which observers have already seen */
     if (node->healing.has_just_begun) node_healing_start_over(node);
     node_expire_proposals(node);
+    node_guard_release(node);
     if (leads(node) && !node->stopped && node_is_fit(node)) {
         node_maintain_leases(node);
         node_agree_on_version(node);
@@ -241,6 +242,7 @@ static int64_t next_wake(const struct node *node)
     if (dozes(node)) at += node->config.tick;
     if (node->failover.campaigns.next != 0) earlier(&at, node->failover.campaigns.next);
     earlier(&at, node_read_wake_at(node));
+    earlier(&at, node_guard_wake_at(node));
     if (node_is_installing(node) || node_needs_repair(node)) return at;
     if (backend_pending_operations(node->backend) > 0 && !backend_in_flight(node->backend))
         earlier(&at, node_seal_time(node));

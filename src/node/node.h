@@ -78,6 +78,7 @@ struct watch_stream;
 struct backend_batch;
 struct mvcc_stored_keys;
 struct node;
+struct node_guard;
 struct node_log_write;
 struct node_observer;
 
@@ -104,6 +105,7 @@ enum node_identity_kind {
 /* Where a request comes from. No decision of the node depends on it. All zero: from no client. */
 struct node_origin {
     void *connection, *stream;
+    void *ticket;       /* what the guard keeps for the call; may be NULL */
     unsigned method;    /* enum api_method_id */
     bool is_accounted;  /* its time counts in node_metrics.waited */
     int64_t began;      /* when its call began; 0: it is one of a stream's requests */
@@ -163,7 +165,7 @@ struct node_request {
     bool runs_copies; /* the caller takes `copies`, which spares the node most of the work of a large range */
 
     enum api_error error; /* API_OK: response is valid */
-    /* If not NULL, an error that is not in the table: code Unknown with this static text. */
+    /* If not NULL, the static text of an error. If `error` is API_OK, its code is Unknown. */
     const char *error_text;
     struct blob *response; /* the encoded response message; the caller releases it */
     /* The rest of a large response to a read. The caller releases it too. */
@@ -204,6 +206,8 @@ struct node_request {
         uint64_t quantum_end;      /* a large range stays first until it has done this much work */
         int64_t page_time;         /* reads: for how long it has waited for fetches */
         enum wait wait;            /* reads: WAIT_QUORUM, _APPLY or _PAGES; otherwise it waits for its turn */
+        int64_t held_until;        /* when the guard is asked again; 0: it has not let the request wait */
+        void *guarded;             /* belongs to the guard */
         bool registered;           /* it is in the table of waiters */
         bool answered;             /* it is being returned to the caller */
         bool applied;              /* its log entry was applied */
@@ -321,7 +325,8 @@ struct node_config {
      * durations are not measured. */
     uint64_t (*now)(void *context);
     void *now_context;
-    int64_t slow_apply; /* warn if applying or reading takes longer, in nanoseconds; 0: never */
+    int64_t slow_apply;             /* warn if applying or reading takes longer, in nanoseconds; 0: never */
+    const struct node_guard *guard; /* borrowed; NULL: all requests go on */
     const struct node_observer *observer; /* borrowed; NULL: none. It needs `now`. */
     /* Called around work that may take long; both NULL: nobody stands in. reclaim_raft waits until the stand-in
      * is between two steps. It returns true if the run has taken long, and must do so if the stand-in took a step

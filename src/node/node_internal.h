@@ -56,6 +56,7 @@
 #include "lease/lessor.h"
 #include "mvcc/kv.h"
 #include "mvcc/kv_check.h"
+#include "node/guard.h"
 #include "node/hook_points.h"
 #include "node/node.h"
 #include "node/observer.h"
@@ -145,6 +146,12 @@ struct node_pipeline {
 };
 
 struct node_held_watch;
+
+/* ---- guard.c ---- */
+/* Returns false if the request was refused, or waits until node_guard_release dispatches it again. */
+bool node_guard_passes(struct node *node, struct node_request *request);
+void node_guard_release(struct node *node);
+int64_t node_guard_wake_at(const struct node *node);
 
 /* ---- request.c ---- */
 /* Carries out a request whose user is known. */
@@ -984,6 +991,9 @@ struct node {
     struct node_request_queue unidentified;
     TAILQ_HEAD(, node_held_watch) held_watches;
     size_t held_watch_count;
+
+    struct node_request_queue guarded; /* requests that the guard lets wait */
+    int64_t guarded_until;             /* when the first of them is due */
 
     /* Reads */
     struct node_request_queue reads_local;   /* serializable reads and local calls: served in the next run */

@@ -213,7 +213,7 @@ static void init_queues(struct node *node)
         &node->changes_held,  &node->reads_local,        &node->settling,
         &node->reads_waiting, &node->reads_asked,        &node->reads_confirmed,
         &node->jobs.queue,    &node->cache.reads_missed, &node->cache.reads_fetching,
-        &node->transfers,     &node->unidentified};
+        &node->transfers,     &node->unidentified,       &node->guarded};
     for (size_t i = 0; i < sizeof(queues) / sizeof(queues[0]); i++) TAILQ_INIT(queues[i]);
     STAILQ_INIT(&node->apply_queue);
     STAILQ_INIT(&node->stand_in.deferred);

@@ -61,6 +61,8 @@ static void request_leaves(struct node *node, struct node_request *request)
     request->auth_revision = auth_revision(node->auth);
     if (request->operation == NODE_MEMBER_PROMOTE) count_promotion(node, request);
     node_observe_answer(node, request);
+    if (request->node.guarded != NULL)
+        node->config.guard->on_leave(node->config.guard->context, node, request);
     node_outbox_put(&node->replies, &request->mail);
 }
 
@@ -93,13 +95,21 @@ struct error *node_strand(struct node *node, struct node_request *request, struc
 
 void node_fail_requests(struct node *node)
 {
-    struct node_request_queue *queues[] = {&node->proposed,           &node->member_changes,
-                                           &node->changes_held,       &node->compaction.requests,
-                                           &node->reads_waiting,      &node->reads_asked,
-                                           &node->reads_confirmed,    &node->reads_local,
-                                           &node->settling,           &node->jobs.queue,
-                                           &node->cache.reads_missed, &node->cache.reads_fetching,
-                                           &node->transfers,          &node->unidentified};
+    struct node_request_queue *queues[] = {&node->proposed,
+                                           &node->member_changes,
+                                           &node->changes_held,
+                                           &node->compaction.requests,
+                                           &node->reads_waiting,
+                                           &node->reads_asked,
+                                           &node->reads_confirmed,
+                                           &node->reads_local,
+                                           &node->settling,
+                                           &node->jobs.queue,
+                                           &node->cache.reads_missed,
+                                           &node->cache.reads_fetching,
+                                           &node->transfers,
+                                           &node->unidentified,
+                                           &node->guarded};
     for (size_t i = 0; i < sizeof(queues) / sizeof(queues[0]); i++) {
         struct node_request *request;
         while ((request = TAILQ_FIRST(queues[i])) != NULL) {
@@ -176,6 +186,7 @@ void node_dispatch(struct node *node, struct node_request *request)
         node_reply(node, request, error);
         return;
     }
+    if (!node_guard_passes(node, request)) return;
     node_operation_row(request->operation)->submit(node, request);
 }
 

@@ -1,0 +1,68 @@
+/* Asks the guard about requests, and keeps those that it lets wait. */
+#include "node/guard.h"
+
+#include "base/duration.h"
+#include "base/number.h"
+#include "node/node_internal.h"
+
+/* The waiting requests are in no order, so they are searched at most this often. */
+#define SEARCH_INTERVAL (5 * MILLISECOND)
+
+bool node_guard_passes(struct node *node, struct node_request *request)
+{
+    const struct node_guard *guard = node->config.guard;
+    if (guard == NULL || request->identity.origin.connection == NULL) return true;
+    struct node_verdict verdict = guard->check(guard->context, node, request, request->node.held_until != 0);
+    if (verdict.wait > 0 && node->now - request->submitted_at >= node->request_timeout)
+        verdict.error = API_ERROR_TIMEOUT;
+
+    if (verdict.error != API_OK) {
+        request->error_text = verdict.text;
+        node_reply(node, request, verdict.error);
+        return false;
+    }
+    if (verdict.wait == 0) return true;
+
+    request->node.held_until = node->now + verdict.wait;
+    node->guarded_until = min_int64(node_guard_wake_at(node), request->node.held_until);
+    node_queue_put(&node->guarded, request);
+    return false;
+}
+
+int64_t node_guard_wake_at(const struct node *node)
+{
+    return TAILQ_EMPTY(&node->guarded) ? INT64_MAX : node->guarded_until;
+}
+
+void node_guard_release(struct node *node)
+{
+    if (node->now < node_guard_wake_at(node)) return;
+    node->guarded_until = INT64_MAX;
+    for (struct node_request *request = TAILQ_FIRST(&node->guarded), *next; request != NULL; request = next) {
+        next = TAILQ_NEXT(request, node.link);
+        if (request->node.held_until > node->now) {
+            node->guarded_until = min_int64(node->guarded_until, request->node.held_until);
+            continue;
+        }
+        node_queue_remove(request);
+        request->accounted_until = node->now; /* a wait that the operator has ordered is no symptom */
+        node_dispatch(node, request);
+    }
+    node->guarded_until = max_int64(node->guarded_until, node->now + SEARCH_INTERVAL);
+}
+
+int64_t node_key_size(struct node *node, struct bytes key, int64_t revision)
+{
+    struct mvcc_entry entry;
+    struct mvcc_key_value parsed;
+    struct bytes row;
+    if (node_backend_is_away(node) || !mvcc_find(node->store, key, revision, &entry)) return 0;
+    /* The backend remembers damage, and the next run attends to it. */
+    if (!call_succeeds(mvcc_read(node->store, &entry, &row)) || !mvcc_key_value_parse(row, &parsed)) return 0;
+    return (int64_t)(key.size + parsed.value.size);
+}
+
+bool node_is_administrator(const struct node *node, struct bytes user)
+{
+    return auth_check_admin(node->auth, &(struct auth_identity){.user = user}) == API_OK;
+}

@@ -1,0 +1,44 @@
+/* guard: callbacks through which the node asks its caller whether a client's request may go on. The server enforces
+ * the operator's rules with them. The node asks because every request passes it, and only it knows a token's user.
+ *
+ * The guard is asked before anything is read or proposed, and never about an entry, so members cannot diverge by it.
+ * Requests without a connection in their origin are not shown to it. All callbacks run on the node's thread.
+ */
+#ifndef NODE_GUARD_H
+#define NODE_GUARD_H
+
+#include "node/node.h"
+
+struct mvcc_change;
+
+/* All zero: the request goes on. */
+struct node_verdict {
+    enum api_error error;
+    const char *text; /* replaces the error's own, and outlives the node; may be NULL */
+    int64_t wait;     /* ask again after so many nanoseconds, unless the request times out */
+};
+
+struct node_guard {
+    /* `request->node.guarded` is NULL at first, and the guard may keep something there. */
+    struct node_verdict (*check)(void *context, struct node *node, struct node_request *request,
+                                 bool has_waited);
+    /* For a WatchCreateRequest. Returns NULL, or the reason for refusing it. */
+    const char *(*check_watch)(void *context, struct node *node, const struct node_identity *identity,
+                               const void *request);
+    /* After each slice of a read that is answered whole, with the size of the answer so far. */
+    enum api_error (*check_answer)(void *context, const struct node_request *request, uint64_t keys,
+                                   uint64_t bytes, bool is_complete);
+    /* A request with something in `node.guarded` is answered. */
+    void (*on_leave)(void *context, struct node *node, const struct node_request *request);
+    /* The changes of a new revision. The revisions in a received database are not reported. */
+    void (*on_changes)(void *context, struct node *node, const struct mvcc_change *changes, size_t count);
+    void *context;
+};
+
+/* The bytes of the key and its value at a revision; 0 if it does not exist or cannot be read now. It may wait for the
+ * disk. */
+int64_t node_key_size(struct node *node, struct bytes key, int64_t revision);
+/* Whether the user has the root role. Without authentication, everybody has. */
+bool node_is_administrator(const struct node *node, struct bytes user);
+
+#endif
