@@ -18,6 +18,7 @@
 #include "server/process/allocator.h"
 #include "server/recorder/flight_recorder.h"
 #include "server/sampler.h"
+#include "server/services/refusal_pace.h"
 #include "server/startup.h"
 
 #include <assert.h>
@@ -243,6 +244,7 @@ static void make_io(struct server *server)
         .context = &server->services,
         .intercept = service_intercept,
         .observe = service_observe,
+        .pace = refusal_pace,
         .receive_limit = receive_limit(options),
         .max_concurrent_streams =
             options->max_concurrent_streams >= UINT32_MAX ? 0 : (uint32_t)options->max_concurrent_streams,

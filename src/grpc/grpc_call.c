@@ -419,11 +419,25 @@ static void conclude(struct grpc_call *call)
     }
 }
 
+static void on_paced(struct loop *loop, struct loop_timer *timer)
+{
+    loop_timer_clear(loop, timer);
+    conclude(CONTAINER(timer, struct grpc_call, timer));
+}
+
 void grpc_call_finish(struct grpc_call *call, enum grpc_code code, struct bytes text)
 {
     if (!grpc_call_is_live(call)) return;
+    const struct grpc_server_config *config = &call->server->config;
+    bool is_refused = code != GRPC_OK && call->begun && call->messages_sent == 0;
+    int64_t delay = is_refused && config->pace != NULL ? config->pace(call, code) : 0;
     decide(call, code, text);
-    conclude(call);
+    if (delay <= 0) {
+        conclude(call);
+        return;
+    }
+    call->timer.run = on_paced;
+    loop_timer_set(call->server->loop, &call->timer, clock_monotonic() + delay);
 }
 
 void grpc_call_fail(struct grpc_call *call, enum grpc_code code, const char *format, ...)
@@ -488,6 +502,10 @@ void call_begin(struct grpc_call *call)
 
 void call_cancel(struct grpc_call *call, enum grpc_code code, struct bytes text)
 {
+    if (loop_timer_is_set(&call->timer) && call->timer.run == on_paced) {
+        on_paced(call->server->loop, &call->timer);
+        return;
+    }
     if (!grpc_call_is_live(call)) return;
     grpc_call_ref(call);
     decide(call, code, text);

@@ -88,6 +88,9 @@ struct grpc_server_config {
     void (*intercept)(struct grpc_call *call);
     /* Runs once for every accepted call when its status is decided, for latency metrics and request logs. */
     void (*observe)(struct grpc_call *call, enum grpc_code code, struct bytes text);
+    /* Optional. Runs when a call is finished with an error before its first message. Returns for how many nanoseconds
+     * the status is kept back. For its handler, the call is finished at once. */
+    int64_t (*pace)(struct grpc_call *call, enum grpc_code code);
     size_t receive_limit;            /* 0: GRPC_DEFAULT_RECEIVE_LIMIT */
     size_t send_limit;               /* 0: GRPC_DEFAULT_SEND_LIMIT */
     uint32_t max_concurrent_streams; /* per connection; 0: no limit */
