@@ -1,6 +1,7 @@
 #include "mvcc/index.h"
 
 #include "base/memory.h"
+#include "base/number.h"
 #include "mvcc/key_record.h"
 
 #include <assert.h>
@@ -41,13 +42,21 @@ struct node {
     uint32_t prefix; /* number of leading bytes shared by all keys (or lows); may be too small */
 };
 
+/* Of the newest state of a leaf. */
+struct summary {
+    int64_t changed_at;              /* the highest revision, including tombstones */
+    struct mvcc_numbers least, most; /* of the live keys */
+};
+
 struct mvcc_index_leaf {
     struct node node;
     struct mvcc_index_leaf *previous;
     struct mvcc_index_leaf *next;
-    uint64_t alive; /* bit i: the newest revision in slot i is not a tombstone */
+    uint64_t alive;   /* bit i: the newest revision in slot i is not a tombstone */
+    bool has_summary; /* every change of the leaf clears it */
     struct heads heads;
     struct key_record *slots[LEAF_SLOTS];
+    struct summary summary;
 };
 
 struct low {
@@ -92,6 +101,7 @@ static struct mvcc_index_leaf *leaf_new(void)
     leaf->node = (struct node){.is_leaf = true};
     leaf->previous = leaf->next = NULL;
     leaf->alive = 0;
+    leaf->has_summary = false;
     return leaf;
 }
 
@@ -232,6 +242,13 @@ static struct mvcc_index_leaf *find_leaf(const struct mvcc_index *index, struct 
     return leaf_of(node);
 }
 
+static struct mvcc_index_leaf *last_leaf(const struct mvcc_index *index)
+{
+    struct node *node = index->root;
+    while (!node->is_leaf) node = inner_of(node)->children[node->count - 1];
+    return leaf_of(node);
+}
+
 /* The first slot with a key >= `key`; *found if it is equal. The prefix is compared last, because a key that
  * was found must share it. */
 static unsigned leaf_find(const struct mvcc_index_leaf *leaf, struct bytes key, bool *found)
@@ -279,6 +296,7 @@ static void leaf_place(struct mvcc_index_leaf *leaf, unsigned slot, struct key_r
     memmove(leaf->heads.at + slot + 1, leaf->heads.at + slot, behind * sizeof(leaf->heads.at[0]));
     leaf->slots[slot] = record;
     leaf->node.count++;
+    leaf->has_summary = false;
     struct bytes key = key_record_key(record),
                  neighbour = key_record_key(leaf->slots[slot == 0 ? leaf->node.count - 1 : 0]);
     if (leaf->node.count == 1 || compare_prefix(key, neighbour, leaf->node.prefix) != 0)
@@ -367,6 +385,7 @@ static void insert_record(struct mvcc_index *index, struct mvcc_index_leaf *leaf
     right->alive = append ? 0 : leaf->alive >> keep;
     leaf->node.count = (uint16_t)keep;
     leaf->alive &= bits_below(keep);
+    leaf->has_summary = false;
     right->previous = leaf;
     right->next = leaf->next;
     if (right->next != NULL) right->next->previous = right;
@@ -416,6 +435,7 @@ static void move_left(struct inner *parent, unsigned slot)
         struct mvcc_index_leaf *to = leaf_of(left), *from = leaf_of(right);
         memcpy(to->slots + left->count, from->slots, right->count * sizeof(to->slots[0]));
         to->alive |= from->alive << left->count;
+        to->has_summary = false;
     } else {
         struct inner *to = inner_of(left), *from = inner_of(right);
         for (unsigned i = 0; i < right->count; i++)
@@ -486,6 +506,7 @@ static void remove_record(struct mvcc_index *index, struct mvcc_index_leaf *leaf
     memmove(leaf->slots + slot, leaf->slots + slot + 1, behind * sizeof(leaf->slots[0]));
     memmove(leaf->heads.at + slot, leaf->heads.at + slot + 1, behind * sizeof(leaf->heads.at[0]));
     leaf->node.count--;
+    leaf->has_summary = false;
     leaf->heads.at[leaf->node.count] = UINT32_MAX;
     leaf->alive = (leaf->alive & bits_below(slot)) | (leaf->alive >> 1 & ~bits_below(slot));
     if (alive) add_live(index, &leaf->node, -1);
@@ -528,6 +549,7 @@ static void append(struct mvcc_index *index, struct mvcc_index_leaf *leaf, unsig
 {
     bool was_alive = key_record_alive(leaf->slots[slot]);
     key_record_append(&leaf->slots[slot], revision, tombstone);
+    leaf->has_summary = false;
     index->revisions++;
     if (was_alive == !tombstone) return;
     leaf->alive ^= UINT64_C(1) << slot;
@@ -574,9 +596,8 @@ bool mvcc_index_tombstone(struct mvcc_index *index, struct bytes key, struct mvc
 void mvcc_index_restore(struct mvcc_index *index, const struct key_record *record)
 {
     struct mvcc_revision revision = key_record_newest(record);
-    struct node *node = index->root;
-    while (!node->is_leaf) node = inner_of(node)->children[node->count - 1];
-    struct mvcc_index_leaf *leaf = leaf_of(node);
+    struct mvcc_index_leaf *leaf = last_leaf(index);
+    const struct node *node = &leaf->node;
     int order = node->count == 0
                     ? 1
                     : bytes_compare(key_record_key(record), key_record_key(leaf->slots[node->count - 1]));
@@ -680,16 +701,34 @@ struct mvcc_index_cursor mvcc_index_seek(const struct mvcc_index *index, struct 
     struct mvcc_index_leaf *leaf = find_leaf(index, key);
     bool found;
     unsigned slot = leaf_find(leaf, key, &found);
-    return (struct mvcc_index_cursor){leaf, found && after ? slot + 1 : slot};
+    return (struct mvcc_index_cursor){.leaf = leaf, .slot = found && after ? slot + 1 : slot};
+}
+
+struct mvcc_index_cursor mvcc_index_seek_end(const struct mvcc_index *index, const struct mvcc_span *span)
+{
+    struct mvcc_index_leaf *leaf = span->open ? last_leaf(index) : find_leaf(index, span->to);
+    bool found;
+    unsigned slot = span->open ? leaf->node.count : leaf_find(leaf, span->to, &found);
+    return (struct mvcc_index_cursor){.leaf = leaf, .slot = slot, .is_backward = true};
+}
+
+/* Moves the cursor into the leaf that has its next key. Returns false at the end. */
+static inline bool enter_leaf(struct mvcc_index_cursor *cursor)
+{
+    while (cursor->is_backward ? cursor->slot == 0 : cursor->slot >= cursor->leaf->node.count) {
+        struct mvcc_index_leaf *leaf = cursor->is_backward ? cursor->leaf->previous : cursor->leaf->next;
+        if (leaf == NULL) return false;
+        cursor->leaf = leaf;
+        cursor->slot = cursor->is_backward ? leaf->node.count : 0;
+    }
+    return true;
 }
 
 const struct key_record *mvcc_index_next_record(struct mvcc_index_cursor *cursor)
 {
-    while (cursor->leaf != NULL && cursor->slot >= cursor->leaf->node.count) {
-        if (cursor->leaf->next == NULL) return NULL;
-        cursor->leaf = cursor->leaf->next;
-        cursor->slot = 0;
-    }
+    if (!enter_leaf(cursor)) return NULL;
+    if (cursor->is_backward) return cursor->leaf->slots[--cursor->slot];
+
     enum { SLOTS_AHEAD = 6 };
     if (cursor->slot + SLOTS_AHEAD < cursor->leaf->node.count)
         __builtin_prefetch(cursor->leaf->slots[cursor->slot + SLOTS_AHEAD]);
@@ -717,9 +756,54 @@ int mvcc_index_next_kept(struct mvcc_index_cursor *cursor, int64_t at, bool keep
 void mvcc_index_cursor_tombstone(struct mvcc_index *index, struct mvcc_index_cursor *cursor,
                                  struct mvcc_revision revision)
 {
+    assert(!cursor->is_backward);
     assert(cursor->slot > 0 && (cursor->leaf->alive >> (cursor->slot - 1) & 1) != 0);
     note_newest(index, revision);
     append(index, cursor->leaf, cursor->slot - 1, revision, true);
+}
+
+static void widen(int64_t *least, int64_t *most, int64_t number)
+{
+    *least = min_int64(*least, number);
+    *most = max_int64(*most, number);
+}
+
+static struct summary summarize(const struct mvcc_index_leaf *leaf)
+{
+    struct summary summary = {.least = {INT64_MAX, INT64_MAX, INT64_MAX}};
+    for (unsigned i = 0; i < leaf->node.count; i++) {
+        struct mvcc_entry entry;
+        summary.changed_at = max_int64(summary.changed_at, leaf->slots[i]->main);
+        if (!key_record_find(leaf->slots[i], INT64_MAX, &entry)) continue;
+
+        widen(&summary.least.created, &summary.most.created, entry.created);
+        widen(&summary.least.modified, &summary.most.modified, entry.modified.main);
+        widen(&summary.least.version, &summary.most.version, entry.version);
+    }
+    return summary;
+}
+
+/* A group is the rest of a leaf. */
+bool mvcc_index_peek_group(struct mvcc_index_cursor cursor, const struct mvcc_span *span, int64_t at,
+                           struct mvcc_group *group)
+{
+    if (!enter_leaf(&cursor)) return false;
+    struct mvcc_index_leaf *leaf = cursor.leaf;
+    struct bytes last_key = key_record_key(leaf->slots[cursor.is_backward ? 0 : leaf->node.count - 1]);
+    if (mvcc_index_has_left(&cursor, span, last_key)) return false;
+
+    if (!leaf->has_summary) leaf->summary = summarize(leaf);
+    leaf->has_summary = true;
+    if (leaf->summary.changed_at > at) return false;
+
+    uint64_t rest = cursor.is_backward ? bits_below(cursor.slot) : ~bits_below(cursor.slot);
+    cursor.slot = cursor.is_backward ? 0 : leaf->node.count;
+    *group = (struct mvcc_group){.live = (unsigned)__builtin_popcountll(leaf->alive & rest),
+                                 .least = leaf->summary.least,
+                                 .most = leaf->summary.most,
+                                 .last_key = last_key,
+                                 .after = cursor};
+    return true;
 }
 
 uint64_t mvcc_index_keys(const struct mvcc_index *index)
@@ -785,6 +869,10 @@ static void verify_node(const struct mvcc_index *index, struct node *node, const
         assert((leaf->alive >> i & 1) == (key_record_alive(leaf->slots[i]) ? 1u : 0u));
         verify_head(key, key_record_key(leaf->slots[0]), node->prefix, leaf->heads.at[i]);
         totals->revisions += key_record_verify(leaf->slots[i]);
+    }
+    if (leaf->has_summary) {
+        struct summary summary = summarize(leaf);
+        assert(memcmp(&summary, &leaf->summary, sizeof(summary)) == 0);
     }
     totals->keys += node->count;
     totals->live += node_live(node);

@@ -86,10 +86,20 @@ uint64_t mvcc_index_count(const struct mvcc_index *index, const struct mvcc_span
 struct mvcc_index_cursor {
     struct mvcc_index_leaf *leaf;
     unsigned slot;
+    bool is_backward; /* the next key is the smaller one */
 };
 
 /* Positions the cursor before the first key >= `key`, or > `key` if `after` is set. */
 struct mvcc_index_cursor mvcc_index_seek(const struct mvcc_index *index, struct bytes key, bool after);
+/* Positions a backward cursor after the last key of the span. */
+struct mvcc_index_cursor mvcc_index_seek_end(const struct mvcc_index *index, const struct mvcc_span *span);
+/* Whether a cursor that began in the span has left it when it comes to `key`. */
+static inline bool mvcc_index_has_left(const struct mvcc_index_cursor *cursor, const struct mvcc_span *span,
+                                       struct bytes key)
+{
+    if (cursor->is_backward) return bytes_compare(key, span->from) < 0;
+    return !span->open && bytes_compare(key, span->to) >= 0;
+}
 /* Moves to the next key. Returns 1 and sets *entry if the key was alive at `at`, 0 and sets only entry->key
  * if not, and -1 at the end. */
 int mvcc_index_next(struct mvcc_index_cursor *cursor, int64_t at, struct mvcc_entry *entry);
@@ -103,6 +113,24 @@ const struct key_record *mvcc_index_next_record(struct mvcc_index_cursor *cursor
  * cursor stays valid. */
 void mvcc_index_cursor_tombstone(struct mvcc_index *index, struct mvcc_index_cursor *cursor,
                                  struct mvcc_revision revision);
+
+/* ---- groups: a search can pass over dozens of keys at once if their numbers are of no interest ---- */
+
+struct mvcc_numbers {
+    int64_t created, modified, version;
+};
+
+struct mvcc_group {
+    unsigned live;                   /* how many of its keys are alive */
+    struct mvcc_numbers least, most; /* no live key has a number outside these bounds */
+    struct bytes last_key;           /* in the cursor's direction */
+    struct mvcc_index_cursor after;
+};
+
+/* Describes the next keys of the cursor as of `at`; all are in the span. Returns false if it cannot: near the end of the
+ * span, and near a key that changed after `at`. The bounds are computed on demand, and kept until the next change. */
+bool mvcc_index_peek_group(struct mvcc_index_cursor cursor, const struct mvcc_span *span, int64_t at,
+                           struct mvcc_group *group);
 
 /* ---- statistics ---- */
 

@@ -248,6 +248,38 @@ static bool holds(const Etcdserverpb__Compare *compare, const struct mvcc_key_va
 }
 
 /* The value and the lease are in the row, everything else is in the index. */
+static bool needs_row(const Etcdserverpb__Compare *compare)
+{
+    return compare->target == COMPARE_TARGET(VALUE) || compare->target == COMPARE_TARGET(LEASE);
+}
+
+/* Whether the bounds of a group prove that the compare holds for all of its keys. */
+static bool holds_for_group(const Etcdserverpb__Compare *compare, const struct mvcc_group *group)
+{
+    if (group->live == 0) return true;
+    const struct mvcc_key_value least = {.created = group->least.created,
+                                         .modified = group->least.modified,
+                                         .version = group->least.version};
+    const struct mvcc_key_value most = {.created = group->most.created,
+                                        .modified = group->most.modified,
+                                        .version = group->most.version};
+    return holds(compare, &least) && compare_with(compare, &least) == compare_with(compare, &most);
+}
+
+/* Moves the cursor past such groups. Returns whether they had a live key. */
+static bool skip_groups(const struct txn *txn, const Etcdserverpb__Compare *compare,
+                        const struct mvcc_span *span, struct mvcc_index_cursor *cursor)
+{
+    struct mvcc_group group;
+    bool any = false;
+    while (mvcc_index_peek_group(*cursor, span, txn->begin, &group) && holds_for_group(compare, &group)) {
+        any |= group.live > 0;
+        *cursor = group.after;
+        txn->kv->search_work++;
+    }
+    return any;
+}
+
 static struct error *load_for(struct txn *txn, const Etcdserverpb__Compare *compare,
                               const struct mvcc_entry *entry, struct mvcc_key_value *key_value)
 {
@@ -255,8 +287,7 @@ static struct error *load_for(struct txn *txn, const Etcdserverpb__Compare *comp
                                          .created = entry->created,
                                          .modified = entry->modified.main,
                                          .version = entry->version};
-    int target = (int)compare->target;
-    if (target != COMPARE_TARGET(VALUE) && target != COMPARE_TARGET(LEASE)) return NULL;
+    if (!needs_row(compare)) return NULL;
     struct bytes row;
     TRY(mvcc_read(txn->kv->store, entry, &row));
     if (mvcc_key_value_parse(row, key_value)) return NULL;
@@ -270,14 +301,19 @@ static struct error *evaluate_span(struct txn *txn, const Etcdserverpb__Compare 
     struct mvcc_index_cursor cursor = mvcc_index_seek(mvcc_index(txn->kv->store), span->from, false);
     struct mvcc_entry entry;
     struct mvcc_key_value key_value;
-    int alive;
     bool any = false;
     *result = true;
-    while (*result && (alive = mvcc_index_next(&cursor, txn->begin, &entry)) >= 0) {
-        if (!span->open && bytes_compare(entry.key, span->to) >= 0) break;
+    for (uint64_t step = 1; *result; step++) {
+        enum { SKIP_INTERVAL = 16 }; /* keys; a short span never pays for the bounds of a group */
+        if (step % SKIP_INTERVAL == 0 && !needs_row(compare)) any |= skip_groups(txn, compare, span, &cursor);
+
+        int alive = mvcc_index_next(&cursor, txn->begin, &entry);
+        if (alive < 0 || mvcc_index_has_left(&cursor, span, entry.key)) break;
+        if (step > 1) txn->kv->search_work++;
         if (alive == 0) continue;
         any = true;
         TRY(load_for(txn, compare, &entry, &key_value));
+        if (step > 1) txn->kv->search_work += key_value.value.size / MVCC_WORK_BYTES;
         *result = holds(compare, &key_value);
     }
     if (any) return NULL;
@@ -498,6 +534,7 @@ struct error *kv_txn_decide(struct kv *kv, const Etcdserverpb__TxnRequest *reque
                             enum api_error *status)
 {
     struct txn txn = {.kv = kv, .begin = mvcc_revision(kv->store)};
+    kv->search_work = 0;
     struct error *error = evaluate(&txn, request);
     if (error == NULL) {
         *succeeded = txn.path[0];

@@ -34,7 +34,8 @@ struct kv {
     struct mvcc_store *store;
     const struct mvcc_change *changes; /* changes of the last write */
     size_t change_count;
-    /* What the last transaction took to find and sort keys, in units of mvcc_row_work. */
+    /* What the last kv_txn or kv_txn_begin took to find, compare and sort keys, in units of mvcc_row_work. The first
+     * key of a compare is free. */
     uint64_t search_work;
     struct kv_counts counts; /* since the caller last cleared them */
 };
@@ -74,8 +75,10 @@ struct error *kv_range(struct kv *kv, const Etcdserverpb__RangeRequest *request,
 struct kv_range_job;
 
 struct kv_progress {
-    uint64_t work;        /* done so far, in units of mvcc_row_work */
-    uint64_t keys, bytes; /* the size of the response so far */
+    uint64_t work;                 /* done so far, in units of mvcc_row_work */
+    uint64_t keys, response_bytes; /* the size of the response so far */
+    uint64_t
+        bytes; /* the memory that the job holds: the response, and what it sorts, which is at most its limit of keys */
 };
 
 /* Chooses the revision and pins it. `request` is borrowed until the job is finished. Returns NULL if *status

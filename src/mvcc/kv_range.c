@@ -9,19 +9,20 @@
 #include <assert.h>
 #include <stdlib.h>
 
-/* An entry in the heap of a sorted range. */
+/* A key of a sorted range. It outlives its step, so it has a copy of what it needs from the store. */
 struct item {
-    struct mvcc_entry entry; /* the key is in the arena */
-    struct bytes row;        /* the encoded KeyValue, if it was read already; the heap has it in the arena */
+    struct mvcc_entry entry; /* the key is kept only for keys_only */
+    struct bytes row;        /* the encoded KeyValue, if it was read already */
     struct bytes value;      /* points into row */
     int64_t lease;           /* for keys_only */
     uint64_t place;          /* position in key order; equal entries keep this order */
+    uint8_t *copy;           /* the memory of the key and the row, unless they are in the arena */
 };
 
-/* Walks the keys of the span in order, at one revision. If the result is in key order, keys are written at
- * once. Otherwise they are collected in a heap and written from its top, so that no single slice has to sort
- * all of them. */
-enum phase { PHASE_WALK, PHASE_WRITE_SORTED, PHASE_DONE };
+/* Walks the keys of the span, at one revision. If the result is in key order, up or down, keys are written at once.
+ * Otherwise the best `limit` of them are kept in a heap, with the worst on top, where a better key replaces it. A heap
+ * sort follows, so that no single slice has to sort all of them. */
+enum phase { PHASE_WALK, PHASE_SORT, PHASE_WRITE_SORTED, PHASE_DONE };
 
 struct kv_range_job {
     struct kv *kv;
@@ -31,23 +32,24 @@ struct kv_range_job {
 
     struct mvcc_span span;
     struct buf single_end; /* upper bound of the span if it is a single key */
-    struct buf last_key;   /* where the last step has stopped; if there was one, the span begins here */
-    bool is_last_done;     /* that key was handled */
+    struct buf last_key;   /* where the last step has stopped; if there was one, the span is cut here */
+    bool is_backward;
 
     uint64_t limit; /* number of keys to write; UINT64_MAX: no limit */
     bool filtered;
-    bool sorted;
+    bool sorted;         /* by something other than the key */
     bool gather_limited; /* the limit applies before sorting */
     bool count_known;
     uint64_t count;
-    uint64_t matched; /* live keys that pass the filters */
+    uint64_t matched; /* live keys that pass the filters; exact only up to limit + 1 */
     uint64_t written;
-    uint64_t looked_at; /* keys visited, in all phases */
+    uint64_t looked_at;    /* keys and groups visited, in all phases */
+    size_t compared_bytes; /* read or copied for sorting */
 
-    struct item *heap;
-    size_t heap_count;
-    size_t heap_capacity;
-    struct arena *arena;
+    struct item *items; /* first the heap, then those that are sorted */
+    size_t heap_count, item_count, item_capacity;
+    size_t copy_bytes;   /* of the items that are kept */
+    struct arena *arena; /* for the copies if there is no limit, so that they are freed at once */
 
     struct buf out;          /* written, but not yet in `pieces` */
     struct blob_list pieces; /* used if in_slices is set */
@@ -91,10 +93,8 @@ static int compare_target(const struct kv_range_job *job, const struct item *a, 
         return compare_int64(a->entry.created, b->entry.created);
     case SORT_TARGET(MOD):
         return compare_int64(a->entry.modified.main, b->entry.modified.main);
-    case SORT_TARGET(VALUE):
-        return bytes_compare(a->value, b->value);
     default:
-        return bytes_compare(a->entry.key, b->entry.key);
+        return bytes_compare(a->value, b->value);
     }
 }
 
@@ -107,34 +107,66 @@ static bool item_before(const struct kv_range_job *job, const struct item *a, co
 
 static void heap_push(struct kv_range_job *job, const struct item *item)
 {
-    if (job->heap_count == job->heap_capacity) {
-        size_t old_size = job->heap_capacity * sizeof(*item);
-        job->heap_capacity = job->heap_capacity == 0 ? 64 : job->heap_capacity * 2;
-        job->heap = mem_resize(job->heap, old_size, job->heap_capacity * sizeof(*item));
+    if (job->heap_count == job->item_capacity) {
+        size_t old_size = job->item_capacity * sizeof(*item);
+        job->item_capacity = job->item_capacity == 0 ? 1 : job->item_capacity * 2;
+        job->items = mem_resize(job->items, old_size, job->item_capacity * sizeof(*item));
     }
     size_t at = job->heap_count++;
-    while (at > 0 && item_before(job, item, &job->heap[(at - 1) / 2])) {
-        job->heap[at] = job->heap[(at - 1) / 2];
+    while (at > 0 && item_before(job, &job->items[(at - 1) / 2], item)) {
+        job->items[at] = job->items[(at - 1) / 2];
         at = (at - 1) / 2;
     }
-    job->heap[at] = *item;
+    job->items[at] = *item;
+    job->item_count = job->heap_count;
 }
 
-static void heap_pop(struct kv_range_job *job)
+/* Moves the worst item to the place just behind the heap, and returns it. */
+static struct item *heap_pop(struct kv_range_job *job)
 {
     assert(job->heap_count > 0);
-    struct item last = job->heap[--job->heap_count];
+    struct item *heap = job->items, worst = heap[0], last = heap[--job->heap_count];
     size_t at = 0;
     for (;;) {
         size_t child = 2 * at + 1;
         if (child >= job->heap_count) break;
-        if (child + 1 < job->heap_count && item_before(job, &job->heap[child + 1], &job->heap[child]))
-            child++;
-        if (!item_before(job, &job->heap[child], &last)) break;
-        job->heap[at] = job->heap[child];
+        if (child + 1 < job->heap_count && item_before(job, &heap[child], &heap[child + 1])) child++;
+        if (!item_before(job, &last, &heap[child])) break;
+        heap[at] = heap[child];
         at = child;
     }
-    if (job->heap_count > 0) job->heap[at] = last;
+    heap[at] = last;
+    heap[job->heap_count] = worst;
+    return &heap[job->heap_count];
+}
+
+/* Whether the item belongs to the result, as far as the walk has come. */
+static bool is_among_best(const struct kv_range_job *job, const struct item *item)
+{
+    return job->heap_count < job->limit || item_before(job, item, &job->items[0]);
+}
+
+static void item_copy(struct kv_range_job *job, struct item *item)
+{
+    if (!job->request->keys_only) item->entry.key = BYTES_EMPTY;
+    size_t size = item->row.size + item->entry.key.size;
+    if (size == 0) return;
+
+    if (job->arena == NULL) item->copy = mem_alloc(size);
+    uint8_t *copy = job->arena == NULL ? item->copy : arena_alloc(job->arena, size);
+    bytes_copy(copy, item->row);
+    bytes_copy(copy + item->row.size, item->entry.key);
+    job->copy_bytes += size;
+
+    if (item->value.size > 0) item->value.data = copy + (item->value.data - item->row.data);
+    if (item->row.size > 0) item->row.data = copy;
+    item->entry.key.data = copy + item->row.size;
+}
+
+static void item_deinit(struct kv_range_job *job, struct item *item)
+{
+    job->copy_bytes -= item->row.size + item->entry.key.size;
+    free(item->copy);
 }
 
 /* ---- writing keys ---- */
@@ -269,19 +301,26 @@ static bool passes(const Etcdserverpb__RangeRequest *request, const struct mvcc_
            within(entry->created, request->min_create_revision, request->max_create_revision);
 }
 
+static uint64_t next_place(const struct kv_range_job *job)
+{
+    return job->is_backward ? UINT64_MAX - job->matched : job->matched;
+}
+
 static struct error *gather(struct kv_range_job *job, const struct mvcc_entry *entry)
 {
-    struct item item = {.entry = *entry, .place = job->matched};
-    if (job->request->keys_only) TRY(find_lease(job, entry, &item.lease));
-    item.entry.key = arena_copy(job->arena, entry->key);
+    struct item item = {.entry = *entry, .place = next_place(job)};
     if (job->request->sort_target == SORT_TARGET(VALUE)) {
-        struct bytes row;
         struct mvcc_key_value key_value;
-        TRY(mvcc_read(job->kv->store, entry, &row));
-        item.row = arena_copy(job->arena, row);
+        TRY(mvcc_read(job->kv->store, entry, &item.row));
         TRY(parse_row(entry, item.row, &key_value));
         item.value = key_value.value;
     }
+    job->compared_bytes += entry->key.size + item.row.size;
+    if (!is_among_best(job, &item)) return NULL;
+
+    if (job->request->keys_only) TRY(find_lease(job, entry, &item.lease));
+    if (job->heap_count == job->limit) item_deinit(job, heap_pop(job));
+    item_copy(job, &item);
     heap_push(job, &item);
     return NULL;
 }
@@ -301,10 +340,10 @@ static struct error *take_entry(struct kv_range_job *job, const struct mvcc_entr
     return NULL;
 }
 
-/* The number of bytes copied so far. */
+/* The number of bytes copied or compared so far. */
 static size_t bytes_taken(const struct kv_range_job *job)
 {
-    return response_size(job) + (job->sorted ? arena_footprint(job->arena) : 0);
+    return response_size(job) + job->compared_bytes;
 }
 
 static bool slice_is_large(const struct kv_range_job *job, size_t before)
@@ -312,20 +351,67 @@ static bool slice_is_large(const struct kv_range_job *job, size_t before)
     return job->in_slices && bytes_taken(job) >= before + SLICE_SIZE;
 }
 
-/* Whether the remaining keys cannot change the response. */
-static bool walked_enough(const struct kv_range_job *job)
+/* Whether the remaining keys can change nothing but the count. */
+static bool only_counts(const struct kv_range_job *job)
 {
-    if (!job->count_known) return false;
     if (job->request->count_only) return true;
     return (!job->sorted || job->gather_limited) && job->matched > job->limit;
 }
 
+/* Whether the remaining keys cannot change the response. */
+static bool walked_enough(const struct kv_range_job *job)
+{
+    return job->count_known && only_counts(job);
+}
+
+static bool some_may_pass(const Etcdserverpb__RangeRequest *request, const struct mvcc_group *group)
+{
+    bool by_modified = within(group->most.modified, request->min_mod_revision, 0) &&
+                       within(group->least.modified, 0, request->max_mod_revision);
+    bool by_created = within(group->most.created, request->min_create_revision, 0) &&
+                      within(group->least.created, 0, request->max_create_revision);
+    return group->live > 0 && by_modified && by_created;
+}
+
+/* Whether a key of the group may change more than the count. */
+static bool group_matters(const struct kv_range_job *job, const struct mvcc_group *group)
+{
+    if (only_counts(job) || !some_may_pass(job->request, group)) return false;
+    if (job->matched <= job->limit || job->request->sort_target == SORT_TARGET(VALUE)) return true;
+
+    struct mvcc_numbers best = job->request->sort_order == SORT_ORDER(DESCEND) ? group->most : group->least;
+    const struct mvcc_entry entry = {.created = best.created,
+                                     .modified.main = best.modified,
+                                     .version = best.version};
+    return is_among_best(job, &(const struct item){.entry = entry, .place = next_place(job)});
+}
+
+/* Counts the next group of keys and moves past it, if that is all it needs. */
+static bool skip_group(struct kv_range_job *job, struct mvcc_index_cursor *cursor, struct bytes *last_key)
+{
+    struct mvcc_group group;
+    bool is_choosy = job->filtered || job->request->count_only || job->matched > job->limit;
+    if (!is_choosy || !mvcc_index_peek_group(*cursor, &job->span, job->at, &group)) return false;
+    if (group_matters(job, &group)) return false;
+
+    if (!job->count_known) job->count += group.live;
+    *cursor = group.after;
+    *last_key = group.last_key;
+    return true;
+}
+
+/* Cuts off the part of the span that has been walked. `is_done`: that includes `key`. */
 static void stop_at(struct kv_range_job *job, struct bytes key, bool is_done)
 {
+    bool cuts_above_key = job->is_backward ? !is_done : is_done;
     buf_clear(&job->last_key);
     buf_append_bytes(&job->last_key, key);
-    job->span.from = buf_bytes(&job->last_key);
-    job->is_last_done = is_done;
+    if (cuts_above_key) buf_append_byte(&job->last_key, 0);
+
+    if (job->is_backward)
+        job->span = (struct mvcc_span){.from = job->span.from, .to = buf_bytes(&job->last_key)};
+    else
+        job->span.from = buf_bytes(&job->last_key);
 }
 
 /* The next keys of the span. They are read together, so that the waits for memory overlap. */
@@ -350,7 +436,7 @@ static bool read_ahead(const struct kv_range_job *job, struct read_ahead *ahead)
     for (ahead->next = ahead->count = 0; ahead->count < MVCC_READ_MANY_MAX; ahead->count++) {
         struct mvcc_entry *entry = &ahead->keys[ahead->count].entry;
         int alive = mvcc_index_next(&ahead->cursor, job->at, entry);
-        if (alive < 0 || (!job->span.open && bytes_compare(entry->key, job->span.to) >= 0)) break;
+        if (alive < 0 || mvcc_index_has_left(&ahead->cursor, &job->span, entry->key)) break;
         ahead->keys[ahead->count].is_alive = alive > 0;
         ahead->keys[ahead->count].row = (struct bytes){NULL, 0};
         if (alive > 0 && writes_rows && job->matched + wanted < job->limit && passes(job->request, entry)) {
@@ -364,44 +450,61 @@ static bool read_ahead(const struct kv_range_job *job, struct read_ahead *ahead)
     return ahead->count > 0;
 }
 
+/* Handles the next key that was read ahead, and sets *key to it. */
+static struct error *take_next(struct kv_range_job *job, struct read_ahead *ahead, struct bytes *key)
+{
+    size_t i = ahead->next++;
+    *key = ahead->keys[i].entry.key;
+    if (!ahead->keys[i].is_alive) return NULL;
+
+    struct error *error = take_entry(job, &ahead->keys[i].entry, ahead->keys[i].row);
+    if (error == NULL) return close_full_piece(job);
+    stop_at(job, *key, false);
+    return error;
+}
+
 static struct error *walk(struct kv_range_job *job, size_t max_keys)
 {
     const struct mvcc_index *index = mvcc_index(job->kv->store);
-    struct read_ahead ahead = {.cursor = mvcc_index_seek(index, job->span.from, job->is_last_done)};
+    struct read_ahead ahead = {.cursor = job->is_backward ? mvcc_index_seek_end(index, &job->span)
+                                                          : mvcc_index_seek(index, job->span.from, false)};
     size_t before = bytes_taken(job);
-    bool over = false;
-    for (size_t i = 0; !over && !walked_enough(job); i++, ahead.next++) {
-        job->looked_at++;
-        if (ahead.next == ahead.count && !read_ahead(job, &ahead)) {
-            job->phase = job->sorted ? PHASE_WRITE_SORTED : PHASE_DONE;
+    struct bytes key = BYTES_EMPTY;
+
+    for (size_t i = 0; !walked_enough(job); i++) {
+        if (i == max_keys || slice_is_large(job, before)) {
+            stop_at(job, key, true);
             return NULL;
         }
-        const struct mvcc_entry *entry = &ahead.keys[ahead.next].entry;
-        struct error *error =
-            ahead.keys[ahead.next].is_alive ? take_entry(job, entry, ahead.keys[ahead.next].row) : NULL;
-        if (error != NULL) {
-            stop_at(job, entry->key, false);
-            return error;
+        job->looked_at++;
+        if (ahead.next == ahead.count) {
+            if (skip_group(job, &ahead.cursor, &key)) continue;
+            if (!read_ahead(job, &ahead)) break;
         }
-        TRY(close_full_piece(job));
-        over = i + 1 == max_keys || slice_is_large(job, before);
-        if (over) stop_at(job, entry->key, true);
+        TRY(take_next(job, &ahead, &key));
     }
-    if (walked_enough(job)) job->phase = job->sorted ? PHASE_WRITE_SORTED : PHASE_DONE;
+    job->phase = job->sorted ? PHASE_SORT : PHASE_DONE;
     return NULL;
+}
+
+static void sort(struct kv_range_job *job, size_t max_keys)
+{
+    for (; max_keys > 0 && job->heap_count > 1; max_keys--) {
+        job->looked_at++;
+        heap_pop(job);
+    }
+    if (job->heap_count <= 1) job->phase = PHASE_WRITE_SORTED;
 }
 
 static struct error *write_sorted(struct kv_range_job *job, size_t max_keys)
 {
     size_t before = bytes_taken(job);
-    for (; max_keys > 0 && job->heap_count > 0 && job->written < job->limit && !slice_is_large(job, before);
-         max_keys--) {
+    for (; max_keys > 0 && job->written < job->item_count && !slice_is_large(job, before); max_keys--) {
         job->looked_at++;
-        TRY(write_item(job, &job->heap[0]));
-        heap_pop(job);
+        TRY(write_item(job, &job->items[job->written]));
         TRY(close_full_piece(job));
     }
-    if (job->heap_count == 0 || job->written == job->limit) job->phase = PHASE_DONE;
+    if (job->written == job->item_count) job->phase = PHASE_DONE;
     return NULL;
 }
 
@@ -416,13 +519,20 @@ static void job_init(struct kv_range_job *job, struct kv *kv, const Etcdserverpb
     job->limit = request->limit > 0 ? (uint64_t)request->limit : UINT64_MAX;
     job->filtered = request->min_mod_revision != 0 || request->max_mod_revision != 0 ||
                     request->min_create_revision != 0 || request->max_create_revision != 0;
-    job->sorted = !request->count_only &&
-                  (request->sort_order == SORT_ORDER(DESCEND) || request->sort_target != SORT_TARGET(KEY));
+
+    bool by_revision =
+        request->sort_target == SORT_TARGET(CREATE) || request->sort_target == SORT_TARGET(MOD);
+    bool by_content =
+        request->sort_target == SORT_TARGET(VERSION) || request->sort_target == SORT_TARGET(VALUE);
+    job->sorted = !request->count_only && (by_revision || by_content);
+    /* The keys of locks and queues grow with time. If the best come first, the others can be skipped in groups. */
+    job->is_backward = request->sort_order == SORT_ORDER(DESCEND) && !by_content;
+
     /* etcd applies the limit to the scan if that cannot change the result. By mistake it also does so here,
      * where it does: it takes the first keys in key order and sorts only these. */
     job->gather_limited =
         request->sort_order == SORT_ORDER(NONE) && !job->filtered && job->limit != UINT64_MAX;
-    if (job->sorted) job->arena = arena_new();
+    if (job->sorted && job->limit == UINT64_MAX) job->arena = arena_new();
     if (at == current) {
         job->count_known = true;
         job->count = mvcc_index_count(mvcc_index(kv->store), &job->span, at);
@@ -436,13 +546,15 @@ static void job_deinit(struct kv_range_job *job)
     buf_deinit(&job->out);
     blob_list_deinit(&job->pieces);
     free(job->splices);
+    for (size_t i = 0; job->arena == NULL && job->copy_bytes > 0; i++) item_deinit(job, &job->items[i]);
     arena_free(job->arena);
-    mem_release(job->heap, job->heap_capacity * sizeof(*job->heap));
+    mem_release(job->items, job->item_capacity * sizeof(*job->items));
 }
 
 static struct error *job_step(struct kv_range_job *job, size_t max_keys)
 {
     if (job->phase == PHASE_WALK) return walk(job, max_keys);
+    if (job->phase == PHASE_SORT) sort(job, max_keys);
     if (job->phase == PHASE_WRITE_SORTED) return write_sorted(job, max_keys);
     return NULL;
 }
@@ -513,7 +625,9 @@ struct kv_progress kv_range_progress(const struct kv_range_job *job)
 {
     return (struct kv_progress){.work = job->looked_at + bytes_taken(job) / MVCC_WORK_BYTES,
                                 .keys = keys_found(job),
-                                .bytes = response_size(job)};
+                                .response_bytes = response_size(job),
+                                .bytes = response_size(job) + job->copy_bytes +
+                                         job->item_capacity * sizeof(*job->items)};
 }
 
 uint64_t kv_range_finish(struct kv_range_job *job, struct blob_list *response)
@@ -574,7 +688,7 @@ struct error *kv_range_append(struct kv *kv, const Etcdserverpb__RangeRequest *r
     *response = job.out;
     job.out = (struct buf){0};
     *count = keys_found(&job);
-    kv->search_work += job.looked_at + (bytes_taken(&job) - job.out.size) / MVCC_WORK_BYTES;
+    kv->search_work += job.looked_at + job.compared_bytes / MVCC_WORK_BYTES;
     job_deinit(&job);
     return error;
 }

@@ -72,6 +72,7 @@ struct kv_progress kv_txn_progress(const struct kv_txn_job *job)
     struct kv_progress range = job->range != NULL ? kv_range_progress(job->range) : (struct kv_progress){0};
     return (struct kv_progress){.work = job->work + range.work,
                                 .keys = job->keys + range.keys,
+                                .response_bytes = job->pieces.size + job->out.size + range.response_bytes,
                                 .bytes = job->pieces.size + job->out.size + range.bytes};
 }
 

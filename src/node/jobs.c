@@ -293,10 +293,10 @@ enum { PART_BYTES = 2 * 1024 * 1024 };
 static bool limit_size(const struct node *node, struct node_request *request, struct kv_progress size)
 {
     const struct node_limits *limits = &node->config.limits;
-    if (request->part != NODE_WHOLE && size.bytes >= PART_BYTES) kv_range_cut(request->node.job);
+    if (request->part != NODE_WHOLE && size.response_bytes >= PART_BYTES) kv_range_cut(request->node.job);
     if (request->part != NODE_WHOLE || request->internal) return true;
     return (limits->max_range_keys == 0 || size.keys <= limits->max_range_keys) &&
-           (limits->max_range_bytes == 0 || size.bytes <= limits->max_range_bytes);
+           (limits->max_range_bytes == 0 || size.response_bytes <= limits->max_range_bytes);
 }
 
 static struct kv_progress progress_of(const struct node_request *request)

@@ -20,8 +20,8 @@ def fill(member):
 
 def begin_long_entry(busy, other, key, ranges):
     """Returns the future of a transaction that the other member has applied."""
-    newest = range_op(b"k", range_end=b"l", limit=1, sort_order=rpc.RangeRequest.DESCEND, sort_target=rpc.RangeRequest.MOD)
-    future = busy.client.later("txn", timeout=600, success=[put_op(key), *[newest] * ranges])
+    largest = range_op(b"k", range_end=b"l", limit=1, sort_order=rpc.RangeRequest.DESCEND, sort_target=rpc.RangeRequest.VALUE)
+    future = busy.client.later("txn", timeout=600, success=[put_op(key), *[largest] * ranges])
     wait_for(f"{other} has applied the entry", lambda: other.client.get(key).kvs)
     return future
 

@@ -802,51 +802,208 @@ static Etcdserverpb__RangeResponse *decoded_range(struct fixture *fixture,
     return (Etcdserverpb__RangeResponse *)message;
 }
 
+enum { DRAWN_KEYS = 900 };
+
+static ProtobufCBinaryData numbered(struct arena *arena, uint64_t number)
+{
+    return message_binary(bytes_from_string(arena_printf(arena, "%05u", (unsigned)number)));
+}
+
+/* Writes neighbouring keys in one revision, so that there are ties. */
+static void put_run(struct fixture *fixture, struct rng *rng, uint64_t first, uint64_t count)
+{
+    struct arena *arena = arena_new();
+    size_t changes;
+    mvcc_txn_begin(fixture->store);
+    for (uint64_t i = first; i < first + count; i++) {
+        struct bytes value =
+            rng_chance(rng, 1, 9) ? BYTES_EMPTY : message_bytes(numbered(arena, rng_below(rng, 20)));
+        mvcc_txn_put(fixture->store, message_bytes(numbered(arena, i)), value, rng_chance(rng, 1, 4) ? 7 : 0);
+    }
+    mvcc_txn_end(fixture->store, &changes);
+    arena_free(arena);
+}
+
+static void change_something(struct fixture *fixture, struct rng *rng, struct arena *arena)
+{
+    uint64_t first = rng_below(rng, DRAWN_KEYS), count = 1 + rng_below(rng, rng_chance(rng, 1, 2) ? 3 : 200);
+    const Etcdserverpb__DeleteRangeRequest deletion = {.key = numbered(arena, first),
+                                                       .range_end = numbered(arena, first + count)};
+    enum api_error status;
+    if (rng_chance(rng, 1, 4))
+        must(kv_delete_range(&fixture->kv, &deletion, &test_header, NULL, &status));
+    else
+        put_run(fixture, rng, first, count);
+
+    int64_t finished = 0, revision = mvcc_revision(fixture->store);
+    if (rng_chance(rng, 1, 20) && mvcc_compact_start(fixture->store, revision) == MVCC_OK)
+        while (finished != revision) must(mvcc_compact_step(fixture->store, 1000, &finished));
+    mvcc_index_verify(mvcc_index(fixture->store));
+}
+
+static Etcdserverpb__RangeRequest draw_span(struct rng *rng, struct arena *arena)
+{
+    return (Etcdserverpb__RangeRequest){
+        .key = numbered(arena, rng_below(rng, DRAWN_KEYS / 2)),
+        .range_end = rng_chance(rng, 1, 2) ? message_binary(BYTES_LITERAL("\0"))
+                                           : numbered(arena, rng_below(rng, DRAWN_KEYS)),
+    };
+}
+
+/* Mostly 0, otherwise a recent revision. */
+static int64_t draw_revision(struct fixture *fixture, struct rng *rng)
+{
+    return rng_chance(rng, 1, 5) ? mvcc_revision(fixture->store) - (int64_t)rng_below(rng, 40) : 0;
+}
+
+static bool is_between(int64_t number, int64_t least, int64_t most)
+{
+    return (least == 0 || number >= least) && (most == 0 || number <= most);
+}
+
+/* Turns all keys of the span into the answer, as etcd does: filter, stable sort, cut. */
+static void answer_plainly(const Etcdserverpb__RangeRequest *request, Etcdserverpb__RangeResponse *all)
+{
+    size_t limit = request->limit > 0 ? (size_t)request->limit : all->n_kvs, count = 0;
+    int64_t filters = request->min_mod_revision | request->max_mod_revision | request->min_create_revision |
+                      request->max_create_revision;
+    int sign = request->sort_order == 2 ? -1 : 1;
+    if (request->sort_order == 0 && filters == 0 && all->n_kvs > limit) all->n_kvs = limit + 1;
+
+    for (size_t i = 0; i < all->n_kvs && !request->count_only; i++) {
+        Mvccpb__KeyValue *kv = all->kvs[i];
+        if (!is_between(kv->mod_revision, request->min_mod_revision, request->max_mod_revision)) continue;
+        if (!is_between(kv->create_revision, request->min_create_revision, request->max_create_revision))
+            continue;
+        size_t at = count++;
+        for (; at > 0 && sign * compare_by(kv, all->kvs[at - 1], (int)request->sort_target) < 0; at--)
+            all->kvs[at] = all->kvs[at - 1];
+        all->kvs[at] = kv;
+    }
+    all->more = count > limit;
+    all->n_kvs = all->more ? limit : count;
+    for (size_t i = 0; i < all->n_kvs && request->keys_only; i++) all->kvs[i]->value.len = 0;
+}
+
 static void sorted_ranges_agree_with_a_plain_sort(void **state)
 {
     struct fixture *fixture = *state;
     struct rng rng;
     rng_init(&rng, 5);
-    for (int i = 0; i < 400; i++) {
-        char key[8], value[8];
-        Etcdserverpb__PutRequest put = {0};
-        put.key = (ProtobufCBinaryData){(size_t)snprintf(key, 8, "%u", (unsigned)rng_below(&rng, 150)),
-                                        (uint8_t *)key};
-        put.value = (ProtobufCBinaryData){(size_t)snprintf(value, 8, "%u", (unsigned)rng_below(&rng, 20)),
-                                          (uint8_t *)value};
-        enum api_error status;
-        must(kv_put(&fixture->kv, &put, &test_header, NULL, &status));
-    }
-    for (int round = 0; round < 300; round++) {
+    for (int round = 0; round < 800; round++) {
         struct arena *arena = arena_new();
-        Etcdserverpb__RangeRequest request = {ALL};
-        Etcdserverpb__RangeResponse *all = decoded_range(fixture, &request, arena, false);
-        request.sort_order = 1 + (int)rng_below(&rng, 2);
+        change_something(fixture, &rng, arena);
+        Etcdserverpb__RangeRequest request = draw_span(&rng, arena);
+        request.revision = draw_revision(fixture, &rng);
+        if (request.revision < mvcc_compact_revision(fixture->store)) request.revision = 0;
+        Etcdserverpb__RangeResponse *expected = decoded_range(fixture, &request, arena, false);
+
+        request.sort_order = (int)rng_below(&rng, 3);
         request.sort_target = (int)rng_below(&rng, 5);
-        request.limit = (int64_t)rng_below(&rng, 170);
+        request.limit = (int64_t)rng_below(&rng, rng_chance(&rng, 2, 3) ? 5 : 300);
+        request.keys_only = rng_chance(&rng, 1, 3);
+        request.count_only = rng_chance(&rng, 1, 15);
+        request.min_mod_revision = draw_revision(fixture, &rng);
+        request.max_mod_revision = draw_revision(fixture, &rng);
+        request.min_create_revision = draw_revision(fixture, &rng);
+        request.max_create_revision = draw_revision(fixture, &rng);
+        answer_plainly(&request, expected);
+
+        struct buf text = {0};
+        show_range(&text, expected);
         slice_keys = 1 + rng_below(&rng, 40);
-        /* sorts all keys with a stable insertion sort */
-        for (size_t i = 1; i < all->n_kvs; i++) {
-            Mvccpb__KeyValue *moved = all->kvs[i];
-            size_t at = i;
-            while (at > 0 && (request.sort_order == 1
-                                  ? compare_by(moved, all->kvs[at - 1], (int)request.sort_target)
-                                  : compare_by(all->kvs[at - 1], moved, (int)request.sort_target)) < 0) {
-                all->kvs[at] = all->kvs[at - 1];
-                at--;
-            }
-            all->kvs[at] = moved;
-        }
-        Etcdserverpb__RangeResponse *answer = decoded_range(fixture, &request, arena, rng_chance(&rng, 1, 2));
-        size_t expected =
-            request.limit > 0 && (size_t)request.limit < all->n_kvs ? (size_t)request.limit : all->n_kvs;
-        assert_int_equal(answer->n_kvs, expected);
-        assert_int_equal(answer->more, expected < all->n_kvs);
-        assert_int_equal(answer->count, all->n_kvs);
-        for (size_t i = 0; i < expected; i++)
-            assert_int_equal(answer->kvs[i]->mod_revision, all->kvs[i]->mod_revision);
+        assert_response(fixture, rng_chance(&rng, 1, 2) ? run_sliced_range : run_range, &request,
+                        &etcdserverpb__range_response__descriptor, show_range_message,
+                        arena_take_text(arena, &text));
         arena_free(arena);
     }
+}
+
+/* Compares with the least, the greatest or any number of the span, or one beside it, so that single keys decide. */
+static void check_drawn_compare(struct fixture *fixture, struct rng *rng,
+                                const Etcdserverpb__RangeRequest *span,
+                                const Etcdserverpb__RangeResponse *sorted)
+{
+    const size_t places[] = {0, sorted->n_kvs - 1, rng_below(rng, sorted->n_kvs)};
+    Mvccpb__KeyValue given = *sorted->kvs[places[rng_below(rng, 3)]];
+    int64_t shift = (int64_t)rng_below(rng, 3) - 1;
+    given.version += shift;
+    given.create_revision += shift;
+    given.mod_revision += shift;
+
+    Etcdserverpb__Compare *compares[] = {COMPARE(VERSION, EQUAL, WITH_VERSION(given.version)),
+                                         COMPARE(CREATE, EQUAL, WITH_CREATE(given.create_revision)),
+                                         COMPARE(MOD, EQUAL, WITH_MOD(given.mod_revision))};
+    Etcdserverpb__Compare *compare = compares[span->sort_target - 1];
+    compare->key = span->key;
+    compare->range_end = span->range_end;
+    compare->result = (int)rng_below(rng, 4);
+
+    bool holds = true;
+    for (size_t i = 0; i < sorted->n_kvs; i++) {
+        int order = compare_by(sorted->kvs[i], &given, (int)span->sort_target);
+        const bool results[] = {order == 0, order > 0, order < 0, order != 0};
+        holds &= results[compare->result];
+    }
+    char expected[32];
+    snprintf(expected, sizeof(expected), "@%lld %s", (long long)sorted->header->revision,
+             holds ? "yes" : "no");
+    assert_txn(fixture, TXN(IF(compare)), expected);
+}
+
+static void compares_of_spans_agree_with_each_key(void **state)
+{
+    struct fixture *fixture = *state;
+    struct rng rng;
+    rng_init(&rng, 6);
+    for (int round = 0; round < 500; round++) {
+        struct arena *arena = arena_new();
+        change_something(fixture, &rng, arena);
+        Etcdserverpb__RangeRequest span = draw_span(&rng, arena);
+        span.sort_target = 1 + (int)rng_below(&rng, 3);
+        const Etcdserverpb__RangeResponse *sorted = decoded_range(fixture, &span, arena, false);
+        for (int i = 0; i < 20 && sorted->n_kvs > 0; i++) check_drawn_compare(fixture, &rng, &span, sorted);
+        arena_free(arena);
+    }
+}
+
+/* Returns the work of a range, and the most memory that it held beside its response. */
+static struct kv_progress cost_of(struct fixture *fixture, const Etcdserverpb__RangeRequest *request)
+{
+    enum api_error status;
+    struct kv_range_job *job = kv_range_begin(&fixture->kv, request, &test_header, &status);
+    struct kv_progress cost = {0};
+    for (bool done = false; !done;) {
+        must(kv_range_step(job, 100, &done));
+        struct kv_progress now = kv_range_progress(job);
+        cost.work = now.work;
+        if (now.bytes - now.response_bytes > cost.bytes) cost.bytes = now.bytes - now.response_bytes;
+    }
+    kv_range_finish(job, NULL);
+    return cost;
+}
+
+static void a_limit_bounds_memory_and_work(void **state)
+{
+    enum { KEYS = 10000, BY_VALUE = 4 };
+    struct fixture *fixture = *state;
+    struct rng rng;
+    rng_init(&rng, 7);
+    for (uint64_t i = 0; i < KEYS; i += 10) put_run(fixture, &rng, i, 10);
+
+    for (unsigned target = 0; target <= BY_VALUE; target++) {
+        for (unsigned order = 1; order <= 2; order++) {
+            struct kv_progress cost =
+                cost_of(fixture, RANGE(ALL, .limit = 2, .sort_target = target, .sort_order = order,
+                                       .max_create_revision = 500));
+            assert_in_range(cost.bytes, 0, 500);
+            if (target != BY_VALUE) assert_in_range(cost.work, 1, KEYS / 20);
+        }
+    }
+    assert_true(cost_of(fixture, RANGE(ALL, .sort_target = (int)BY_VALUE)).bytes > 100 * KEYS);
+
+    assert_txn(fixture, TXN(IF(COMPARE(MOD, LESS, ALL, WITH_MOD(KEYS)))), "@1001 yes");
+    assert_in_range(fixture->kv.search_work, 1, KEYS / 20);
 }
 
 int main(void)
@@ -877,6 +1034,8 @@ int main(void)
         KV_TEST(a_value_deleted_by_the_same_transaction_cannot_be_reused),
         KV_TEST(members_without_a_waiting_client_do_the_same),
         KV_TEST(sorted_ranges_agree_with_a_plain_sort),
+        KV_TEST(compares_of_spans_agree_with_each_key),
+        KV_TEST(a_limit_bounds_memory_and_work),
     };
     return cmocka_run_group_tests_name("kv", tests, NULL, NULL);
 }
