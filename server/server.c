@@ -239,7 +239,10 @@ static void make_io(struct server *server)
         .queue_limit = NODE_QUEUE_MAX,
         .stop_on_defragment = options->gates[GATE_STOP_GRPC_SERVICE_ON_DEFRAG],
     };
+    inflight_budget_init(&server->budget, options->max_inflight_bytes, server->logger);
+    server->metrics.budget = &server->budget;
     server->grpc_config = (struct grpc_server_config){
+        .budget = &server->budget,
         .methods = service_methods(&method_count),
         .context = &server->services,
         .intercept = service_intercept,
@@ -397,6 +400,7 @@ static void connect_metrics(struct server *server)
         .enable_pprof = server->options->enable_pprof || strcmp(server->options->log_level, "debug") == 0,
         .enable_gateway = server->options->enable_grpc_gateway,
         .gateway_limit = server->gateway_limit,
+        .budget = &server->budget,
         .client_cert_auth = server->options->client_tls.client_cert_auth,
         .receive_limit = receive_limit(server->options),
     };

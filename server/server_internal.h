@@ -10,6 +10,7 @@
 #include "grpc/port.h"
 #include "http/http1.h"
 #include "member/member.h"
+#include "net/inflight.h"
 #include "net/listener.h"
 #include "server/compactor.h"
 #include "server/engine/engine.h"
@@ -97,6 +98,7 @@ struct server {
     bool is_bootstrapping; /* it has no log yet, and looks for its cluster */
     bool was_initialized;  /* the data directory contained a member at startup */
     struct http_router metrics_router;
+    struct inflight_budget budget;
     struct gateway_limit *gateway_limit; /* NULL: no limit */
     struct http_endpoints endpoints;
     struct metrics_sources metrics;

@@ -3,6 +3,7 @@
 #include "server/accounting/accounting_internal.h"
 
 #include "base/container.h"
+#include "net/inflight.h"
 #include "server/conditions/conditions.h"
 #include "server/engine/engine.h"
 
@@ -260,8 +261,11 @@ struct node_origin accounting_origin(struct grpc_call *call, enum api_method_id 
 {
     struct connection *connection = connection_of(call);
     struct bytes agent = caller_cut(grpc_call_agent(call));
+    struct inflight *inflight = grpc_call_inflight(call);
     return (struct node_origin){
         .connection = connection,
+        .client = inflight == NULL ? 0 : inflight_client(inflight),
+        .responses = inflight == NULL ? NULL : inflight_responses(inflight),
         .method = method,
         .is_accounted = connection != NULL && !caller_is_dashboard(agent) && !accounting_ends_on_loop(method),
         .began = grpc_call_method(call)->kind == GRPC_UNARY ? grpc_call_started(call) : 0,

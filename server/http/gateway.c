@@ -182,9 +182,11 @@ static void on_request(struct http_exchange *exchange)
         .dialect = wants_text(exchange) ? JSON_READABLE : JSON_GATEWAY,
         .deadline = INT64_MAX,
         .transport = http_exchange_transport(exchange),
+        .body_size = http_request(exchange)->content_length,
         .body_limit = BODY_FACTOR * endpoints->receive_limit,
     };
     bool is_websocket = gateway_wants_websocket(exchange);
+    config.budget = is_websocket ? NULL : endpoints->budget;
     struct bytes origin;
     if (!endpoints->enable_gateway) {
         conditions_add_http_refusal("the member runs without --enable-grpc-gateway");

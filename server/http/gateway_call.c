@@ -6,6 +6,7 @@
 #include "base/json_writer.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "net/inflight.h"
 #include "server/conditions/conditions.h"
 
 #include <assert.h>
@@ -17,6 +18,8 @@ struct gateway_call {
     struct grpc_call *call;     /* NULL before and after the call */
     struct gateway_slot *slot;  /* NULL: no limit, or not acquired yet */
     struct loop_timer patience; /* limits the wait for a slot */
+    struct inflight *inflight;  /* a reference, once the body has turned out to be large */
+    struct inflight_request memory;
     struct json_scanner scanner;
     struct buf value;      /* the part of the current JSON value that has arrived */
     struct buf held;       /* streams: input that the method does not accept yet */
@@ -90,8 +93,11 @@ static void finish(struct gateway_call *call, enum grpc_code code, struct bytes 
     } else if (code != GRPC_OK) {
         respond_failure(call, code, text);
     } else {
+        struct buf answer = call->answer;
+        call->answer = (struct buf){0};
         call->over = true;
-        call->config.carrier->respond(call->config.context, GRPC_OK, BYTES_EMPTY, buf_bytes(&call->answer));
+        call->config.carrier->respond(call->config.context, GRPC_OK, BYTES_EMPTY, buf_bytes(&answer));
+        buf_deinit(&answer);
     }
 }
 
@@ -315,6 +321,8 @@ static void stream_body(struct gateway_call *call, struct bytes piece)
 static void single_end(struct gateway_call *call)
 {
     if (call->refused == NULL) call->refused = read_value(call, &call->request);
+    inflight_settle(&call->memory, call->request.size);
+    set_paused(call, false);
     stop_reading(call);
     if (call->refused != NULL) {
         conditions_add_http_refusal(
@@ -326,6 +334,35 @@ static void single_end(struct gateway_call *call)
     if (call->call != NULL) send_request(call);
 }
 
+static void on_memory(struct inflight_request *request)
+{
+    set_paused(CONTAINER(request, struct gateway_call, memory), false);
+}
+
+/* The rest of a large body is read only once there is memory for it. But many paused streams would close the window
+ * of their HTTP/2 connection, also for those that have memory. */
+static void claim_memory(struct gateway_call *call)
+{
+    enum { SMALL_BODY = 16 * 1024, PAUSED_MAX = 128 };
+    const struct gateway_call_config *config = &call->config;
+    if (config->budget == NULL || call->inflight != NULL || call->value.size <= SMALL_BODY) return;
+
+    struct bytes agent = BYTES_EMPTY;
+    for (size_t i = 0; i < config->metadata_count; i++)
+        if (bytes_equal(config->metadata[i].key, BYTES_LITERAL("user-agent")))
+            agent = config->metadata[i].value;
+    call->inflight = inflight_of(config->transport, config->budget, agent);
+    call->memory.on_granted = on_memory;
+
+    size_t size =
+        (uint64_t)config->body_size < config->body_limit ? (size_t)config->body_size : config->body_limit;
+    if (inflight_claim(call->inflight, &call->memory, size, (uintptr_t)config->method)) return;
+    if (call->memory.claim.account->waiting.count <= PAUSED_MAX)
+        set_paused(call, true);
+    else
+        inflight_settle(&call->memory, size);
+}
+
 /* Reads the single value of a non-streaming request. Ignores anything after it. */
 static void single_body(struct gateway_call *call, struct bytes piece)
 {
@@ -335,6 +372,7 @@ static void single_body(struct gateway_call *call, struct bytes piece)
     if (too_large(call, used)) return;
     buf_append(&call->value, piece.data, used);
     call->has_value = result == JSON_SCAN_VALUE;
+    if (result == JSON_SCAN_MORE) claim_memory(call);
     if (result == JSON_SCAN_ERROR) call->refused = error_new(ERROR_INVALID, "%s", call->scanner.reason);
     if (call->config.is_open_ended && result != JSON_SCAN_MORE) single_end(call);
 }
@@ -388,6 +426,8 @@ void gateway_call_free(struct gateway_call *call)
     drop_slot(call);
     buf_deinit(&call->request);
     buf_deinit(&call->answer);
+    inflight_settle(&call->memory, 0);
+    inflight_unref(call->inflight);
     error_free(call->refused);
     arena_free(call->arena);
     free(call);

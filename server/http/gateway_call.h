@@ -35,9 +35,11 @@ struct gateway_call_config {
     const struct grpc_metadata *metadata; /* copied */
     size_t metadata_count;
     enum json_dialect dialect;
-    int64_t deadline;            /* in clock_monotonic() time; INT64_MAX: none */
-    struct transport *transport; /* for the peer's address; may be NULL */
-    size_t body_limit;           /* maximum size of one JSON value in bytes */
+    int64_t deadline;               /* in clock_monotonic() time; INT64_MAX: none */
+    struct transport *transport;    /* for the peer's address; may be NULL */
+    struct inflight_budget *budget; /* NULL: the body never waits for memory */
+    int64_t body_size;              /* as announced; -1: unknown */
+    size_t body_limit;              /* maximum size of one JSON value in bytes */
     bool is_open_ended; /* the body may have no end: process a single value as soon as it is complete */
 };
 

@@ -26,6 +26,7 @@ struct http_endpoints {
     struct grpc_server *grpc;            /* the loop's gRPC server, for the gateway; client ports only */
     size_t receive_limit;                /* maximum size of a request message in bytes */
     struct gateway_limit *gateway_limit; /* shared by all loops; NULL: no limit */
+    struct inflight_budget *budget;      /* for the bodies of requests; NULL: none */
     bool client_cert_auth;               /* certificates identify users */
     LIST_HEAD(, gateway_websocket) websockets; /* of this loop */
 };

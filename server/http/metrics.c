@@ -6,6 +6,7 @@
 #include "base/optional_call.h"
 #include "base/parallel.h"
 #include "config.h"
+#include "net/inflight.h"
 #include "server/accounting/audit.h"
 #include "server/options/options.h"
 #include "server/process/allocator.h"
@@ -668,6 +669,25 @@ static void write_fitness(struct metrics_writer *writer, struct metrics_sources 
     metrics_sample(writer, NULL, (double)metric_read(&sources->scrubs));
 }
 
+static void write_admission(struct metrics_writer *writer, struct metrics_sources *sources)
+{
+    struct inflight_budget *budget = sources->budget;
+    metrics_begin(writer, "etcd_server_queued_requests", "gauge",
+                  "Requests that wait for their turn to write or read, or for memory.");
+    metrics_sample(writer, "for=\"memory\"", budget->requests.all.waiting + budget->responses.all.waiting);
+    metrics_sample(writer, "for=\"read\"", (double)metric_gauge_read(&sources->node->queued_reads));
+    metrics_sample(writer, "for=\"write\"", (double)metric_gauge_read(&sources->node->queued_writes));
+    metrics_begin(writer, "etcd_server_inflight_bytes", "gauge",
+                  "Memory that is reserved for the requests and responses that are under way.");
+    metrics_sample(writer, NULL, (double)(budget_held(&budget->requests) + budget_held(&budget->responses)));
+    metrics_begin(writer, "etcd_server_inflight_limit_bytes", "gauge", "The budget for that memory.");
+    metrics_sample(writer, NULL, (double)(budget->requests.limit + budget->responses.limit));
+    metrics_begin(
+        writer, "etcd_server_stalled_connections_closed_total", "counter",
+        "Connections that were closed because they had stalled while others waited for their memory.");
+    metrics_sample(writer, NULL, (double)metric_read(&budget->evictions));
+}
+
 static void write_promotions(struct metrics_writer *writer, struct node_metrics *node)
 {
     metrics_begin(writer, "etcd_server_learner_promote_failures", "counter",
@@ -950,6 +970,7 @@ void metrics_write(struct buf *out, struct metrics_sources *sources, bool is_pro
     write_waits(writer, sources->node);
     write_alarms(writer, sources);
     write_fitness(writer, sources);
+    write_admission(writer, sources);
     write_promotions(writer, sources->node);
     write_gates(writer, sources);
     write_health(writer, sources);

@@ -38,6 +38,7 @@ struct metrics_sources {
     metric_counter scrubs, log_repairs;
     metric_gauge disk_space; /* bytes; -1: not measured yet */
     int64_t started_at;      /* nanoseconds since 1970 */
+    struct inflight_budget *budget;
     struct snap_metrics *snap;
     struct peers *peers; /* NULL: no peers */
     struct call_observer *calls;

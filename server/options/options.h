@@ -101,7 +101,8 @@ struct options {
     uint64_t heartbeat_interval; /* ms */
     uint64_t election_timeout;   /* ms */
     uint64_t max_wals;
-    uint64_t scrub_rate; /* bytes per second; 0: off */
+    uint64_t max_inflight_bytes; /* 0: by the memory that there is */
+    uint64_t scrub_rate;         /* bytes per second; 0: off */
     uint64_t max_snapshots;
     uint64_t max_txn_ops;
     uint64_t max_request_bytes;

@@ -165,6 +165,9 @@ const struct option option_table[] = {
     OURS("max-range-keys", OPTION_UINT, max_range_keys, "0",
          "Maximum number of keys in the response to a range, transaction or delete request, and in a list of "
          "leases, users or roles; larger requests are refused. 0: no limit."),
+    OURS("max-inflight-bytes", OPTION_UINT, max_inflight_bytes, "0",
+         "Memory for the requests and responses that are under way; further ones wait. 0: a quarter of the "
+         "host's or cgroup's memory, up to 384 MiB."),
     OURS("max-range-bytes", OPTION_UINT, max_range_bytes, "0",
          "Maximum number of bytes in the response to a range, transaction or delete request, and in a list "
          "of leases, users or roles; larger requests are refused. 0: no limit."),

@@ -27,6 +27,8 @@ void grpc_call_unref(struct grpc_call *call)
     if (--call->references > 0) return;
     assert(call->connection == NULL && call->local == NULL);
     if (call->given_up_on != NULL) connection_forget(call);
+    inflight_settle(&call->memory, 0);
+    inflight_unref(call->inflight);
     grpc_caller_unref(call->caller);
     server_recycle_call(call->server, call);
 }
@@ -264,7 +266,7 @@ ssize_t call_data_read(nghttp2_session *session, int32_t stream_id, uint8_t *buf
     return part;
 }
 
-static void work_later(struct grpc_call *call)
+void call_work_later(struct grpc_call *call)
 {
     if (call->in_work) return;
     call->in_work = true;
@@ -285,7 +287,7 @@ void call_data_sent(struct grpc_call *call, size_t length)
     if (call->high && call->output.size < GRPC_SEND_LOW && !call->finished) {
         call->high = false;
         call->work_writable = true;
-        work_later(call);
+        call_work_later(call);
     }
 }
 
@@ -361,6 +363,7 @@ size_t grpc_call_send(struct grpc_call *call, const struct grpc_part *parts, siz
                        size, call->server->config.send_limit);
         return 0;
     }
+    call_memory_send(call, size);
     if (call->local != NULL) {
         local_send(call, parts, count, size);
     } else {
@@ -493,6 +496,7 @@ void call_begin(struct grpc_call *call)
     call->begun = true;
     bump(&metrics_of(call)->started, 1);
     bump_gauge(&call->server->metrics->calls, 1);
+    call_memory_begin(call);
     call_arm_deadline(call);
     if (call->server->config.intercept != NULL) call->server->config.intercept(call);
     if (call->finished) return;
@@ -567,7 +571,7 @@ static void make_room(struct grpc_connection *connection)
         connection->reserved += call->reserved;
         call->crowded_out = false;
         call->work_writable = true;
-        work_later(call);
+        call_work_later(call);
         if (call->reserved == 0) return;
     }
 }
@@ -584,6 +588,7 @@ void call_stream_closed(struct grpc_call *call)
         else
             connection->reserved -= call->reserved;
         call->crowded_out = false;
+        call_memory_closed(call);
         LIST_REMOVE(call, link);
         unqueue(call, call->output.size);
         connection->header_bytes -= call->header_bytes;
@@ -613,6 +618,7 @@ static void deliver(struct grpc_call *call, struct bytes message)
     call->bytes_received += message.size;
     call->message_seen = true;
     if (call->method->on_message != NULL) call->method->on_message(call, message);
+    if (call->memory.is_arriving) call_memory_received(call, message.size);
 }
 
 static void deliver_compressed(struct grpc_call *call, struct bytes message)
@@ -667,9 +673,8 @@ static void tell_half_close(struct grpc_call *call)
 static void widen_window(struct grpc_call *call)
 {
     size_t length = grpc_frame_length(&call->reader);
-    if (length <= STREAM_WINDOW || call->connection == NULL) return;
-    nghttp2_session_set_local_window_size(call->connection->session, NGHTTP2_FLAG_NONE, call->stream_id,
-                                          (int32_t)(length + STREAM_WINDOW));
+    if (call->connection != NULL && length > (call->connection->is_narrow ? NARROW_WINDOW : STREAM_WINDOW))
+        connection_open_window(call->connection, call->stream_id, length + STREAM_WINDOW);
 }
 
 /* Delivers as many messages as possible. Returns the rest of the input if the call was paused. */
@@ -709,6 +714,7 @@ void call_data(struct grpc_call *call, struct bytes data)
         give_back(call, data.size);
         return;
     }
+    if (call->intake != INTAKE_OPEN && call_holds_back(call, data)) return;
     struct bytes left = data;
     if (!call->paused && call->held.size == 0) {
         grpc_call_ref(call);
@@ -726,7 +732,8 @@ void call_half_closed(struct grpc_call *call)
 {
     call->half_closed = true;
     if (call->finished) return;
-    if (call->held.size == 0) tell_half_close(call);
+    if (call->intake == INTAKE_UNCLAIMED) call_open_intake(call);
+    if (call->held.size == 0 && call->intake == INTAKE_OPEN) tell_half_close(call);
 }
 
 void grpc_call_pause(struct grpc_call *call)
@@ -747,7 +754,7 @@ void grpc_call_resume(struct grpc_call *call)
         return;
     }
     call->work_resume = true;
-    work_later(call);
+    call_work_later(call);
 }
 
 void call_resume(struct grpc_call *call)
@@ -768,6 +775,10 @@ void call_resume(struct grpc_call *call)
 void call_do_work(struct grpc_call *call)
 {
     grpc_call_ref(call);
+    if (call->intake == INTAKE_GRANTED) {
+        call_open_intake(call);
+        if (call->half_closed) call_half_closed(call);
+    }
     bool writable = call->work_writable;
     call->work_writable = false;
     if (writable && grpc_call_is_live(call) && call->accepted && call->method->on_writable != NULL) {

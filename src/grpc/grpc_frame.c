@@ -21,14 +21,14 @@ void grpc_frame_reader_reset(struct grpc_frame_reader *reader)
         buf_clear(&reader->body);
 }
 
-static size_t prefix_length(const uint8_t *prefix)
+size_t grpc_frame_announced(const uint8_t prefix[GRPC_PREFIX_SIZE])
 {
     return (size_t)prefix[1] << 24 | (size_t)prefix[2] << 16 | (size_t)prefix[3] << 8 | prefix[4];
 }
 
 size_t grpc_frame_length(const struct grpc_frame_reader *reader)
 {
-    return reader->prefix_size < GRPC_PREFIX_SIZE ? 0 : prefix_length(reader->prefix);
+    return reader->prefix_size < GRPC_PREFIX_SIZE ? 0 : grpc_frame_announced(reader->prefix);
 }
 
 /* Completes the prefix; returns false if the input is too short. */
@@ -49,9 +49,9 @@ enum grpc_frame_result grpc_frame_next(struct grpc_frame_reader *reader, struct 
         /* The caller no longer needs the previous message, if it was gathered in the buffer. */
         if (reader->prefix_size == 0) grpc_frame_reader_reset(reader);
         if (!take_prefix(reader, input)) return GRPC_FRAME_MORE;
-        if (prefix_length(reader->prefix) > limit) return GRPC_FRAME_TOO_LARGE;
+        if (grpc_frame_announced(reader->prefix) > limit) return GRPC_FRAME_TOO_LARGE;
     }
-    size_t length = prefix_length(reader->prefix);
+    size_t length = grpc_frame_announced(reader->prefix);
     assert(reader->body.size <= length);
     size_t missing = length - reader->body.size;
     if (input->size < missing) {

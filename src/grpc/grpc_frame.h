@@ -41,6 +41,8 @@ static inline bool grpc_frame_is_partial(const struct grpc_frame_reader *reader)
     return reader->prefix_size > 0;
 }
 
+/* The length in a prefix. */
+size_t grpc_frame_announced(const uint8_t prefix[GRPC_PREFIX_SIZE]);
 void grpc_frame_prefix(uint8_t prefix[GRPC_PREFIX_SIZE], size_t length, bool compressed);
 
 enum grpc_gzip_result { GRPC_GZIP_OK, GRPC_GZIP_TOO_LARGE, GRPC_GZIP_MALFORMED };

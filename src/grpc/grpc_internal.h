@@ -8,6 +8,7 @@
 #include "grpc/grpc_frame.h"
 #include "grpc/grpc_server.h"
 #include "http/http2_input.h"
+#include "net/inflight.h"
 
 #include <nghttp2/nghttp2.h>
 
@@ -19,6 +20,7 @@ enum {
     OUTPUT_HIGH = 256 * 1024, /* the session pauses while the transport holds more bytes */
     CONNECTION_WINDOW = 1024 * 1024,
     STREAM_WINDOW = 65535,
+    NARROW_WINDOW = 1024,
     HELD_MAX = 16 * 1024 * 1024, /* the connection's window stays closed while paused calls hold more bytes */
     /* No new calls while more bytes are unsent, not counting large responses. With 512 puts at a time, tonic
      * has up to 48 KiB. */
@@ -136,6 +138,8 @@ struct grpc_connection {
     bool closing;                 /* ignores further input */
     bool output_full;             /* the peer does not read, so we stop reading too */
     bool input_stopped;
+    bool is_narrow;      /* streams begin with NARROW_WINDOW */
+    size_t early;        /* bytes received for calls that wait for memory */
     size_t held;         /* bytes received for paused calls */
     size_t owed;         /* part of `held` that has not been returned to the connection's window */
     size_t queued;       /* bytes that calls have not yet passed to the session */
@@ -237,6 +241,10 @@ struct grpc_call {
     size_t header_bytes, header_count;
     int64_t deadline, started;
     struct loop_timer timer;
+    struct inflight *inflight; /* a reference; may be NULL */
+    struct inflight_request memory;
+    enum { INTAKE_OPEN, INTAKE_UNCLAIMED, INTAKE_WAITING, INTAKE_GRANTED } intake;
+    struct buf early; /* received before the intake was open */
     struct grpc_frame_reader reader;
     struct buf kept;   /* taken from the reader by grpc_call_keep_message */
     struct buf held;   /* received while paused */
@@ -273,6 +281,7 @@ void call_cancel(struct grpc_call *call, enum grpc_code code, struct bytes text)
 void call_refuse(struct grpc_call *call, int http_status, enum grpc_code code, struct bytes text);
 /* Delivers one complete message. */
 void call_message(struct grpc_call *call, struct bytes message, bool compressed);
+void call_work_later(struct grpc_call *call);
 void call_do_work(struct grpc_call *call);
 /* Delivers the messages held during a pause. */
 void call_resume(struct grpc_call *call);
@@ -281,6 +290,20 @@ ssize_t call_data_read(nghttp2_session *session, int32_t stream_id, uint8_t *buf
                        uint32_t *flags, nghttp2_data_source *source, void *user_data);
 /* Moves `length` bytes of the response to the transport. */
 void call_data_sent(struct grpc_call *call, size_t length);
+
+/* ---- grpc_memory.c ---- */
+void call_memory_begin(struct grpc_call *call);
+/* For data that arrive while the intake is not open. Returns false if it has opened, and they are the call's first. */
+bool call_holds_back(struct grpc_call *call, struct bytes data);
+/* Passes on the data that were held back. */
+void call_open_intake(struct grpc_call *call);
+/* A message of this size was delivered, or is being sent. */
+void call_memory_received(struct grpc_call *call, size_t size);
+void call_memory_send(struct grpc_call *call, size_t size);
+void call_memory_closed(struct grpc_call *call);
+/* Widens a stream's flow-control window to this size. */
+void connection_open_window(struct grpc_connection *connection, int32_t stream_id, size_t size);
+void connection_settings_acknowledged(struct grpc_connection *connection);
 
 /* ---- local calls ---- */
 void local_send(struct grpc_call *call, const struct grpc_part *parts, size_t count, size_t size);
@@ -297,5 +320,6 @@ void http2_exchange_half_closed(struct http2_exchange *exchange);
 void http2_exchange_closed(struct http2_exchange *exchange);
 void http2_exchange_data_sent(struct http2_exchange *exchange, size_t length);
 void http2_exchange_do_work(struct grpc_connection *connection);
+void http2_exchange_open_windows(struct grpc_connection *connection);
 
 #endif

@@ -130,6 +130,7 @@ struct grpc_call *grpc_local_call_for(const struct grpc_call *caller, const char
     struct grpc_call *call = make_call(caller->server, caller->metadata, caller->metadata_count, INT64_MAX,
                                        NULL, handler, context);
     call->local->is_for_another = true;
+    call->inflight = inflight_ref(caller->inflight);
     if (caller->caller != NULL) grpc_call_set_caller(call, caller->caller);
     call->local->common_name = copy_name(call, grpc_call_peer_common_name(caller));
     call->local->peer = copy_name(call, grpc_call_peer(caller));

@@ -45,6 +45,7 @@
 struct grpc_call;
 struct grpc_server;
 struct http_router;
+struct inflight_budget;
 
 enum { GRPC_SEND_HIGH = 128 * 1024, GRPC_SEND_LOW = 32 * 1024 };
 
@@ -52,6 +53,7 @@ struct grpc_method {
     const char *service; /* such as "etcdserverpb.KV" */
     const char *name;    /* such as "Put" */
     enum grpc_kind kind;
+    bool waits_for_others; /* like a lock. Its memory is not counted, or it could keep those others out */
     void (*on_open)(struct grpc_call *call);
     void (*on_message)(struct grpc_call *call, struct bytes message); /* the message is borrowed */
     void (*on_half_close)(struct grpc_call *call);
@@ -91,6 +93,7 @@ struct grpc_server_config {
     /* Optional. Runs when a call is finished with an error before its first message. Returns for how many nanoseconds
      * the status is kept back. For its handler, the call is finished at once. */
     int64_t (*pace)(struct grpc_call *call, enum grpc_code code);
+    struct inflight_budget *budget;  /* borrowed; NULL: requests never wait for memory */
     size_t receive_limit;            /* 0: GRPC_DEFAULT_RECEIVE_LIMIT */
     size_t send_limit;               /* 0: GRPC_DEFAULT_SEND_LIMIT */
     uint32_t max_concurrent_streams; /* per connection; 0: no limit */
@@ -180,6 +183,8 @@ const char *grpc_call_peer_common_name(const struct grpc_call *call);
 const char *grpc_call_connection_name(const struct grpc_call *call);
 /* Returns NULL if the call is no longer live. For a local call, the transport that it was given. */
 struct transport *grpc_call_transport(const struct grpc_call *call);
+/* Valid as long as the call; NULL without a budget, or if no connection is behind the call. */
+struct inflight *grpc_call_inflight(const struct grpc_call *call);
 
 /* Sends one message made of `count` parts and always takes over their blob references. If the message exceeds
  * the send limit (at most 2^31-1 bytes), the call fails with grpc-go's text. Returns the number of unsent

@@ -555,6 +555,7 @@ static void on_control_frame(struct grpc_connection *connection, const nghttp2_f
     switch (frame->hd.type) {
     case NGHTTP2_SETTINGS:
         if (!ack) connection_allow(connection, ABUSE_SETTINGS);
+        if (ack) connection_settings_acknowledged(connection);
         connection->settings_received = true;
         break;
     case NGHTTP2_PING:
@@ -705,6 +706,7 @@ void connection_new(struct grpc_server *server, struct transport *transport, str
     struct grpc_connection *connection = mem_zalloc(1, sizeof(*connection));
     connection->server = server;
     connection->transport = transport;
+    transport->queued = &connection->queued;
     connection->input = http2_input_begin();
     connection->router = router;
     connection->flush.run = connection_write;

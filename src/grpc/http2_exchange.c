@@ -253,3 +253,10 @@ void http2_exchange_do_work(struct grpc_connection *connection)
         if (stream->output.size < HTTP_SEND_LOW) exchange_writable(stream->exchange);
     }
 }
+
+void http2_exchange_open_windows(struct grpc_connection *connection)
+{
+    struct http2_exchange *stream;
+    LIST_FOREACH (stream, &connection->exchanges, link)
+        connection_open_window(connection, stream->stream_id, STREAM_WINDOW);
+}

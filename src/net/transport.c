@@ -2,6 +2,7 @@
 
 #include "base/container.h"
 #include "base/duration.h"
+#include "net/inflight.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -198,6 +199,7 @@ void transport_closed(struct transport *transport)
     transport->state = TRANSPORT_CLOSED;
     if (transport->handler != NULL) transport->handler->on_close(transport->context, transport->error);
     if (transport->watcher != NULL) transport->watcher->on_closed(transport->watcher);
+    if (transport->inflight != NULL) inflight_close(transport->inflight);
     chain_deinit(&transport->output);
     error_free(transport->error);
     free(transport->local_address);

@@ -93,6 +93,8 @@ struct transport {
     void (*on_free)(void *context); /* lets a listener count open transports */
     void *on_free_context;
     struct transport_watcher *watcher;
+    struct inflight *inflight; /* see inflight.h; may be NULL */
+    const size_t *queued;      /* bytes that the handler has not put into the output yet; may be NULL */
 };
 
 /* Sets the callbacks. They may be replaced at any time, for example after looking at the first bytes. */

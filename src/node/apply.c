@@ -71,10 +71,16 @@ bool node_view_entry(struct bytes entry, struct node_entry_view *view)
 
 /* ---- effects ---- */
 
-static struct error *notify_watches(struct node *node)
+static struct error *notify_watches(struct node *node, struct node_application *application)
 {
+    struct watch_stats before, after;
+    application->changes = node->kv.change_count;
     if (node->kv.change_count == 0) return NULL;
-    return watch_hub_notify(node->watches, node->kv.changes, node->kv.change_count);
+    watch_hub_stats(node->watches, &before);
+    TRY(watch_hub_notify(node->watches, node->kv.changes, node->kv.change_count));
+    watch_hub_stats(node->watches, &after);
+    application->events = after.events - before.events;
+    return NULL;
 }
 
 static struct error *apply_put(struct node *node, struct node_application *application)
@@ -82,7 +88,7 @@ static struct error *apply_put(struct node *node, struct node_application *appli
     const Etcdserverpb__PutRequest *request = application->message;
     struct kv_header header = node_kv_header(node);
     TRY(kv_put(&node->kv, request, &header, application->response, &application->status));
-    return notify_watches(node);
+    return notify_watches(node, application);
 }
 
 static struct error *apply_delete_range(struct node *node, struct node_application *application)
@@ -90,7 +96,7 @@ static struct error *apply_delete_range(struct node *node, struct node_applicati
     struct kv_header header = node_kv_header(node);
     TRY(kv_delete_range(&node->kv, application->message, &header, application->response,
                         &application->status));
-    return notify_watches(node);
+    return notify_watches(node, application);
 }
 
 static struct error *apply_txn(struct node *node, struct node_application *application)
@@ -99,7 +105,7 @@ static struct error *apply_txn(struct node *node, struct node_application *appli
     metric_add(&node->metrics.txns, 1);
     TRY(kv_txn(&node->kv, application->message, &header, application->response, &application->status));
     if (application->waiter != NULL) application->waiter->read_work = node->kv.search_work;
-    return notify_watches(node);
+    return notify_watches(node, application);
 }
 
 static void respond_with_header(struct node *node, struct node_application *application)
@@ -148,7 +154,7 @@ static struct error *apply_lease_revoke(struct node *node, struct node_applicati
      * backend batch. */
     kv_revoke(&node->kv, keys.items, keys.count);
     lessor_keys_deinit(&keys);
-    TRY(notify_watches(node));
+    TRY(notify_watches(node, application));
     lessor_revoke_end(node->lessor, request->id);
     application->lease = request->id;
     metric_add(&node->metrics.leases_revoked, 1);
@@ -419,6 +425,8 @@ static struct error *carry_out(struct node *node, const struct entry_kind *kind,
     uint64_t began = node_clock(node);
     int64_t revision = mvcc_revision(node->store);
     TRY(node_strand(node, application->waiter, run_entry(node, kind, application)));
+    node_measure_entry(node, application);
+    node_window_leave(node, application->view.id);
     tell_observer(node, kind, application, revision, began);
     if (application->waiter != NULL) {
         application->waiter->node.began = began;

@@ -6,6 +6,8 @@
 #include "base/wire.h"
 #include "mvcc/usage_job.h"
 
+#include <sys/param.h>
+
 /* What differs between the kinds of jobs. The job itself is request->node.job. */
 struct job_kind {
     /* Creates the job, or sets *status to an error for the client. */
@@ -26,7 +28,7 @@ struct job_kind {
 static struct error *begin_range(struct node *node, struct node_request *request, enum api_error *status)
 {
     struct kv_header header = node_kv_header(node);
-    metric_add(&node->metrics.ranges, 1);
+    metric_add(&node->metrics.ranges, request->memory.size == 0); /* not if it starts over */
     request->node.job = kv_range_begin(&node->kv, request->message, &header, status);
     if (*status == API_OK && request->part == NODE_LATER_PART) kv_range_set_count(request->node.job, 0);
     if (*status == API_OK && request->runs_copies) kv_range_copy_later(request->node.job, &request->copies);
@@ -78,7 +80,7 @@ static struct error *begin_txn(struct node *node, struct node_request *request, 
     struct kv_txn_job *job = NULL;
     TRY(kv_txn_begin(&node->kv, request->message, &header, &job, status));
     request->node.job = job;
-    node->jobs.read_work++; /* for the compares */
+    node->jobs.read_work += node_compare_rows(node, request->message);
     request->read_work++;
     return NULL;
 }
@@ -305,6 +307,23 @@ static struct kv_progress progress_of(const struct node_request *request)
     return kind->progress != NULL ? kind->progress(request->node.job) : (struct kv_progress){0};
 }
 
+/* The memory to reserve for a job, if its other keys are like those so far. Any long job takes a part of the budget, so
+ * that one client has only a few dozen of them in the queue. */
+static uint64_t expected_bytes(struct node *node, struct node_request *request, struct kv_progress progress)
+{
+    enum { LONG_SLICES = 8, LONG_JOBS = 64 };
+    const struct budget_claim *memory = &request->memory;
+    if (memory->account == NULL || (memory->size > 0 && progress.bytes <= memory->size))
+        return progress.bytes;
+
+    const struct node_demand demand = node_demand_of(node, request);
+    uint64_t per_key = progress.keys == 0 ? MVCC_WORK_BYTES : progress.bytes / progress.keys;
+    uint64_t bytes = MAX(progress.bytes, demand.answer_keys * per_key);
+    bool is_long =
+        MAX(node_demand_rows(demand), progress.work) > LONG_SLICES * node->config.limits.range_slice;
+    return is_long ? MAX(bytes, memory->account->budget->limit / LONG_JOBS) : bytes;
+}
+
 /* Reads one slice. Then the job is answered, or waits for its pages or its next quantum. */
 static struct error *work_on(struct node *node, struct node_request *request)
 {
@@ -324,6 +343,9 @@ static struct error *work_on(struct node *node, struct node_request *request)
 
     if (!limit_size(node, request, progress))
         answer(node, request, API_ERROR_RANGE_TOO_LARGE);
+    else if (!node_reserve_answer(node, request,
+                                  done ? progress.bytes : expected_bytes(node, request, progress)))
+        node_job_abandon(node, request);
     else if (done)
         answer(node, request, node_authorize_answer(node, request));
     else if (request->rate_limit != NULL && request->part == NODE_WHOLE &&
@@ -358,7 +380,8 @@ static struct error *serve_single_key(struct node *node, struct node_request *re
         kv_range(&node->kv, request->message, &header, &node->scratch, &request->response_count, &status);
     TRY(node_cached_end(node, error, &request->node.missed));
     count_work(node, request, 1 + node->scratch.size / MVCC_WORK_BYTES);
-    if (node_waits_for_fetch(node, request)) return NULL;
+    if (node_waits_for_fetch(node, request) || !node_reserve_answer(node, request, node->scratch.size))
+        return NULL;
 
     metric_add(&node->metrics.ranges, 1);
     observe_range(node, request, node->scratch.size, status);

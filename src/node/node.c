@@ -17,6 +17,7 @@ struct node_limits node_limits_default(void)
         .replicated_log_bytes = 4 << 20,
         .log_backlog_bytes = 256 << 20,
         .snapshot_bytes = 32 << 20, /* half a segment, so that the log needs only its last two */
+        .proposal_window = 4 * MILLISECOND,
         .log_compact_step = 100,
         .max_message_bytes = 1 << 20,
         .backend_memory_bytes = 64 << 20,
@@ -182,12 +183,14 @@ static struct error *run(struct node *node)
     }
     node_publish(node);
     node_release_member_changes(node);
+    node_admission_run(node);
     node_flush_proposals(node);
     node_read_advance(node);
     do {
         while (raft_has_ready(node->raft)) node_take_ready(node);
         TRY(node_apply_some(node));
         node_repeat_late_proposals(node);
+        if (!node->run_is_long && node_admit_waiting_writes(node)) node_flush_proposals(node);
         /* Confirm reads that need no message now instead of in the next run. */
         node_read_advance(node);
     } while (!node->run_is_long && raft_has_ready(node->raft));
@@ -242,6 +245,8 @@ static int64_t next_wake(const struct node *node)
     if (dozes(node)) at += node->config.tick;
     if (node->failover.campaigns.next != 0) earlier(&at, node->failover.campaigns.next);
     earlier(&at, node_read_wake_at(node));
+    if (node->admission.claims.count > 0) earlier(&at, node->admission.poll_at);
+    if (node->run_is_long && node->admission.writes.order.count > 0) at = node->now;
     earlier(&at, node_guard_wake_at(node));
     if (node_is_installing(node) || node_needs_repair(node)) return at;
     if (backend_pending_operations(node->backend) > 0 && !backend_in_flight(node->backend))
@@ -313,6 +318,7 @@ void node_free(struct node *node)
     }
     for (size_t i = 0; i < node->proposal_count; i++) blob_unref(node->proposals[i].entry);
     free(node->proposals);
+    free(node->window.proposals);
     assert(node->waiters == NULL && node->replies.oldest == NULL);
     node_drop_held_watches(node, NULL);
     watch_hub_free(node->watches);

@@ -24,8 +24,8 @@
  *
  * The path of a request:
  *
- *     a write   submit ─▶ propose ─▶ log write ∥ peers ─▶ committed ─▶ applied to mvcc and the active
- *               batch ─▶ reply
+ *     a write   submit ─▶ its turn ─▶ propose ─▶ log write ∥ peers ─▶ committed ─▶ applied to mvcc and the
+ *               active batch ─▶ reply
  *     a read    submit ─▶ one ReadIndex round for all waiting reads ─▶ applied up to that index ─▶
  *               served, in slices if large, and after a fetch if its pages are not cached ─▶ reply
  *
@@ -60,6 +60,7 @@
 #include "api/wait.h"
 #include "auth/tokens.h"
 #include "base/blob.h"
+#include "base/budget.h"
 #include "base/error.h"
 #include "base/list.h"
 #include "base/log.h"
@@ -102,14 +103,16 @@ enum node_identity_kind {
     NODE_IDENTITY_REFUSED,     /* the token is invalid */
 };
 
-/* Where a request comes from. No decision of the node depends on it. All zero: from no client. */
+/* Where a request comes from. Clients and their connections take turns (admission.c). All zero: from no client. */
 struct node_origin {
     void *connection, *stream;
-    void *ticket;       /* what the guard keeps for the call; may be NULL */
-    unsigned method;    /* enum api_method_id */
-    bool is_accounted;  /* its time counts in node_metrics.waited */
-    int64_t began;      /* when its call began; 0: it is one of a stream's requests */
-    struct bytes agent; /* what the client calls itself */
+    uint32_t client; /* the same for all connections of one program, whichever user they log in as */
+    struct budget_account *responses; /* NULL: their memory is not limited */
+    void *ticket;                     /* what the guard keeps for the call; may be NULL */
+    unsigned method;                  /* enum api_method_id */
+    bool is_accounted;                /* its time counts in node_metrics.waited */
+    int64_t began;                    /* when its call began; 0: it is one of a stream's requests */
+    struct bytes agent;               /* what the client calls itself */
 };
 
 struct node_identity {
@@ -144,6 +147,13 @@ struct node_roll_call {
     enum api_error verdict; /* of cluster_check_strict, if only those that have answered are connected */
 };
 
+/* What a request is going to cost (cost.c). */
+struct node_demand {
+    uint32_t kind;        /* a hash of its operation and the folder of its keys */
+    uint32_t work;        /* nanoseconds of a fast member */
+    uint32_t answer_keys; /* at most */
+};
+
 /* One request. The caller allocates it and lends it to the node from node_submit until it comes back in
  * node_ready.replies, exactly once, with `error` or `response` set. Until then `message`, `raw` and the
  * memory they point to must not change. */
@@ -175,6 +185,7 @@ struct node_request {
     uint64_t leader;             /* 0: there is no leader */
     uint64_t auth_revision;      /* revision of users and roles when the request was answered */
     struct node_roll_call roll_call;
+    struct budget_claim memory; /* of the response, in origin.responses; the caller releases it */
 
     /* For slow-request warnings and statistics. */
     int64_t submitted_at;    /* nanoseconds, set by node_submit */
@@ -208,9 +219,13 @@ struct node_request {
         enum wait wait;            /* reads: WAIT_QUORUM, _APPLY or _PAGES; otherwise it waits for its turn */
         int64_t held_until;        /* when the guard is asked again; 0: it has not let the request wait */
         void *guarded;             /* belongs to the guard */
-        bool registered;           /* it is in the table of waiters */
-        bool answered;             /* it is being returned to the caller */
-        bool applied;              /* its log entry was applied */
+        struct node_demand demand; /* set once it is needed */
+        struct fair_item turn;
+        int64_t excused; /* writes: time in a moving queue, which the timeout leaves out */
+        bool is_write;
+        bool registered;                  /* it is in the table of waiters */
+        bool answered;                    /* it is being returned to the caller */
+        bool applied;                     /* its log entry was applied */
         struct node_request_queue *queue; /* the queue that it waits in */
         TAILQ_ENTRY(node_request) link;
         UT_hash_handle waiter;
@@ -245,6 +260,7 @@ struct node_limits {
     uint64_t replicated_log_bytes; /* the same at a leader, for entries that all members have */
     uint64_t log_backlog_bytes;    /* entries are refused while the log holds this much more than that */
     uint64_t snapshot_bytes;       /* applied bytes between two snapshots on disk, beside snapshot_count */
+    int64_t proposal_window;       /* work that is proposed and not applied, in nanoseconds (window.c) */
     uint64_t log_compact_step;     /* applied entries between two compactions of the in-memory log */
     uint64_t max_message_bytes; /* size of the entries in one message to a peer; 0: one entry per message */
     uint64_t backend_memory_bytes; /* applying pauses while uncommitted batches hold more than this */
@@ -664,6 +680,7 @@ struct node_metrics {
     metric_gauge applying_snapshot, is_healing;
     metric_gauge fitness; /* enum node_fitness */
     metric_counter repairs, divergences;
+    metric_gauge queued_writes, queued_reads; /* that wait for their turn */
     metric_gauge saved_snapshot; /* index of the newest one that is durable and recorded in the log */
     /* Nanoseconds since the log's disk last finished a write, while others wait; 0: none waits. */
     metric_gauge log_waits;

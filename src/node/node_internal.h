@@ -4,6 +4,9 @@
  *   node.c      time, the order of work in node_run, node_collect, the stop
  *   request.c   requests come in, wait in queues, and leave with their replies
  *   ready.c     what raft has ready: its state and its messages
+ *   admission.c      whose turn it is, when clients ask for too much
+ *   cost.c      what a request costs
+ *   window.c    how much may be proposed and not yet applied
  *   propose.c   writes on their way into the log: quota, encoding, waiters, timeouts
  *   version_gate.c      keeps entries out of the log that a member's release could not apply
  *   apply.c     committed entries: dispatch by kind, effects, answers
@@ -135,7 +138,8 @@ struct node_application {
     const void *message;         /* decoded; NULL if the function reads the encoded message */
     struct buf *response;        /* NULL if nobody waits for it */
     enum api_error status;
-    int64_t lease; /* that was granted or revoked; 0: none */
+    int64_t lease;            /* that was granted or revoked; 0: none */
+    uint64_t changes, events; /* of keys; for watchers */
 };
 
 /* What the accounts of waiting time know about the log and raft. INT64_MAX stands for no such time. */
@@ -213,6 +217,84 @@ void node_answer_compactions(struct node *node);
 /* ---- status.c ---- */
 void node_update_gauges(struct node *node);
 
+/* ---- cost.c ---- */
+enum { NODE_COST_MAX = 1000 * 1000 * 1000, NODE_COST_KINDS = 1024 };
+
+struct node_costs {
+    uint64_t applied; /* of all entries so far */
+    struct node_kind_cost {
+        uint32_t events;
+        uint32_t bytes_per_key; /* of its answer; 0: unknown */
+    } kinds[NODE_COST_KINDS];   /* the last write of each kind, modulo their number */
+};
+
+struct node_demand node_demand_of(const struct node *node, const struct node_request *request);
+/* Its work in units of mvcc_row_work. */
+uint64_t node_demand_rows(struct node_demand demand);
+/* The same for the compares of a transaction, which are not done in slices. */
+uint64_t node_compare_rows(const struct node *node, const Etcdserverpb__TxnRequest *txn);
+/* The bytes that a write will return, and its whole cost. */
+uint64_t node_expected_answer(const struct node *node, struct node_demand demand);
+uint32_t node_write_cost(const struct node *node, struct node_demand demand);
+/* For each request that was applied. */
+void node_measure_entry(struct node *node, const struct node_application *application);
+
+/* ---- window.c ---- */
+struct node_window {
+    struct node_windowed {
+        uint64_t id;
+        int64_t cost;
+    } * proposals; /* from `first` to `end`, oldest first; also those whose clients have given up */
+    size_t first, end, capacity;
+    int64_t filled;     /* the sum of their costs */
+    int64_t applied_at; /* when the last proposal of this member was applied */
+    int64_t moved_at;   /* the same, or when one entered the empty window */
+
+    struct node_round_trip {
+        uint64_t id; /* the proposal that is being timed; 0: none */
+        int64_t began;
+        uint64_t applied_before; /* node_costs.applied */
+    } round;
+    uint64_t rounds;
+    int64_t idle_latency, lower_bound;
+};
+
+bool node_window_fits(const struct node *node, uint32_t cost);
+void node_window_enter(struct node *node, uint64_t id, uint32_t cost);
+/* For each applied entry, whichever member has proposed it. */
+void node_window_leave(struct node *node, uint64_t id);
+void node_window_forget_lost(struct node *node);
+
+/* ---- admission.c ---- */
+struct node_turns {
+    struct node_request_queue requests; /* oldest first */
+    struct fair_queue order;
+};
+
+struct node_admission {
+    struct node_turns writes, reads;
+    struct node_request_queue without_memory;
+    struct budget_queue claims; /* of those */
+    int64_t poll_at;
+};
+
+/* Passes the request to node_propose, now or when it is its turn. */
+void node_admit_write(struct node *node, struct node_request *request);
+/* Returns true if any has had its turn. */
+bool node_admit_waiting_writes(struct node *node);
+/* Returns false if the read must not be served now, and waits in admission.reads. */
+bool node_admit_read(struct node *node, struct node_request *request);
+/* NULL: nobody waits. node_take_turn removes this request from the queue. */
+struct node_request *node_next_turn(const struct node_turns *turns);
+void node_take_turn(struct node_turns *turns);
+/* Whether a response of about this size may be built. If not, drop what there is of it: the request waits for memory, and
+ * then starts over. */
+bool node_reserve_answer(struct node *node, struct node_request *request, uint64_t size)
+    __attribute__((warn_unused_result));
+/* For each request that is answered. */
+void node_admission_end(struct node *node, struct node_request *request);
+void node_admission_run(struct node *node);
+
 /* ---- propose.c ---- */
 /* For resending proposals that were lost with a leader or a connection (raft/shortcuts.c). */
 struct node_resend {
@@ -221,6 +303,8 @@ struct node_resend {
 };
 
 void node_propose(struct node *node, struct node_request *request);
+/* Whether so much waits to be applied, or for a leader, that node_propose refuses this request. */
+bool node_refuses_proposals(const struct node *node, const struct node_request *request);
 /* Proposes a request of the node itself, which nobody waits for: `message` becomes field `field` of an
  * InternalRaftRequest. It has root's permissions. Returns its id. */
 uint64_t node_propose_internal(struct node *node, uint32_t field, struct bytes message);
@@ -403,7 +487,7 @@ struct node_jobs {
 /* Serves a range, a read-only transaction or a hash, or begins to. */
 struct error *node_job_begin(struct node *node, struct node_request *request)
     __attribute__((warn_unused_result));
-/* Frees the job of a request that is in no queue. */
+/* Frees the job of a request that is not in the queue of jobs. */
 void node_job_abandon(struct node *node, struct node_request *request);
 /* Continues a job after a fetch. */
 void node_job_resume(struct node *node, struct node_request *request);
@@ -1028,6 +1112,9 @@ struct node {
     struct node_stand_in stand_in;
     struct node_failover failover;
     struct node_versions versions;
+    struct node_admission admission;
+    struct node_costs costs;
+    struct node_window window;
     struct node_resend resend;
     struct node_rounds rounds;
     struct node_jobs jobs;

@@ -69,7 +69,7 @@ static void submit_txn(struct node *node, struct node_request *request)
     if (kv_txn_is_read_only(request->message))
         node_read_submit(node, request);
     else
-        node_propose(node, request);
+        node_admit_write(node, request);
 }
 
 /* operations.def names these in place of a check function if the permission is checked at another time. */

@@ -323,6 +323,15 @@ bool node_cannot_propose(const struct node *node)
     return status.soft_state.lead == RAFT_NONE || status.lead_transferee != RAFT_NONE;
 }
 
+bool node_refuses_proposals(const struct node *node, const struct node_request *request)
+{
+    uint64_t gap = NODE_APPLY_GAP_MAX;
+    if (node->config.priority_requests && request->operation == NODE_LEASE_REVOKE) gap *= 2;
+    if (node->committed > node->applied + gap || node_log_is_full(node)) return true;
+    return node->proposal_count + node->admission.writes.order.count >= UNPROPOSED_MAX &&
+           node_cannot_propose(node);
+}
+
 void node_propose(struct node *node, struct node_request *request)
 {
     if (!node_has_room(node, quota_cost(request))) {
@@ -338,11 +347,7 @@ void node_propose(struct node *node, struct node_request *request)
         return;
     }
     enum api_error error = check_shape(node, request);
-    uint64_t gap = NODE_APPLY_GAP_MAX;
-    if (node->config.priority_requests && request->operation == NODE_LEASE_REVOKE) gap *= 2;
-    bool behind = node->committed > node->applied + gap || node_log_is_full(node);
-    bool full = node->proposal_count >= UNPROPOSED_MAX && node_cannot_propose(node);
-    if (error == API_OK && (behind || full)) error = API_ERROR_TOO_MANY_REQUESTS;
+    if (error == API_OK && node_refuses_proposals(node, request)) error = API_ERROR_TOO_MANY_REQUESTS;
     /* A login has no user yet, whatever token it shows. */
     struct auth_identity identity = {0};
     if (error == API_OK && request->operation != NODE_AUTHENTICATE)
@@ -572,7 +577,7 @@ void node_expire_proposals(struct node *node)
         fail_doubtful(node, &node->member_changes);
     }
     while ((request = TAILQ_FIRST(&node->proposed)) != NULL) {
-        if (node->now - request->submitted_at < node->request_timeout) return;
+        if (node->now - request->submitted_at < node->request_timeout + request->node.excused) return;
         bool never_proposed = node_withdraw(node, request);
         metric_add(&node->metrics.proposals_failed, 1);
         node_reply(node, request,

@@ -136,6 +136,14 @@ static bool is_for_leader(struct node *node, struct node_request *request)
     return true;
 }
 
+/* Sends node->scratch, which may be long. */
+static void reply_list(struct node *node, struct node_request *request)
+{
+    enum { BYTES_PER_ROW = 64 };
+    node->jobs.read_work += node->scratch.size / BYTES_PER_ROW;
+    if (node_reserve_answer(node, request, node->scratch.size)) node_reply(node, request, API_OK);
+}
+
 static void serve_time_to_live(struct node *node, struct node_request *request)
 {
     const Etcdserverpb__LeaseTimeToLiveRequest *asked = request->message;
@@ -157,7 +165,7 @@ static void serve_time_to_live(struct node *node, struct node_request *request)
         for (size_t i = 0; i < keys.count; i++) wire_bytes_field(&node->scratch, 5, keys.items[i]);
         lessor_keys_deinit(&keys);
     }
-    node_reply(node, request, API_OK);
+    reply_list(node, request);
 }
 
 static void serve_leases(struct node *node, struct node_request *request)
@@ -171,7 +179,7 @@ static void serve_leases(struct node *node, struct node_request *request)
         wire_message_end(&node->scratch, mark);
     }
     free(ids);
-    node_reply(node, request, API_OK);
+    reply_list(node, request);
 }
 
 static void serve_keep_alive(struct node *node, struct node_request *request)
@@ -295,7 +303,7 @@ static struct error *serve_beside_raft(struct node *node, struct node_request *r
 {
     enum node_operation operation = request->operation;
     if (operation == NODE_TXN && !kv_txn_is_read_only(request->message)) { /* its permissions were in doubt */
-        node_propose(node, request);
+        node_admit_write(node, request);
         node->more = true; /* this run has already passed its proposals to raft */
         return NULL;
     }
@@ -314,9 +322,7 @@ static bool is_due(const struct node *node, const struct node_request *request)
     return request != NULL && request->node.read_index <= node->applied;
 }
 
-/* Requests that are put back into the queue wait for the next run. So does the rest of the queue once this
- * run has read enough, because heartbeats, writes and events must not wait for many large reads. At least one
- * request is served, and only reading counts as work, so every queue gets done. */
+/* Requests that are put back into the queue wait for the next run. */
 static struct error *serve_queue(struct node *node, struct node_request_queue *queue)
 {
     struct node_request_queue now = TAILQ_HEAD_INITIALIZER(now);
@@ -327,17 +333,29 @@ static struct error *serve_queue(struct node *node, struct node_request_queue *q
     }
     struct error *error = NULL;
     request = TAILQ_FIRST(&now);
-    while (request != NULL && node_may_serve(node, request)) {
+    while (request != NULL && error == NULL && node_may_serve(node, request)) {
         node_queue_remove(request);
-        error = serve_beside_raft(node, request);
+        if (node_admit_read(node, request)) error = serve_beside_raft(node, request);
         request = TAILQ_FIRST(&now);
-        if (error != NULL || !node_may_read_more(node)) break;
     }
     if (request == NULL) return error;
     node->more = true;
     node_queue_move_all(queue, &now);
     node_queue_move_all(&now, queue);
     return error;
+}
+
+/* A run reads only so much, because heartbeats, writes and events must not wait for many large reads. */
+static struct error *serve_turns(struct node *node)
+{
+    struct node_request *request;
+    while ((request = node_next_turn(&node->admission.reads)) != NULL && node_may_read_more(node) &&
+           node_may_serve(node, request)) {
+        node_take_turn(&node->admission.reads);
+        TRY(serve_beside_raft(node, request));
+    }
+    node->more = node->more || request != NULL;
+    return NULL;
 }
 
 struct error *node_read_serve(struct node *node)
@@ -349,6 +367,7 @@ struct error *node_read_serve(struct node *node)
         if (node_is_traced(node->read_round.asked_at, (uint64_t)node->now)) node_trace_read_round(node);
     }
     TRY(serve_queue(node, &node->reads_confirmed));
+    TRY(serve_turns(node));
     return node_jobs_run(node);
 }
 

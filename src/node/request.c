@@ -60,6 +60,7 @@ static void request_leaves(struct node *node, struct node_request *request)
     request->node.answered = true;
     request->auth_revision = auth_revision(node->auth);
     if (request->operation == NODE_MEMBER_PROMOTE) count_promotion(node, request);
+    node_admission_end(node, request);
     node_observe_answer(node, request);
     if (request->node.guarded != NULL)
         node->config.guard->on_leave(node->config.guard->context, node, request);
@@ -109,6 +110,9 @@ void node_fail_requests(struct node *node)
                                            &node->cache.reads_fetching,
                                            &node->transfers,
                                            &node->unidentified,
+                                           &node->admission.writes.requests,
+                                           &node->admission.reads.requests,
+                                           &node->admission.without_memory,
                                            &node->guarded};
     for (size_t i = 0; i < sizeof(queues) / sizeof(queues[0]); i++) {
         struct node_request *request;
@@ -159,6 +163,7 @@ void node_reset_request(struct node_request *request, int64_t now)
     request->for_leader = false;
     request->leader = RAFT_NONE;
     request->auth_revision = 0;
+    request->memory = (struct budget_claim){.account = request->identity.origin.responses};
     memset(&request->node, 0, sizeof(request->node));
 }
 

@@ -25,6 +25,12 @@ static int64_t log_time(const struct node_pipeline *pipeline, int64_t from, int6
     return last > present ? last : present;
 }
 
+/* A write that has not had its turn waits for the same things as those before it. */
+static bool waits_for_log(const struct node *node, const struct node_request *request)
+{
+    return request->node.id != 0 || request->node.queue == &node->admission.writes.requests;
+}
+
 /* Counts the time spent waiting for the quorum, the log and the apply queue. Returns when the node began to work on
  * the request, or `until`. */
 static int64_t account_agreement(struct node *node, const struct node_request *request, int64_t from,
@@ -35,7 +41,7 @@ static int64_t account_agreement(struct node *node, const struct node_request *r
     int64_t began = (int64_t)request->node.first_worked_at, log;
     began = began == 0 ? until : clamp_int64(began, from, until);
 
-    if (request->node.id != 0) {
+    if (waits_for_log(node, request)) {
         int64_t agreed = clamp_int64(pipeline.handed_at, from, began);
         log = log_time(&pipeline, from, agreed);
         add(&waited[WAIT_QUORUM], agreed - from - log);
@@ -66,7 +72,7 @@ static void account(struct node *node, struct node_request *request, int64_t unt
     }
 
     request->accounted_until = until;
-    if (request->node.id != 0 || request->node.wait == WAIT_QUORUM || request->node.wait == WAIT_APPLY)
+    if (waits_for_log(node, request) || request->node.wait == WAIT_QUORUM || request->node.wait == WAIT_APPLY)
         from = account_agreement(node, request, from, until);
     if (request->node.wait == WAIT_PAGES) request->node.page_time += until - from;
     if (until > from)
@@ -89,10 +95,18 @@ void node_account_end(struct node *node, struct node_request *request, int64_t n
 
 void node_account_waiting(struct node *node)
 {
-    struct node_request_queue *const queues[] = {
-        &node->proposed,    &node->compaction.requests, &node->reads_waiting,
-        &node->reads_asked, &node->reads_confirmed,     &node->reads_local,
-        &node->jobs.queue,  &node->cache.reads_missed,  &node->cache.reads_fetching};
+    struct node_request_queue *const queues[] = {&node->proposed,
+                                                 &node->compaction.requests,
+                                                 &node->reads_waiting,
+                                                 &node->reads_asked,
+                                                 &node->reads_confirmed,
+                                                 &node->reads_local,
+                                                 &node->admission.writes.requests,
+                                                 &node->admission.reads.requests,
+                                                 &node->admission.without_memory,
+                                                 &node->jobs.queue,
+                                                 &node->cache.reads_missed,
+                                                 &node->cache.reads_fetching};
     const struct node_observer *observer = node->config.observer;
     if (observer == NULL || observer->on_tick == NULL) return;
     for (size_t i = 0; i < sizeof(queues) / sizeof(queues[0]); i++) {

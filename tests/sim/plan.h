@@ -24,6 +24,8 @@
 #define PLAN_SEED_MISTAKES (UINT64_C(1) << 33)
 /* From this one on, databases are damaged instead, and members repair them (damage.h). */
 #define PLAN_SEED_DAMAGE UINT64_C(20000000000)
+/* From this one on, writes wait for their turn at a tiny window, and only odd seeds have damage. */
+#define PLAN_SEED_TURNS UINT64_C(30000000000)
 
 enum { PLAN_CHOICES_MAX = 1 << 16, PLAN_TEXT_SIZE = 2048 };
 

@@ -166,6 +166,7 @@ int main(int argc, char **argv)
     if (argc == 1 && status == 0) status = run_many(PLAN_SEED_OLD_ROWS, DEFAULT_SEEDS, jobs);
     if (argc == 1 && status == 0) status = run_many(PLAN_SEED_MISTAKES, DEFAULT_SEEDS, jobs);
     if (argc == 1 && status == 0) status = run_many(PLAN_SEED_DAMAGE, 4 * DEFAULT_SEEDS, jobs);
+    if (argc == 1 && status == 0) status = run_many(PLAN_SEED_TURNS, DEFAULT_SEEDS, jobs);
     if (argc == 1 && status == 0) status = check_repeatable(first) ? 0 : 1;
     return status;
 }

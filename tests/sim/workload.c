@@ -156,6 +156,9 @@ void actor_submit(struct actor *actor, size_t member, enum node_operation operat
     message_pack(&actor->raw, message);
     actor->request =
         (struct node_request){.operation = operation, .message = message, .raw = buf_bytes(&actor->raw)};
+    if (workload->world->plan->seed >= PLAN_SEED_TURNS)
+        actor->request.identity.origin =
+            (struct node_origin){.connection = actor, .client = 1 + number_of(actor) % 2};
     if (workload->world->plan->tells) {
         buf_clear(&workload->text);
         describe(&workload->text, operation, message);

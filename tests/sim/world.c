@@ -216,6 +216,8 @@ static void check_recovered(struct world *world)
 static void choose_limits(struct world *world, struct rng *rng)
 {
     world->limits = node_limits_default();
+    if (world->plan->seed >= PLAN_SEED_TURNS)
+        world->limits.proposal_window = 32 + (int64_t)rng_below(rng, 100);
     if (rng_chance(rng, 1, 4)) return;
     world->limits.residency_time = 2 * MILLISECOND;
     world->limits.watch_window_bytes = 256 + rng_below(rng, 4096);
@@ -252,7 +254,7 @@ static void set_up(struct world *world, struct plan *plan)
     static const size_t sizes[] = {3, 3, 3, 5, 3, 1, 4, 2, 3, 1, 7};
     struct rng rng;
     static const size_t sizes_with_mistakes[] = {3, 1, 3, 5, 1, 3, 4};
-    bool damages = plan->seed >= PLAN_SEED_DAMAGE;
+    bool damages = plan->seed >= PLAN_SEED_DAMAGE && (plan->seed < PLAN_SEED_TURNS || plan->seed % 2 == 1);
     bool errs = !damages && (plan->seed % 10 == 6 || plan->seed >= PLAN_SEED_MISTAKES);
     *world = (struct world){.plan = plan,
                             .is_long = !errs && !damages && plan->seed % 10 == 3,

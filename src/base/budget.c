@@ -1,0 +1,130 @@
+#include "base/budget.h"
+
+#include "base/container.h"
+
+#include <sys/param.h>
+
+void budget_open(struct budget_account *account, struct budget *budget, uint64_t client)
+{
+    *account = (struct budget_account){.budget = budget, .client = &budget->clients[client % BUDGET_CLIENTS]};
+}
+
+/* Only whole allowances are counted for the client, so most claims write to nothing that threads share. */
+static size_t counted(size_t held)
+{
+    return held - held % BUDGET_ALLOWANCE;
+}
+
+/* A negative change wraps around. Each level passes on how its own count has changed, so the sums come out right in
+ * whatever order the threads get there. */
+static void add(struct budget_account *account, size_t change)
+{
+    size_t before = atomic_fetch_add(&account->held, change);
+    change = counted(before + change) - counted(before);
+    if (change == 0) return;
+
+    size_t half = account->budget->limit / 2;
+    before = atomic_fetch_add(&account->client->held, change);
+    atomic_fetch_add(&account->budget->all.held, MIN(before + change, half) - MIN(before, half));
+}
+
+static bool is_free(const struct budget_account *account, size_t size)
+{
+    return account->held + size < BUDGET_ALLOWANCE;
+}
+
+static bool has_room(const struct budget_account *account)
+{
+    const struct budget *budget = account->budget;
+    return account->held + account->client->held + budget->all.held < budget->limit;
+}
+
+/* The claim has left its account's fair queue. */
+static void end_wait(struct budget_claim *claim)
+{
+    struct budget_account *account = claim->account;
+    account->client->waiting--;
+    account->budget->all.waiting--;
+    if (account->waiting.count == 0) {
+        TAILQ_REMOVE(&claim->queue->accounts, account, link);
+        claim->queue->count--;
+    }
+    claim->queue = NULL;
+}
+
+void budget_set(struct budget_claim *claim, size_t size)
+{
+    if (claim->queue != NULL) {
+        fair_queue_remove(&claim->account->waiting, &claim->item);
+        end_wait(claim);
+        claim->size = 0;
+    }
+    if (size != claim->size) add(claim->account, size - claim->size);
+    claim->size = size;
+}
+
+bool budget_claim(struct budget_queue *queue, struct budget_claim *claim, size_t size, uint64_t kind)
+{
+    struct budget_account *account = claim->account;
+    budget_set(claim, 0);
+    claim->size = size;
+    if ((account->waiting.count == 0 && is_free(account, size)) ||
+        (account->client->waiting == 0 && has_room(account))) {
+        add(account, size);
+        return true;
+    }
+
+    if (account->waiting.count == 0) {
+        if (queue->count++ == 0) TAILQ_INIT(&queue->accounts);
+        TAILQ_INSERT_TAIL(&queue->accounts, account, link);
+    }
+    fair_queue_put(&account->waiting, &claim->item, &kind, 1, (uint32_t)(1 + size / 1024));
+    claim->queue = queue;
+    account->client->waiting++;
+    account->budget->all.waiting++;
+    return false;
+}
+
+/* Returns the account's next claim if it could be granted. The account then goes to the end of the queue. */
+static struct budget_claim *grant_next(struct budget_queue *queue, struct budget_account *account)
+{
+    struct budget_claim *claim = CONTAINER(fair_queue_first(&account->waiting), struct budget_claim, item);
+    if (!is_free(account, claim->size) && !has_room(account)) {
+        if (is_free(account, 0)) account->client->shortage++;
+        if (account->client->held == 0) account->budget->all.shortage++;
+        return NULL;
+    }
+
+    TAILQ_REMOVE(&queue->accounts, account, link);
+    TAILQ_INSERT_TAIL(&queue->accounts, account, link);
+    fair_queue_take(&account->waiting);
+    end_wait(claim);
+    add(account, claim->size);
+    return claim;
+}
+
+void budget_grant(struct budget_queue *queue, void (*granted)(void *context, struct budget_claim *claim),
+                  void *context)
+{
+    struct budget_account *passed = NULL; /* it has no room, nor have those before it */
+    struct budget_account *account;
+    while ((account = passed == NULL ? TAILQ_FIRST(&queue->accounts) : TAILQ_NEXT(passed, link)) != NULL) {
+        struct budget_claim *claim = grant_next(queue, account);
+        if (claim == NULL)
+            passed = account;
+        else
+            granted(context, claim);
+    }
+}
+
+unsigned budget_shortage(const struct budget_account *account)
+{
+    return account->client->shortage + account->budget->all.shortage;
+}
+
+size_t budget_held(const struct budget *budget)
+{
+    size_t held = 0;
+    for (size_t i = 0; i < BUDGET_CLIENTS; i++) held += budget->clients[i].held;
+    return held;
+}

@@ -1,0 +1,86 @@
+/* budget: shares a limited amount of memory between clients and their connections.
+ *
+ * Whoever needs memory for a connection makes a claim, which is granted at once or waits. A connection has room while
+ *
+ *     what it holds + what its client holds + what all clients hold < the limit
+ *
+ * So one connection gets a third of the limit and one client half, and the less somebody holds, the more surely there
+ * is room for them. (Network switches share their buffers like this: Choudhury and Hahne's dynamic thresholds.)
+ * Three more rules keep everybody going:
+ *
+ *   - Where there is room, a claim of any size is granted. So even one that exceeds the limit gets through.
+ *   - Against the others, a client counts for half the limit at most, however large that last claim was.
+ *   - The first BUDGET_ALLOWANCE bytes of a connection are free.
+ *
+ * Nobody is woken when memory is released. While claims wait, call budget_grant every BUDGET_POLL.
+ *
+ * Threads share a budget without a lock. One thread makes all the claims of an account, with the same budget_queue. A
+ * granted claim may move to another thread. Zero-initialised budgets, queues and claims are valid.
+ */
+#ifndef BASE_BUDGET_H
+#define BASE_BUDGET_H
+
+#include "base/duration.h"
+#include "base/fair_queue.h"
+
+#include <stdatomic.h>
+
+#define BUDGET_POLL (5 * MILLISECOND)
+
+enum {
+    BUDGET_ALLOWANCE = 64 * 1024,
+    BUDGET_CLIENTS = 4096, /* clients whose numbers are equal modulo this count as one */
+};
+
+struct budget_share {
+    atomic_size_t held;
+    atomic_uint waiting;  /* claims */
+    atomic_uint shortage; /* see budget_shortage */
+};
+
+struct budget {
+    size_t limit;
+    struct budget_share all, clients[BUDGET_CLIENTS];
+};
+
+/* What one connection holds. It must outlive its claims. */
+struct budget_account {
+    struct budget *budget;
+    struct budget_share *client;
+    atomic_size_t held;
+    struct fair_queue waiting;
+    TAILQ_ENTRY(budget_account) link;
+};
+
+/* The accounts of one thread that have waiting claims. They take turns. */
+struct budget_queue {
+    TAILQ_HEAD(, budget_account) accounts;
+    size_t count;
+};
+
+struct budget_claim {
+    struct budget_account *account; /* to be set by the owner */
+    size_t size;                    /* that it holds, or waits for */
+    struct budget_queue *queue;     /* NULL: it does not wait */
+    struct fair_item item;
+};
+
+void budget_open(struct budget_account *account, struct budget *budget, uint64_t client);
+
+/* Replaces what the claim holds by `size` bytes. Returns false if it holds nothing now, and waits. Within an account,
+ * the kinds of claims take turns. */
+bool budget_claim(struct budget_queue *queue, struct budget_claim *claim, size_t size, uint64_t kind)
+    __attribute__((warn_unused_result));
+/* The same for memory that is in use already, so it cannot wait. Size 0 releases or withdraws the claim. */
+void budget_set(struct budget_claim *claim, size_t size);
+/* Grants the waiting claims for which there is room. `granted` must not make or withdraw claims. */
+void budget_grant(struct budget_queue *queue, void (*granted)(void *context, struct budget_claim *claim),
+                  void *context);
+
+/* A number that changes whenever this account may have kept a connection waiting that holds nothing: one of the same
+ * client, or of a client that holds nothing either. */
+unsigned budget_shortage(const struct budget_account *account);
+/* What all connections hold, without the parts that do not fill a BUDGET_ALLOWANCE. */
+size_t budget_held(const struct budget *budget);
+
+#endif

@@ -1,0 +1,142 @@
+/* A request is read only once it has memory (net/inflight.h). Until then its stream gets no more flow-control window,
+ * so the client keeps the rest. The connection itself goes on: pings, streams and lease renewals are not held up.
+ *
+ * But a client may fill the first window of any number of streams. So while much waits on a connection, that window
+ * is made narrow.
+ */
+#include "base/container.h"
+#include "grpc/grpc_internal.h"
+
+#include <sys/param.h>
+
+enum {
+    CALL_BYTES = 4096,     /* the state of a call in all layers, and a small response */
+    DECODED_MAX = 1 << 16, /* a large request consists of values, which are not copied */
+    GZIP_RATIO_MAX = 1000,
+    EARLY_MAX = 256 * 1024, /* of a connection's waiting calls, before the window narrows */
+};
+
+/* ---- windows ---- */
+
+static void set_narrow(struct grpc_connection *connection, bool is_narrow)
+{
+    const nghttp2_settings_entry window = {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE,
+                                           is_narrow ? NARROW_WINDOW : STREAM_WINDOW};
+    if (connection->is_narrow == is_narrow || connection->closing) return;
+    connection->is_narrow = is_narrow;
+    nghttp2_submit_settings(connection->session, NGHTTP2_FLAG_NONE, &window, 1);
+    connection_flush_later(connection);
+}
+
+void connection_open_window(struct grpc_connection *connection, int32_t stream_id, size_t size)
+{
+    nghttp2_session *session = connection->session;
+    if (nghttp2_session_get_stream_remote_close(session, stream_id) == 0 &&
+        nghttp2_session_get_stream_effective_local_window_size(session, stream_id) < (int32_t)size)
+        nghttp2_session_set_local_window_size(session, NGHTTP2_FLAG_NONE, stream_id, (int32_t)size);
+}
+
+/* The new window also applies to open streams. Those that have used more than that would never get any again. */
+void connection_settings_acknowledged(struct grpc_connection *connection)
+{
+    struct grpc_call *call;
+    if (!connection->is_narrow) return;
+    LIST_FOREACH (call, &connection->calls, link)
+        if (call->intake == INTAKE_OPEN) connection_open_window(connection, call->stream_id, STREAM_WINDOW);
+    http2_exchange_open_windows(connection);
+}
+
+/* ---- calls ---- */
+
+static struct buf take_early(struct grpc_call *call)
+{
+    struct buf early = call->early;
+    call->early = (struct buf){0};
+    call->intake = INTAKE_OPEN;
+    call->connection->early -= early.size;
+    if (call->connection->early == 0) set_narrow(call->connection, false);
+    return early;
+}
+
+void call_open_intake(struct grpc_call *call)
+{
+    struct buf early = take_early(call);
+    if (early.size > 0) call_data(call, buf_bytes(&early));
+    buf_deinit(&early);
+}
+
+static void on_granted(struct inflight_request *request)
+{
+    struct grpc_call *call = CONTAINER(request, struct grpc_call, memory);
+    call->intake = INTAKE_GRANTED;
+    call_work_later(call);
+}
+
+/* What a call with a message of this size takes, before that is known. */
+static size_t estimate(size_t size)
+{
+    return CALL_BYTES + size + MIN(2 * size, DECODED_MAX);
+}
+
+/* Returns true if the message that begins with this prefix may be read now. */
+static bool claim(struct grpc_call *call, const uint8_t prefix[GRPC_PREFIX_SIZE])
+{
+    uint64_t size = grpc_frame_announced(prefix), limit = call->server->config.receive_limit;
+    if (size > limit) return true; /* and refused */
+    if (prefix[0] != 0) size = MIN(size * GZIP_RATIO_MAX, limit);
+    call->memory.on_granted = on_granted;
+    call->intake = INTAKE_WAITING;
+    return inflight_claim(call->inflight, &call->memory, estimate((size_t)size), call->method_index);
+}
+
+bool call_holds_back(struct grpc_call *call, struct bytes data)
+{
+    if (call->early.size == 0 && data.size >= GRPC_PREFIX_SIZE && claim(call, data.data)) {
+        call->intake = INTAKE_OPEN;
+        return false;
+    }
+
+    buf_append_bytes(&call->early, data);
+    call->connection->early += data.size;
+    if (call->intake == INTAKE_UNCLAIMED && call->early.size >= GRPC_PREFIX_SIZE &&
+        claim(call, call->early.data))
+        call_open_intake(call);
+    else if (call->connection->early >= EARLY_MAX)
+        set_narrow(call->connection, true);
+    return true;
+}
+
+void call_memory_begin(struct grpc_call *call)
+{
+    struct inflight_budget *budget = call->server->config.budget;
+    struct transport *transport = grpc_call_transport(call);
+    if (budget == NULL || transport == NULL) return;
+    call->inflight = inflight_of(transport, budget, call->agent);
+    if (call->connection != NULL && call->method->kind != GRPC_BIDI) call->intake = INTAKE_UNCLAIMED;
+}
+
+void call_memory_received(struct grpc_call *call, size_t size)
+{
+    size_t decoded = arena_footprint(grpc_call_arena(call)) + call->kept.capacity;
+    inflight_settle(&call->memory, call->method->waits_for_others ? 0 : MAX(estimate(size), decoded));
+}
+
+/* Streams of small messages limit themselves, by GRPC_SEND_HIGH. */
+void call_memory_send(struct grpc_call *call, size_t size)
+{
+    if (size <= CALL_BYTES || call->inflight == NULL || call->method->kind == GRPC_BIDI) return;
+    if (call->method->kind == GRPC_UNARY || size >= GRPC_SEND_HIGH) inflight_send(call->inflight, size);
+}
+
+void call_memory_closed(struct grpc_call *call)
+{
+    if (call->intake == INTAKE_OPEN) return;
+    struct buf early = take_early(call);
+    buf_deinit(&early);
+    inflight_settle(&call->memory, 0);
+}
+
+struct inflight *grpc_call_inflight(const struct grpc_call *call)
+{
+    return call->inflight;
+}

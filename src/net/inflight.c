@@ -1,0 +1,250 @@
+#include "net/inflight.h"
+
+#include "base/cgroup.h"
+#include "base/container.h"
+#include "base/crc32c.h"
+#include "base/memory.h"
+#include "net/transport.h"
+
+#include <assert.h>
+#include <stdlib.h>
+#include <sys/param.h>
+
+enum {
+    DEFAULT_BYTES = 384 << 20,
+    STALL_POLLS =
+        5 * SECOND / BUDGET_POLL, /* polls are counted, so that a paused server does not blame its clients */
+    STALL_BYTES = 64 * 1024,      /* a connection that moves less in that time has stalled */
+};
+
+/* One for each loop. Its timer runs while a claim waits or a connection is polled. */
+struct poller {
+    struct loop *loop;
+    struct loop_timer timer;
+    struct budget_queue waiting;
+    LIST_HEAD(, inflight) connections;
+};
+
+struct progress {
+    uint64_t written, read;
+    unsigned shortage;
+};
+
+struct inflight {
+    size_t references;
+    struct transport *transport; /* NULL: closed */
+    struct inflight_budget *budget;
+    struct poller *poller;
+    uint32_t client;
+    struct budget_account requests, responses;
+
+    /* Memory that only the client can free. While there is any, the connection is polled. */
+    size_t arriving; /* requests */
+    struct budget_claim unsent;
+    bool is_polled;
+    LIST_ENTRY(inflight) link;
+    unsigned polls;
+    struct progress before; /* at the first of them */
+};
+
+void inflight_budget_init(struct inflight_budget *budget, uint64_t bytes, const struct logger *logger)
+{
+    if (bytes == 0) {
+        uint64_t group = cgroup_memory(""), host = uv_get_total_memory(); /* 0: unknown */
+        uint64_t memory = host == 0 ? group : MIN(group, host);
+        bytes = MIN(memory / 4, DEFAULT_BYTES);
+    }
+    budget->requests.limit = (size_t)MIN(bytes, SIZE_MAX / 4) / 3;
+    budget->responses.limit = 2 * budget->requests.limit;
+    budget->logger = logger;
+}
+
+/* ---- polling ---- */
+
+static void update_timer(struct poller *poller)
+{
+    if (poller->waiting.count == 0 && LIST_EMPTY(&poller->connections))
+        loop_timer_clear(poller->loop, &poller->timer);
+    else if (!loop_timer_is_set(&poller->timer))
+        loop_timer_set(poller->loop, &poller->timer, loop_now(poller->loop) + BUDGET_POLL);
+}
+
+static void update_polling(struct inflight *inflight)
+{
+    bool is_uploading = inflight->arriving > 0 && inflight->requests.held >= BUDGET_ALLOWANCE;
+    bool is_polled = inflight->transport != NULL && (is_uploading || inflight->unsent.size > 0);
+    if (is_polled == inflight->is_polled) return;
+    inflight->is_polled = is_polled;
+    inflight->polls = 0;
+    if (is_polled)
+        LIST_INSERT_HEAD(&inflight->poller->connections, inflight, link);
+    else
+        LIST_REMOVE(inflight, link);
+    update_timer(inflight->poller);
+}
+
+static size_t unsent_bytes(const struct transport *transport)
+{
+    return transport_pending(transport) + (transport->queued == NULL ? 0 : *transport->queued);
+}
+
+static void evict(struct inflight *inflight, const char *reason)
+{
+    log_warn(inflight->budget->logger, "closing a stalled connection, because others wait for its memory",
+             LOG_STRING("remote-addr", transport_peer_address(inflight->transport)),
+             LOG_STRING("reason", reason),
+             LOG_SIZE("held", inflight->requests.held + inflight->responses.held));
+    metric_add(&inflight->budget->evictions, 1);
+    transport_close(inflight->transport, NULL);
+}
+
+static void check_progress(struct inflight *inflight)
+{
+    const struct progress before = inflight->before;
+    const struct progress now = {transport_accepted(inflight->transport), inflight->transport->bytes_read,
+                                 budget_shortage(&inflight->requests) +
+                                     budget_shortage(&inflight->responses)};
+    inflight->before = now;
+    if (inflight->polls == 0 || now.shortage == before.shortage) return;
+    if (inflight->unsent.size > 0 && now.written - before.written < STALL_BYTES)
+        evict(inflight, "the client does not read its responses");
+    else if (inflight->unsent.size == 0 && now.read - before.read < STALL_BYTES)
+        evict(inflight, "the client does not finish its requests");
+}
+
+static void poll_connection(struct inflight *inflight)
+{
+    size_t unsent = unsent_bytes(inflight->transport);
+    if (unsent < inflight->unsent.size) budget_set(&inflight->unsent, unsent);
+    update_polling(inflight);
+    if (!inflight->is_polled) return;
+    if (inflight->polls % STALL_POLLS == 0) check_progress(inflight);
+    inflight->polls++;
+}
+
+static struct inflight *owner_of(const struct inflight_request *request)
+{
+    return CONTAINER(request->claim.account, struct inflight, requests);
+}
+
+static void await_request(struct inflight_request *request)
+{
+    request->is_arriving = true;
+    owner_of(request)->arriving++;
+    update_polling(owner_of(request));
+}
+
+static void on_granted(void *context, struct budget_claim *claim)
+{
+    struct inflight_request *request = CONTAINER(claim, struct inflight_request, claim);
+    (void)context;
+    await_request(request);
+    request->on_granted(request);
+}
+
+static void on_poll_time(struct loop *loop, struct loop_timer *timer)
+{
+    struct poller *poller = CONTAINER(timer, struct poller, timer);
+    (void)loop;
+    for (struct inflight *inflight = LIST_FIRST(&poller->connections), *next; inflight != NULL;
+         inflight = next) {
+        next = LIST_NEXT(inflight, link);
+        poll_connection(inflight);
+    }
+    budget_grant(&poller->waiting, on_granted, NULL);
+    update_timer(poller);
+}
+
+/* ---- connections ---- */
+
+static uint32_t hash_client(struct transport *transport, struct bytes agent)
+{
+    const char *address = transport_peer_address(transport), *port = strrchr(address, ':');
+    const char *name = transport_peer_common_name(transport);
+    uint32_t hash = crc32c(0, address, port == NULL ? 0 : (size_t)(port - address));
+    if (name != NULL) hash = crc32c(hash, name, strlen(name));
+    return crc32c(hash, agent.data, agent.size) | UINT32_C(1) << 31;
+}
+
+struct inflight *inflight_of(struct transport *transport, struct inflight_budget *budget, struct bytes agent)
+{
+    static const char key;
+    if (transport->inflight != NULL) return inflight_ref(transport->inflight);
+
+    struct inflight *inflight = mem_zalloc(1, sizeof(*inflight));
+    inflight->references = 2; /* the caller's and the transport's */
+    inflight->transport = transport;
+    inflight->budget = budget;
+    inflight->client = hash_client(transport, agent);
+    budget_open(&inflight->requests, &budget->requests, inflight->client);
+    budget_open(&inflight->responses, &budget->responses, inflight->client);
+    inflight->unsent.account = &inflight->responses;
+
+    inflight->poller = loop_local(transport->loop, &key, sizeof(*inflight->poller));
+    inflight->poller->loop = transport->loop;
+    inflight->poller->timer.run = on_poll_time;
+    transport->inflight = inflight;
+    return inflight;
+}
+
+struct inflight *inflight_ref(struct inflight *inflight)
+{
+    if (inflight != NULL) inflight->references++;
+    return inflight;
+}
+
+void inflight_unref(struct inflight *inflight)
+{
+    if (inflight == NULL || --inflight->references > 0) return;
+    assert(inflight->requests.held == 0 && inflight->responses.held == 0);
+    free(inflight);
+}
+
+void inflight_close(struct inflight *inflight)
+{
+    inflight->transport = NULL;
+    budget_set(&inflight->unsent, 0);
+    update_polling(inflight);
+    update_timer(inflight->poller);
+    inflight_unref(inflight);
+}
+
+uint32_t inflight_client(const struct inflight *inflight)
+{
+    return inflight->client;
+}
+
+/* ---- requests and responses ---- */
+
+bool inflight_claim(struct inflight *inflight, struct inflight_request *request, size_t size, uint64_t kind)
+{
+    request->claim.account = &inflight->requests;
+    if (!budget_claim(&inflight->poller->waiting, &request->claim, size, kind)) {
+        update_timer(inflight->poller);
+        return false;
+    }
+    await_request(request);
+    return true;
+}
+
+void inflight_settle(struct inflight_request *request, size_t size)
+{
+    if (request->claim.account == NULL) return;
+    if (request->is_arriving) owner_of(request)->arriving--;
+    request->is_arriving = false;
+    budget_set(&request->claim, size);
+}
+
+struct budget_account *inflight_responses(struct inflight *inflight)
+{
+    return &inflight->responses;
+}
+
+void inflight_send(struct inflight *inflight, size_t size)
+{
+    if (inflight->transport == NULL) return;
+    size_t unsent = unsent_bytes(inflight->transport);
+    if (unsent + size < BUDGET_ALLOWANCE) return;
+    budget_set(&inflight->unsent, MIN(inflight->unsent.size, unsent) + size);
+    update_polling(inflight);
+}

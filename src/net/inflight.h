@@ -1,0 +1,69 @@
+/* inflight: the memory of the requests and responses that are under way on a client's connection.
+ *
+ *     a request    is claimed before it is read, and released when its call ends
+ *     a response   is claimed by whoever builds it, and then counts here until the kernel has it
+ *
+ * Each direction has its own part of the budget (base/budget.h). Otherwise waiting requests could take the memory
+ * that their own responses need.
+ *
+ * A connection is closed if it holds memory that another one waits for, and for five seconds has hardly read its
+ * responses or sent the requests that it has announced.
+ *
+ * Loop thread only, unless a function says otherwise.
+ */
+#ifndef NET_INFLIGHT_H
+#define NET_INFLIGHT_H
+
+#include "base/budget.h"
+#include "base/log.h"
+#include "base/metrics.h"
+
+struct inflight;
+struct transport;
+
+/* Shared by all loops. */
+struct inflight_budget {
+    struct budget requests, responses;
+    metric_counter evictions;
+    const struct logger *logger;
+};
+
+/* `budget` must be zeroed. With 0 bytes, the size follows from the memory of the host and of the cgroup. */
+void inflight_budget_init(struct inflight_budget *budget, uint64_t bytes, const struct logger *logger);
+
+/* Returns a reference to the connection's state, which outlives the transport. The first call decides who its client
+ * is: all connections with the same host, certificate name and user agent. */
+struct inflight *inflight_of(struct transport *transport, struct inflight_budget *budget, struct bytes agent)
+    __attribute__((returns_nonnull, warn_unused_result));
+/* These two accept NULL. */
+struct inflight *inflight_ref(struct inflight *inflight);
+void inflight_unref(struct inflight *inflight);
+/* For transport_closed. */
+void inflight_close(struct inflight *inflight);
+/* A hash of the client's names; never 0. */
+uint32_t inflight_client(const struct inflight *inflight);
+
+/* ---- requests ---- */
+
+/* Embed it, zeroed, in the state of a call. */
+struct inflight_request {
+    struct budget_claim claim;
+    /* Must only schedule the reading, because it may not call the functions below. */
+    void (*on_granted)(struct inflight_request *request);
+    bool is_arriving;
+};
+
+/* Returns true if the request may be read now; otherwise on_granted follows. `kind` as for budget_claim. */
+bool inflight_claim(struct inflight *inflight, struct inflight_request *request, size_t size, uint64_t kind)
+    __attribute__((warn_unused_result));
+/* The request has arrived and takes this much, or with 0, it is gone. Does nothing if it was never claimed. */
+void inflight_settle(struct inflight_request *request, size_t size);
+
+/* ---- responses ---- */
+
+/* For the one thread that builds them. */
+struct budget_account *inflight_responses(struct inflight *inflight) __attribute__((returns_nonnull));
+/* A response is being passed to the connection. */
+void inflight_send(struct inflight *inflight, size_t size);
+
+#endif

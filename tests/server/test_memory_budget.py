@@ -1,0 +1,111 @@
+"""Requests and responses that are under way share one budget. Whoever exceeds their share waits, and nobody else does."""
+import base64
+import contextlib
+import json
+import os
+import random
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+from harness import raw_http2 as h2
+from harness.client import Client, grpc, put_op, range_op, rpc
+from harness.waiting import LIMIT, wait_for
+from http2_calls import NO_WINDOW, begin, call
+
+BUDGET, VALUE, KEYS = 3 << 20, 50000, 10
+LIST = {"key": b"data/", "range_end": b"data0"}
+CLOSED = "closing a stalled connection"
+
+
+@pytest.fixture
+def member(sandbox):
+    member = sandbox.member(f"--max-inflight-bytes={BUDGET}").start()
+    member.client.fill((b"data/%d" % number, bytes(VALUE)) for number in range(KEYS))
+    yield member
+    wait_for("all memory is back", lambda: member.metric("etcd_server_inflight_bytes") == waiting(member) == 0)
+
+
+def waiting(member):
+    return member.metric("etcd_server_queued_requests", **{"for": "memory"})
+
+
+def unread_list(stream):
+    return call(stream, b"KV/Range", rpc.RangeRequest(**LIST))
+
+
+def unread_write(stream):
+    return call(stream, b"KV/Txn", rpc.TxnRequest(success=[put_op(b"key"), range_op(**LIST)]))
+
+
+def unread_get(stream):
+    return call(stream, b"KV/Range", rpc.RangeRequest(key=b"data/0"))
+
+
+def unfinished_put(stream):
+    return begin(stream, b"KV/Put") + h2.frame(h2.DATA, 0, stream, h2.grpc_message(b"\n", length=600000))
+
+
+@pytest.mark.parametrize("rude", [unread_list, unread_write, unread_get, unfinished_put])
+def test_a_stalled_client_holds_up_only_itself(member, rude):
+    member.client.txn(success=[put_op(b"key"), range_op(**LIST)])
+    with h2.Raw(member, NO_WINDOW) as raw:
+        raw.send(b"".join(rude(stream) for stream in range(1, 200, 2)))
+        wait_for("it waits", lambda: waiting(member) > 10)
+        assert len(member.client.range(**LIST).kvs) == KEYS
+        member.client.put(b"large", bytes(1000000))
+        wait_for("the polite client's memory is back", lambda: member.metric("etcd_server_inflight_bytes") < BUDGET * 0.6)
+        assert waiting(member) > 10
+    assert CLOSED not in member.log()
+
+
+@pytest.mark.parametrize("rude", [unread_list, unfinished_put])
+def test_a_stalled_connection_is_closed_for_one_of_the_same_client(member, rude):
+    with contextlib.ExitStack() as connections:
+        for _ in range(4):
+            connections.enter_context(h2.Raw(member, NO_WINDOW)).send(rude(1))
+        member.wait_for_log(CLOSED, limit=2 * LIMIT)
+        assert member.records(CLOSED)[0]["remote-addr"].startswith("127.0.0.1:")
+        wait_for("it is counted", lambda: member.metric("etcd_server_stalled_connections_closed_total"))
+
+
+def test_answers_beyond_the_budget_get_through(member):
+    member.client.fill((b"data/large/%d" % number, bytes(1000000)) for number in range(6))
+    for answer in [member.client.later("range", **LIST) for _ in range(5)]:
+        assert len(answer.result().kvs) == KEYS + 6
+
+
+@pytest.mark.parametrize("compression", [grpc.Compression.NoCompression, grpc.Compression.Gzip])
+def test_a_burst_is_only_delayed(member, compression):
+    """Flow control narrows meanwhile, and must let everything through: calls of all sizes, and renewals."""
+    rng, lease = random.Random(1), member.client.grant(600).ID
+    values = {b"burst/%d" % number: bytes([number % 256]) * rng.randrange(1 << rng.randrange(1, 21)) for number in range(300)}
+    with Client(member, options=[("grpc.default_compression_algorithm", int(compression))]) as client:
+        calls = [client.later("put_", key=key, value=value) for key, value in values.items()]
+        for given_up in [client.later("put_", key=b"given up", value=bytes(200000)) for _ in range(30)]:
+            assert client.renew(ID=lease).TTL == 600
+            given_up.cancel()
+        assert all(one.result().header.revision for one in calls)
+    reads = {key: member.client.later("range", key=key) for key in values}
+    assert all(read.result().kvs[0].value == values[key] for key, read in reads.items())
+
+
+def test_json_bodies_wait_for_memory_too(member):
+    value = os.urandom(500000)
+    body = json.dumps({"key": "aw==", "value": base64.b64encode(value).decode()})
+    with ThreadPoolExecutor(8) as pool:
+        with h2.Raw(member, preface=False) as raw:
+            raw.send(f"POST /v3/kv/put HTTP/1.1\r\nHost: etcd\r\nContent-Length: {len(body)}\r\n\r\n{body[:50000]}".encode())
+            wait_for("it has the memory", lambda: member.metric("etcd_server_inflight_bytes") > len(value))
+            puts = [pool.submit(member.http, "/v3/kv/put", body) for _ in range(8)]
+            wait_for("they wait", lambda: waiting(member) or CLOSED in member.log())
+        assert {put.result().status for put in puts} == {200}
+    assert member.client.get(b"k").kvs[0].value == value
+
+
+def test_those_who_wait_for_a_lock_leave_memory_for_the_unlock(member):
+    client = member.client
+    lock = client.channel.unary_unary("/v3lockpb.Lock/Lock")
+    calls = [lock.future(b"\n\4lock") for _ in range(150)]
+    wait_for("all have their keys", lambda: client.get(b"lock/", range_end=b"lock0", count_only=True).count == len(calls))
+    for one in calls:
+        one.cancel()
