@@ -6,6 +6,7 @@
 #include "accounting/summary.h"
 #include "api/message.h"
 #include "cluster/cluster.h"
+#include "mvcc/store.h"
 #include "server/engine/rpc.h"
 
 #include <stdlib.h>
@@ -397,11 +398,12 @@ static void on_effect(void *context, struct node *node, const struct node_effect
 {
     struct accounting *accounting = context;
     struct pending_author author;
-    (void)node;
     ledger_advance(accounting->ledger, effect->at);
+    if (effect->kind == NODE_APPLY_COMPACTION) ledger_compacted(accounting->ledger, mvcc_compact_revision(node_store(node)));
     if (effect->kind == NODE_APPLY_LEASE_REVOKE) ledger_lease_ended(accounting->ledger, effect->lease);
 
     bool has_author = find_author(accounting, effect, &author);
+    ledger_changed(accounting->ledger, has_author ? author.caller : NULL, effect->changes, effect->change_count);
     /* Do not record root as the author of a revocation: expired leases are revoked in root's name too. */
     bool is_doubtful =
         effect->kind == NODE_APPLY_LEASE_REVOKE && bytes_equal(effect->user, BYTES_LITERAL("root"));
@@ -459,7 +461,10 @@ static bool has_lease(void *node, int64_t id)
 static void on_position(void *context, struct node *node, const struct node_position *position)
 {
     struct accounting *accounting = context;
-    if (position->event == NODE_INSTALLED) ledger_check_leases(accounting->ledger, has_lease, node);
+    if (position->event == NODE_INSTALLED) {
+ledger_check_leases(accounting->ledger, has_lease, node);
+ledger_forget_keys(accounting->ledger);
+}
     if (position->event != NODE_STOPPING) client_waits_find_locks(accounting, node);
     if (accounting->audit != NULL) audit_take_position(accounting->audit, position);
 }

@@ -57,7 +57,7 @@ static void print(struct print_target *target, struct text_table *table)
 static void print_clients(struct print_target *target, const void *response, const void *detail)
 {
     const Cetcdpb__ClientListResponse *list = response;
-    struct text_table table = TABLE_OF("ID", "USER", "ADDRESS", ">CONNS", "*", "MOSTLY", "AGENT");
+    struct text_table table = TABLE_OF("ID", "USER", "ADDRESS", ">CONNS", "*", ">LIVE", ">HISTORY", "MOSTLY", "AGENT");
     (void)detail;
     for (size_t i = 0; i < list->n_clients; i++) {
         const Cetcdpb__Client *client = list->clients[i];
@@ -66,6 +66,8 @@ static void print_clients(struct print_target *target, const void *response, con
         add(&table, client->caller->address);
         add(&table, units_count((double)client->connection_count).text);
         add_measures(&table, client->load);
+        add(&table, load_text(client->load, MEASURE_LIVE).text);
+        add(&table, load_text(client->load, MEASURE_HISTORY).text);
         if (client->n_requests > 0) summary_write_kind(&table.text, client->requests[0], "*");
         end_cell(&table);
         add(&table, client->caller->agent);
@@ -110,6 +112,18 @@ static void print_request_kinds(struct print_target *target, const void *respons
     const Cetcdpb__ClientListResponse *list = response;
     (void)detail;
     print_kinds(target, list->requests, list->n_requests);
+}
+
+static void print_stored(struct print_target *target, const Cetcdpb__Client *client)
+{
+    struct text_table table = TABLE_OF(">LIVE", ">HISTORY", ">KEYS", ">STORED/s", "PREFIX");
+    for (size_t i = 0; i < client->n_prefixes; i++) {
+        const Cetcdpb__RequestKind *row = client->prefixes[i];
+        if (row->load->total->stored_bytes == 0) continue;
+        for (enum measure_id id = MEASURE_LIVE; id <= MEASURE_STORED; id++) add(&table, load_text(row->load, id).text);
+        add(&table, row->prefix);
+    }
+    print(target, &table);
 }
 
 static void print_watchers(struct print_target *target, const Cetcdpb__Client *client)
@@ -164,6 +178,10 @@ static void print_client(struct print_target *target, const void *response, cons
         buf_append_byte(target->out, '\n');
         print_leases(target, client);
         print_rest(target->out, client->load->leases, client->n_leases);
+    }
+    if (client->load->live_bytes + client->load->history_bytes > 0) {
+        buf_append_byte(target->out, '\n');
+        print_stored(target, client);
     }
 }
 

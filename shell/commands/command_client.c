@@ -21,9 +21,9 @@ enum { ASKED_LEAST = 1000 };
     {                                                                                                        \
         "sort", 0, FLAG_STRING, "load",                                                                      \
             "by load (the largest share of any measure), calls, in, out, time, errors, watchers, backlog, "  \
-            "behind, leases, grants, writes, compactions, connects, admission or pages",                     \
+            "behind, leases, grants, writes, compactions, connects, admission, pages, live, history, keys or stored",                     \
             "load calls in out time errors watchers backlog behind leases grants writes compactions "        \
-            "connects admission pages"                                                                       \
+            "connects admission pages live history keys stored"                                                                       \
     }
 
 /* ---- asking ---- */
@@ -349,7 +349,8 @@ static const struct command client_list = {
         "A client is all connections with the same user, certificate, host and user agent. Rates cover\n"
         "the last three to four seconds. NODE is the share of a member's main thread that the client\n"
         "uses, BACKLOG the events queued for it, BEHIND its slowest watcher's lag in revisions. Clients\n"
-        "stay listed after they disconnect; \"others\" adds up those that are no longer tracked.",
+        "stay listed after they disconnect; \"others\" adds up those that are no longer tracked.\n"
+"LIVE and HISTORY are what is left in the database of its writes since the members started.",
     .flags = list_flags,
     .run = run_list,
     .properties = COMMAND_ONLY_READS};

@@ -1,13 +1,10 @@
 #include "accounting/ledger_internal.h"
 
 #include "base/duration.h"
+#include "mvcc/store.h"
 
 #include <stdio.h>
 #include <stdlib.h>
-
-/* Limits on the rows of request kinds. A client, such as an API server, may have ROWS_OF_ONE. Once all
- * clients together reach ROWS_OF_ALL, that limit drops to ROWS_OF_ONE_AMONG_MANY. */
-enum { ROWS_OF_ALL = 8192, ROWS_OF_ONE = 1024, ROWS_OF_ONE_AMONG_MANY = 12 };
 
 /* ---- clients ---- */
 
@@ -45,6 +42,8 @@ static void free_client(struct ledger *ledger, struct ledger_client *client)
     HASH_DEL(ledger->clients, client); /* NOLINT(clang-analyzer-core.NullDereference): it is in the table */
     ledger->row_count -= kinds_count(&client->kinds);
     kinds_deinit(&client->kinds);
+    holdings_forget(ledger->holdings, &client->holder);
+    ledger->latest_writer = NULL;
     caller_unref(client->caller);
     free(client);
 }
@@ -66,13 +65,23 @@ static void forget(struct ledger *ledger, struct ledger_client *client)
     ledger->forgotten++;
 }
 
+static void read_holdings(struct ledger_client *client)
+{
+    const struct gauges held = holdings_sum(&client->holder, BYTES_EMPTY);
+    for (enum load_gauge gauge = LOAD_LIVE_BYTES; gauge <= LOAD_HISTORY_BYTES; gauge++)
+        client->meter.now.of[gauge] = held.of[gauge];
+    client->meter.now.of[LOAD_CONNECTIONS] = client->connection_count;
+}
+
 struct weighed *ledger_rank(const struct ledger *ledger, struct load *all)
 {
     size_t count = HASH_COUNT(ledger->clients), i = 0;
     struct weighed *ranked = mem_alloc(count * sizeof(*ranked));
     struct meter sum = {0};
-    for (struct ledger_client *client = ledger->clients; client != NULL; client = client->hh.next)
+    for (struct ledger_client *client = ledger->clients; client != NULL; client = client->hh.next) {
+        read_holdings(client);
         meter_merge(&sum, &client->meter);
+}
     *all = meter_load(&sum, ledger->now);
     for (struct ledger_client *client = ledger->clients; client != NULL; client = client->hh.next) {
         struct load load = meter_load(&client->meter, ledger->now);
@@ -91,12 +100,13 @@ static void release(struct ledger *ledger, struct ledger_client *client)
         struct ledger_client *light = ranked[i - 1].item;
         if (light->holders == 0) forget(ledger, light);
     }
+    holdings_sweep(ledger->holdings);
     free(ranked);
 }
 
 struct kind_row *ledger_row(struct ledger *ledger, struct ledger_client *client, const struct kind *kind)
 {
-    size_t limit = ledger->row_count < ROWS_OF_ALL ? ROWS_OF_ONE : ROWS_OF_ONE_AMONG_MANY;
+    size_t limit = kinds_limit(ledger->row_count);
     ledger->row_count -= kinds_count(&client->kinds);
     struct kind_row *row = kinds_row(&client->kinds, kind, limit, ledger->now);
     ledger->row_count += kinds_count(&client->kinds);
@@ -110,6 +120,7 @@ struct ledger *ledger_new(uint64_t member_id)
     struct ledger *ledger = mem_zalloc(1, sizeof(*ledger));
     struct caller *nobody = caller_new(&(struct caller_names){.host = BYTES_LITERAL("(others)")});
     ledger->member_id = member_id;
+    ledger->holdings = holdings_new();
     ledger->others = add_client(ledger, nobody);
     snprintf(ledger->others->id, CALLER_ID_SIZE, "others");
     hold(ledger, ledger->others);
@@ -122,6 +133,7 @@ void ledger_free(struct ledger *ledger)
     if (ledger == NULL) return;
     while (ledger->leases != NULL) ledger_lease_ended(ledger, ledger->leases->id);
     while (ledger->clients != NULL) free_client(ledger, ledger->clients);
+    holdings_free(ledger->holdings);
     free(ledger);
 }
 
@@ -214,6 +226,62 @@ void ledger_charge(struct ledger_connection *connection, enum cost_measure measu
     connection->row->meter.total.of[measure] += amount;
     connection->meter.total.of[measure] += amount;
     connection->client->meter.total.of[measure] += amount;
+}
+
+/* ---- stored keys ---- */
+
+static struct ledger_client *writer_of(struct ledger *ledger, const struct caller *author)
+{
+    if (author == NULL) return NULL;
+    if (ledger->latest_writer == NULL || !caller_is_client_of(author, ledger->latest_writer->caller))
+        HASH_FIND(hh, ledger->clients, author->client.data, (unsigned)author->client.size, ledger->latest_writer);
+    return ledger->latest_writer;
+}
+
+static void meter_stored(struct meter *meter, int64_t second, size_t size, bool is_new)
+{
+    if (meter->second != second) meter_advance(meter, second);
+    meter->total.of[COST_STORED_BYTES] += size;
+    meter->total.of[COST_CREATED_BYTES] += is_new ? size : 0;
+}
+
+void ledger_changed(struct ledger *ledger, const struct caller *author, const struct mvcc_change *changes, size_t count)
+{
+    struct ledger_client *writer = writer_of(ledger, author);
+    for (size_t i = 0; i < count; i++) {
+        const struct mvcc_change *change = &changes[i];
+        bool is_new = change->created == change->revision.main;
+        if (!is_new) holdings_replace(ledger->holdings, change->key, change->revision.main);
+        if (change->deleted || writer == NULL) continue;
+
+        size_t size = change->key_value->size;
+        struct holding *holding = holdings_add(ledger->holdings, &writer->holder, change->key, size);
+        meter_stored(&holding->meter, ledger->second, size, is_new);
+        meter_stored(&writer->meter, ledger->second, size, is_new);
+    }
+}
+
+void ledger_compacted(struct ledger *ledger, int64_t revision)
+{
+    holdings_compact(ledger->holdings, revision);
+}
+
+void ledger_forget_keys(struct ledger *ledger)
+{
+    holdings_clear(ledger->holdings);
+}
+
+struct ledger_held ledger_held(const struct ledger *ledger, bool (*matches)(void *context, const struct caller *caller), void *context, struct bytes prefix)
+{
+    struct ledger_held held = {0};
+    for (const struct ledger_client *client = ledger->clients; client != NULL; client = client->hh.next) {
+        if (!matches(context, client->caller)) continue;
+        const struct gauges stored = holdings_sum(&client->holder, prefix);
+        held.bytes += stored.of[LOAD_LIVE_BYTES];
+        held.keys += stored.of[LOAD_KEYS];
+        held.leases += client->lease_count;
+    }
+    return held;
 }
 
 /* ---- leases ---- */

@@ -3,11 +3,13 @@
  *     client ─┬─ connections      A client is all connections with the same user, certificate, host and agent.
  *             ├─ request kinds    A connection belongs to the client of its latest request.
  *             ├─ watch streams
+ *             ├─ stored keys (holdings.h)
  *             └─ leases
  *
  * Counting a request allocates and hashes nothing, as long as the connection's caller and kind of request stay the
  * same. Memory is bounded, apart from a fixed amount for each open connection and stream. Of the clients that have
- * left, the lighter half is merged into "others" whenever there are LEDGER_ABSENT_MAX, so sums stay exact.
+ * left, the lighter half is merged into "others" whenever there are LEDGER_ABSENT_MAX, so sums stay exact. Only their
+ * stored keys then count for nobody.
  *
  * The ledger reads no clock. Only the node's thread may use it.
  */
@@ -25,6 +27,7 @@ enum {
 struct ledger;
 struct ledger_connection;
 struct ledger_stream;
+struct mvcc_change;
 struct watch_stream;
 
 struct ledger *ledger_new(uint64_t member_id) __attribute__((returns_nonnull, warn_unused_result));
@@ -49,6 +52,22 @@ void ledger_count(struct ledger *ledger, struct ledger_connection *connection, c
                   const struct common_cost *cost);
 /* Adds a further cost to the request that ledger_count has just counted. */
 void ledger_charge(struct ledger_connection *connection, enum cost_measure measure, uint64_t amount);
+
+/* ---- stored keys ---- */
+
+/* Counts the changes of an applied entry. `author` is NULL unless a client of this member has made them. */
+void ledger_changed(struct ledger *ledger, const struct caller *author, const struct mvcc_change *changes, size_t count);
+void ledger_compacted(struct ledger *ledger, int64_t revision);
+/* Forgets who has stored what. Call it when changes were missed. */
+void ledger_forget_keys(struct ledger *ledger);
+
+/* The live keys whose newest version clients have written through this member, and the leases that it granted them. */
+struct ledger_held {
+    uint64_t bytes, keys, leases;
+};
+/* Sums the clients that match, also those that have left. It visits every client. `prefix` may be empty; keys are known
+ * only by the prefix of their kind (request_kinds.h), so a longer one finds none. */
+struct ledger_held ledger_held(const struct ledger *ledger, bool (*matches)(void *context, const struct caller *caller), void *context, struct bytes prefix);
 
 /* ---- leases ---- */
 

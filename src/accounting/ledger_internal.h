@@ -2,6 +2,7 @@
 #ifndef ACCOUNTING_LEDGER_INTERNAL_H
 #define ACCOUNTING_LEDGER_INTERNAL_H
 
+#include "accounting/holdings.h"
 #include "accounting/ledger.h"
 
 struct ledger_lease {
@@ -14,6 +15,7 @@ struct ledger_lease {
 struct ledger_client {
     struct meter meter;
     struct kinds kinds;
+    struct holder holder;
     struct caller *caller; /* the identity of the client's first connection */
     char id[CALLER_ID_SIZE];
     LIST_HEAD(, ledger_connection) connections;
@@ -57,6 +59,8 @@ struct ledger {
     size_t absent_count, row_count;
     uint64_t forgotten, searches;
     struct ledger_lease *leases;
+    struct holdings *holdings;
+    struct ledger_client *latest_writer; /* saves a lookup; may be NULL */
     LIST_HEAD(, ledger_stream) unmetered;
 };
 

@@ -15,6 +15,8 @@ enum {
     LIMIT_DEFAULT = 100,
     LIMIT_MAX = 10000,
     SHORT_LIST = 4,
+    SHORT_PREFIXES = 12,
+    CLIENTS_WITH_PREFIXES = 16,
     ROWS_OF_SUM = 32768,
 };
 
@@ -137,9 +139,31 @@ static void list_leases(const struct listing *listing, const struct ledger_clien
                         Cetcdpb__Client *message)
 {
     const struct ledger_lease *lease = LIST_FIRST(&client->leases);
-    message->leases = arena_alloc(listing->arena, listing->limit * sizeof(*message->leases));
-    for (; lease != NULL && message->n_leases < listing->limit; lease = LIST_NEXT(lease, link))
+    size_t limit = MIN(client->lease_count, MAX(listing->limit, listing->request->limit));
+    message->leases = arena_alloc(listing->arena, limit * sizeof(*message->leases));
+    for (; lease != NULL && message->n_leases < limit; lease = LIST_NEXT(lease, link))
         message->leases[message->n_leases++] = lease->id;
+}
+
+static void add_to_all_levels(struct kinds *sum, struct bytes prefix, const struct meter *meter, int64_t now)
+{
+    for (struct kind kind = {.has_keys = true, .prefix = prefix}; kind.prefix.size > 0; kind = kind_parent(kind))
+        meter_merge(&kinds_row(sum, &kind, ROWS_OF_SUM, now)->meter, meter);
+}
+
+static void list_prefixes(const struct listing *listing, const struct ledger_client *client, Cetcdpb__Client *message)
+{
+    int64_t now = listing->ledger->now;
+    struct kinds sum = {0};
+    for (const struct kind_row *row = client->kinds.rows; row != NULL; row = row->hh.next)
+        add_to_all_levels(&sum, row->kind.prefix, &row->meter, now);
+    for (const struct holding *holding = client->holder.holdings; holding != NULL; holding = holding->hh.next)
+        add_to_all_levels(&sum, holding->prefix, &holding->meter, now);
+
+    size_t limit = *listing->request->id != '\0' ? listing->limit : SHORT_PREFIXES;
+    message->prefixes = kinds_to_messages(&sum, limit, now, listing->arena, &message->n_prefixes);
+    for (size_t i = 0; i < message->n_prefixes; i++) message->prefixes[i]->method[0] = '\0';
+    kinds_deinit(&sum);
 }
 
 static Cetcdpb__Caller *name_of(const struct ledger_client *client, struct arena *arena)
@@ -187,10 +211,12 @@ static void list_clients(struct listing *listing, Cetcdpb__ClientListResponse *r
         const struct ledger_client *client = ranked[i].item;
         if (*id != '\0' && strcasecmp(id, client->id) != 0) continue;
         if (client == ledger->others && ledger->forgotten == 0) continue;
-        if (response->n_clients < listing->limit)
-            response->clients[response->n_clients++] = client_to_message(listing, client);
-        else
+        if (response->n_clients == listing->limit) {
             response->clients_left_out++;
+            continue;
+        }
+        Cetcdpb__Client *message = response->clients[response->n_clients++] = client_to_message(listing, client);
+        if (response->n_clients <= CLIENTS_WITH_PREFIXES) list_prefixes(listing, client, message);
     }
     free(ranked);
 }

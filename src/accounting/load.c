@@ -19,6 +19,8 @@ static const struct cost notable_cost = {{
     [COST_CONNECTIONS] = 50 * UINT64_C(60),
     [COST_ADMISSION_TIME] = 30 * SECOND,
     [COST_PAGE_TIME] = 6 * SECOND,
+    [COST_STORED_BYTES] = 60 << 20,
+    [COST_CREATED_BYTES] = 60 << 20,
 }};
 static const struct gauges notable_gauges = {{
     [LOAD_WATCHERS] = 5000,
@@ -27,6 +29,10 @@ static const struct gauges notable_gauges = {{
     [LOAD_BACKLOG_REVISIONS] = 1000,
     [LOAD_LEASES] = 500,
     [LOAD_AWAITED_REVISION] = 1,
+    [LOAD_LIVE_BYTES] = 256 << 20,
+    [LOAD_KEYS] = 1000000,
+    [LOAD_HISTORY_BYTES] = 256 << 20,
+    [LOAD_CONNECTIONS] = 2000,
 }};
 
 #define WEIGHT_OF_THE_PAST 1e-3
@@ -45,6 +51,8 @@ static const size_t cost_fields[COST_MEASURES] = {
     [COST_CONNECTIONS] = FIELD(connections),
     [COST_ADMISSION_TIME] = FIELD(admission_nanoseconds),
     [COST_PAGE_TIME] = FIELD(page_nanoseconds),
+    [COST_STORED_BYTES] = FIELD(stored_bytes),
+    [COST_CREATED_BYTES] = FIELD(created_bytes),
 #undef FIELD
 };
 
@@ -117,7 +125,7 @@ struct load load_of_message(const Cetcdpb__Load *message)
         .total = cost_of_message(message->total),
         .per_minute = cost_of_message(message->per_minute),
         .now = {{message->watchers, message->slow_watchers, message->backlog_bytes,
-                 message->backlog_revisions, message->leases, message->awaited_revision}},
+                 message->backlog_revisions, message->leases, message->awaited_revision, message->live_bytes, message->keys, message->history_bytes, message->connections}},
     };
 }
 
@@ -140,5 +148,9 @@ Cetcdpb__Load *load_to_message(const struct load *load, struct arena *arena)
     message->backlog_revisions = load->now.of[LOAD_BACKLOG_REVISIONS];
     message->leases = load->now.of[LOAD_LEASES];
     message->awaited_revision = load->now.of[LOAD_AWAITED_REVISION];
+    message->live_bytes = load->now.of[LOAD_LIVE_BYTES];
+    message->keys = load->now.of[LOAD_KEYS];
+    message->history_bytes = load->now.of[LOAD_HISTORY_BYTES];
+    message->connections = load->now.of[LOAD_CONNECTIONS];
     return message;
 }

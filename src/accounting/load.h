@@ -21,6 +21,8 @@ enum cost_measure {
     COST_CONNECTIONS,
     COST_ADMISSION_TIME,
     COST_PAGE_TIME,
+    COST_STORED_BYTES,
+    COST_CREATED_BYTES, /* the part of those that is in new keys */
     COST_MEASURES,
 };
 
@@ -40,6 +42,10 @@ enum load_gauge {
     LOAD_BACKLOG_REVISIONS, /* how far the slowest watcher lags; a maximum, not a sum */
     LOAD_LEASES,
     LOAD_AWAITED_REVISION, /* the highest revision that a watcher waits for */
+    LOAD_LIVE_BYTES,
+    LOAD_KEYS,
+    LOAD_HISTORY_BYTES,
+    LOAD_CONNECTIONS,
     LOAD_GAUGES,
 };
 

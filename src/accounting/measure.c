@@ -18,6 +18,10 @@ const struct measure measures[MEASURES] = {
     [MEASURE_CONNECTIONS] = {"connects", NULL, MEASURE_COUNT, true, COST_CONNECTIONS},
     [MEASURE_ADMISSION] = {"admission", NULL, MEASURE_FRACTION, true, COST_ADMISSION_TIME},
     [MEASURE_PAGES] = {"pages", NULL, MEASURE_FRACTION, true, COST_PAGE_TIME},
+    [MEASURE_LIVE] = {"live", NULL, MEASURE_BYTES, false, LOAD_LIVE_BYTES},
+    [MEASURE_HISTORY] = {"history", NULL, MEASURE_BYTES, false, LOAD_HISTORY_BYTES},
+    [MEASURE_KEYS] = {"keys", NULL, MEASURE_COUNT, false, LOAD_KEYS},
+    [MEASURE_STORED] = {"stored", NULL, MEASURE_BYTES, true, COST_STORED_BYTES},
 };
 
 double measure_of(const Cetcdpb__Load *load, enum measure_id id)

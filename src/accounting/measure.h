@@ -16,12 +16,16 @@ enum measure_id {
     MEASURE_BEHIND,
     MEASURE_LEASES,
     MEASURE_GRANTS,
-    MEASURES_IN_TABLES, /* the following have no column */
+    MEASURES_IN_TABLES, /* the following have a column in few tables, or in none */
     MEASURE_WRITES = MEASURES_IN_TABLES,
     MEASURE_COMPACTIONS,
     MEASURE_CONNECTIONS,
     MEASURE_ADMISSION,
     MEASURE_PAGES,
+    MEASURE_LIVE,
+    MEASURE_HISTORY,
+    MEASURE_KEYS,
+    MEASURE_STORED,
     MEASURES,
 };
 

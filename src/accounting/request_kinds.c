@@ -83,7 +83,7 @@ static size_t levels_of(struct bytes prefix)
     return levels == 0 && prefix.size > 0 ? 1 : levels;
 }
 
-static struct kind parent_of(struct kind kind)
+struct kind kind_parent(struct kind kind)
 {
     size_t levels;
     kind.prefix.size = size_of_levels(kind.prefix, levels_of(kind.prefix) - 1, &levels);
@@ -107,10 +107,10 @@ static void name_of(const struct kind *kind, struct name *name)
     name->hash = crc32c(0, name->bytes, name->size);
 }
 
-static bool has_room(const struct kinds *kinds, const struct kind *kind, size_t limit)
+bool kind_has_room(const struct kind *kind, size_t count, size_t limit)
 {
     size_t levels = levels_of(kind->prefix);
-    return levels == 0 || kinds_count(kinds) < limit - limit * (levels - 1) / 4;
+    return levels == 0 || count < limit - limit * (levels - 1) / 4;
 }
 
 static struct kind_row *add_row(struct kinds *kinds, const struct kind *kind, const struct name *name)
@@ -125,7 +125,7 @@ static struct kind_row *add_row(struct kinds *kinds, const struct kind *kind, co
 
 static struct kind_row *nearest_row(struct kinds *kinds, struct kind kind, size_t limit)
 {
-    for (;; kind = parent_of(kind)) {
+    for (;; kind = kind_parent(kind)) {
         struct kind_row *row = NULL;
         struct name name;
         name_of(&kind, &name);
@@ -135,7 +135,7 @@ static struct kind_row *nearest_row(struct kinds *kinds, struct kind kind, size_
             row->kind.has_exact_key &= kind.has_exact_key;
             return row;
         }
-        if (has_room(kinds, &kind, limit)) return add_row(kinds, &kind, &name);
+        if (kind_has_room(&kind, kinds_count(kinds), limit)) return add_row(kinds, &kind, &name);
         kinds->has_refused = kinds->is_approximate = true;
     }
 }
@@ -170,7 +170,7 @@ static void merge_light_rows(struct kinds *kinds, size_t limit, int64_t now)
     for (size_t i = limit / 4; i < count; i++) {
         struct kind_row *row = ranked[i].item;
         if (row->kind.prefix.size == 0) continue;
-        meter_merge(&nearest_row(kinds, parent_of(row->kind), 0)->meter, &row->meter);
+        meter_merge(&nearest_row(kinds, kind_parent(row->kind), 0)->meter, &row->meter);
         HASH_DEL(kinds->rows, row); /* NOLINT(clang-analyzer-core.NullDereference): the row is in the table */
         free(row);
     }

@@ -13,6 +13,15 @@
 
 enum { KIND_PREFIX_MAX = 96 };
 
+/* Limits on the rows of request kinds. A client, such as an API server, may have ROWS_OF_ONE. Once all
+ * clients together reach ROWS_OF_ALL, that limit drops to ROWS_OF_ONE_AMONG_MANY. */
+enum { ROWS_OF_ALL = 8192, ROWS_OF_ONE = 1024, ROWS_OF_ONE_AMONG_MANY = 12 };
+
+static inline size_t kinds_limit(size_t rows_of_all)
+{
+    return rows_of_all < ROWS_OF_ALL ? ROWS_OF_ONE : ROWS_OF_ONE_AMONG_MANY;
+}
+
 struct kind {
     enum api_method_id method;
     bool has_keys;
@@ -27,6 +36,10 @@ struct kind {
 struct kind kind_of_keys(enum api_method_id method, struct bytes key, struct bytes range_end);
 /* Returns the narrowest kind that covers the keys of both. Its prefix points into that of `first`. */
 struct kind kind_of_both(const struct kind *first, const struct kind *second);
+/* Returns the kind with one level less. The prefix must not be empty. */
+struct kind kind_parent(struct kind kind);
+/* Whether a table with `count` rows takes another one with so long a prefix. */
+bool kind_has_room(const struct kind *kind, size_t count, size_t limit);
 
 /* Like load_weight, but ignores the leases that are held, so that kinds are ranked by their current activity. */
 double kind_weight(const struct load *part, const struct load *all);

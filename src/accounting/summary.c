@@ -99,6 +99,7 @@ static void finish_client(Cetcdpb__Client *client, const struct load *all, struc
     client->connections =
         list_finish(&list, offsetof(Cetcdpb__Connection, load), all, &client->n_connections);
     client->requests = sum_kinds(client->requests, &client->n_requests, all, arena);
+    client->prefixes = sum_kinds(client->prefixes, &client->n_prefixes, all, arena);
 }
 
 static void add_client(struct list *list, const Cetcdpb__Client *client)
@@ -110,6 +111,7 @@ static void add_client(struct list *list, const Cetcdpb__Client *client)
     if (client->idle_seconds < sum->idle_seconds) sum->idle_seconds = client->idle_seconds;
     JOIN(sum, client, connections, list->arena);
     JOIN(sum, client, requests, list->arena);
+    JOIN(sum, client, prefixes, list->arena);
     JOIN(sum, client, watchers, list->arena);
     JOIN(sum, client, leases, list->arena);
 }
@@ -187,6 +189,17 @@ bool summary_stands_out(const Cetcdpb__Connection *connection, const Cetcdpb__Cl
     double weight = load_weight(&own, all),
            even = load_weight(&whole, all) / (double)client->connection_count;
     return client->connection_count > 1 && weight >= 0.1 && weight >= 1.5 * even;
+}
+
+Cetcdpb__RequestKind *summary_main_prefix(const Cetcdpb__Client *client, enum measure_id id, double share)
+{
+    Cetcdpb__RequestKind *longest = NULL;
+    for (size_t i = 0; i < client->n_prefixes; i++) {
+        Cetcdpb__RequestKind *row = client->prefixes[i];
+        if (measure_of(row->load, id) <= share * measure_of(client->load, id)) continue;
+        if (longest == NULL || strlen(row->prefix) > strlen(longest->prefix)) longest = row;
+    }
+    return longest;
 }
 
 /* ---- formatting ---- */

@@ -7,7 +7,7 @@
 #ifndef ACCOUNTING_SUMMARY_H
 #define ACCOUNTING_SUMMARY_H
 
-#include "accounting/load.h"
+#include "accounting/measure.h"
 #include "base/buf.h"
 
 /* Merges ClientList responses. Each list of the result is sorted by descending load_weight. */
@@ -20,6 +20,10 @@ Cetcdpb__SlowLogResponse *summary_of_slow_logs(Cetcdpb__SlowLogResponse *const *
 /* Whether a connection causes much more load than the other connections of its client, as a separate program would. */
 bool summary_stands_out(const Cetcdpb__Connection *connection, const Cetcdpb__Client *client,
                         const struct load *all);
+
+#define SUMMARY_NEARLY_ALL 0.9
+/* Returns the longest prefix that has more than this share of the client's load by a measure, or NULL. */
+Cetcdpb__RequestKind *summary_main_prefix(const Cetcdpb__Client *client, enum measure_id id, double share);
 
 /* The user, or else the name in the certificate; may be empty. */
 const char *summary_user(const Cetcdpb__Caller *caller);
