@@ -81,7 +81,8 @@ static void trim_prefixes(Cetcdpb__Client *client)
     const Cetcdpb__Load *load = client->load;
     enum measure_id held = load->live_bytes >= load->history_bytes ? MEASURE_LIVE : MEASURE_HISTORY;
     bool writes = load->per_minute->stored_bytes >= NOTABLE_BYTES;
-    Cetcdpb__RequestKind *prefix = summary_main_prefix(client, writes ? MEASURE_STORED : held, SUMMARY_NEARLY_ALL);
+    Cetcdpb__RequestKind *prefix =
+        summary_main_prefix(client, writes ? MEASURE_STORED : held, SUMMARY_NEARLY_ALL);
 
     client->n_prefixes = prefix != NULL && measure_of(load, held) >= NOTABLE_BYTES;
     if (client->n_prefixes > 0) client->prefixes[0] = prefix;
@@ -99,7 +100,8 @@ static void answer(struct engine *engine, struct node *node, struct engine_task 
     question->lists->clients =
         accounting_heaviest(sampler->server->accounting, CLIENTS_KEPT, question->arena);
     sample_trim_clients(question->lists->clients, CLIENTS_KEPT, CLIENT_DETAILS);
-    for (size_t i = 0; i < question->lists->clients->n_clients; i++) trim_prefixes(question->lists->clients->clients[i]);
+    for (size_t i = 0; i < question->lists->clients->n_clients; i++)
+        trim_prefixes(question->lists->clients->clients[i]);
     question->cost = clock_read(CLOCK_THREAD_CPUTIME_ID) - begun;
     atomic_store(&question->is_answered, true);
 }

@@ -6,6 +6,7 @@
 #include "accounting/summary.h"
 #include "api/message.h"
 #include "cluster/cluster.h"
+#include "lease/lessor.h"
 #include "mvcc/store.h"
 #include "server/engine/rpc.h"
 
@@ -399,11 +400,13 @@ static void on_effect(void *context, struct node *node, const struct node_effect
     struct accounting *accounting = context;
     struct pending_author author;
     ledger_advance(accounting->ledger, effect->at);
-    if (effect->kind == NODE_APPLY_COMPACTION) ledger_compacted(accounting->ledger, mvcc_compact_revision(node_store(node)));
+    if (effect->kind == NODE_APPLY_COMPACTION)
+        ledger_compacted(accounting->ledger, mvcc_compact_revision(node_store(node)));
     if (effect->kind == NODE_APPLY_LEASE_REVOKE) ledger_lease_ended(accounting->ledger, effect->lease);
 
     bool has_author = find_author(accounting, effect, &author);
-    ledger_changed(accounting->ledger, has_author ? author.caller : NULL, effect->changes, effect->change_count);
+    ledger_changed(accounting->ledger, has_author ? author.caller : NULL, effect->changes,
+                   effect->change_count);
     /* Do not record root as the author of a revocation: expired leases are revoked in root's name too. */
     bool is_doubtful =
         effect->kind == NODE_APPLY_LEASE_REVOKE && bytes_equal(effect->user, BYTES_LITERAL("root"));
@@ -455,16 +458,16 @@ static void on_member_change(void *context, uint64_t proposal, uint64_t index,
 
 static bool has_lease(void *node, int64_t id)
 {
-    return node_has_lease(node, id);
+    return lessor_exists(node_lessor(node), id);
 }
 
 static void on_position(void *context, struct node *node, const struct node_position *position)
 {
     struct accounting *accounting = context;
     if (position->event == NODE_INSTALLED) {
-ledger_check_leases(accounting->ledger, has_lease, node);
-ledger_forget_keys(accounting->ledger);
-}
+        ledger_check_leases(accounting->ledger, has_lease, node);
+        ledger_forget_keys(accounting->ledger);
+    }
     if (position->event != NODE_STOPPING) client_waits_find_locks(accounting, node);
     if (accounting->audit != NULL) audit_take_position(accounting->audit, position);
 }
@@ -618,6 +621,26 @@ static const struct caller *dashboard_of(struct accounting *accounting, struct n
     return is_one ? ledger_caller(account) : NULL;
 }
 
+static void list_lease_states(const struct lessor *lessor, const Cetcdpb__ClientListRequest *request,
+                              int64_t now, struct arena *arena, Cetcdpb__ClientListResponse *response)
+{
+    if (lessor == NULL || !lessor_is_primary(lessor)) return;
+    response->leases = arena_alloc(arena, SUMMARY_LEASE_STATES_MAX * sizeof(void *));
+
+    for (size_t i = 0; i < request->n_leases && i < SUMMARY_LEASE_STATES_MAX; i++) {
+        Cetcdpb__LeaseState *state = (void *)message_new(&cetcdpb__lease_state__descriptor, arena);
+        struct lessor_lease lease;
+        response->leases[response->n_leases++] = state;
+        state->id = request->leases[i];
+        if (!lessor_look_up(lessor, state->id, now, &lease)) continue;
+
+        state->ttl = lease.ttl;
+        state->idle_seconds = max_int64(0, lease.ttl - lease.seconds_left - 1);
+        state->never_renewed = lease.is_never_renewed;
+        state->keys = lease.key_count;
+    }
+}
+
 static void answer(void *context, struct node *node, const struct node_request *request, struct buf *out)
 {
     struct accounting *accounting = context;
@@ -628,7 +651,10 @@ static void answer(void *context, struct node *node, const struct node_request *
     ledger_advance(accounting->ledger, now);
 
     const struct caller *left_out = dashboard_of(accounting, node, request);
-    if (origin->method == API_METHOD_CLIENT_LIST) {
+    const Cetcdpb__ClientListRequest *list = request->message;
+    if (origin->method == API_METHOD_CLIENT_LIST && list->n_leases > 0) {
+        list_lease_states(node_lessor(node), list, now, arena, response);
+    } else if (origin->method == API_METHOD_CLIENT_LIST) {
         ledger_list(accounting->ledger, request->message, left_out, arena, response);
         locks_list(&accounting->locks, now, arena, response);
     } else if (origin->method == API_METHOD_SLOW_LOG) {
@@ -707,4 +733,9 @@ void accounting_free(struct accounting *accounting)
 const struct node_observer *accounting_observer(struct accounting *accounting)
 {
     return &accounting->observer;
+}
+
+struct ledger *accounting_ledger(struct accounting *accounting)
+{
+    return accounting->ledger;
 }

@@ -25,6 +25,7 @@
 
 struct accounting;
 struct engine;
+struct ledger;
 struct ledger_stream;
 struct watch_message;
 
@@ -39,6 +40,8 @@ const struct node_observer *accounting_observer(struct accounting *accounting)
 /* Registers an I/O loop. Call it before the loop runs. */
 void accounting_add_loop(struct accounting *accounting, struct loop *loop, struct engine *engine);
 
+/* Only the node's thread may use the result. */
+struct ledger *accounting_ledger(struct accounting *accounting) __attribute__((returns_nonnull));
 /* Returns the `count` heaviest clients, as a ClientList response without a header. Node thread. */
 Cetcdpb__ClientListResponse *accounting_heaviest(struct accounting *accounting, size_t count,
                                                  struct arena *arena) __attribute__((returns_nonnull));

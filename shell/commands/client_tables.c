@@ -57,7 +57,8 @@ static void print(struct print_target *target, struct text_table *table)
 static void print_clients(struct print_target *target, const void *response, const void *detail)
 {
     const Cetcdpb__ClientListResponse *list = response;
-    struct text_table table = TABLE_OF("ID", "USER", "ADDRESS", ">CONNS", "*", ">LIVE", ">HISTORY", "MOSTLY", "AGENT");
+    struct text_table table =
+        TABLE_OF("ID", "USER", "ADDRESS", ">CONNS", "*", ">LIVE", ">HISTORY", "MOSTLY", "AGENT");
     (void)detail;
     for (size_t i = 0; i < list->n_clients; i++) {
         const Cetcdpb__Client *client = list->clients[i];
@@ -120,7 +121,8 @@ static void print_stored(struct print_target *target, const Cetcdpb__Client *cli
     for (size_t i = 0; i < client->n_prefixes; i++) {
         const Cetcdpb__RequestKind *row = client->prefixes[i];
         if (row->load->total->stored_bytes == 0) continue;
-        for (enum measure_id id = MEASURE_LIVE; id <= MEASURE_STORED; id++) add(&table, load_text(row->load, id).text);
+        for (enum measure_id id = MEASURE_LIVE; id <= MEASURE_STORED; id++)
+            add(&table, load_text(row->load, id).text);
         add(&table, row->prefix);
     }
     print(target, &table);

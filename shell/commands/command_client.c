@@ -1,4 +1,4 @@
-/* client list, get, requests and kill, and slowlog: who uses the cluster. */
+/* client list, get, requests, locks, kill and revoke-leases, and slowlog: who uses the cluster. */
 #include "accounting/measure.h"
 #include "accounting/summary.h"
 #include "base/arena_text.h"
@@ -8,6 +8,7 @@
 #include "shell/commands/commands.h"
 
 #include <inttypes.h>
+#include <sys/param.h>
 
 /* Request at least this many clients from each member, even with a lower --limit. A member ranks its clients
  * across all measures, so a short list could miss the top clients for the --sort measure. */
@@ -21,9 +22,10 @@ enum { ASKED_LEAST = 1000 };
     {                                                                                                        \
         "sort", 0, FLAG_STRING, "load",                                                                      \
             "by load (the largest share of any measure), calls, in, out, time, errors, watchers, backlog, "  \
-            "behind, leases, grants, writes, compactions, connects, admission, pages, live, history, keys or stored",                     \
+            "behind, leases, grants, writes, compactions, connects, admission, pages, live, history, keys "  \
+            "or stored",                                                                                     \
             "load calls in out time errors watchers backlog behind leases grants writes compactions "        \
-            "connects admission pages live history keys stored"                                                                       \
+            "connects admission pages live history keys stored"                                              \
     }
 
 /* ---- asking ---- */
@@ -204,21 +206,29 @@ static int run_requests(struct shell *shell, const struct invocation *line)
     return status;
 }
 
-static int run_get(struct shell *shell, const struct invocation *line)
+/* Asks for the client whose id is the command's argument. */
+static int ask_one(struct shell *shell, const struct invocation *line, uint64_t limit,
+                   struct broadcast *broadcast, Cetcdpb__ClientListResponse **sum)
 {
     Cetcdpb__ClientListRequest request = CETCDPB__CLIENT_LIST_REQUEST__INIT;
-    Cetcdpb__ClientListResponse *sum = NULL;
-    struct broadcast broadcast;
     int status = needs_words(shell, line, 1);
     if (status != SHELL_OK) return status;
+
     request.id = arena_string(shell->arena, line->words.items[0]);
-    request.limit = flag_uint(&line->flags, "limit") == 0 ? UINT64_MAX : flag_uint(&line->flags, "limit");
-    status = ask_list(shell, line, &request, &broadcast, &sum);
+    request.limit = limit == 0 ? UINT64_MAX : limit;
+    status = ask_list(shell, line, &request, broadcast, sum);
+    if (status != SHELL_OK || ((*sum)->n_clients > 0 && *request.id != '\0')) return status;
+    return shell_fail(shell, SHELL_FAILED,
+                      "there is no client with the id \"%s\"%s; `client list` shows the ids", request.id,
+                      where_searched(broadcast));
+}
+
+static int run_get(struct shell *shell, const struct invocation *line)
+{
+    Cetcdpb__ClientListResponse *sum = NULL;
+    struct broadcast broadcast;
+    int status = ask_one(shell, line, flag_uint(&line->flags, "limit"), &broadcast, &sum);
     if (status != SHELL_OK) return status;
-    if (sum->n_clients == 0 || *request.id == '\0')
-        return shell_fail(shell, SHELL_FAILED,
-                          "there is no client with the id \"%s\"%s; `client list` shows the ids", request.id,
-                          where_searched(&broadcast));
     sum->n_requests = 0;
     return show(shell, &present_client, sum, &broadcast);
 }
@@ -296,6 +306,154 @@ static int run_kill(struct shell *shell, const struct invocation *line)
     return status != SHELL_OK ? status : shown;
 }
 
+/* ---- revoke-leases ---- */
+
+struct leak {
+    struct shell *shell;
+    const char *leader; /* its endpoint */
+    int64_t least_idle; /* seconds */
+    int64_t *leases;
+    size_t count;
+    uint64_t keys, renewed, young;
+};
+
+static int ask_lease_states(struct shell *shell, const char *endpoint, int64_t *leases, size_t count,
+                            const Cetcdpb__ClientListResponse **states)
+{
+    Cetcdpb__ClientListRequest request = CETCDPB__CLIENT_LIST_REQUEST__INIT;
+    request.leases = leases;
+    request.n_leases = count;
+    struct client_error *error =
+        shell_call(shell, CLIENT_CLIENT_LIST, &request.base, SHELL_BOUNDED, endpoint, states);
+    if (error == NULL) return SHELL_OK;
+    return shell_fail(shell, SHELL_FAILED, "%s: %s", endpoint, client_error_take_text(error, shell->arena));
+}
+
+static int fail_without_leader(struct shell *shell)
+{
+    return shell_fail(shell, SHELL_FAILED,
+                      "only the leader knows which leases are renewed, and it has changed, does not answer, "
+                      "or is upstream etcd or an earlier release; try again, or use move-leader");
+}
+
+static int find_leader(struct leak *leak, const struct broadcast *members)
+{
+    for (size_t i = 0; i < members->count; i++) {
+        const Cetcdpb__ClientListResponse *states;
+        leak->leader = members->endpoints[i];
+        int status = ask_lease_states(leak->shell, leak->leader, &(int64_t){0}, 1, &states);
+        if (status != SHELL_OK || states->n_leases > 0) return status;
+    }
+    return fail_without_leader(leak->shell);
+}
+
+/* Clients renew a lease after a third or a half of its TTL. */
+static void judge_lease(struct leak *leak, const Cetcdpb__LeaseState *lease)
+{
+    if (lease->ttl == 0) return;
+    if (!lease->never_renewed && lease->idle_seconds < lease->ttl - lease->ttl / 4) {
+        leak->renewed++;
+    } else if (lease->idle_seconds < leak->least_idle) {
+        leak->young++;
+    } else {
+        leak->leases[leak->count++] = lease->id;
+        leak->keys += lease->keys;
+    }
+}
+
+/* Removes from the list what is not leaked. */
+static int keep_leaked(struct leak *leak)
+{
+    size_t candidates = leak->count;
+    leak->count = 0;
+    for (size_t at = 0; at < candidates; at += SUMMARY_LEASE_STATES_MAX) {
+        const Cetcdpb__ClientListResponse *states;
+        size_t asked = MIN(candidates - at, SUMMARY_LEASE_STATES_MAX);
+        int status = ask_lease_states(leak->shell, leak->leader, leak->leases + at, asked, &states);
+        if (status != SHELL_OK) return status;
+        if (states->n_leases != asked) return fail_without_leader(leak->shell);
+        for (size_t i = 0; i < asked; i++) judge_lease(leak, states->leases[i]);
+    }
+    return SHELL_OK;
+}
+
+static int revoke_lease(const struct leak *leak, int64_t id, size_t *revoked)
+{
+    Etcdserverpb__LeaseRevokeRequest request = ETCDSERVERPB__LEASE_REVOKE_REQUEST__INIT;
+    const Etcdserverpb__LeaseRevokeResponse *response;
+    request.id = id;
+    struct client_error *error =
+        shell_call(leak->shell, CLIENT_LEASE_REVOKE, &request.base, SHELL_BOUNDED, leak->leader, &response);
+    *revoked += error == NULL;
+    if (error == NULL) return SHELL_OK;
+
+    bool has_expired = client_error_is(error, API_ERROR_LEASE_NOT_FOUND);
+    const char *text = client_error_take_text(error, leak->shell->arena);
+    return has_expired
+               ? SHELL_OK
+               : shell_fail(leak->shell, SHELL_FAILED, "lease %016" PRIx64 ": %s", (uint64_t)id, text);
+}
+
+/* Each batch is judged again, since its leases may have been renewed after the preview. */
+static int revoke_leaked(const struct leak *leak)
+{
+    enum { BATCH = 50 };
+    size_t revoked = 0;
+    int status = SHELL_OK;
+    for (size_t at = 0; at < leak->count && status == SHELL_OK; at += BATCH) {
+        struct leak batch = *leak;
+        batch.leases += at;
+        batch.count = MIN(BATCH, leak->count - at);
+        status = keep_leaked(&batch);
+        for (size_t i = 0; i < batch.count && status == SHELL_OK; i++)
+            status = revoke_lease(leak, batch.leases[i], &revoked);
+    }
+    shell_print(leak->shell, "revoked %zu lease%s\n", revoked, revoked == 1 ? "" : "s");
+    return status;
+}
+
+static bool confirm_revocation(const struct leak *leak, const struct invocation *line)
+{
+    struct shell *shell = leak->shell;
+    const struct shell_streams streams = shell->streams;
+    if (streams.manner == SHELL_ONE_SHOT) shell_confirm_on_terminal(shell);
+    bool agrees = flag_bool(&line->flags, "yes") ||
+                  shell_confirm(shell, "Revoke the leaked leases (%zu) and delete their keys (%" PRIu64 ")?",
+                                leak->count, leak->keys);
+    shell->streams = streams;
+    return agrees;
+}
+
+static int run_revoke_leases(struct shell *shell, const struct invocation *line)
+{
+    Cetcdpb__ClientListResponse *sum = NULL;
+    struct broadcast broadcast;
+    int status = ask_one(shell, line, 0, &broadcast, &sum);
+    if (status != SHELL_OK) return status;
+
+    const Cetcdpb__Client *client = sum->clients[0];
+    struct leak leak = {.shell = shell,
+                        .least_idle = flag_int(&line->flags, "idle") / SECOND,
+                        .leases = client->leases,
+                        .count = client->n_leases};
+    status = find_leader(&leak, &broadcast);
+    if (status == SHELL_OK) status = keep_leaked(&leak);
+    if (status != SHELL_OK) return status;
+
+    struct buf name = {0};
+    summary_write_caller(&name, client->caller);
+    shell_print(shell, "leases of %s%s:\n",
+                arena_escape_line(shell->arena, arena_take_text(shell->arena, &name)),
+                where_searched(&broadcast));
+    shell_print(shell, "%8zu leaked; keys that end with them: %" PRIu64 "\n", leak.count, leak.keys);
+    shell_print(shell, "%8" PRIu64 " kept: renewed, by the client or by a change of leader\n", leak.renewed);
+    shell_print(shell, "%8" PRIu64 " kept: idle for less than --idle=%" PRId64 "s\n", leak.young,
+                leak.least_idle);
+    if (leak.count > 0 && !flag_bool(&line->flags, "dry-run"))
+        status = confirm_revocation(&leak, line) ? revoke_leaked(&leak) : SHELL_FAILED;
+    return status == SHELL_OK && broadcast.failure_count > 0 ? SHELL_FAILED : status;
+}
+
 /* ---- slowlog ---- */
 
 static int run_slow_log(struct shell *shell, const struct invocation *line)
@@ -333,6 +491,12 @@ static const struct flag get_flags[] = {
     {"limit", 0, FLAG_UINT, "20", "maximum length of each member's lists (0: all)", NULL},
     {0},
 };
+static const struct flag revoke_flags[] = {
+    {"idle", 0, FLAG_DURATION, "30s", "keep leases that were granted or renewed within this time", NULL},
+    {"dry-run", 0, FLAG_BOOL, "false", "only show the preview", NULL},
+    {"yes", 'y', FLAG_BOOL, "false", "do not ask for confirmation", NULL},
+    {0},
+};
 static const struct flag client_flags[] = {CLUSTER_FLAG, {0}};
 static const struct flag slow_log_flags[] = {
     {"limit", 0, FLAG_UINT, "20", "maximum number of entries to list (0: all)", NULL},
@@ -350,7 +514,7 @@ static const struct command client_list = {
         "the last three to four seconds. NODE is the share of a member's main thread that the client\n"
         "uses, BACKLOG the events queued for it, BEHIND its slowest watcher's lag in revisions. Clients\n"
         "stay listed after they disconnect; \"others\" adds up those that are no longer tracked.\n"
-"LIVE and HISTORY are what is left in the database of its writes since the members started.",
+        "LIVE and HISTORY are what is left in the database of its writes since the members started.",
     .flags = list_flags,
     .run = run_list,
     .properties = COMMAND_ONLY_READS};
@@ -383,9 +547,20 @@ static const struct command client_kill = {
     .summary = "Closes a client's connections, all connections from a host, or a single connection",
     .description = "Its calls and watches end. Its leases remain, and nothing stops it from reconnecting.",
     .run = run_kill};
+static const struct command client_revoke_leases = {
+    .name = "revoke-leases",
+    .usage = "<id>",
+    .summary = "Revokes a client's leaked leases, and so deletes their keys",
+    .description =
+        "A lease is leaked if it was never renewed, or not for three quarters of its TTL. That includes\n"
+        "leases that only make keys expire, as for Kubernetes' events. It shows how many leases and keys\n"
+        "would end, and on a terminal asks first.",
+    .flags = revoke_flags,
+    .run = run_revoke_leases};
 
 static const struct command *const client_children[] = {&client_list,  &client_get,  &client_requests,
-                                                        &client_locks, &client_kill, NULL};
+                                                        &client_locks, &client_kill, &client_revoke_leases,
+                                                        NULL};
 
 const struct command command_client = {
     .name = "client",

@@ -74,7 +74,8 @@ struct gauges holdings_sum(const struct holder *holder, struct bytes prefix)
 
 static void remove_span(struct holding *holding, size_t at)
 {
-    memmove(&holding->spans[at], &holding->spans[at + 1], (--holding->span_count - at) * sizeof(holding->spans[0]));
+    memmove(&holding->spans[at], &holding->spans[at + 1],
+            (--holding->span_count - at) * sizeof(holding->spans[0]));
 }
 
 static void join_smallest_spans(struct holding *holding)
@@ -90,7 +91,8 @@ static void join_smallest_spans(struct holding *holding)
 static void add_history(struct holding *holding, uint64_t bytes, int64_t revision)
 {
     uint64_t total = holding->meter.now.of[LOAD_HISTORY_BYTES] += bytes;
-    if (holding->span_count == 0 || holding->spans[holding->span_count - 1].bytes + bytes > total / HOLDING_SPANS) {
+    if (holding->span_count == 0 ||
+        holding->spans[holding->span_count - 1].bytes + bytes > total / HOLDING_SPANS) {
         if (holding->span_count == HOLDING_SPANS) join_smallest_spans(holding);
         holding->spans[holding->span_count++] = (struct history_span){.since = revision};
     }
@@ -171,7 +173,8 @@ void holdings_sweep(struct holdings *holdings)
 {
     for (struct slot *slot = holdings->slots; slot < holdings->slots + SLOTS; slot++) {
         struct slot kept = *slot;
-        for (; kept.holding != NULL && (kept.holding->holder == NULL || !survives(holdings, &kept)); kept = *slot)
+        for (; kept.holding != NULL && (kept.holding->holder == NULL || !survives(holdings, &kept));
+             kept = *slot)
             free_slot(holdings, slot);
         if (kept.holding == NULL || kept.shift == slot->shift) continue;
 
@@ -206,7 +209,8 @@ void holdings_replace(struct holdings *holdings, struct bytes key, int64_t revis
 struct holding *holdings_add(struct holdings *holdings, struct holder *holder, struct bytes key, size_t size)
 {
     enum { LARGEST = (1 << SIZE_BITS) - 1 };
-    struct holding *holding = holder->latest = holding_of(holdings, holder, kind_of_keys(API_METHOD_PUT, key, BYTES_EMPTY));
+    struct holding *holding = holder->latest =
+        holding_of(holdings, holder, kind_of_keys(API_METHOD_PUT, key, BYTES_EMPTY));
     if (holdings->slot_count < HOLDINGS_KEYS_MAX / 4) holding->grain = 0;
     struct slot added = {.holding = holding, .size = MIN(size, LARGEST) & LARGEST};
     if (!survives(holdings, &added)) return holding;

@@ -81,7 +81,7 @@ struct weighed *ledger_rank(const struct ledger *ledger, struct load *all)
     for (struct ledger_client *client = ledger->clients; client != NULL; client = client->hh.next) {
         read_holdings(client);
         meter_merge(&sum, &client->meter);
-}
+    }
     *all = meter_load(&sum, ledger->now);
     for (struct ledger_client *client = ledger->clients; client != NULL; client = client->hh.next) {
         struct load load = meter_load(&client->meter, ledger->now);
@@ -234,7 +234,8 @@ static struct ledger_client *writer_of(struct ledger *ledger, const struct calle
 {
     if (author == NULL) return NULL;
     if (ledger->latest_writer == NULL || !caller_is_client_of(author, ledger->latest_writer->caller))
-        HASH_FIND(hh, ledger->clients, author->client.data, (unsigned)author->client.size, ledger->latest_writer);
+        HASH_FIND(hh, ledger->clients, author->client.data, (unsigned)author->client.size,
+                  ledger->latest_writer);
     return ledger->latest_writer;
 }
 
@@ -245,7 +246,8 @@ static void meter_stored(struct meter *meter, int64_t second, size_t size, bool 
     meter->total.of[COST_CREATED_BYTES] += is_new ? size : 0;
 }
 
-void ledger_changed(struct ledger *ledger, const struct caller *author, const struct mvcc_change *changes, size_t count)
+void ledger_changed(struct ledger *ledger, const struct caller *author, const struct mvcc_change *changes,
+                    size_t count)
 {
     struct ledger_client *writer = writer_of(ledger, author);
     for (size_t i = 0; i < count; i++) {
@@ -271,7 +273,9 @@ void ledger_forget_keys(struct ledger *ledger)
     holdings_clear(ledger->holdings);
 }
 
-struct ledger_held ledger_held(const struct ledger *ledger, bool (*matches)(void *context, const struct caller *caller), void *context, struct bytes prefix)
+struct ledger_held ledger_held(const struct ledger *ledger,
+                               bool (*matches)(void *context, const struct caller *caller), void *context,
+                               struct bytes prefix)
 {
     struct ledger_held held = {0};
     for (const struct ledger_client *client = ledger->clients; client != NULL; client = client->hh.next) {

@@ -56,7 +56,8 @@ void ledger_charge(struct ledger_connection *connection, enum cost_measure measu
 /* ---- stored keys ---- */
 
 /* Counts the changes of an applied entry. `author` is NULL unless a client of this member has made them. */
-void ledger_changed(struct ledger *ledger, const struct caller *author, const struct mvcc_change *changes, size_t count);
+void ledger_changed(struct ledger *ledger, const struct caller *author, const struct mvcc_change *changes,
+                    size_t count);
 void ledger_compacted(struct ledger *ledger, int64_t revision);
 /* Forgets who has stored what. Call it when changes were missed. */
 void ledger_forget_keys(struct ledger *ledger);
@@ -67,7 +68,9 @@ struct ledger_held {
 };
 /* Sums the clients that match, also those that have left. It visits every client. `prefix` may be empty; keys are known
  * only by the prefix of their kind (request_kinds.h), so a longer one finds none. */
-struct ledger_held ledger_held(const struct ledger *ledger, bool (*matches)(void *context, const struct caller *caller), void *context, struct bytes prefix);
+struct ledger_held ledger_held(const struct ledger *ledger,
+                               bool (*matches)(void *context, const struct caller *caller), void *context,
+                               struct bytes prefix);
 
 /* ---- leases ---- */
 

@@ -147,11 +147,13 @@ static void list_leases(const struct listing *listing, const struct ledger_clien
 
 static void add_to_all_levels(struct kinds *sum, struct bytes prefix, const struct meter *meter, int64_t now)
 {
-    for (struct kind kind = {.has_keys = true, .prefix = prefix}; kind.prefix.size > 0; kind = kind_parent(kind))
+    for (struct kind kind = {.has_keys = true, .prefix = prefix}; kind.prefix.size > 0;
+         kind = kind_parent(kind))
         meter_merge(&kinds_row(sum, &kind, ROWS_OF_SUM, now)->meter, meter);
 }
 
-static void list_prefixes(const struct listing *listing, const struct ledger_client *client, Cetcdpb__Client *message)
+static void list_prefixes(const struct listing *listing, const struct ledger_client *client,
+                          Cetcdpb__Client *message)
 {
     int64_t now = listing->ledger->now;
     struct kinds sum = {0};
@@ -215,7 +217,8 @@ static void list_clients(struct listing *listing, Cetcdpb__ClientListResponse *r
             response->clients_left_out++;
             continue;
         }
-        Cetcdpb__Client *message = response->clients[response->n_clients++] = client_to_message(listing, client);
+        Cetcdpb__Client *message = response->clients[response->n_clients++] =
+            client_to_message(listing, client);
         if (response->n_clients <= CLIENTS_WITH_PREFIXES) list_prefixes(listing, client, message);
     }
     free(ranked);

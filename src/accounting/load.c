@@ -125,7 +125,8 @@ struct load load_of_message(const Cetcdpb__Load *message)
         .total = cost_of_message(message->total),
         .per_minute = cost_of_message(message->per_minute),
         .now = {{message->watchers, message->slow_watchers, message->backlog_bytes,
-                 message->backlog_revisions, message->leases, message->awaited_revision, message->live_bytes, message->keys, message->history_bytes, message->connections}},
+                 message->backlog_revisions, message->leases, message->awaited_revision, message->live_bytes,
+                 message->keys, message->history_bytes, message->connections}},
     };
 }
 

@@ -10,6 +10,8 @@
 #include "accounting/measure.h"
 #include "base/buf.h"
 
+enum { SUMMARY_LEASE_STATES_MAX = 1000 }; /* in one ClientList response */
+
 /* Merges ClientList responses. Each list of the result is sorted by descending load_weight. */
 Cetcdpb__ClientListResponse *summary_of_clients(Cetcdpb__ClientListResponse *const *answers, size_t count,
                                                 struct arena *arena) __attribute__((returns_nonnull));

@@ -33,6 +33,7 @@ struct lease {
     struct heap_node checkpoint; /* when to make the next checkpoint */
     /* A checkpoint was reported since the last reset and may not be applied yet. It would undo a renewal. */
     bool is_checkpointed;
+    bool is_never_renewed;
     int64_t reset_until;    /* a reset was proposed and may be pending until then; 0: none */
     struct lease_key *keys; /* a tree */
     size_t key_count;
@@ -239,6 +240,7 @@ enum api_error lessor_grant(struct lessor *lessor, int64_t id, int64_t ttl, int6
     if (ttl > LESSOR_TTL_MAX) return API_ERROR_LEASE_TTL_TOO_LARGE;
     if (find(lessor, id) != NULL) return API_ERROR_LEASE_EXIST;
     struct lease *lease = add_lease(lessor, &(struct lease){.id = id, .ttl = ttl});
+    lease->is_never_renewed = true;
     store_row(lessor, lease);
     if (lessor->primary) {
         set_expiry(lessor, lease, add_time(now, lease->ttl * SECOND));
@@ -439,6 +441,7 @@ void lessor_promote(struct lessor *lessor, int64_t extend, int64_t now)
         int64_t expires_at = add_time(add_time(now, extend), time_left(lease) * SECOND);
         /* A primary that is promoted again must not shorten a lease. */
         if (lease->expires_at != FOREVER && lease->expires_at > expires_at) expires_at = lease->expires_at;
+        lease->is_never_renewed = false;
         set_expiry(lessor, lease, expires_at);
         schedule_checkpoint(lessor, lease, now);
     }
@@ -506,6 +509,7 @@ enum lessor_renewal lessor_renew(struct lessor *lessor, int64_t id, int64_t arri
     struct lease *lease = find(lessor, id);
     if (lease == NULL) return LESSOR_NOT_FOUND;
     if (lease->expires_at <= arrived) return LESSOR_EXPIRING;
+    lease->is_never_renewed = false;
     if (lease->remaining_ttl > 0 || lease->is_checkpointed) {
         if (lease->reset_until > now) return LESSOR_RESETTING;
         lease->reset_until = add_time(now, lessor->options.retry);
@@ -533,6 +537,7 @@ bool lessor_look_up(const struct lessor *lessor, int64_t id, int64_t now, struct
         .expires_at = expires_at,
         .seconds_left = (expires_at - now) / SECOND,
         .key_count = found->key_count,
+        .is_never_renewed = lessor->primary && found->is_never_renewed,
     };
     return true;
 }

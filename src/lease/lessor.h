@@ -136,6 +136,7 @@ struct lessor_lease {
     int64_t expires_at;    /* INT64_MAX: never, because this member is not the primary */
     int64_t seconds_left;  /* rounded towards zero, negative if overdue; not valid if it never expires */
     size_t key_count;
+    bool is_never_renewed; /* false, too, if another primary may have renewed it */
 };
 /* Returns false if the lease does not exist. */
 bool lessor_look_up(const struct lessor *lessor, int64_t id, int64_t now, struct lessor_lease *lease);

@@ -143,9 +143,9 @@ int64_t node_now(const struct node *node)
     return node->now;
 }
 
-bool node_has_lease(const struct node *node, int64_t id)
+const struct lessor *node_lessor(const struct node *node)
 {
-    return lessor_exists(node->lessor, id);
+    return node_backend_is_away(node) ? NULL : node->lessor;
 }
 
 void node_visit_leased_keys(const struct node *node,

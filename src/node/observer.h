@@ -10,6 +10,7 @@
 #include "node/node.h"
 
 struct cluster_change;
+struct lessor;
 struct mvcc_change;
 
 /* A request is leaving the node, with its result. */
@@ -81,7 +82,8 @@ struct node_observer {
 };
 
 int64_t node_now(const struct node *node); /* the time at which the node's current run began */
-bool node_has_lease(const struct node *node, int64_t id);
+/* Returns NULL while the database is being replaced. */
+const struct lessor *node_lessor(const struct node *node);
 /* Calls `visit` for each key that has a lease. The keys stay valid until the node applies an entry. */
 void node_visit_leased_keys(const struct node *node,
                             void (*visit)(void *context, struct bytes key, int64_t lease), void *context);

@@ -6,6 +6,7 @@
     cluster       members that belong together
     client        gRPC calls; users makes them with a login, raw_http2 frame by frame, and wire encodes them by hand
     load          clients that keep a cluster busy and remember what was acknowledged
+    outsider      a client that members take for another host
     network       cuts, delay and loss between members; relay does the like in front of one port
     terminal      a program on a pseudo-terminal, and its screen
     bare_host     a root file system with only busybox, behind a real sshd

@@ -16,7 +16,7 @@ src/bolt                 base fs
 src/backend              base fs wal bolt
 src/mvcc                 base api backend
 src/watch                base api mvcc
-src/accounting           base api watch
+src/accounting           base api mvcc watch
 src/rules                base api
 src/lease                base api backend mvcc
 src/auth                 base api backend lease
@@ -46,7 +46,7 @@ server/options           base api cluster tls
 server/engine            base fs wal backend watch node member net mvcc archive/format
 server/login             base auth node tls grpc
 server/tracing           base net tls grpc
-server/accounting        base api mvcc accounting cluster node net grpc server/log server/engine server/conditions
+server/accounting        base api mvcc lease accounting cluster node net grpc server/log server/engine server/conditions
 server/services          base api password mvcc bolt backend node net grpc server/engine server/login server/tracing server/accounting
                          server/conditions server/recorder
 server/peer              base api raft fs wal bolt mvcc cluster member net tls http client server/options server/engine server/login
@@ -59,13 +59,13 @@ server/forwarder         base net server/log
 server/proxy             base api net tls http grpc client server/process server/log server/http
 server                   base api fs wal backend cluster member rescue password net tls http grpc server/log server/options
                          server/engine server/login server/services server/peer server/maintenance server/http server/forwarder server/proxy
-                         server/tracing server/process server/accounting server/conditions server/recorder flight
+                         server/tracing server/process server/accounting server/conditions server/recorder flight accounting
 src/tools/value          base api
 src/tools/source         base api raft fs wal backend watch cluster node member archive/format archive/restore net grpc
 src/tools/logs           base
-src/tools/triage         base accounting
+src/tools/triage         base accounting rules
 src/tools/triage/collect base api net tls http client accounting triage
-src/tools/triage/facts   base accounting triage triage/collect
+src/tools/triage/facts   base accounting rules triage triage/collect
 src/tools/triage/judge   base http triage triage/collect triage/facts
 src/tools/triage/past    base logs triage triage/collect triage/facts triage/judge
 src/tools/triage/report  base triage triage/collect triage/facts triage/judge triage/past
@@ -91,7 +91,7 @@ tui/data                 base api incident value host fs net client triage shell
 tui/app                  base api value host fs net http client triage shell/present shell/base shell/commands shell/repl tui/screen
                          tui/data triage/collect
 tui/views                base api playback value host accounting client triage shell/present shell/base shell/commands shell/txn
-                         tui/screen tui/data tui/app triage/collect triage/report
+                         tui/screen tui/data tui/app triage/collect triage/report rules
 tui/lab/words            base shell/base
 tui/lab/frame            base api raft cluster tui/screen tui/lab/words
 tui/lab/paper            base tui/lab/frame

@@ -35,8 +35,10 @@ static void play(uint64_t seed, size_t keys, int64_t writes, uint64_t percent)
     rng_init(&rng, seed);
 
     for (int64_t revision = 1; revision <= writes; revision++) {
-        size_t key = rng_below(&rng, keys), writer = rng_chance(&rng, 1, 200) ? 0 : 1 + rng_below(&rng, WRITERS);
-        versions[revision] = (struct version){writer, 20 + rng_below(&rng, rng_chance(&rng, 1, 100) ? 100000 : 500), 0};
+        size_t key = rng_below(&rng, keys),
+               writer = rng_chance(&rng, 1, 200) ? 0 : 1 + rng_below(&rng, WRITERS);
+        versions[revision] =
+            (struct version){writer, 20 + rng_below(&rng, rng_chance(&rng, 1, 100) ? 100000 : 500), 0};
         if (newest[key] != 0) holdings_replace(holdings, key_of(key), revision);
         if (writer != NOBODY) holdings_add(holdings, &holders[writer], key_of(key), versions[revision].size);
         versions[newest[key]].replaced = revision;

@@ -142,7 +142,8 @@ static void pack_without_keys(struct buf *out, const ProtobufCMessage *message)
     struct arena *arena = arena_new();
     Cetcdpb__ClientListResponse *list = (void *)message_copy(message, arena);
     list->n_requests = 0;
-    for (size_t i = 0; i < list->n_clients; i++) list->clients[i]->n_requests = list->clients[i]->n_prefixes = 0;
+    for (size_t i = 0; i < list->n_clients; i++)
+        list->clients[i]->n_requests = list->clients[i]->n_prefixes = 0;
     message_pack(out, &list->base);
     arena_free(arena);
 }
