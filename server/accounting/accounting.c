@@ -184,6 +184,12 @@ static bool is_refusal(enum grpc_code code)
            code != GRPC_UNAVAILABLE;
 }
 
+/* What a rule refuses is counted by the rule, and not as an error of the client. */
+static bool is_of_rule(struct bytes error)
+{
+    return api_error_is_of_rule(api_error_by_text(error));
+}
+
 static void expect_entry(struct accounting *accounting, uint64_t proposal, enum api_method_id method,
                          struct caller *caller)
 {
@@ -264,7 +270,7 @@ static void on_outcome(void *context, struct node *node, const struct node_outco
         [COST_BYTES_IN] = request->raw.size,
         [COST_BYTES_OUT] = request->is_trial ? 0 : node_response_size(request),
         [COST_NODE_TIME] = (uint64_t)outcome->worked,
-        [COST_ERRORS] = has_failed,
+        [COST_ERRORS] = has_failed && !api_error_is_of_rule(request->error),
         [COST_WRITES] = outcome->proposal != 0,
     }};
     count(accounting, node, origin->connection, &kind, &cost);
@@ -490,7 +496,7 @@ static void on_watch_request(void *context, struct node *node, const struct node
     const struct common_cost cost = {{
         [COST_CALLS] = 1,
         [COST_BYTES_IN] = keys.key.size + keys.range_end.size,
-        [COST_ERRORS] = refusal != NULL,
+        [COST_ERRORS] = refusal != NULL && !is_of_rule(bytes_from_string(refusal)),
     }};
     count(accounting, node, identity->origin.connection, &kind, &cost);
 
@@ -573,7 +579,7 @@ void accounting_take_note(struct accounting *accounting, struct node *node, cons
         [COST_CALLS] = 1,
         [COST_BYTES_IN] = note->bytes_in,
         [COST_BYTES_OUT] = note->bytes_out,
-        [COST_ERRORS] = end->code != GRPC_OK && !is_stream_closed,
+        [COST_ERRORS] = end->code != GRPC_OK && !is_stream_closed && !is_of_rule(end->text),
     }};
     count(accounting, node, connection, &(struct kind){.method = end->method}, &cost);
     if (end->method == API_METHOD_AUTHENTICATE)

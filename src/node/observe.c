@@ -75,7 +75,9 @@ static void count_answer(struct node *node, const struct node_request *request, 
         kind = NODE_ANSWER_READONLY_TXN;
     else if (!is_proposed || kind == NODE_APPLY_KINDS)
         return;
-    uint64_t began = (uint64_t)request->submitted_at;
+    /* A delay that the operator has ordered must not make the member look slow. */
+    uint64_t began =
+        (uint64_t)(request->node.held_until != 0 ? request->node.held_until : request->submitted_at);
     metric_observe(&node->metrics.answers[kind][is_good], now > began ? now - began : 0);
 }
 
