@@ -16,6 +16,9 @@
  *
  * Many messages at once are spread over several turns of the loop, in both directions (message_budget.h).
  *
+ * A client that repeats a refused or compacted watch in a loop is paced (refusal_pace.h). Its next requests wait, but
+ * not the events of its other watchers.
+ *
  * A session outlives its call. It is freed once the node has closed the stream and no more messages can
  * arrive.
  */
@@ -27,6 +30,7 @@
 #include "server/login/identity.h"
 #include "server/services/message_budget.h"
 #include "server/services/rate_limit.h"
+#include "server/services/refusal_pace.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -70,9 +74,12 @@ struct session {
     struct message_budget_waiter waiter; /* loop thread; waits to send them, or to receive more requests */
     bool is_paused;                      /* loop thread; it waits to receive more requests */
     size_t reserved;                     /* loop thread; requests that it may receive without counting them */
+    uint64_t requests;                   /* loop thread; received so far */
+    struct loop_timer pace; /* loop thread; set while it receives no requests, because watches have failed */
 
     struct rate_limit rate_limit; /* node thread while `naming` is set, then loop thread */
-    struct loop_timer delay;      /* loop thread; set while the first of `taken` waits for the allowance */
+    struct loop_timer
+        delay; /* loop thread; set while the first of `taken` waits for the allowance or the pace */
     /* Node thread; the user is looked up in this node, for `identity`. NULL: the rate limit has its name. */
     struct node *naming;
     struct node_identity identity;
@@ -298,6 +305,26 @@ static bool pay_first(struct session *session)
     return delay == 0;
 }
 
+/* Returns false if the first message has to wait. A client may open a new stream for each attempt, so the failure of a
+ * stream's only request is itself kept back. */
+static bool pace_first(struct session *session)
+{
+    struct watch_message *message = CONTAINER(session->taken, struct watch_message, mail);
+    if (session->call == NULL || !(message->is_compacted || message->is_refusal)) return true;
+    message->is_compacted = message->is_refusal = false; /* it is paced only once */
+    int64_t delay = refusal_pace(session->call, GRPC_FAILED_PRECONDITION);
+    if (delay <= 0) return true;
+
+    if (session->requests == 1) {
+        loop_timer_set(session->loop, &session->delay, clock_monotonic() + delay);
+        return false;
+    }
+    session->is_paused = true;
+    grpc_call_pause(session->call);
+    loop_timer_set(session->loop, &session->pace, clock_monotonic() + delay);
+    return true;
+}
+
 static void send_messages(struct session *session)
 {
     while (session->taken != NULL && !loop_timer_is_set(&session->delay)) {
@@ -305,7 +332,7 @@ static void send_messages(struct session *session)
             message_budget_wait(session->loop, &session->waiter);
             break;
         }
-        if (pay_first(session)) send_first(session);
+        if (pace_first(session) && pay_first(session)) send_first(session);
     }
     report_when_sent(session);
 }
@@ -331,10 +358,15 @@ static void go_on(struct message_budget_waiter *waiter)
 {
     struct session *session = CONTAINER(waiter, struct session, waiter);
     send_messages(session);
-    if (session->call == NULL || !session->is_paused) return;
+    if (session->call == NULL || !session->is_paused || loop_timer_is_set(&session->pace)) return;
     session->is_paused = false;
     session->reserved = message_budget_reserve(session->loop, grpc_call_held(session->call) / REQUEST_BYTES);
     grpc_call_resume(session->call);
+}
+
+static void on_pace_over(struct loop *loop, struct loop_timer *timer)
+{
+    message_budget_wait(loop, &CONTAINER(timer, struct session, pace)->waiter);
 }
 
 static void closed(struct loop *loop, struct loop_task *task)
@@ -343,6 +375,7 @@ static void closed(struct loop *loop, struct loop_task *task)
     take_messages(loop, &session->wake);
     message_budget_cancel(&session->waiter);
     loop_timer_clear(loop, &session->delay);
+    loop_timer_clear(loop, &session->pace);
     loop_timer_clear(loop, &session->report_timer);
     while (session->taken != NULL && pay_first(session)) send_first(session);
     accounting_stream_deinit(&session->account);
@@ -366,6 +399,7 @@ static void on_open(struct grpc_call *call)
     session->reported.run = reported;
     session->closed.run = closed;
     session->delay.run = on_delay_over;
+    session->pace.run = on_pace_over;
     session->report_timer.run = on_report_time;
     accounting_stream_init(&session->account, context->accounting, call);
     rate_limit_init(&session->rate_limit, context->limiter, call, 0);
@@ -379,6 +413,7 @@ static void on_open(struct grpc_call *call)
 
 static void count_request(struct session *session)
 {
+    session->requests++;
     if (session->reserved > 0) session->reserved--;
     if (session->reserved > 0 || message_budget_take(session->loop)) return;
     session->is_paused = true;

@@ -241,6 +241,7 @@ static void send_control(struct watch_stream *stream, enum watch_message_kind ki
     }
     message->kind = kind;
     message->is_compacted = head->compact_revision != 0;
+    message->is_refusal = head->created && head->canceled;
     finish_message(message, head);
     count_unsent(stream, message->size);
     stream->control_since += message->size;
@@ -280,6 +281,8 @@ static void leave_state(struct watcher *watcher)
         TAILQ_REMOVE(&stream->blocked, watcher, queue_link);
         break;
     case WATCHER_COMPACTED:
+        TAILQ_REMOVE(&stream->compacted, watcher, queue_link);
+        stream->compacted_count--;
         break;
     }
     if (is_unsynced(watcher->state)) stream->hub->slow_count--;
@@ -305,6 +308,8 @@ static void enter_state(struct watcher *watcher, enum watcher_state state)
         stream->is_throttled = true;
         break;
     case WATCHER_COMPACTED:
+        TAILQ_INSERT_TAIL(&stream->compacted, watcher, queue_link);
+        stream->compacted_count++;
         break;
     }
     if (is_unsynced(state)) stream->hub->slow_count++;
@@ -313,7 +318,7 @@ static void enter_state(struct watcher *watcher, enum watcher_state state)
 /* etcd buffers more than our window, and would have answered a progress request after the buffered events. */
 static void end_throttling_if_synced(struct watch_stream *stream)
 {
-    if (!stream->is_throttled || stream->synced_count != HASH_COUNT(stream->watchers)) return;
+    if (!stream->is_throttled || stream->synced_count != watch_stream_watchers(stream)) return;
     stream->is_throttled = false;
     if (stream->owes_progress) watch_progress(stream);
 }
@@ -329,19 +334,6 @@ static void drop_group(struct watcher *watcher)
 {
     watch_index_release(&watcher->stream->hub->index, watcher->group);
     watcher->group = NULL;
-    watcher->stream->hub->watcher_count--;
-}
-
-void watcher_compacted(struct watcher *watcher)
-{
-    struct watch_hub *hub = watcher->stream->hub;
-    watcher_set_state(watcher, WATCHER_COMPACTED);
-    drop_group(watcher);
-    /* etcd omits the revision here, because this response says nothing about what was delivered. */
-    struct watch_head head = head_of(hub, watcher->id, 0);
-    head.canceled = true;
-    head.compact_revision = mvcc_compact_revision(hub->store);
-    send_control(watcher->stream, WATCH_ANSWER, &head, NULL);
 }
 
 static void watcher_free(struct watcher *watcher)
@@ -349,8 +341,44 @@ static void watcher_free(struct watcher *watcher)
     assert(watcher->batch == NULL);
     leave_state(watcher);
     if (watcher->group != NULL) drop_group(watcher);
+    watcher->stream->hub->watcher_count--;
     HASH_DEL(watcher->stream->watchers, watcher);
     free(watcher);
+}
+
+static void forget_oldest_compacted(struct watch_stream *stream)
+{
+    struct watcher *watcher = TAILQ_FIRST(&stream->compacted);
+    struct forgotten_watchers *forgotten = &stream->forgotten;
+    if (forgotten->count == 0 || watcher->id < forgotten->least_id) forgotten->least_id = watcher->id;
+    if (forgotten->count == 0 || watcher->id > forgotten->greatest_id) forgotten->greatest_id = watcher->id;
+    forgotten->count++;
+
+    watcher_free(watcher);
+    stream->hub->watcher_count++; /* it still counts */
+}
+
+/* Returns false if the id cannot be that of a forgotten watcher. */
+static bool cancel_forgotten(struct watch_stream *stream, int64_t id)
+{
+    struct forgotten_watchers *forgotten = &stream->forgotten;
+    if (forgotten->count == 0 || id < forgotten->least_id || id > forgotten->greatest_id) return false;
+    forgotten->count--;
+    stream->hub->watcher_count--;
+    return true;
+}
+
+void watcher_compacted(struct watcher *watcher)
+{
+    struct watch_hub *hub = watcher->stream->hub;
+    if (watcher->stream->compacted_count == WATCH_COMPACTED_MAX) forget_oldest_compacted(watcher->stream);
+    watcher_set_state(watcher, WATCHER_COMPACTED);
+    drop_group(watcher);
+    /* etcd omits the revision here, because this response says nothing about what was delivered. */
+    struct watch_head head = head_of(hub, watcher->id, 0);
+    head.canceled = true;
+    head.compact_revision = mvcc_compact_revision(hub->store);
+    send_control(watcher->stream, WATCH_ANSWER, &head, NULL);
 }
 
 /* ---- batches ---- */
@@ -666,6 +694,7 @@ struct watch_stream *watch_stream_open(struct watch_hub *hub, void *owner, int64
     stream->hub = hub;
     stream->owner = owner;
     TAILQ_INIT(&stream->blocked);
+    TAILQ_INIT(&stream->compacted);
     TAILQ_INIT(&stream->due);
     TAILQ_INIT(&stream->held);
     TAILQ_INSERT_TAIL(&hub->streams, stream, link);
@@ -682,6 +711,7 @@ static void free_some(struct watch_stream *stream)
 {
     for (int i = 0; i < FREED_AT_ONCE && stream->watchers != NULL; i++) watcher_free(stream->watchers);
     if (stream->watchers != NULL) return;
+    stream->hub->watcher_count -= stream->forgotten.count;
     TAILQ_REMOVE(&stream->hub->closed, stream, link);
     free(stream);
 }
@@ -827,9 +857,9 @@ bool watch_create(struct watch_stream *stream, const struct watch_create *create
 void watch_cancel(struct watch_stream *stream, int64_t id)
 {
     struct watcher *watcher = find_watcher(stream, id);
-    if (watcher == NULL) return;
+    if (watcher == NULL && !cancel_forgotten(stream, id)) return;
     send_waiting_batches(stream);
-    watcher_free(watcher);
+    if (watcher != NULL) watcher_free(watcher);
     struct watch_head head = head_of(stream->hub, id, stream->hub->revision);
     head.canceled = true;
     send_control(stream, WATCH_ANSWER, &head, NULL);
@@ -849,7 +879,7 @@ static bool any_starts_later(struct watch_stream *stream)
 void watch_progress(struct watch_stream *stream)
 {
     stream->owes_progress = stream->is_throttled;
-    size_t count = HASH_COUNT(stream->watchers);
+    size_t count = watch_stream_watchers(stream);
     if (count == 0 || stream->synced_count != count || any_starts_later(stream)) return;
     send_progress(stream, -1);
 }

@@ -7,6 +7,7 @@
  *     synced     It has everything up to the store's revision. watch_hub_notify feeds it with new events.
  *     unsynced   It is behind. watch_hub_run feeds it from the store's rows, in slices.
  *     compacted  It fell behind the compact revision and was told so. Its id is in use until it is cancelled.
+ *                Some clients never cancel, so a stream keeps only the latest WATCH_COMPACTED_MAX and counts the others.
  *
  * Matching. Watchers of the same span form a group. A hash table finds the groups of single keys, an interval
  * tree those of ranges, so the cost of an event depends on the number of matches, not of watchers. Each event
@@ -49,7 +50,7 @@ struct watch_stream;
 
 /* ---- responses ---- */
 
-enum { WATCH_HEAD_MAX = 80, WATCH_BACKLOG = 128 };
+enum { WATCH_HEAD_MAX = 80, WATCH_BACKLOG = 128, WATCH_COMPACTED_MAX = 128 };
 
 /* An encoded WatchResponse: `head` followed by the parts. */
 enum watch_message_kind { WATCH_EVENTS, WATCH_ANSWER, WATCH_PROGRESS };
@@ -66,6 +67,7 @@ struct watch_message {
     bool is_history;   /* its events were read from the store, for a watcher that was behind */
     bool is_merged;    /* it has several revisions of a synced watcher */
     bool is_compacted; /* it ends a watcher whose revision is compacted */
+    bool is_refusal;   /* it refuses to create a watcher */
     uint8_t head_size;
     uint8_t head[WATCH_HEAD_MAX];
     size_t part_count;
@@ -124,7 +126,7 @@ struct mail *watch_hub_take(struct watch_hub *hub);
 
 struct watch_stats {
     size_t streams;
-    size_t watchers;      /* without compacted ones */
+    size_t watchers;      /* as in etcd, compacted ones count until they are cancelled */
     size_t slow_watchers; /* unsynced */
     size_t queued_bytes;  /* not yet taken */
     size_t unsent_bytes;  /* not yet delivered, including queued ones */

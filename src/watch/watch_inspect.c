@@ -24,11 +24,11 @@ static uint64_t revision_awaited(const struct watch_stream *stream)
 struct watch_backlog watch_stream_backlog(const struct watch_stream *stream)
 {
     const struct watcher *first = TAILQ_FIRST(&stream->blocked);
-    struct watch_backlog backlog = {.watchers = HASH_COUNT(stream->watchers),
+    struct watch_backlog backlog = {.watchers = watch_stream_watchers(stream),
                                     .bytes = stream->unsent_bytes,
                                     .awaited = revision_awaited(stream)};
     if (first == NULL) return backlog;
-    backlog.slow_watchers = backlog.watchers - stream->synced_count;
+    backlog.slow_watchers = HASH_COUNT(stream->watchers) - stream->synced_count - stream->compacted_count;
     backlog.revisions = revisions_behind(first);
     return backlog;
 }

@@ -17,11 +17,11 @@ enum {
 };
 
 enum watcher_state {
-    WATCHER_SYNCED,   /* in group->synced */
-    WATCHER_QUEUED,   /* unsynced, in hub->unsynced */
-    WATCHER_CATCHING, /* unsynced, in group->catching during a slice */
-    WATCHER_BLOCKED,  /* unsynced, in stream->blocked because the window is full */
-    WATCHER_COMPACTED,
+    WATCHER_SYNCED,    /* in group->synced */
+    WATCHER_QUEUED,    /* unsynced, in hub->unsynced */
+    WATCHER_CATCHING,  /* unsynced, in group->catching during a slice */
+    WATCHER_BLOCKED,   /* unsynced, in stream->blocked because the window is full */
+    WATCHER_COMPACTED, /* in stream->compacted */
 };
 
 struct watcher {
@@ -56,7 +56,8 @@ struct watcher {
     uint64_t sent_position;        /* where the watcher's previous response ends in the stream */
 
     TAILQ_ENTRY(watcher) group_link; /* group->synced or group->catching */
-    TAILQ_ENTRY(watcher) queue_link; /* hub->unsynced, stream->blocked or the list of a slice */
+    TAILQ_ENTRY(watcher)
+    queue_link; /* hub->unsynced, stream->blocked, stream->compacted or the list of a slice */
     TAILQ_ENTRY(watcher) batch_link; /* list of watchers with a batch, while events are distributed */
     TAILQ_ENTRY(watcher) waiting_link;
     UT_hash_handle hh; /* stream->watchers */
@@ -76,6 +77,14 @@ struct watch_stream {
     struct watcher_list held; /* their batches wait for watch_delivered */
     bool is_throttled;        /* the full window has held a watcher back, and not all are synced again */
     bool owes_progress;       /* the client asked for progress during that time */
+
+    struct watcher_list compacted; /* oldest first */
+    size_t compacted_count;
+    /* Compacted watchers that were freed before the client has cancelled them. */
+    struct forgotten_watchers {
+        size_t count;
+        int64_t least_id, greatest_id;
+    } forgotten;
 
     struct mail *first, *last; /* responses that were not taken yet */
     size_t queued_bytes;
@@ -141,6 +150,10 @@ struct error *watch_batch_add(struct watcher *watcher, struct watch_event *event
  * `complete_to`, which becomes the revision in the header. */
 void watch_batch_send(struct watcher *watcher, int64_t complete_to);
 
+static inline size_t watch_stream_watchers(const struct watch_stream *stream)
+{
+    return HASH_COUNT(stream->watchers) + stream->forgotten.count;
+}
 static inline bool watch_stream_is_full(const struct watch_stream *stream)
 {
     return stream->overflowed || stream->unsent_bytes >= stream->hub->options.window_bytes;

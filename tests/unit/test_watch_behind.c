@@ -2,6 +2,7 @@
  * snapshots. */
 #include "base/duration.h"
 #include "memory_backend.h"
+#include "watch/watch_internal.h"
 #include "watch_fixture.h"
 
 /* ---- catching up ---- */
@@ -136,7 +137,7 @@ static void a_compacted_watcher_keeps_its_id_and_blocks_progress_until_canceled(
     expect_nothing(client);
     struct watch_stats stats;
     watch_hub_stats(world.hub, &stats);
-    assert_int_equal(stats.watchers, 1);
+    assert_int_equal(stats.watchers, 2);
     watch_cancel(client->stream, 0);
     watch_progress(client->stream);
     create.watch_id = 9;
@@ -198,6 +199,17 @@ static void many_compacted_watchers_are_each_canceled_once(void **state)
     for (size_t i = 0; i < client->count; i++) canceled += (size_t)client->responses[i]->canceled;
     assert_int_equal(canceled, 600);
     assert_int_equal(client->count, 1200);
+
+    /* Few are kept, yet all count, and the client can cancel each. */
+    struct watch_stats stats;
+    watch_hub_stats(world.hub, &stats);
+    assert_int_equal(stats.watchers, 600);
+    assert_int_equal(HASH_COUNT(client->stream->watchers), WATCH_COMPACTED_MAX);
+    for (int id = 700; id > 0; id--) watch_cancel(client->stream, id);
+    run(&world);
+    assert_int_equal(client->count, 1200 + 599);
+    watch_hub_stats(world.hub, &stats);
+    assert_int_equal(stats.watchers, 1);
     client_free(client);
     world_deinit(&world);
 }
