@@ -1,0 +1,93 @@
+/* registers: named values that every member may change, and on which all come to agree without a log, a quorum or
+ * agreeing clocks. They know nothing of what a value means.
+ *
+ * This is an observed-remove map without tombstones (Bieniusa et al., "An optimized conflict-free replicated set").
+ * Each value carries the edit that made it: a writer and a number. A copy also remembers the last edit that it has seen
+ * of each writer. If a copy has seen an edit but lacks its value, the value was removed or replaced, so a merge drops
+ * it. A removal therefore takes no room, and does not affect what it has not seen. Concurrent values of one name are
+ * all kept, and the same one counts everywhere.
+ *
+ * A writer is one run of a process, with a random id, so a lost or outdated file cannot make it use a number twice.
+ * Beyond REGISTERS_WRITERS_MAX, the writers that have been without values longest are forgotten.
+ * A removed value can come back only
+ * through a copy that was away while so many runs made edits.
+ *
+ * A value may expire. It travels with the time that it has left, so only the rates of the clocks matter. `now` is
+ * monotonic, in nanoseconds. One thread at a time may use a copy.
+ */
+#ifndef RULES_REGISTERS_H
+#define RULES_REGISTERS_H
+
+#include "base/arena.h"
+#include "base/error.h"
+
+#include "rules.pb-c.h"
+
+enum { REGISTERS_WRITERS_MAX = 1024, REGISTERS_VALUES_MAX = 1024, REGISTERS_BYTES_MAX = 4 << 20 };
+
+#define REGISTERS_NEVER INT64_MAX
+
+struct register_edit {
+    uint64_t writer, number;
+};
+
+static inline bool register_edit_equal(struct register_edit a, struct register_edit b)
+{
+    return a.writer == b.writer && a.number == b.number;
+}
+
+struct register_value {
+    char *name;
+    struct buf value;
+    struct register_edit edit;
+    int64_t expires_at;
+};
+
+/* Set the two ids, and leave the rest zero. Callers may read all fields. */
+struct registers {
+    uint64_t cluster_id, writer;
+    struct register_value *values; /* by name; of several with one name, the first counts */
+    size_t count;
+    struct register_writer {
+        struct register_edit last;
+        uint64_t
+            rank; /* the number of that edit, or a later one from when a value of this writer was removed */
+    } * seen;
+    size_t seen_count;
+    uint64_t version; /* grows whenever this copy changes */
+};
+
+void registers_deinit(struct registers *registers);
+
+/* The value that counts, until the next change; NULL if there is none. */
+const struct register_value *registers_find(const struct registers *registers, const char *name);
+/* Copies name and value. With 0 milliseconds, it does not expire. */
+void registers_set(struct registers *registers, const char *name, struct bytes value, uint64_t milliseconds,
+                   int64_t now);
+void registers_remove(struct registers *registers, const char *name);
+void registers_expire(struct registers *registers, int64_t now);
+/* At least 1, or 0 if it does not expire. */
+uint64_t registers_milliseconds_left(const struct register_value *value, int64_t now);
+
+Cetcdpb__Edit *register_edit_to_message(struct register_edit edit, struct arena *arena)
+    __attribute__((returns_nonnull));
+Cetcdpb__Registers *registers_to_message(const struct registers *registers, int64_t now, struct arena *arena)
+    __attribute__((returns_nonnull));
+/* Changes nothing if the other copy is NULL, malformed, too large, or of another cluster. */
+struct error *registers_merge(struct registers *registers, const Cetcdpb__Registers *other, int64_t now)
+    __attribute__((warn_unused_result));
+
+/* ---- the file ----
+ *
+ *     "1\n"     the version of the format
+ *     8 bytes   the CRC-32C of the rest, big endian
+ *     8 bytes   the wall clock in nanoseconds, by which a restart tells how long the values have aged
+ *     the rest  a cetcdpb.Registers
+ */
+
+void registers_encode_file(const struct registers *registers, int64_t now, int64_t wall, struct buf *out);
+/* Merges the content of a file, or changes nothing. */
+struct error *registers_merge_file(struct registers *registers, struct bytes file, int64_t now, int64_t wall)
+    __attribute__((warn_unused_result));
+
+#endif
