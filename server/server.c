@@ -17,6 +17,7 @@
 #include "server/peer/discovery.h"
 #include "server/process/allocator.h"
 #include "server/recorder/flight_recorder.h"
+#include "server/rules/rules.h"
 #include "server/sampler.h"
 #include "server/services/refusal_pace.h"
 #include "server/startup.h"
@@ -161,8 +162,6 @@ static void configure_node(struct server *server)
     limits.max_request_bytes = options->max_request_bytes;
     limits.max_txn_operations = options->max_txn_ops;
     limits.quota_bytes = options_quota(options);
-    limits.max_range_keys = options->max_range_keys;
-    limits.max_range_bytes = options->max_range_bytes;
     limits.compaction_rows = (uint64_t)options->compaction_batch_limit;
     limits.compaction_pause = options->compaction_sleep_interval;
     *node = (struct node_config){
@@ -205,6 +204,7 @@ static void configure_node(struct server *server)
         .logger = server->logger,
         .now = now_nanoseconds,
         .slow_apply = options->warning_apply_duration,
+        .guard = server->metrics.rules == NULL ? NULL : rules_guard(server->metrics.rules),
         .observer = server->accounting == NULL ? NULL : accounting_observer(server->accounting),
     };
     configure_batches(node, options->backend_batch_interval);
@@ -232,9 +232,7 @@ static void make_io(struct server *server)
         .watches = &server->watch_metrics,
         .election_timeout = (int64_t)options->election_timeout * MILLISECOND,
         .bcrypt_cost = bcrypt_cost(server),
-        .limiter = server->metrics.limiter,
-        .max_range_keys = options->max_range_keys,
-        .max_range_bytes = options->max_range_bytes,
+        .rules = server->metrics.rules,
         .client_cert_auth = options->client_tls.client_cert_auth,
         .queue_limit = NODE_QUEUE_MAX,
         .stop_on_defragment = options->gates[GATE_STOP_GRPC_SERVICE_ON_DEFRAG],
@@ -298,6 +296,7 @@ static struct error *make_peers(struct server *server)
         .origin = server->member.recovery.origin,
         .version = server->version,
         .version_limit = node_version_limit(options->max_cluster_version),
+        .rules = server->metrics.rules,
         .own_urls = &io->urls,
         .security = tls_security(server->security.dial),
         .tokens = &server->tokens,
@@ -363,10 +362,6 @@ static void trace_calls(struct server *server)
 static void connect_metrics(struct server *server)
 {
     observe_calls(server);
-    if (server->options->max_range_keys + server->options->max_range_bytes +
-            server->options->max_client_bytes_per_second >
-        0)
-        server->metrics.limiter = rate_limiter_new(server->options->max_client_bytes_per_second);
     service_watch_metrics_init(&server->watch_metrics);
     server->metrics.watches = &server->watch_metrics;
     server->metrics.node = engine_node_metrics(server->engine);
@@ -436,6 +431,14 @@ static struct error *make_engine(struct server *server)
         struct audit *audit = server->metrics.audit;
         if (audit != NULL) audit_set_member(audit, server->member.id, server->member.directory.member);
         server->accounting = accounting_new(server->member.id, audit);
+        server->metrics.rules = rules_new(&(const struct rules_config){
+            .loop = server->control,
+            .accounting = server->accounting,
+            .logger = server->logger,
+            .max_range_keys = server->options->max_range_keys,
+            .max_range_bytes = server->options->max_range_bytes,
+            .max_client_bytes_per_second = server->options->max_client_bytes_per_second,
+        });
     }
     configure_node(server);
     struct engine_config config = {
@@ -639,6 +642,8 @@ static struct error *start_engine(struct server *server)
     TRY(start_archiver(server));
     parallel_leave_half(); /* only the start may take all processors */
     vitals_start(server);
+    rules_start(server->metrics.rules, server->engine, server->member.directory.member,
+                server->member.cluster_id);
     loop_join_pool(server->peer.loop, server->pool, true); /* before the node posts to it */
     engine_start(server->engine);
     server->sampler = sampler_start(server);

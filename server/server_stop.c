@@ -7,6 +7,7 @@
 #include "server/server_internal.h"
 
 #include "base/container.h"
+#include "server/rules/rules.h"
 #include "server/sampler.h"
 #include "server/services/contest.h"
 #include "server/startup.h"
@@ -190,6 +191,7 @@ struct error *server_stop(struct server *server)
     sampler_stop(server->sampler);
     scrubber_stop(server->scrubber);
     housekeeping_stop(server);
+    rules_stop(server->metrics.rules);
     revision_clock_stop(server->clock);
     struct error *error = engine_stop(server->engine);
     vitals_stop(server);
@@ -206,10 +208,10 @@ struct error *server_stop(struct server *server)
     helper_pool_free(server->helpers);
     token_provider_deinit(&server->tokens);
     call_observer_free(server->observer);
-    rate_limiter_free(server->metrics.limiter);
     free_peers(server);
     for (size_t i = 0; i < server->bound_count; i++) free(server->bound[i].address);
     close_control(server);
+    rules_free(server->metrics.rules);
     engine_free(server->engine);
     sampler_free(server->sampler);
     struct error *second = member_close(&server->member);

@@ -21,7 +21,9 @@ struct connection {
     struct grpc_caller shared; /* the transport, each call and each watch stream hold a reference */
     struct transport_watcher watcher;
     struct transport *transport; /* NULL: closed */
-    LIST_ENTRY(connection) link;
+    LIST_ENTRY(connection) link; /* the node thread reads it, so accounting.users guards changes */
+    int64_t opened_at, called_at;
+    enum api_method_id method;    /* of the latest call */
     struct tcp_counters counters; /* the kernel's counters at the last sample */
 
     /* The name of the connection's most recent user, guarded by the mutex accounting.users. The array also
@@ -36,6 +38,7 @@ struct connection {
     bool is_counted;                   /* the handshake has been charged */
 
     atomic_bool is_killed;
+    atomic_bool is_surplus; /* connections_review wants it closed */
     /* Set at creation, so any thread may read them. */
     struct accounting_loop *loop;
     struct caller *names; /* address and certificate, but no user or agent */

@@ -12,6 +12,7 @@
 #include "mvcc/store.h"
 #include "net/loop.h"
 #include "node/observer.h"
+#include "rules/rule.h"
 #include "server/accounting/audit_file.h"
 
 #include <inttypes.h>
@@ -308,6 +309,7 @@ static const struct {
     {"no_password", "no_password", false},
     {"ignore_value", "ignore_value", false},
     {"ignore_lease", "ignore_lease", false},
+    {"milliseconds", "for_milliseconds", false},
     {"ID", "id", true},
     {"memberID", "id", true},
     {"targetID", "id", true},
@@ -340,6 +342,21 @@ static void list_field(struct audit *audit, const struct audit_record *record,
     }
 }
 
+/* A rule is shown in the words of its command. Only a valid one is, which limits the size of the line. */
+static void list_rule(struct audit *audit, struct bytes encoded)
+{
+    struct arena *arena = arena_new();
+    const Cetcdpb__Rule *rule = (void *)message_unpack(&cetcdpb__rule__descriptor, encoded, arena, NULL);
+    if (rule != NULL && call_succeeds(rule_check(rule))) {
+        struct buf words = {0}, *out = &audit->lists[LIST_FIELDS];
+        rule_write(&words, rule);
+        write_bytes(out, "name", bytes_from_string(rule->name));
+        write_bytes(out, "rule", arena_take_bytes(arena, &words));
+        if (*rule->reason != '\0') write_bytes(out, "reason", bytes_from_string(rule->reason));
+    }
+    arena_free(arena);
+}
+
 /* Adds the keys and allowed fields of a message and its nested messages to the line. The recursion is bounded,
  * because the decoder has already limited the nesting depth. A transaction shows only its keys and leases. */
 static void list_request(struct audit *audit, const struct audit_record *record,
@@ -351,8 +368,10 @@ static void list_request(struct audit *audit, const struct audit_record *record,
     for (uint32_t previous = 0; wire_next(&reader, &field); previous = field.number) {
         const ProtobufCFieldDescriptor *about =
             protobuf_c_message_descriptor_get_field(descriptor, field.number);
-        if (about == NULL) continue;
-        if (about->type == PROTOBUF_C_TYPE_MESSAGE)
+        if (about == NULL || about->descriptor == &cetcdpb__registers__descriptor) continue;
+        if (about->descriptor == &cetcdpb__rule__descriptor)
+            list_rule(audit, field.bytes);
+        else if (about->type == PROTOBUF_C_TYPE_MESSAGE)
             list_request(audit, record, about->descriptor, field.bytes);
         else if (strcmp(about->name, "key") == 0)
             key = field.bytes;

@@ -4,6 +4,8 @@
 
 #include "base/container.h"
 #include "net/inflight.h"
+#include "rules/footprint.h"
+#include "server/accounting/connections.h"
 #include "server/conditions/conditions.h"
 #include "server/engine/engine.h"
 
@@ -22,6 +24,7 @@ enum {
 };
 
 #define BATCH_TIME (100 * MILLISECOND)
+#define GRACE_TIME (2 * SECOND) /* in which a surplus connection can learn why, or begin maintenance */
 
 /* Notes that go to the node's thread together. The batch and its notes are allocated in `arena`. */
 struct batch {
@@ -96,7 +99,7 @@ static struct note *add_note(struct connection *connection)
 
 /* ---- connections ---- */
 
-static struct connection *connection_of(const struct grpc_call *call)
+struct connection *connection_of_call(const struct grpc_call *call)
 {
     struct grpc_caller *caller = grpc_call_caller(call);
     return caller == NULL ? NULL : CONTAINER(caller, struct connection, shared);
@@ -113,7 +116,9 @@ static void on_closed(struct transport_watcher *watcher)
     connection->transport = NULL;
     if (connection->loop->next_sampled == connection)
         connection->loop->next_sampled = LIST_NEXT(connection, link);
+    pthread_mutex_lock(&connection->loop->accounting->users);
     LIST_REMOVE(connection, link);
+    pthread_mutex_unlock(&connection->loop->accounting->users);
     grpc_caller_unref(&connection->shared);
 }
 
@@ -189,27 +194,65 @@ static struct connection *connection_new(struct accounting *accounting, struct t
     connection->loop = find_loop(accounting, transport_loop(transport));
     connection->handshake_time = transport_handshake_time(transport);
     connection->names = names_of(accounting, transport);
+    connection->opened_at = loop_now(connection->loop->loop);
+    pthread_mutex_lock(&accounting->users);
     LIST_INSERT_HEAD(&connection->loop->connections, connection, link);
+    pthread_mutex_unlock(&accounting->users);
     keep_sampling(connection->loop);
     transport_set_watcher(transport, &connection->watcher);
     return connection;
+}
+
+static bool is_dismissed(struct connection *connection, int64_t now)
+{
+    if (!atomic_exchange(&connection->is_surplus, false) || now - connection->opened_at < GRACE_TIME)
+        return false;
+    bool is_in_use = connection->shared.references > 1 || now - connection->called_at < GRACE_TIME;
+    return !is_in_use || !footprint_is_maintenance(connection->method);
 }
 
 static void close_killed(struct loop *event_loop, struct loop_task *task)
 {
     struct accounting_loop *loop = CONTAINER(task, struct accounting_loop, kill);
     struct connection *connection;
-    (void)event_loop;
     atomic_store(&loop->is_kill_posted, false);
     LIST_FOREACH (connection, &loop->connections, link)
-        if (atomic_load(&connection->is_killed)) transport_close(connection->transport, NULL);
+        if (atomic_load(&connection->is_killed) || is_dismissed(connection, loop_now(event_loop)))
+            transport_close(connection->transport, NULL);
+}
+
+static void post_kill(struct accounting_loop *loop)
+{
+    if (!atomic_exchange(&loop->is_kill_posted, true)) loop_post(loop->loop, &loop->kill);
 }
 
 void connection_kill(struct connection *connection)
 {
-    struct accounting_loop *loop = connection->loop;
     atomic_store(&connection->is_killed, true);
-    if (!atomic_exchange(&loop->is_kill_posted, true)) loop_post(loop->loop, &loop->kill);
+    post_kill(connection->loop);
+}
+
+const struct caller_names *connection_names(const struct connection *connection)
+{
+    return &connection->names->names;
+}
+
+void connections_review(struct accounting *accounting, connection_judge *may_stay, void *context)
+{
+    for (struct accounting_loop *loop = accounting->loops; loop != NULL; loop = loop->next) {
+        struct connection *connection;
+        bool has_surplus = false;
+        pthread_mutex_lock(&accounting->users);
+        LIST_FOREACH (connection, &loop->connections, link) {
+            if (may_stay(context, connection,
+                         connection->caller != NULL ? connection->caller : connection->names))
+                continue;
+            atomic_store(&connection->is_surplus, true);
+            has_surplus = true;
+        }
+        pthread_mutex_unlock(&accounting->users);
+        if (has_surplus) post_kill(loop);
+    }
 }
 
 /* ---- loops ---- */
@@ -254,12 +297,14 @@ void accounting_begin_call(struct accounting *accounting, struct grpc_call *call
     struct transport_watcher *watcher = transport_watcher(transport);
     struct connection *connection = watcher != NULL ? CONTAINER(watcher, struct connection, watcher)
                                                     : connection_new(accounting, transport);
+    connection->called_at = grpc_call_started(call);
+    connection->method = (enum api_method_id)grpc_call_method_index(call);
     grpc_call_set_caller(call, &connection->shared);
 }
 
 struct node_origin accounting_origin(struct grpc_call *call, enum api_method_id method)
 {
-    struct connection *connection = connection_of(call);
+    struct connection *connection = connection_of_call(call);
     struct bytes agent = caller_cut(grpc_call_agent(call));
     struct inflight *inflight = grpc_call_inflight(call);
     return (struct node_origin){
@@ -275,7 +320,7 @@ struct node_origin accounting_origin(struct grpc_call *call, enum api_method_id 
 
 void accounting_end_call(struct grpc_call *call, const struct accounting_end *end)
 {
-    struct connection *connection = connection_of(call);
+    struct connection *connection = connection_of_call(call);
     if (connection == NULL) return;
     if (end->identity == NULL && atomic_load(&connection->loop->batches_posted) >= BATCHES_MAX) {
         if (accounting_end_is_refusal(end)) audit_drop_refusal(connection->loop->accounting->audit);
@@ -306,7 +351,7 @@ void accounting_end_call(struct grpc_call *call, const struct accounting_end *en
 
 void accounting_write_user(const struct grpc_call *call, struct buf *out)
 {
-    const struct connection *connection = connection_of(call);
+    const struct connection *connection = connection_of_call(call);
     if (connection == NULL) return;
     pthread_mutex_lock(&connection->loop->accounting->users);
     buf_append(out, connection->user, connection->user_size);

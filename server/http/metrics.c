@@ -978,7 +978,7 @@ void metrics_write(struct buf *out, struct metrics_sources *sources, bool is_pro
     write_scrapes(writer, sources);
     write_peers(writer, sources);
     write_maintenance(writer, sources);
-    if (sources->limiter != NULL) rate_limiter_write_metrics(writer, sources->limiter);
+    if (sources->rules != NULL) rate_limit_write_metrics(writer, sources->rules);
     if (sources->audit != NULL) audit_write_metrics(writer, sources->audit);
     metrics_finish(writer, out);
     free(writer);

@@ -14,8 +14,8 @@
 #include "server/maintenance/archiver.h"
 #include "server/maintenance/auto_maintenance.h"
 #include "server/peer/peer.h"
+#include "server/rules/rate_limit.h"
 #include "server/services/call_observer.h"
-#include "server/services/rate_limit.h"
 #include "server/services/service.h"
 #include "tls/tls.h"
 #include "wal/snap.h"
@@ -43,7 +43,7 @@ struct metrics_sources {
     struct peers *peers; /* NULL: no peers */
     struct call_observer *calls;
     struct service_watch_metrics *watches;
-    struct rate_limiter *limiter;           /* NULL: clients are not limited */
+    struct rules *rules;                    /* may be NULL */
     struct audit *audit;                    /* NULL: there is no audit log */
     struct archiver *archiver;              /* NULL: there is no archive */
     struct auto_maintenance *maintenance;   /* NULL: not running */

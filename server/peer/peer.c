@@ -434,6 +434,7 @@ static void stop_peer(struct peer *peer)
     peer_view_stop(peer);
     peer_liveness_stop(peer);
     peer_conditions_stop(peer);
+    peer_rules_stop(peer);
     peer_forward_stop(peer);
     peer_sendings_stop(peer);
     metric_set(&peer->metrics->active, 0);
@@ -465,6 +466,7 @@ static void update_peer(struct peer *peer, const struct cluster_urls *urls)
 {
     if (cluster_urls_equal(&peer->urls, urls)) return;
     peer_conditions_stop(peer);
+    peer_rules_stop(peer);
     peer->link_state.has_moved = true;
     cluster_urls_copy(&peer->urls, urls);
     peer->url = 0;

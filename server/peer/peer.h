@@ -31,6 +31,7 @@
 
 struct peers;
 struct rpc;
+struct rules;
 
 struct peers_config {
     struct loop *loop;
@@ -47,6 +48,7 @@ struct peers_config {
     int64_t election_timeout;                  /* nanoseconds; told to the other members */
     int64_t read_timeout, write_timeout;       /* nanoseconds without progress before a stream is closed */
     const struct token_provider *tokens;       /* identifies users by tokens forwarded from other members */
+    struct rules *rules;                       /* exchanged with the other members; may be NULL */
     const struct logger *logger;
     struct fs *fs; /* for received databases */
     const char *snap_directory;

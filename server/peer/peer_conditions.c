@@ -156,6 +156,7 @@ static void on_due(struct loop *loop, struct loop_timer *timer)
     if (listeners.size > 0) message_pack(&report, &conditions_report(arena)->base);
     LIST_FOREACH (peer, &peers->list, link)
         if (takes_reports(peer)) send_report(peer, buf_bytes(&report), now);
+    peer_rules_tell(peers, arena);
 
     buf_deinit(&report);
     buf_deinit(&listeners);

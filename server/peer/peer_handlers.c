@@ -713,6 +713,7 @@ static const struct http_route routes[] = {
     {.path = "/members", .handler = &members_handler},
     {.path = "/members/hashkv", .handler = &hash_handler},
     {.path = PEER_CONDITIONS_PATH, .handler = &peer_conditions_handler},
+    {.path = PEER_RULES_PATH, .handler = &peer_rules_handler},
     {.path = PEER_SCHEDULE_PATH, .handler = &schedule_handler},
     {.path = PEER_PROMOTE_PATH, .prefix = true, .handler = &promotion_handler},
     {.path = "/version", .handler = &version_handler},

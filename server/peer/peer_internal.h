@@ -6,6 +6,7 @@
  *   peer_pipeline.c   POST /raft
  *   peer_prober.c     round-trip times and versions of the other members
  *   peer_conditions.c the state of each link; exchanges reports of troubles
+ *   peer_rules.c      exchanges the operator's rules
  *   peer_forward.c    requests that only the leader can answer
  *   peer_renewals.c   renews many leases for another member
  *   peer_round.c      sends the same request to all members
@@ -56,6 +57,9 @@ enum {
 #define PEER_ELECTION_HEADER "x-election-timeout"
 /* Not in etcd. In the same response: the member takes messages of the type RAFT_NODE_REPORT. */
 #define PEER_REPORTS_HEADER "x-node-reports"
+/* Not in etcd. In the same response: the member serves this path. */
+#define PEER_RULES_PATH   "/members/rules"
+#define PEER_RULES_HEADER "x-rules"
 /* How long another member's question about a lease may wait here. The sender repeats it. */
 #define PEER_LEASE_PATIENCE SECOND
 /* How long to accept messages from a removed member. It may have been the leader and still be handing
@@ -182,6 +186,10 @@ struct peer {
     struct peer_view_query view_query;
     struct peer_liveness liveness;
     struct peer_link link_state;
+    struct {
+        bool are_taken, has_failed;
+        struct http1_client *client;
+    } rules;
     struct http1_client *forward_clients[PEER_FORWARD_CLIENTS]; /* filled from the start */
     bool takes_renewals;                                        /* it serves PEER_RENEWALS_PATH */
     bool is_remote; /* a remote (see peer.h), until it appears in the member list */
@@ -335,6 +343,12 @@ extern const struct http_handler peer_conditions_handler;
 /* A link has changed: measures all soon, and from then on regularly. */
 void peer_conditions_hurry(struct peers *peers);
 void peer_conditions_stop(struct peer *peer);
+
+/* ---- peer_rules.c ---- */
+
+extern const struct http_handler peer_rules_handler;
+void peer_rules_tell(struct peers *peers, struct arena *arena);
+void peer_rules_stop(struct peer *peer);
 
 /* ---- peer_forward.c ---- */
 

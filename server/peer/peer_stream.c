@@ -61,6 +61,7 @@ void peer_writer_attach(struct peer_writer *writer, struct http_exchange *exchan
     peer_codec_init(&writer->codec, writer->stream, peers->config.member_id, peer->id);
     http_add_header(exchange, PEER_RENEWALS_HEADER, "1");
     http_add_header(exchange, PEER_REPORTS_HEADER, "1");
+    http_add_header(exchange, PEER_RULES_HEADER, "1");
     char timeout[PEER_ID_SIZE];
     snprintf(timeout, sizeof(timeout), "%" PRIx64, (uint64_t)(peers->config.election_timeout / MILLISECOND));
     http_add_header(exchange, PEER_ELECTION_HEADER, timeout);
@@ -231,6 +232,7 @@ static void on_response(struct http1_client_request *request, int status, const 
                    !bytes_equal(cluster, bytes_from_string(peer->peers->cluster_id_text));
     if (status == 200 && !foreign) {
         peer->takes_renewals = http_find_header(headers, count, PEER_RENEWALS_HEADER, &unused);
+        peer->rules.are_taken = http_find_header(headers, count, PEER_RULES_HEADER, &unused);
         reader_attached(reader);
         peer_report_greeting(peer, election_timeout_in(headers, count),
                              http_find_header(headers, count, PEER_REPORTS_HEADER, &unused));

@@ -86,6 +86,8 @@ void contest_fail(struct contest *contest, struct bytes text)
     /* Another member can go on with it. A waiter's key stays for that, as after a crash. */
     if (error == API_ERROR_UNFIT || error == API_ERROR_STOPPED)
         service_refuse(contest->call, error);
+    else if (api_error_is_of_rule(error))
+        grpc_call_finish(contest->call, api_error_code(error), text);
     else if (contest->fails_silently)
         grpc_call_finish(contest->call, GRPC_OK, BYTES_EMPTY);
     else

@@ -15,7 +15,7 @@ static const struct service_method *const services[] = {
     service_kv_methods,          service_watch_methods,   service_lease_methods,  service_cluster_methods,
     service_maintenance_methods, service_backend_methods, service_auth_methods,   service_lock_methods,
     service_election_methods,    service_times_methods,   service_health_methods, service_conditions_methods,
-    service_clients_methods,     service_flight_methods,
+    service_clients_methods,     service_flight_methods,  service_rules_methods,
 };
 
 /* Returns NULL if no service has this method. */
@@ -173,6 +173,7 @@ static void note_refusal(const struct grpc_call *call, enum grpc_code code, stru
 {
     static const char too_large[] = "grpc: received message larger than max";
     enum api_error known = api_error_by_text(text);
+    if (api_error_is_of_rule(known)) return; /* the rule counts it, and it is no trouble of the member */
     if (known != API_OK)
         conditions_add_refusal(grpc_call_method(call)->name, code, api_error_text(known));
     else if (bytes_starts_with(text, bytes_from_string(too_large)))

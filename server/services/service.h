@@ -38,9 +38,8 @@ struct service_context {
     struct revision_clock *clock;
     const struct token_provider *tokens;
     struct service_watch_metrics *watches;
-    struct rate_limiter *limiter;             /* NULL: clients are not limited */
-    int64_t election_timeout;                 /* nanoseconds */
-    uint64_t max_range_keys, max_range_bytes; /* limits for one answer; 0: none */
+    struct rules *rules;
+    int64_t election_timeout; /* nanoseconds */
     unsigned bcrypt_cost;
     bool client_cert_auth;   /* the common name in a verified certificate identifies the user */
     bool stop_on_defragment; /* report NOT_SERVING to health checks during a defragmentation */
@@ -61,7 +60,7 @@ extern const struct service_method service_kv_methods[], service_watch_methods[]
     service_cluster_methods[], service_maintenance_methods[], service_backend_methods[],
     service_auth_methods[], service_health_methods[], service_lock_methods[], service_election_methods[],
     service_times_methods[], service_conditions_methods[], service_clients_methods[],
-    service_flight_methods[];
+    service_flight_methods[], service_rules_methods[];
 
 /* The method of a call. */
 const struct service_method *service_method_of(const struct grpc_call *call);

@@ -23,7 +23,7 @@
 #include "server/engine/defragmentation.h"
 #include "server/engine/rpc.h"
 #include "server/login/identity.h"
-#include "server/services/rate_limit.h"
+#include "server/rules/rate_limit.h"
 
 #include <assert.h>
 #include <openssl/evp.h>
@@ -55,11 +55,13 @@ static void refuse(struct grpc_call *call)
     service_refuse(call, API_ERROR_TOO_MANY_REQUESTS);
 }
 
-static void settle(struct rpc *rpc, struct grpc_call *call, void (*done)(struct rpc *rpc), void *context)
+static void settle(struct rpc *rpc, struct grpc_call *call, struct rate_limit *rate_limit,
+                   void (*done)(struct rpc *rpc), void *context)
 {
     const struct service_context *service = grpc_call_server_context(call);
     rpc->request.operation = NODE_SETTLE;
     service_identify(call, grpc_call_arena(call), &rpc->request.identity);
+    rpc->request.identity.origin.ticket = rate_limit;
     rpc->loop = grpc_call_loop(call);
     rpc->done = done;
     rpc->context = context;
@@ -325,11 +327,10 @@ static void snapshot_on_message(struct grpc_call *call, struct bytes message)
     snapshot->began = clock_monotonic();
     snapshot->settling = true;
     snapshot->delay.run = on_delay_over;
-    rate_limit_init(&snapshot->rate_limit, service->limiter, call, 0);
+    rate_limit_init(&snapshot->rate_limit, service->rules, call, 0);
     snapshot->rate_limit.is_refusable = false; /* a backup is slowed, but it does not fail */
-    snapshot->rpc.request.rate_limit = rate_limit_for_node(&snapshot->rate_limit);
     grpc_call_set_context(call, snapshot);
-    settle(&snapshot->rpc, call, snapshot_is_settled, snapshot);
+    settle(&snapshot->rpc, call, &snapshot->rate_limit, snapshot_is_settled, snapshot);
 }
 
 static void snapshot_on_writable(struct grpc_call *call)
@@ -417,7 +418,7 @@ static void defragment_on_message(struct grpc_call *call, struct bytes message)
     struct defragment *defragment = mem_zalloc(1, sizeof(*defragment));
     defragment->service = service;
     defragment->call = grpc_call_ref(call);
-    settle(&defragment->rpc, call, defragment_is_settled, defragment);
+    settle(&defragment->rpc, call, NULL, defragment_is_settled, defragment);
 }
 
 const struct service_method service_backend_methods[] = {

@@ -13,7 +13,7 @@
 #include "mvcc/kv_check.h"
 #include "mvcc/store.h"
 #include "server/engine/rpc.h"
-#include "server/services/rate_limit.h"
+#include "server/rules/rate_limit.h"
 
 #include <stdlib.h>
 
@@ -137,7 +137,6 @@ static void ask(struct stream *stream)
         .operation = NODE_RANGE,
         .message = &stream->request,
         .identity = request->identity,
-        .rate_limit = rate_limit_for_node(&stream->rate_limit),
         .part = !is_split(&stream->request) ? NODE_WHOLE
                 : stream->header.size == 0  ? NODE_FIRST_PART
                                             : NODE_LATER_PART,
@@ -261,7 +260,8 @@ static void stream_on_message(struct grpc_call *call, struct bytes message)
     if (is_split(request))
         stream->request.limit = stream->left < FIRST_PART ? (int64_t)stream->left : FIRST_PART;
     service_identify(call, arena, &stream->rpc.request.identity);
-    rate_limit_init(&stream->rate_limit, service->limiter, call, message.size);
+    rate_limit_init(&stream->rate_limit, service->rules, call, message.size);
+    stream->rpc.request.identity.origin.ticket = &stream->rate_limit;
     stream->rpc.loop = grpc_call_loop(call);
     stream->rpc.done = on_answer;
     stream->rpc.context = stream;

@@ -5,6 +5,7 @@
 #include "base/container.h"
 #include "base/duration.h"
 #include "server/engine/rpc.h"
+#include "server/rules/rate_limit.h"
 
 #include <stdlib.h>
 
@@ -37,6 +38,7 @@ struct renewal_stream {
     STAILQ_HEAD(, renewal) window; /* oldest first */
     size_t count;
     size_t *busy_streams; /* of this loop: those whose window is not empty */
+    struct rate_limit rate_limit;
     struct node_identity identity;
     int64_t identified_at;    /* seconds since 1970 */
     bool has_last_request;    /* the client has closed its half, or has sent `undecodable` */
@@ -123,11 +125,14 @@ static void renew(struct renewal_stream *stream, int64_t lease)
 static void keep_alive_open(struct grpc_call *call)
 {
     static const char key;
+    const struct service_context *context = grpc_call_server_context(call);
     struct renewal_stream *stream = arena_zalloc(grpc_call_arena(call), sizeof(*stream));
     stream->call = call;
     STAILQ_INIT(&stream->window);
     stream->busy_streams = loop_local(grpc_call_loop(call), &key, sizeof(*stream->busy_streams));
     service_identify(call, grpc_call_arena(call), &stream->identity);
+    rate_limit_open_stream(&stream->rate_limit, context->rules, call);
+    stream->identity.origin.ticket = &stream->rate_limit;
     grpc_call_set_context(call, stream);
 }
 
@@ -167,6 +172,7 @@ static void keep_alive_close(struct grpc_call *call)
 {
     struct renewal_stream *stream = grpc_call_context(call);
     struct renewal *renewal;
+    rate_limit_close_stream(&stream->rate_limit);
     STAILQ_FOREACH(renewal, &stream->window, link)
     if (!renewal->is_done) rpc_cancel(&renewal->rpc);
 }

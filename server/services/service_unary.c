@@ -16,7 +16,8 @@
 #include "api/response_size.h"
 #include "base/container.h"
 #include "server/engine/rpc.h"
-#include "server/services/rate_limit.h"
+#include "server/rules/rate_limit.h"
+#include "server/rules/rules.h"
 
 enum {
     FREE_ANSWER = 4096,     /* answers of up to this many bytes are sent even over the rate limit */
@@ -47,7 +48,7 @@ static bool has_failed(const struct node_request *request)
 
 static void ask(struct unary *unary, struct rpc *rpc, void (*done)(struct rpc *rpc))
 {
-    rpc->request.rate_limit = unary->rate_limit == NULL ? NULL : rate_limit_for_node(unary->rate_limit);
+    rpc->request.identity.origin.ticket = unary->rate_limit;
     rpc->loop = grpc_call_loop(grpc_call_ref(unary->call));
     rpc->done = done;
     rpc->context = unary;
@@ -87,11 +88,6 @@ static void reply(struct grpc_call *call, struct node_request *request)
     rest->count = 0;
 }
 
-static bool exceeds(uint64_t amount, uint64_t limit)
-{
-    return limit != 0 && amount > limit;
-}
-
 /* Whether a list response exceeds --max-range-bytes or --max-range-keys. The node checks ranges itself. Lists
  * are checked here because they may come from the leader instead of the local node. */
 static bool is_too_long_a_list(const struct unary *unary)
@@ -99,8 +95,7 @@ static bool is_too_long_a_list(const struct unary *unary)
     const struct service_context *context = context_of(unary);
     struct bytes answer = blob_bytes(unary->rpc.request.response);
     return unary->kind == RESPONSE_OF_LIST &&
-           (exceeds(answer.size, context->max_range_bytes) ||
-            exceeds(response_list_length(unary->method, answer), context->max_range_keys));
+           rules_refuse_answer(context->rules, response_list_length(unary->method, answer), answer.size);
 }
 
 /* Charges the request to the client's rate limit, or turns its result into a refusal. Returns how long to delay the
@@ -116,7 +111,7 @@ static int64_t pay(struct unary *unary)
     int64_t delay = rate_limit_charge_request(unary->rate_limit, request,
                                               is_large ? CHARGE_UNLESS_DEEP_IN_DEBT : CHARGE_ALWAYS);
     if (delay == 0 || !response_is_repeatable(unary->kind)) return delay;
-    request->error = API_ERROR_RATE_LIMITED;
+    rate_limit_refuse(unary->rate_limit, request);
     return 0;
 }
 
@@ -159,9 +154,10 @@ static bool needs_trial(const struct unary *unary)
 {
     if (unary->kind != RESPONSE_OF_WRITE || unary->rate_limit == NULL) return false;
     uint64_t keys = response_most_keys(unary->method, unary->rpc.request.message);
-    return keys > 1 && (exceeds(keys, context_of(unary)->max_range_keys) ||
-                        exceeds(keys < UINT32_MAX ? keys * KEY_BYTES_MAX : UINT64_MAX,
-                                context_of(unary)->max_range_bytes));
+    uint64_t bytes = keys < UINT32_MAX ? keys * KEY_BYTES_MAX : RULE_UNLIMITED;
+    const struct rules *rules = context_of(unary)->rules;
+    return keys > 1 &&
+           (keys > rules_answer_limit(rules, RULE_KEYS) || bytes > rules_answer_limit(rules, RULE_BYTES));
 }
 
 /* Whether a transaction would exceed --max-range-bytes by reading values that it puts itself. The trial
@@ -171,7 +167,7 @@ static bool reads_back_too_much(const struct unary *unary)
 {
     const struct node_request *request = &unary->rpc.request;
     uint64_t bytes = response_read_back(unary->method, request->message);
-    return bytes > request->raw.size && exceeds(bytes, context_of(unary)->max_range_bytes);
+    return bytes > request->raw.size && rules_refuse_answer(context_of(unary)->rules, 0, bytes);
 }
 
 /* Submits or refuses a write after its trial read. Most errors of the trial are ignored, so that the write
@@ -243,9 +239,9 @@ void service_unary_start(struct grpc_call *call, const void *message, struct byt
     unary->rpc.request.raw = raw;
     service_identify(call, arena, &unary->rpc.request.identity);
 
-    if (context->limiter != NULL && unary->kind != RESPONSE_SMALL) {
+    if (rules_are_active(context->rules) && unary->kind != RESPONSE_SMALL) {
         unary->rate_limit = arena_alloc(arena, sizeof(*unary->rate_limit));
-        rate_limit_init(unary->rate_limit, context->limiter, call, raw.size);
+        rate_limit_init(unary->rate_limit, context->rules, call, raw.size);
     }
 
     grpc_call_set_context(call, unary);

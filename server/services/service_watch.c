@@ -12,7 +12,7 @@
  * also delays its report while writes outrun many of its watchers, by at most REPORT_DELAY.
  *
  * Events that are read from the store, for watchers that are behind, are paid from the client's allowance and wait
- * for it (rate_limit.h). New events cost nothing.
+ * for it (server/rules/rate_limit.h). New events cost nothing.
  *
  * Many messages at once are spread over several turns of the loop, in both directions (message_budget.h).
  *
@@ -28,8 +28,8 @@
 #include "base/container.h"
 #include "base/duration.h"
 #include "server/login/identity.h"
+#include "server/rules/rate_limit.h"
 #include "server/services/message_budget.h"
-#include "server/services/rate_limit.h"
 #include "server/services/refusal_pace.h"
 
 #include <assert.h>
@@ -77,13 +77,9 @@ struct session {
     uint64_t requests;                   /* loop thread; received so far */
     struct loop_timer pace; /* loop thread; set while it receives no requests, because watches have failed */
 
-    struct rate_limit rate_limit; /* node thread while `naming` is set, then loop thread */
+    struct rate_limit rate_limit;
     struct loop_timer
         delay; /* loop thread; set while the first of `taken` waits for the allowance or the pace */
-    /* Node thread; the user is looked up in this node, for `identity`. NULL: the rate limit has its name. */
-    struct node *naming;
-    struct node_identity identity;
-    struct arena *arena; /* owns the identity's strings; NULL: clients are not limited */
 
     struct engine_task open, delivered, close;
     struct loop_task wake, reported, closed;
@@ -111,15 +107,6 @@ static void add_pending(struct session *session, int64_t events)
     metric_set(session->all_pending, metric_gauge_read(session->all_pending) + events);
 }
 
-/* For the response to a create request: the token may not be known before, and may expire later. */
-static void name_user(struct session *session)
-{
-    if (session->naming == NULL) return;
-    struct bytes user = node_user(session->naming, &session->identity);
-    rate_limit_name_user(&session->rate_limit, user);
-    if (user.size > 0) session->naming = NULL;
-}
-
 static void open_stream(struct engine *engine, struct node *node, struct engine_task *task)
 {
     struct session *session = CONTAINER(task, struct session, open);
@@ -127,7 +114,7 @@ static void open_stream(struct engine *engine, struct node *node, struct engine_
     session->stream = node_watch_open(node, session);
     session->account.watches = session->stream;
     session->all_pending = &node_metrics(node)->pending_events;
-    if (session->arena != NULL) session->naming = node;
+    session->rate_limit.watches = session->stream;
 }
 
 static void run_request(struct engine *engine, struct node *node, struct engine_task *task)
@@ -161,8 +148,6 @@ void service_watch_on_message(void *context, struct watch_message *message)
 {
     struct session *session = message->owner;
     (void)context;
-    if (message->kind == WATCH_ANSWER) name_user(session);
-    if (message->is_history) session->naming = NULL;
     add_pending(session, events_in(message));
     accounting_stream_sent(&session->account, message);
     if (mailbox_put(&session->messages, &message->mail)) loop_post(session->loop, &session->wake);
@@ -310,9 +295,11 @@ static bool pay_first(struct session *session)
 static bool pace_first(struct session *session)
 {
     struct watch_message *message = CONTAINER(session->taken, struct watch_message, mail);
-    if (session->call == NULL || !(message->is_compacted || message->is_refusal)) return true;
+    bool has_failed = message->is_compacted || message->is_refusal;
+    if (session->call == NULL || (!has_failed && message->kind != WATCH_ANSWER)) return true;
     message->is_compacted = message->is_refusal = false; /* it is paced only once */
-    int64_t delay = refusal_pace(session->call, GRPC_FAILED_PRECONDITION);
+    int64_t delay = rate_limit_take_watch_wait(&session->rate_limit);
+    if (has_failed && delay == 0) delay = refusal_pace(session->call, GRPC_FAILED_PRECONDITION);
     if (delay <= 0) return true;
 
     if (session->requests == 1) {
@@ -321,7 +308,9 @@ static bool pace_first(struct session *session)
     }
     session->is_paused = true;
     grpc_call_pause(session->call);
-    loop_timer_set(session->loop, &session->pace, clock_monotonic() + delay);
+    int64_t until = clock_monotonic() + delay;
+    if (!loop_timer_is_set(&session->pace) || session->pace.at < until)
+        loop_timer_set(session->loop, &session->pace, until);
     return true;
 }
 
@@ -379,7 +368,6 @@ static void closed(struct loop *loop, struct loop_task *task)
     loop_timer_clear(loop, &session->report_timer);
     while (session->taken != NULL && pay_first(session)) send_first(session);
     accounting_stream_deinit(&session->account);
-    arena_free(session->arena);
     free(session);
 }
 
@@ -402,11 +390,7 @@ static void on_open(struct grpc_call *call)
     session->pace.run = on_pace_over;
     session->report_timer.run = on_report_time;
     accounting_stream_init(&session->account, context->accounting, call);
-    rate_limit_init(&session->rate_limit, context->limiter, call, 0);
-    if (context->limiter != NULL) {
-        session->arena = arena_new();
-        service_identify(call, session->arena, &session->identity);
-    }
+    rate_limit_open_stream(&session->rate_limit, context->rules, call);
     grpc_call_set_context(call, session);
     engine_post_from(session->engine, session->loop, &session->open);
 }
@@ -437,6 +421,7 @@ static void on_message(struct grpc_call *call, struct bytes message)
     request->arena = arena;
     request->request = decoded;
     service_identify(call, arena, &request->identity);
+    request->identity.origin.ticket = &session->rate_limit;
     request->identity.origin.stream = &session->account;
     engine_post_from(session->engine, session->loop, &request->task);
     count_request(session);
@@ -455,6 +440,7 @@ static void on_close(struct grpc_call *call)
 {
     struct session *session = grpc_call_context(call);
     session->call = NULL;
+    rate_limit_close_stream(&session->rate_limit);
     engine_post_from(session->engine, session->loop, &session->close);
 }
 

@@ -25,9 +25,9 @@ struct node_guard {
     /* For a WatchCreateRequest. Returns NULL, or the reason for refusing it. */
     const char *(*check_watch)(void *context, struct node *node, const struct node_identity *identity,
                                const void *request);
-    /* After each slice of a read that is answered whole, with the size of the answer so far. */
-    enum api_error (*check_answer)(void *context, const struct node_request *request, uint64_t keys,
-                                   uint64_t bytes, bool is_complete);
+    /* After each slice of a read that is answered whole, with the size of the answer so far. It may set error_text. */
+    enum api_error (*check_answer)(void *context, struct node_request *request, uint64_t keys, uint64_t bytes,
+                                   bool is_complete);
     /* A request with something in `node.guarded` is answered. */
     void (*on_leave)(void *context, struct node *node, const struct node_request *request);
     /* The changes of a new revision. The revisions in a received database are not reported. */

@@ -291,14 +291,14 @@ void node_job_resume(struct node *node, struct node_request *request)
  * maximum size, the part stays below the 4 MiB that gRPC clients accept by default. */
 enum { PART_BYTES = 2 * 1024 * 1024 };
 
-/* Cuts a streamed range when its part is full. Returns false if an unstreamed response exceeds the limits. */
-static bool limit_size(const struct node *node, struct node_request *request, struct kv_progress size)
+/* Cuts a streamed range when its part is full. The guard may refuse an unstreamed one. */
+static enum api_error limit_size(const struct node *node, struct node_request *request,
+                                 struct kv_progress size, bool done)
 {
-    const struct node_limits *limits = &node->config.limits;
+    const struct node_guard *guard = node->config.guard;
     if (request->part != NODE_WHOLE && size.response_bytes >= PART_BYTES) kv_range_cut(request->node.job);
-    if (request->part != NODE_WHOLE || request->internal) return true;
-    return (limits->max_range_keys == 0 || size.keys <= limits->max_range_keys) &&
-           (limits->max_range_bytes == 0 || size.response_bytes <= limits->max_range_bytes);
+    if (request->part != NODE_WHOLE || request->internal || guard == NULL) return API_OK;
+    return guard->check_answer(guard->context, request, size.keys, size.response_bytes, done);
 }
 
 static struct kv_progress progress_of(const struct node_request *request)
@@ -341,16 +341,14 @@ static struct error *work_on(struct node *node, struct node_request *request)
     bool stays_first = before > 0 && progress.work < request->node.quantum_end;
     if (!stays_first) request->node.quantum_end = progress.work + QUANTUM_WORK;
 
-    if (!limit_size(node, request, progress))
-        answer(node, request, API_ERROR_RANGE_TOO_LARGE);
+    enum api_error refusal = limit_size(node, request, progress, done);
+    if (refusal != API_OK)
+        answer(node, request, refusal);
     else if (!node_reserve_answer(node, request,
                                   done ? progress.bytes : expected_bytes(node, request, progress)))
         node_job_abandon(node, request);
     else if (done)
         answer(node, request, node_authorize_answer(node, request));
-    else if (request->rate_limit != NULL && request->part == NODE_WHOLE &&
-             !request->rate_limit->lets_read_on(request->rate_limit))
-        answer(node, request, API_ERROR_RATE_LIMITED);
     else if (!node_waits_for_fetch(node, request))
         put_job(node, request, stays_first);
     else if (stays_first)

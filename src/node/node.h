@@ -128,15 +128,6 @@ struct node_identity {
  * to parts, and only the first part contains the total number of keys. */
 enum node_part { NODE_WHOLE, NODE_FIRST_PART, NODE_LATER_PART };
 
-/* The caller's limit for one client. The node asks it, because only the node knows the user of a token. If
- * either function returns false, the request fails with API_ERROR_RATE_LIMITED. */
-struct node_rate_limit {
-    /* Before anything is read or proposed. `user` is borrowed, and empty if there is none. */
-    bool (*admits)(struct node_rate_limit *rate_limit, struct bytes user);
-    bool (*lets_read_on)(
-        struct node_rate_limit *rate_limit); /* after each slice but the last of a whole response */
-};
-
 /* A connection stays up for seconds after its member has frozen or was cut off. So with node_config.calls_roll,
  * a change of members that needs other members comes back as NODE_ROLL_CALL_WANTED, which is no result. The
  * caller finds out who answers now, sets `verdict` and NODE_ROLL_CALL_DONE, and submits the request again. */
@@ -167,10 +158,9 @@ struct node_request {
     /* USER_ADD, USER_CHANGE_PASSWORD: the password whose hash is in the message; borrowed. It is logged only for
      * etcd 3.4, which ignores the hash. NULL: there is none. */
     const struct bytes *password;
-    bool internal;                      /* from the server itself (health checks); has root's permissions */
-    struct node_identity identity;      /* borrowed, like the message */
-    struct node_rate_limit *rate_limit; /* borrowed; NULL: the client is not limited */
-    enum node_part part;                /* for ranges */
+    bool internal;                 /* from the server itself (health checks); has root's permissions */
+    struct node_identity identity; /* borrowed, like the message */
+    enum node_part part;           /* for ranges */
     bool is_trial;    /* a transaction of the ranges in a write, which may be more than max_txn_operations */
     bool runs_copies; /* the caller takes `copies`, which spares the node most of the work of a large range */
 
@@ -267,9 +257,8 @@ struct node_limits {
     size_t batch_bytes;       /* a larger batch is committed early, so that its memory is soon used again */
     uint64_t compaction_rows; /* rows examined per batch */
     int64_t compaction_pause; /* nanoseconds between batches */
-    uint64_t max_range_keys, max_range_bytes; /* limits for the response to one read; 0: none */
-    uint64_t range_slice;        /* keys read per run; a large one counts as several (mvcc_row_work) */
-    int64_t residency_time;      /* nanoseconds for which a page is believed to stay in the page cache */
+    uint64_t range_slice;     /* keys read per run; a large one counts as several (mvcc_row_work) */
+    int64_t residency_time;   /* nanoseconds for which a page is believed to stay in the page cache */
     uint64_t watch_window_bytes; /* a watch stream with more undelivered bytes than this is not sent more */
 };
 

@@ -184,9 +184,6 @@ void node_submit(struct node *node, struct node_request *request)
 void node_dispatch(struct node *node, struct node_request *request)
 {
     enum api_error error = node_authorize(node, request);
-    if (error == API_OK && request->rate_limit != NULL &&
-        !request->rate_limit->admits(request->rate_limit, node_user(node, &request->identity)))
-        error = API_ERROR_RATE_LIMITED;
     if (error != API_OK) {
         node_reply(node, request, error);
         return;

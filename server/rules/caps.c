@@ -1,0 +1,393 @@
+/* Caps. A request is refused if what it may add does not fit beside what is used:
+ *
+ *     with a prefix   the store is counted once, and then every change is added, whichever member it came through
+ *     without one     each member measures what the clients hold through it (accounting/ledger.h), and tells the others
+ *     connections     each member has so many seats
+ *
+ * What admitted requests may add is set aside until they are answered. A member does not see what the others have set
+ * aside, so it takes only a part of the room at a time, and lets further requests wait. */
+#include "server/rules/rules_internal.h"
+
+#include "accounting/ledger.h"
+#include "api/keys.h"
+#include "api/message.h"
+#include "base/array.h"
+#include "base/container.h"
+#include "mvcc/store.h"
+#include "server/accounting/accounting.h"
+#include "server/engine/rpc.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+#include "usage.pb-c.h"
+
+#define ASK_AGAIN        (5 * MILLISECOND)
+#define MEASURE_INTERVAL (20 * MILLISECOND) /* at least, because measuring visits all clients */
+#define SHARE_LIFETIME   (10 * SECOND)      /* a silent member cannot tell that keys were deleted */
+
+/* Kubernetes marks an object before it deletes it. So keys may still grow a little at a full cap. */
+enum { MARK_BYTES_MAX = 512, MARKS_PART_OF_CAP = 16 };
+
+static void set_counted(struct cap *cap)
+{
+    if (!cap->is_counted) cap->first_bytes = cap->used.of[RULE_BYTES];
+    cap->is_counted = true;
+}
+
+/* ---- a prefix ---- */
+
+/* A Usage request, which the node reads in slices. It goes from the node's thread to the main loop, and back. */
+struct prefix_count {
+    struct arena *arena;
+    struct rules *rules;
+    uint64_t serial;
+    Cetcdpb__UsageRequest request;
+    const Cetcdpb__UsageResponse *response; /* NULL: it has failed, and is tried again */
+    struct loop_task start;
+    struct rpc rpc;
+    struct engine_task finish;
+};
+
+static void finish_count(struct engine *engine, struct node *node, struct engine_task *task)
+{
+    struct prefix_count *count = CONTAINER(task, struct prefix_count, finish);
+    struct active_rule *active = rules_find(count->rules, count->serial);
+    (void)engine;
+    (void)node;
+    if (active != NULL && active->cap.count == count) {
+        active->cap.count = NULL;
+        if (count->response != NULL) {
+            active->cap.used.of[RULE_BYTES] += (int64_t)count->response->total->bytes;
+            set_counted(&active->cap);
+        }
+    }
+    arena_free(count->arena);
+}
+
+static void on_counted(struct rpc *rpc)
+{
+    struct prefix_count *count = CONTAINER(rpc, struct prefix_count, rpc);
+    if (rpc_code(&rpc->request) == GRPC_OK)
+        count->response = (void *)message_unpack(&cetcdpb__usage_response__descriptor,
+                                                 blob_bytes(rpc->request.response), count->arena, NULL);
+    blob_unref(rpc->request.response);
+    if (count->rules->is_stopped)
+        arena_free(count->arena);
+    else
+        engine_post(count->rules->engine, &count->finish);
+}
+
+static void start_count(struct loop *loop, struct loop_task *task)
+{
+    struct prefix_count *count = CONTAINER(task, struct prefix_count, start);
+    count->rpc =
+        (struct rpc){.request = {.operation = NODE_USAGE, .message = &count->request, .internal = true},
+                     .loop = loop,
+                     .done = on_counted};
+    if (count->rules->is_stopped)
+        arena_free(count->arena);
+    else
+        rpc_start(&count->rpc, count->rules->engine);
+}
+
+static void count_bytes(struct rules *rules, struct active_rule *active)
+{
+    struct arena *arena = arena_new();
+    struct prefix_count *count = arena_alloc(arena, sizeof(*count));
+    *count = (struct prefix_count){.arena = arena,
+                                   .rules = rules,
+                                   .serial = active->serial,
+                                   .request = CETCDPB__USAGE_REQUEST__INIT,
+                                   .start.run = start_count,
+                                   .finish.run = finish_count};
+    count->request.prefix = message_binary(arena_copy(arena, message_bytes(active->rule->prefix)));
+    count->request.depth = 1;
+    count->request.revision = active->cap.revision;
+    count->request.serializable = true;
+
+    active->cap.count = count;
+    loop_post(rules->config.loop, &count->start);
+}
+
+static int64_t count_keys(const struct mvcc_store *store, struct bytes prefix)
+{
+    struct arena *arena = arena_new();
+    struct bytes end = key_prefix_end(prefix, arena);
+    const struct mvcc_span span = {prefix, end, key_is_open_end(end)};
+    uint64_t keys = mvcc_index_count(mvcc_index(store), &span, mvcc_revision(store));
+    arena_free(arena);
+    return (int64_t)keys;
+}
+
+/* Counts anew at first, after a failure, and if the sums have lost track, as when a database was received. */
+static void measure_prefix(struct rules *rules, struct node *node, struct active_rule *active)
+{
+    struct cap *cap = &active->cap;
+    int64_t revision = mvcc_revision(node_store(node));
+    int64_t keys = count_keys(node_store(node), message_bytes(active->rule->prefix));
+    bool is_on_track = cap->revision == revision && cap->used.of[RULE_KEYS] == keys;
+    if (is_on_track && (cap->is_counted || cap->count != NULL)) return;
+
+    cap->revision = revision;
+    cap->used = (struct footprint){.of[RULE_KEYS] = keys};
+    cap->is_counted = !rule_limits(active->rule, RULE_BYTES);
+    if (!cap->is_counted) count_bytes(rules, active);
+}
+
+/* A transaction can change a key more than once, so only the last change counts, against the revision before. */
+static void add_change(struct node *node, struct active_rule *active, const struct mvcc_change *change)
+{
+    const struct mvcc_store *store = node_store(node);
+    int64_t revision = change->revision.main;
+    struct mvcc_entry entry;
+    struct mvcc_key_value put = {0};
+    bool exists = mvcc_find(store, change->key, revision, &entry);
+    if (exists ? entry.modified.sub != change->revision.sub : !change->deleted) return;
+
+    int64_t *used = active->cap.used.of;
+    used[RULE_KEYS] += exists - mvcc_find(store, change->key, revision - 1, &entry);
+    if (!rule_limits(active->rule, RULE_BYTES)) return;
+    if (exists) mvcc_key_value_parse(blob_bytes(change->key_value), &put);
+    used[RULE_BYTES] +=
+        (int64_t)(put.key.size + put.value.size) - node_key_size(node, change->key, revision - 1);
+}
+
+void caps_on_changes(void *context, struct node *node, const struct mvcc_change *changes, size_t count)
+{
+    const struct rules *rules = context;
+    for (size_t i = rules->built_in_count; i < rules->count; i++) {
+        struct active_rule *active = rules->active[i];
+        if (active->cap.revision == 0 || active->cap.revision + 1 != mvcc_revision(node_store(node)))
+            continue;
+        active->cap.revision++;
+        for (size_t k = 0; k < count; k++)
+            if (rule_matches_range(active->rule, changes[k].key, BYTES_EMPTY))
+                add_change(node, active, &changes[k]);
+    }
+}
+
+/* ---- clients ---- */
+
+static bool matches_caller(void *context, const struct caller *caller)
+{
+    const struct active_rule *active = context;
+    const struct caller_names *names = &caller->names;
+    return rule_matches_client(active->rule,
+                               &(struct rule_client){names->user, names->certificate, names->host});
+}
+
+static void measure_clients(struct rules *rules, struct active_rule *active)
+{
+    struct ledger_held held =
+        ledger_held(accounting_ledger(rules->config.accounting), matches_caller, active, BYTES_EMPTY);
+    struct cap *cap = &active->cap;
+    cap->used = (struct footprint){{[RULE_BYTES] = (int64_t)held.bytes,
+                                    [RULE_KEYS] = (int64_t)held.keys,
+                                    [RULE_LEASES] = (int64_t)held.leases}};
+
+    pthread_mutex_lock(&rules->lock);
+    active->own_share = cap->used;
+    for (const struct cap_share *share = active->shares; share < active->shares + CLUSTER_MEMBERS_MAX;
+         share++)
+        for (size_t i = 0; i < RULE_MEASURES && cap->measured_at - share->heard_at < SHARE_LIFETIME; i++)
+            cap->used.of[i] = min_int64(cap->used.of[i] + share->held.of[i], RULE_UNLIMITED);
+    pthread_mutex_unlock(&rules->lock);
+    set_counted(cap);
+}
+
+/* ---- connections ---- */
+
+struct seat {
+    const void *connection; /* only compared: it may be gone */
+    bool is_taken;          /* the present search has found the connection */
+    UT_hash_handle hh;
+};
+
+static struct seat *seat_of(const struct cap *cap, const void *connection)
+{
+    struct seat *seat;
+    HASH_FIND_PTR(cap->seats, &connection, seat);
+    return seat;
+}
+
+/* Returns NULL if the connection has no seat, and none is free. */
+static struct seat *take_seat(struct active_rule *active, const void *connection)
+{
+    struct seat *seat = seat_of(&active->cap, connection);
+    if (seat != NULL || HASH_COUNT(active->cap.seats) >= rule_limit(active->rule, RULE_CONNECTIONS))
+        return seat;
+    seat = mem_zalloc(1, sizeof(*seat));
+    seat->connection = connection;
+    HASH_ADD_PTR(active->cap.seats, connection, seat);
+    return seat;
+}
+
+static void free_empty_seats(struct cap *cap)
+{
+    struct seat *seat, *next;
+    HASH_ITER (hh, cap->seats, seat, next) {
+        if (seat->is_taken) {
+            seat->is_taken = false;
+            continue;
+        }
+        HASH_DEL(cap->seats, seat);
+        free(seat);
+    }
+}
+
+struct seating {
+    struct node *node;
+    struct active_rule *active;
+};
+
+static bool may_stay(void *context, const struct connection *connection, const struct caller *caller)
+{
+    const struct seating *seating = context;
+    struct active_rule *active = seating->active;
+    if (caller_is_dashboard(caller->names.agent) && node_is_administrator(seating->node, caller->names.user))
+        return true;
+
+    /* A connection is known by its user only once a request was answered, but it has its seat before that. */
+    struct seat *seat = seat_of(&active->cap, connection);
+    if (!matches_caller(active, caller) && (seat == NULL || caller->names.user.size > 0)) return true;
+    active->cap.used.of[RULE_CONNECTIONS]++;
+    seat = take_seat(active, connection);
+    if (seat != NULL) seat->is_taken = true;
+    return seat != NULL || active->rule->observe;
+}
+
+void caps_measure(struct rules *rules, struct node *node, struct active_rule *active)
+{
+    active->cap.measured_at = clock_monotonic();
+    if (active->rule->prefix.len > 0)
+        measure_prefix(rules, node, active);
+    else
+        measure_clients(rules, active);
+
+    if (!rule_limits(active->rule, RULE_CONNECTIONS)) return;
+    connections_review(rules->config.accounting, may_stay, &(struct seating){node, active});
+    free_empty_seats(&active->cap);
+}
+
+void caps_deinit(struct cap *cap)
+{
+    free_empty_seats(cap);
+    assert(cap->seats == NULL);
+}
+
+/* ---- requests ---- */
+
+/* What a request has set aside under one cap. node_request.node.guarded is a list of them. */
+struct reservation {
+    struct reservation *next;
+    uint64_t serial;
+    struct footprint growth;
+};
+
+enum fit { FITS, FITS_NOT_YET, FITS_NOT };
+
+static int64_t size_of(void *node, struct bytes key)
+{
+    return node_key_size(node, key, INT64_MAX);
+}
+
+static int64_t room_for(const struct active_rule *active, const struct footprint *growth,
+                        enum rule_measure measure)
+{
+    int64_t limit = rule_limit(active->rule, measure);
+    if (measure == RULE_BYTES && growth->of[RULE_KEYS] == 0 && growth->of[RULE_BYTES] <= MARK_BYTES_MAX) {
+        limit = max_int64(limit, active->cap.first_bytes);
+        limit += limit / MARKS_PART_OF_CAP;
+    }
+    return limit - active->cap.used.of[measure];
+}
+
+static enum fit fit_as_measured(struct active_rule *active, const struct attempt *attempt,
+                                const struct footprint *growth)
+{
+    if (rule_limits(active->rule, RULE_CONNECTIONS) && take_seat(active, attempt->origin->connection) == NULL)
+        return FITS_NOT;
+
+    /* The other members may still use their part of a room that was larger, so the parts add up to about half. */
+    int64_t parts = max_int64(1, 2 * (int64_t)cluster_member_count(node_cluster(attempt->node)) - 1);
+    enum fit fit = FITS;
+    for (enum rule_measure measure = 0; measure < RULE_MEASURES; measure++) {
+        int64_t wanted = growth->of[measure], pending = active->cap.pending.of[measure];
+        if (wanted == 0 || !rule_limits(active->rule, measure)) continue;
+        if (!active->cap.is_counted) return FITS_NOT_YET;
+        int64_t room = room_for(active, growth, measure);
+        if (wanted > room) return FITS_NOT;
+        if (pending > 0 && pending + wanted > room / parts) fit = FITS_NOT_YET;
+    }
+    return fit;
+}
+
+/* A client that has just made room must find it, so only a measurement after its request began can refuse it. */
+static enum fit fit_of(struct rules *rules, struct active_rule *active, const struct attempt *attempt,
+                       const struct footprint *growth)
+{
+    if (active->rule->prefix.len > 0) measure_prefix(rules, attempt->node, active);
+    enum fit fit = fit_as_measured(active, attempt, growth);
+    if (fit != FITS_NOT || active->rule->prefix.len > 0) return fit;
+
+    if (clock_monotonic() - active->cap.measured_at >= MEASURE_INTERVAL) {
+        caps_measure(rules, attempt->node, active);
+        return fit_as_measured(active, attempt, growth);
+    }
+    bool can_wait = attempt->request != NULL && !active->rule->observe;
+    return can_wait && active->cap.measured_at < attempt->request->submitted_at ? FITS_NOT_YET : FITS_NOT;
+}
+
+static void reserve(struct active_rule *active, struct node_request *request, const struct footprint *growth)
+{
+    const struct reservation reservation = {request->node.guarded, active->serial, *growth};
+    request->node.guarded = mem_dup(&reservation, sizeof(reservation));
+    for (size_t i = 0; i < RULE_MEASURES; i++) active->cap.pending.of[i] += growth->of[i];
+}
+
+static void release(const struct rules *rules, struct reservation *reservation, bool is_used)
+{
+    for (struct reservation *next; reservation != NULL; reservation = next) {
+        struct active_rule *active = rules_find(rules, reservation->serial);
+        for (size_t i = 0; active != NULL && i < RULE_MEASURES; i++) {
+            active->cap.pending.of[i] -= reservation->growth.of[i];
+            assert(active->cap.pending.of[i] >= 0);
+            /* Until the next measurement. A prefix has the change already. */
+            if (is_used && active->rule->prefix.len == 0) active->cap.used.of[i] += reservation->growth.of[i];
+        }
+        next = reservation->next;
+        free(reservation);
+    }
+}
+
+struct node_verdict caps_check(struct rules *rules, const struct attempt *attempt)
+{
+    struct node_request *request = attempt->request;
+    for (size_t i = rules->built_in_count; i < rules->count; i++) {
+        struct active_rule *active = rules->active[i];
+        if (active->rule->action != RULE_CAP || !verdict_applies(active->rule, attempt)) continue;
+        const struct footprint growth =
+            footprint_growth(active->rule, attempt->message, size_of, attempt->node);
+        enum fit fit = fit_of(rules, active, attempt, &growth);
+        if (fit == FITS_NOT) verdict_refuses(active);
+        if (fit == FITS || active->rule->observe) {
+            if (request != NULL && growth.of[RULE_BYTES] + growth.of[RULE_LEASES] > 0)
+                reserve(active, request, &growth);
+            continue;
+        }
+
+        if (request != NULL) {
+            release(rules, request->node.guarded, false);
+            request->node.guarded = NULL;
+        }
+        return fit == FITS_NOT ? active->refusal : (struct node_verdict){.wait = ASK_AGAIN};
+    }
+    return (struct node_verdict){0};
+}
+
+void caps_on_leave(void *context, struct node *node, const struct node_request *request)
+{
+    (void)node;
+    release(context, request->node.guarded, true);
+}

@@ -1,0 +1,180 @@
+/* What operators and the other members ask about the rules, and are told. */
+#include "server/rules/rules_internal.h"
+
+#include "api/message.h"
+#include "base/array.h"
+
+/* Every request is compared with every rule. Members that cannot reach each other may add up to more. */
+enum { RULES_MAX = 100 };
+
+static char *register_name(const char *name, struct arena *arena)
+{
+    return arena_printf(arena, RULES_REGISTER "%s", name);
+}
+
+/* ---- operators; the lock is held ---- */
+
+static struct error *check_not_built_in(const struct rules *rules, const char *name)
+{
+    for (size_t i = 0; i < rules->built_in_count; i++)
+        if (strcmp(rules->active[i]->rule->name, name) == 0)
+            return error_new(ERROR_INVALID,
+                             "this rule is the member's flag --%s; change that, and restart it", name);
+    return NULL;
+}
+
+static struct error *set_rule(struct rules *rules, const Cetcdpb__RuleSetRequest *request,
+                              struct arena *arena)
+{
+    struct buf encoded = {0};
+    if (request->rule == NULL) return error_new(ERROR_INVALID, "the request has no rule");
+    TRY(rule_check(request->rule));
+    TRY(check_not_built_in(rules, request->rule->name));
+    const char *name = register_name(request->rule->name, arena);
+    if (registers_find(&rules->registers, name) == NULL && rules->registers.count >= RULES_MAX)
+        return error_new(
+            ERROR_LIMIT,
+            "there are %d rules already; remove one, or join several by a network or a shorter prefix",
+            RULES_MAX);
+
+    message_pack(&encoded, &request->rule->base);
+    registers_set(&rules->registers, name, arena_take_bytes(arena, &encoded), request->milliseconds,
+                  clock_monotonic());
+    return NULL;
+}
+
+static struct error *remove_rule(struct rules *rules, const Cetcdpb__RuleRemoveRequest *request,
+                                 struct arena *arena)
+{
+    const char *name = register_name(request->name, arena);
+    if (registers_find(&rules->registers, name) == NULL) {
+        TRY(check_not_built_in(rules, request->name));
+        return error_new(ERROR_NOT_FOUND, "there is no rule of this name; `rule list` shows the names");
+    }
+    registers_remove(&rules->registers, name);
+    return NULL;
+}
+
+static struct error *change(struct rules *rules, enum api_method_id method, const void *request,
+                            struct arena *arena)
+{
+    const Cetcdpb__RuleMergeRequest *merge = request;
+    if (method == API_METHOD_RULE_SET) return set_rule(rules, request, arena);
+    if (method == API_METHOD_RULE_REMOVE) return remove_rule(rules, request, arena);
+    if (method == API_METHOD_RULE_MERGE)
+        return registers_merge(&rules->registers, merge->registers, clock_monotonic());
+    return NULL;
+}
+
+static Cetcdpb__RuleStatus *status_of(const struct rules *rules, struct active_rule *active,
+                                      struct arena *arena)
+{
+    Cetcdpb__RuleStatus *status = (void *)message_new(&cetcdpb__rule_status__descriptor, arena);
+    const struct register_value *value =
+        registers_find(&rules->registers, register_name(active->rule->name, arena));
+    status->rule = (void *)message_copy(&active->rule->base, arena);
+    status->refused = metric_read(&active->refused);
+    status->delayed = metric_read(&active->delayed);
+    if (value != NULL) status->milliseconds_left = registers_milliseconds_left(value, clock_monotonic());
+
+    for (enum rule_measure measure = 0; active->cap.is_counted && measure < RULE_MEASURES; measure++)
+        if (rule_limits(active->rule, measure))
+            rule_add_amount(&status->used, &status->n_used, measure, (uint64_t)active->cap.used.of[measure],
+                            arena);
+    return status;
+}
+
+static void list(const struct rules *rules, struct buf *out, struct arena *arena)
+{
+    Cetcdpb__RulesResponse response = CETCDPB__RULES_RESPONSE__INIT;
+    for (size_t i = 0; i < rules->count; i++)
+        ARRAY_ADD_IN(arena, response.rules, response.n_rules, status_of(rules, rules->active[i], arena));
+    response.registers = registers_to_message(&rules->registers, clock_monotonic(), arena);
+    response.unsaved = rules->file.saved_version != rules->registers.version;
+
+    if (rules->file.problem != NULL)
+        response.problem = rules->file.problem->text;
+    else if (rules->unknown_count > 0)
+        response.problem =
+            arena_strdup(arena, "it does not enforce the rules of a later release; upgrade it");
+    message_pack(out, &response.base);
+}
+
+struct error *rules_answer(struct rules *rules, struct node *node, enum api_method_id method,
+                           const void *request, struct buf *response)
+{
+    struct arena *arena = arena_new();
+    pthread_mutex_lock(&rules->lock);
+    struct error *error = change(rules, method, request, arena);
+    pthread_mutex_unlock(&rules->lock);
+
+    if (error == NULL) {
+        rules_refresh(rules, node);
+        pthread_mutex_lock(&rules->lock);
+        list(rules, response, arena);
+        pthread_mutex_unlock(&rules->lock);
+    }
+    arena_free(arena);
+    return error;
+}
+
+/* ---- other members ---- */
+
+static Cetcdpb__Share *share_of(const struct active_rule *active, struct arena *arena)
+{
+    Cetcdpb__Share *share = (void *)message_new(&cetcdpb__share__descriptor, arena);
+    share->rule = register_edit_to_message(active->edit, arena);
+    for (enum rule_measure measure = RULE_BYTES; measure <= RULE_LEASES; measure++)
+        rule_add_amount(&share->held, &share->n_held, measure, (uint64_t)active->own_share.of[measure],
+                        arena);
+    return share;
+}
+
+bool rules_tell(struct rules *rules, Cetcdpb__RuleNews *news, struct arena *arena)
+{
+    pthread_mutex_lock(&rules->lock);
+    news->registers = registers_to_message(&rules->registers, clock_monotonic(), arena);
+    for (size_t i = 0; i < rules->count; i++)
+        if (rules->active[i]->rule->action == RULE_CAP && rules->active[i]->rule->prefix.len == 0)
+            ARRAY_ADD_IN(arena, news->shares, news->n_shares, share_of(rules->active[i], arena));
+    pthread_mutex_unlock(&rules->lock);
+    return news->registers->n_seen > 0;
+}
+
+/* A new member takes the place of the one that has been silent longest. */
+static struct cap_share *place_of(struct active_rule *active, uint64_t member_id)
+{
+    struct cap_share *oldest = active->shares;
+    for (struct cap_share *share = active->shares; share < active->shares + CLUSTER_MEMBERS_MAX; share++) {
+        if (share->member_id == member_id) return share;
+        if (share->heard_at < oldest->heard_at) oldest = share;
+    }
+    return oldest;
+}
+
+static void hear_share(struct rules *rules, uint64_t member_id, const Cetcdpb__Share *share)
+{
+    if (share->rule == NULL) return;
+    struct active_rule *active =
+        rules_find_edit(rules, (struct register_edit){share->rule->writer, share->rule->number});
+    if (active == NULL) return;
+
+    struct cap_share *place = place_of(active, member_id);
+    *place = (struct cap_share){.member_id = member_id, .heard_at = clock_monotonic()};
+    for (enum rule_measure measure = RULE_BYTES; measure <= RULE_LEASES; measure++)
+        place->held.of[measure] = rule_find_amount(share->held, share->n_held, measure, 0);
+}
+
+struct error *rules_hear(struct rules *rules, const Cetcdpb__RuleNews *news)
+{
+    pthread_mutex_lock(&rules->lock);
+    uint64_t version = rules->registers.version;
+    struct error *error = registers_merge(&rules->registers, news->registers, clock_monotonic());
+    bool has_changed = rules->registers.version != version;
+    for (size_t i = 0; error == NULL && i < news->n_shares; i++)
+        hear_share(rules, news->member_id, news->shares[i]);
+    pthread_mutex_unlock(&rules->lock);
+
+    if (has_changed) rules_wake(rules);
+    return error;
+}

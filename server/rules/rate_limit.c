@@ -1,0 +1,402 @@
+#include "server/rules/rules_internal.h"
+
+#include "base/container.h"
+#include "base/memory.h"
+#include "mvcc/store.h"
+
+#include <stdlib.h>
+
+enum {
+    CLIENTS_MAX = 4096, /* beyond this number, new clients share one allowance */
+    NAMED_MAX = 100,    /* clients with a metric of their own; the others share one */
+    BLOCKED_RATE = 10,  /* the spared requests of a blocked client, per second */
+};
+
+#define DEEP_DEBT SECOND
+
+static const char OTHERS[] = "others";
+
+struct allowance {
+    char name[RATE_LIMIT_NAME_SIZE];
+    struct bucket bucket;
+    UT_hash_handle hh;
+};
+
+struct refusals {
+    char name[RATE_LIMIT_NAME_SIZE];
+    uint64_t of_rate, of_range;
+    UT_hash_handle hh;
+};
+
+/* ---- the tables of clients; the lock is held ---- */
+
+/* Frees the allowances that are full. Nothing is lost, because a new client starts with a full one. */
+static void forget_idle(struct rules *rules, int64_t now)
+{
+    struct allowance *allowance, *next;
+    HASH_ITER (hh, rules->allowances, allowance, next) {
+        if (allowance->bucket.full_at > now) continue;
+        HASH_DEL(rules->allowances, allowance);
+        free(allowance);
+    }
+}
+
+static struct bucket *bucket_of_client(struct rules *rules, const char *name, int64_t now)
+{
+    struct allowance *allowance = NULL;
+    HASH_FIND_STR(rules->allowances, name, allowance);
+    if (allowance != NULL) return &allowance->bucket;
+    if (HASH_COUNT(rules->allowances) >= CLIENTS_MAX) forget_idle(rules, now);
+    if (HASH_COUNT(rules->allowances) >= CLIENTS_MAX && name != OTHERS)
+        return bucket_of_client(rules, OTHERS, now);
+
+    allowance = mem_zalloc(1, sizeof(*allowance));
+    snprintf(allowance->name, sizeof(allowance->name), "%s", name);
+    HASH_ADD_STR(rules->allowances, name, allowance);
+    return &allowance->bucket;
+}
+
+/* They are never forgotten, because counters must not decrease. */
+static struct refusals *find_refusals(struct rules *rules, const char *name)
+{
+    struct refusals *refusals = NULL;
+    HASH_FIND_STR(rules->refusals, name, refusals);
+    if (refusals != NULL) return refusals;
+    if (HASH_COUNT(rules->refusals) >= NAMED_MAX && name != OTHERS) return find_refusals(rules, OTHERS);
+
+    refusals = mem_zalloc(1, sizeof(*refusals));
+    snprintf(refusals->name, sizeof(refusals->name), "%s", name);
+    HASH_ADD_STR(rules->refusals, name, refusals);
+    return refusals;
+}
+
+void rate_limit_free_clients(struct rules *rules)
+{
+    struct refusals *refusals, *next;
+    forget_idle(rules, INT64_MAX);
+    HASH_ITER (hh, rules->refusals, refusals, next) {
+        HASH_DEL(rules->refusals, refusals);
+        free(refusals);
+    }
+}
+
+/* ---- bytes ---- */
+
+static int64_t price_of(const struct active_rule *throttle, enum rule_measure measure, uint64_t amount)
+{
+    return bucket_price(amount, rule_limit(throttle->rule, measure));
+}
+
+/* Charges `work` to the built-in throttle, and `bytes` to the others that the call is tied to: all, or none. */
+static int64_t settle(struct rate_limit *rate_limit, uint64_t work, uint64_t bytes, enum charge_terms terms)
+{
+    struct rules *rules = rate_limit->rules;
+    struct account {
+        const struct active_rule *throttle;
+        struct bucket *bucket;
+        uint64_t amount, prepaid; /* what this call was charged at admission does not count as debt */
+    } accounts[1 + RATE_LIMIT_THROTTLES_MAX], *end = accounts;
+    if (!rules_are_active(rules)) return 0;
+
+    int64_t now = clock_monotonic(), delay = 0;
+    pthread_mutex_lock(&rules->lock);
+    if (rules->client_rate != NULL)
+        *end++ = (struct account){rules->client_rate, bucket_of_client(rules, rate_limit->client, now), work,
+                                  rate_limit->prepaid};
+    for (size_t i = 0; i < RATE_LIMIT_THROTTLES_MAX && rate_limit->throttles[i] != 0; i++) {
+        struct active_rule *throttle = rules_find(rules, rate_limit->throttles[i]);
+        if (throttle != NULL)
+            *end++ = (struct account){throttle, &throttle->bytes, bytes, rate_limit->request_size};
+    }
+
+    for (const struct account *account = accounts; account < end && terms != CHARGE_ALWAYS; account++) {
+        int64_t debt =
+            bucket_debt(account->bucket, now) - price_of(account->throttle, RULE_BYTES, account->prepaid);
+        if (terms == CHARGE_UNLESS_DEEP_IN_DEBT) debt -= DEEP_DEBT;
+        if (debt <= delay || account->throttle->rule->observe) continue;
+        delay = debt;
+        rate_limit->slowed_by = account->throttle->serial;
+    }
+    for (const struct account *account = accounts; account < end && delay == 0; account++)
+        bucket_charge(account->bucket, price_of(account->throttle, RULE_BYTES, account->amount), now);
+    pthread_mutex_unlock(&rules->lock);
+    return min_int64(delay, SECOND);
+}
+
+static uint64_t work_of(uint64_t bytes)
+{
+    return bytes < MVCC_WORK_BYTES ? MVCC_WORK_BYTES : bytes;
+}
+
+static int64_t charge(struct rate_limit *rate_limit, uint64_t work, uint64_t bytes, enum charge_terms terms)
+{
+    int64_t delay =
+        settle(rate_limit, work_of(work + rate_limit->request_size) - rate_limit->prepaid, bytes, terms);
+    if (delay == 0) rate_limit->prepaid = rate_limit->request_size = 0;
+    return delay;
+}
+
+int64_t rate_limit_charge(struct rate_limit *rate_limit, uint64_t bytes, enum charge_terms terms)
+{
+    return charge(rate_limit, bytes, bytes, terms);
+}
+
+/* The read work already covers the response of a read, but not the response of a write. */
+int64_t rate_limit_charge_request(struct rate_limit *rate_limit, const struct node_request *request,
+                                  enum charge_terms terms)
+{
+    uint64_t work = request->read_work * MVCC_WORK_BYTES, size = node_response_size(request);
+    return charge(rate_limit, work > size ? work : size, size, terms);
+}
+
+/* The request's size is charged at once, so that the next request sees the cost. */
+bool rate_limit_admits(struct rate_limit *rate_limit)
+{
+    if (rate_limit->is_admitted) return true;
+    uint64_t work = work_of(rate_limit->request_size);
+    rate_limit->is_admitted =
+        settle(rate_limit, work, 0, rate_limit->is_refusable ? CHARGE_UNLESS_IN_DEBT : CHARGE_ALWAYS) == 0;
+    if (rate_limit->is_admitted) rate_limit->prepaid = work;
+    return rate_limit->is_admitted;
+}
+
+bool rate_limit_lets_read_on(struct rate_limit *rate_limit)
+{
+    return !rate_limit->is_refusable || settle(rate_limit, 0, 0, CHARGE_UNLESS_DEEP_IN_DEBT) == 0;
+}
+
+void rate_limit_refuse(struct rate_limit *rate_limit, struct node_request *request)
+{
+    struct rules *rules = rate_limit->rules;
+    pthread_mutex_lock(&rules->lock);
+    struct active_rule *throttle = rules_find(rules, rate_limit->slowed_by);
+    request->error = throttle == NULL ? API_ERROR_THROTTLED : throttle->refusal.error;
+    request->error_text = throttle == NULL ? NULL : throttle->refusal.text;
+    if (throttle != NULL) verdict_refuses(throttle);
+    pthread_mutex_unlock(&rules->lock);
+}
+
+/* ---- the operator's throttles at admission; the lock is held ---- */
+
+static bool is_tied(const struct rate_limit *rate_limit, const struct active_rule *throttle)
+{
+    for (size_t i = 0; i < RATE_LIMIT_THROTTLES_MAX; i++)
+        if (rate_limit->throttles[i] == throttle->serial) return true;
+    return false;
+}
+
+/* The oldest tie gives way, because a stream may outlive many rules. */
+void rate_limit_tie(struct rate_limit *rate_limit, const struct active_rule *throttle)
+{
+    uint64_t *ties = rate_limit->throttles;
+    if (is_tied(rate_limit, throttle)) return;
+    memmove(ties + 1, ties, (RATE_LIMIT_THROTTLES_MAX - 1) * sizeof(*ties));
+    ties[0] = throttle->serial;
+}
+
+/* The call, if its bytes count and it is not a stream of requests. It pays once, however often it asks the node. */
+static const struct rate_limit *single_call_of(const struct attempt *attempt)
+{
+    const struct rate_limit *rate_limit = attempt->origin->ticket;
+    return rate_limit != NULL && rate_limit->call == NULL ? rate_limit : NULL;
+}
+
+static bool is_due(const struct active_rule *active, const struct attempt *attempt)
+{
+    if (active->rule->action != RULE_THROTTLE || !verdict_applies(active->rule, attempt)) return false;
+    return single_call_of(attempt) == NULL || !is_tied(single_call_of(attempt), active);
+}
+
+static int64_t debt_of(const struct active_rule *throttle, const struct attempt *attempt, int64_t now)
+{
+    int64_t of_bytes = single_call_of(attempt) == NULL ? 0 : bucket_debt(&throttle->bytes, now);
+    return max_int64(bucket_debt(&throttle->requests, now), of_bytes);
+}
+
+/* Both functions return how long the request has to wait. */
+static int64_t pay(struct active_rule *active, const struct attempt *attempt, int64_t now)
+{
+    int64_t debt = debt_of(active, attempt, now);
+    if (debt > DEEP_DEBT || !is_due(active, attempt)) return 0; /* an observer has counted a refusal */
+    bucket_charge(&active->requests, price_of(active, RULE_REQUESTS, 1), now);
+    if (single_call_of(attempt) != NULL)
+        bucket_charge(&active->bytes, price_of(active, RULE_BYTES, single_call_of(attempt)->request_size),
+                      now);
+    if (attempt->origin->ticket != NULL) rate_limit_tie(attempt->origin->ticket, active);
+    return debt;
+}
+
+/* With an allowance of their own, renewals and maintenance are slowed only if they are a flood themselves. */
+static int64_t pay_spared(struct active_rule *active, const struct attempt *attempt, int64_t now)
+{
+    const Cetcdpb__Rule *rule = active->rule;
+    int64_t rate = rule->action == RULE_BLOCK ? BLOCKED_RATE : rule_limit(rule, RULE_REQUESTS);
+    if (rate == RULE_UNLIMITED || !verdict_applies(rule, attempt)) return 0;
+    int64_t debt = bucket_debt(&active->spared, now);
+    if (debt < DEEP_DEBT) bucket_charge(&active->spared, bucket_price(1, rate), now);
+    return min_int64(debt, DEEP_DEBT);
+}
+
+static struct node_verdict throttle(struct rules *rules, const struct attempt *attempt, int64_t now)
+{
+    bool is_spared = attempt->is_spared || attempt->origin->method == API_METHOD_LEASE_KEEP_ALIVE;
+    for (size_t i = rules->built_in_count; i < rules->count && !is_spared; i++) {
+        struct active_rule *active = rules->active[i];
+        if (debt_of(active, attempt, now) <= DEEP_DEBT || !is_due(active, attempt)) continue;
+        if (verdict_refuses(active)) return active->refusal;
+    }
+
+    struct node_verdict verdict = {0};
+    for (size_t i = rules->built_in_count; i < rules->count; i++) {
+        struct active_rule *active = rules->active[i];
+        int64_t wait = is_spared ? pay_spared(active, attempt, now) : pay(active, attempt, now);
+        if (wait > 0) metric_add(&active->delayed, 1);
+        if (!active->rule->observe) verdict.wait = max_int64(verdict.wait, wait);
+    }
+    return verdict;
+}
+
+/* ---- calls ---- */
+
+struct node_verdict rate_limit_check(struct rules *rules, const struct attempt *attempt)
+{
+    pthread_mutex_lock(&rules->lock);
+    struct node_verdict verdict = throttle(rules, attempt, clock_monotonic());
+    pthread_mutex_unlock(&rules->lock);
+    if (attempt->request != NULL) return verdict;
+
+    struct rate_limit *stream = attempt->origin->ticket;
+    atomic_store(&stream->watch_wait, verdict.wait);
+    verdict.wait = 0;
+    return verdict;
+}
+
+int64_t rate_limit_take_watch_wait(struct rate_limit *rate_limit)
+{
+    return atomic_exchange(&rate_limit->watch_wait, 0);
+}
+
+void rate_limit_name_user(struct rate_limit *rate_limit, struct bytes user)
+{
+    pthread_mutex_lock(&rate_limit->rules->lock);
+    snprintf(rate_limit->client, sizeof(rate_limit->client), "user %.*s", (int)user.size,
+             (const char *)user.data);
+    bytes_copy(rate_limit->user, user);
+    rate_limit->user_size = user.size;
+    pthread_mutex_unlock(&rate_limit->rules->lock);
+}
+
+/* Names the client by its certificate's common name, or else by its address. The certificate is taken from
+ * the connection, so this also works for calls through the JSON gateway. */
+static void name_connection(struct rate_limit *rate_limit, const struct grpc_call *call)
+{
+    const char *common = grpc_call_connection_name(call);
+    const char *peer = grpc_call_peer(call), *port = strrchr(peer, ':');
+    if (common != NULL)
+        snprintf(rate_limit->client, sizeof(rate_limit->client), "certificate %s", common);
+    else
+        snprintf(rate_limit->client, sizeof(rate_limit->client), "address %.*s",
+                 port == NULL ? (int)strlen(peer) : (int)(port - peer), peer);
+}
+
+void rate_limit_init(struct rate_limit *rate_limit, struct rules *rules, const struct grpc_call *call,
+                     size_t request_size)
+{
+    *rate_limit = (struct rate_limit){
+        .rules = rules,
+        .request_size = request_size,
+        .is_refusable = !grpc_call_is_for_another(call),
+        .is_admitted = rules->client_rate == NULL,
+    };
+    if (rules->built_in_count > 0) name_connection(rate_limit, call);
+}
+
+/* ---- streams ---- */
+
+/* On its way to the stream's loop. */
+struct stream_end {
+    struct loop_task task;
+    struct rate_limit *stream; /* NULL: it was closed meanwhile */
+    enum grpc_code code;
+    const char *text;
+};
+
+void rate_limit_open_stream(struct rate_limit *rate_limit, struct rules *rules, struct grpc_call *call)
+{
+    rate_limit_init(rate_limit, rules, call, 0);
+    rate_limit->is_admitted = true;
+    rate_limit->call = call;
+    rate_limit->loop = grpc_call_loop(call);
+    rate_limit->connection = connection_of_call(call);
+    pthread_mutex_lock(&rules->lock);
+    LIST_INSERT_HEAD(&rules->streams, rate_limit, link);
+    pthread_mutex_unlock(&rules->lock);
+}
+
+void rate_limit_close_stream(struct rate_limit *rate_limit)
+{
+    pthread_mutex_lock(&rate_limit->rules->lock);
+    LIST_REMOVE(rate_limit, link);
+    if (rate_limit->end != NULL) rate_limit->end->stream = NULL;
+    pthread_mutex_unlock(&rate_limit->rules->lock);
+}
+
+static void on_stream_end(struct loop *loop, struct loop_task *task)
+{
+    struct stream_end *end = CONTAINER(task, struct stream_end, task);
+    struct rate_limit *stream = end->stream;
+    (void)loop;
+    if (stream != NULL) {
+        pthread_mutex_lock(&stream->rules->lock);
+        stream->end = NULL;
+        pthread_mutex_unlock(&stream->rules->lock);
+        grpc_call_finish(stream->call, end->code, bytes_from_string(end->text));
+    }
+    free(end);
+}
+
+void rate_limit_end_stream(struct rate_limit *stream, enum grpc_code code, const char *text)
+{
+    const struct stream_end end = {.task.run = on_stream_end, .stream = stream, .code = code, .text = text};
+    if (stream->end != NULL) return;
+    stream->end = mem_dup(&end, sizeof(end));
+    loop_post(stream->loop, &stream->end->task);
+}
+
+/* ---- metrics ---- */
+
+void rate_limit_count_refusal(const struct rate_limit *rate_limit, enum api_error error)
+{
+    bool is_size = error == API_ERROR_RANGE_TOO_LARGE || error == API_ERROR_WRITE_ANSWER_TOO_LARGE ||
+                   error == API_ERROR_LIST_TOO_LARGE;
+    if (!is_size && error != API_ERROR_RATE_LIMITED) return;
+    pthread_mutex_lock(&rate_limit->rules->lock);
+    struct refusals *refusals = find_refusals(rate_limit->rules, rate_limit->client);
+    ++*(is_size ? &refusals->of_range : &refusals->of_rate);
+    pthread_mutex_unlock(&rate_limit->rules->lock);
+}
+
+static void write_refusals(struct metrics_writer *writer, const char *name, const char *limit, uint64_t count)
+{
+    struct buf labels = {0};
+    if (count == 0) return;
+    buf_append_string(&labels, "client=\"");
+    metrics_append_label(&labels, name);
+    buf_printf(&labels, "\",limit=\"%s\"", limit);
+    metrics_sample(writer, buf_string(&labels), (double)count);
+    buf_deinit(&labels);
+}
+
+void rate_limit_write_metrics(struct metrics_writer *writer, struct rules *rules)
+{
+    struct refusals *refusals, *next;
+    if (rules->built_in_count == 0) return;
+    metrics_begin(writer, "etcd_server_client_refused_total", "counter",
+                  "Requests that were refused because of a limit, by client.");
+    pthread_mutex_lock(&rules->lock);
+    HASH_ITER (hh, rules->refusals, refusals, next) {
+        write_refusals(writer, refusals->name, "share", refusals->of_rate);
+        write_refusals(writer, refusals->name, "range", refusals->of_range);
+    }
+    pthread_mutex_unlock(&rules->lock);
+}

@@ -1,0 +1,79 @@
+/* rate_limit: what the rules keep for one call: who makes it, and which throttles pay for its answers. Put it into
+ * node_origin.ticket. The node judges every request; a call needs this only if its answers can be large, or if it is a
+ * stream that a block must end.
+ *
+ * A throttle of the operator has one allowance (rules/bucket.h) for all whom it matches. The built-in one has an
+ * allowance for each client, which is identified by its user, otherwise by its certificate, otherwise by its address.
+ *
+ *     in debt        new requests wait, or the built-in throttle refuses them; streams wait before their next part
+ *     deep in debt   (by more than a second) new requests are refused; the large answers of requests that were
+ *                    admitted together wait or are refused, too
+ *
+ * Bytes are not counted for calls with small answers that do not touch keys (api/response_size.h), so that clients can
+ * log in and keep their leases. All functions are for the call's loop.
+ */
+#ifndef SERVER_RULES_RATE_LIMIT_H
+#define SERVER_RULES_RATE_LIMIT_H
+
+#include "accounting/caller.h"
+#include "base/metrics_writer.h"
+#include "grpc/grpc_server.h"
+#include "node/node.h"
+
+struct rules;
+
+enum { RATE_LIMIT_NAME_SIZE = 128, RATE_LIMIT_THROTTLES_MAX = 8 };
+
+struct rate_limit {
+    struct rules *rules;
+    bool is_refusable;                  /* by the built-in throttle */
+    const struct watch_stream *watches; /* node thread; for the owner of a watch stream to set */
+
+    /* The rest is private. Used by the thread that has the request: */
+    size_t request_size;
+    uint64_t prepaid; /* charged to the built-in throttle at admission, and deducted from the first charge */
+    bool is_admitted, is_named, is_dashboard;
+    uint64_t slowed_by; /* the serial of the rule that has caused the last delay */
+
+    /* Guarded by the rules' lock: */
+    char client[RATE_LIMIT_NAME_SIZE]; /* "user alice", "certificate alice", "address 10.0.0.7" */
+    uint8_t user[CALLER_TEXT_MAX];
+    size_t user_size;
+    uint64_t throttles[RATE_LIMIT_THROTTLES_MAX]; /* their serials; further ones count only the request */
+
+    /* Of a stream: */
+    struct grpc_call *call;
+    struct loop *loop;
+    const struct connection *connection;
+    struct stream_end *end;
+    _Atomic(int64_t) watch_wait;
+    LIST_ENTRY(rate_limit) link;
+};
+
+/* The built-in throttle admits the internal calls of Lock and Election. */
+void rate_limit_init(struct rate_limit *rate_limit, struct rules *rules, const struct grpc_call *call,
+                     size_t request_size);
+/* Like rate_limit_init, for a stream of requests. Until it is closed, a new block finishes the call. */
+void rate_limit_open_stream(struct rate_limit *rate_limit, struct rules *rules, struct grpc_call *call);
+/* It can still be charged afterwards. */
+void rate_limit_close_stream(struct rate_limit *rate_limit);
+
+enum charge_terms { CHARGE_ALWAYS, CHARGE_UNLESS_DEEP_IN_DEBT, CHARGE_UNLESS_IN_DEBT };
+
+/* Charges the bytes and returns 0. If there is more debt than `terms` permit, charges nothing and returns how long to
+ * wait before retrying. */
+int64_t rate_limit_charge(struct rate_limit *rate_limit, uint64_t bytes, enum charge_terms terms);
+/* Like rate_limit_charge, for the work and the response of a request that the node has finished. */
+int64_t rate_limit_charge_request(struct rate_limit *rate_limit, const struct node_request *request,
+                                  enum charge_terms terms);
+/* Gives the request the error of the throttle that has caused the last delay. Also on the node's thread. */
+void rate_limit_refuse(struct rate_limit *rate_limit, struct node_request *request);
+/* For how long a throttle wants a watch stream to create no further watcher. Each wait is returned once. */
+int64_t rate_limit_take_watch_wait(struct rate_limit *rate_limit);
+
+/* Counts the error in the client's metrics if a built-in rule has caused it. */
+void rate_limit_count_refusal(const struct rate_limit *rate_limit, enum api_error error);
+/* Any thread. */
+void rate_limit_write_metrics(struct metrics_writer *writer, struct rules *rules);
+
+#endif

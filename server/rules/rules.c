@@ -1,0 +1,254 @@
+#include "server/rules/rules_internal.h"
+
+#include "api/message.h"
+#include "base/array.h"
+#include "base/container.h"
+
+#include <assert.h>
+#include <stdlib.h>
+#include <sys/random.h>
+
+#define TICK (100 * MILLISECOND)
+
+enum { TEXTS_MAX = 1 << 14 };
+
+/* ---- one active rule ---- */
+
+/* Returns a text that lasts as long as the process. After very many names, it has none. */
+static const char *refusal_text(struct rules *rules, enum api_error error, const char *name)
+{
+    char text[256];
+    snprintf(text, sizeof(text), "%s %s; `etcdctl rule list` shows it", api_error_text(error), name);
+    for (size_t i = 0; i < rules->text_count; i++)
+        if (strcmp(rules->texts[i], text) == 0) return rules->texts[i];
+    if (rules->text_count == TEXTS_MAX) return api_error_text(error);
+    ARRAY_ADD(rules->texts, rules->text_count, mem_strdup(text));
+    return rules->texts[rules->text_count - 1];
+}
+
+static struct active_rule *active_new(struct rules *rules, const Cetcdpb__Rule *rule, struct arena *arena)
+{
+    struct active_rule *active = arena_zalloc(arena, sizeof(*active));
+    active->arena = arena;
+    active->rule = rule;
+    active->serial = ++rules->last_serial;
+    return active;
+}
+
+static void active_free(struct active_rule *active)
+{
+    caps_deinit(&active->cap);
+    arena_free(active->arena);
+}
+
+/* Returns NULL for a rule that this release does not wholly understand: it might hit more clients than it should. */
+static struct active_rule *activate(struct rules *rules, const struct register_value *value)
+{
+    static const enum api_error errors[] = {[RULE_BLOCK] = API_ERROR_BLOCKED,
+                                            [RULE_THROTTLE] = API_ERROR_THROTTLED,
+                                            [RULE_CAP] = API_ERROR_CAPPED};
+    struct arena *arena = arena_new();
+    const Cetcdpb__Rule *rule =
+        (void *)message_unpack(&cetcdpb__rule__descriptor, buf_bytes(&value->value), arena, NULL);
+    bool is_whole = rule != NULL && cetcdpb__rule__get_packed_size(rule) == value->value.size;
+    if (!is_whole || !call_succeeds(rule_check(rule)) ||
+        strcmp(rule->name, value->name + strlen(RULES_REGISTER)) != 0) {
+        arena_free(arena);
+        return NULL;
+    }
+
+    struct active_rule *active = active_new(rules, rule, arena);
+    active->edit = value->edit;
+    active->refusal.error = errors[rule->action];
+    active->refusal.text = refusal_text(rules, active->refusal.error, rule->name);
+    verdict_review_streams(rules, active);
+    return active;
+}
+
+static struct active_rule *add_built_in(struct rules *rules, const char *flag, Cetcdpb__Rule__Action action,
+                                        enum rule_measure measure, uint64_t limit)
+{
+    if (limit == 0) return NULL;
+    struct arena *arena = arena_new();
+    Cetcdpb__Rule *rule = rule_new(action, arena);
+    rule->name = arena_strdup(arena, flag);
+    rule->built_in = true;
+    rule_add_amount(&rule->limits, &rule->n_limits, measure, limit, arena);
+    ARRAY_ADD(rules->active, rules->count, active_new(rules, rule, arena));
+    return rules->active[rules->built_in_count++];
+}
+
+/* ---- all of them ---- */
+
+struct active_rule *rules_find(const struct rules *rules, uint64_t serial)
+{
+    for (size_t i = 0; i < rules->count; i++)
+        if (rules->active[i]->serial == serial) return rules->active[i];
+    return NULL;
+}
+
+struct active_rule *rules_find_edit(const struct rules *rules, struct register_edit edit)
+{
+    for (size_t i = rules->built_in_count; i < rules->count; i++)
+        if (register_edit_equal(rules->active[i]->edit, edit)) return rules->active[i];
+    return NULL;
+}
+
+/* Replaces the list of active rules, and frees nothing. Those that are unchanged keep their state. */
+static void follow_registers(struct rules *rules)
+{
+    struct active_rule **list = NULL;
+    size_t count = 0;
+    while (count < rules->built_in_count) ARRAY_ADD(list, count, rules->active[count]);
+
+    rules->unknown_count = 0;
+    for (size_t i = 0; i < rules->registers.count; i++) {
+        const struct register_value *value = &rules->registers.values[i];
+        bool is_rule = bytes_starts_with(bytes_from_string(value->name), BYTES_LITERAL(RULES_REGISTER));
+        if (!is_rule || registers_find(&rules->registers, value->name) != value) continue;
+        struct active_rule *active = rules_find_edit(rules, value->edit);
+        if (active == NULL) active = activate(rules, value);
+        if (active != NULL) ARRAY_ADD(list, count, active);
+        rules->unknown_count += active == NULL;
+    }
+
+    rules->active = list;
+    rules->count = count;
+    rules->active_version = rules->registers.version;
+    atomic_store(&rules->are_active, count > 0);
+}
+
+static void log_rule(const struct rules *rules, const char *message, const Cetcdpb__Rule *rule)
+{
+    struct buf words = {0};
+    rule_write(&words, rule);
+    log_info(rules->config.logger, message, LOG_STRING("name", rule->name),
+             LOG_STRING("rule", buf_string(&words)), LOG_STRING("reason", rule->reason));
+    buf_deinit(&words);
+}
+
+void rules_refresh(struct rules *rules, struct node *node)
+{
+    struct active_rule **before = rules->active;
+    size_t before_count = rules->count;
+    uint64_t last_serial = rules->last_serial;
+
+    pthread_mutex_lock(&rules->lock);
+    registers_expire(&rules->registers, clock_monotonic());
+    bool has_changed = rules->active_version != rules->registers.version;
+    if (has_changed) follow_registers(rules);
+    pthread_mutex_unlock(&rules->lock);
+
+    if (has_changed) {
+        for (size_t i = 0; i < before_count; i++) {
+            if (rules_find(rules, before[i]->serial) != NULL) continue;
+            log_rule(rules, "a rule has ended", before[i]->rule);
+            active_free(before[i]);
+        }
+        free(before);
+        rules_wake(rules);
+    }
+
+    for (size_t i = 0; i < rules->count; i++) {
+        struct active_rule *active = rules->active[i];
+        if (active->serial > last_serial) log_rule(rules, "a rule is in force", active->rule);
+        if (active->rule->action == RULE_CAP) caps_measure(rules, node, active);
+    }
+}
+
+bool rules_are_active(const struct rules *rules)
+{
+    return atomic_load_explicit(&rules->are_active, memory_order_relaxed);
+}
+
+/* ---- the tick, which runs only while there is something to do ---- */
+
+static void on_refresh(struct engine *engine, struct node *node, struct engine_task *task)
+{
+    struct rules *rules = CONTAINER(task, struct rules, refresh);
+    (void)engine;
+    atomic_store(&rules->is_refresh_posted, false);
+    rules_refresh(rules, node);
+}
+
+static void on_tick(struct loop *loop, struct loop_timer *timer)
+{
+    struct rules *rules = CONTAINER(timer, struct rules, tick);
+    if (rules->is_stopped) return;
+    pthread_mutex_lock(&rules->lock);
+    bool has_values = rules->registers.count > 0;
+    pthread_mutex_unlock(&rules->lock);
+
+    if (!atomic_exchange(&rules->is_refresh_posted, true)) engine_post(rules->engine, &rules->refresh);
+    if (!rules_file_save(rules) || has_values) loop_timer_set(loop, timer, clock_monotonic() + TICK);
+}
+
+static void on_wake(struct loop *loop, struct loop_task *task)
+{
+    struct rules *rules = CONTAINER(task, struct rules, wake);
+    atomic_store(&rules->is_wake_posted, false);
+    on_tick(loop, &rules->tick);
+}
+
+void rules_wake(struct rules *rules)
+{
+    if (!atomic_exchange(&rules->is_wake_posted, true)) loop_post(rules->config.loop, &rules->wake);
+}
+
+/* ---- life cycle ---- */
+
+struct rules *rules_new(const struct rules_config *config)
+{
+    struct rules *rules = mem_zalloc(1, sizeof(*rules));
+    pthread_mutex_init(&rules->lock, NULL);
+    rules->config = *config;
+    rules->guard = verdict_guard(rules);
+    rules->refresh.run = on_refresh;
+    rules->tick.run = on_tick;
+    rules->wake.run = on_wake;
+
+    rules->client_rate = add_built_in(rules, "max-client-bytes-per-second", RULE_THROTTLE, RULE_BYTES,
+                                      config->max_client_bytes_per_second);
+    if (rules->client_rate != NULL) rules->client_rate->refusal.error = API_ERROR_RATE_LIMITED;
+    rules->answer_limits[RULE_BYTES] =
+        add_built_in(rules, "max-range-bytes", RULE_LIMIT_ANSWERS, RULE_BYTES, config->max_range_bytes);
+    rules->answer_limits[RULE_KEYS] =
+        add_built_in(rules, "max-range-keys", RULE_LIMIT_ANSWERS, RULE_KEYS, config->max_range_keys);
+    atomic_store(&rules->are_active, rules->count > 0);
+    return rules;
+}
+
+const struct node_guard *rules_guard(struct rules *rules)
+{
+    return &rules->guard;
+}
+
+void rules_start(struct rules *rules, struct engine *engine, const char *folder, uint64_t cluster_id)
+{
+    uint64_t writer = (uint64_t)clock_wall(); /* in case the kernel has no random numbers yet */
+    (void)!getrandom(&writer, sizeof(writer), GRND_NONBLOCK);
+    rules->registers = (struct registers){.cluster_id = cluster_id, .writer = writer};
+    rules->engine = engine;
+    rules_file_load(rules, folder);
+    on_tick(rules->config.loop, &rules->tick); /* so the node has the rules before its first request */
+}
+
+void rules_stop(struct rules *rules)
+{
+    rules->is_stopped = true;
+    loop_timer_clear(rules->config.loop, &rules->tick);
+    rules_file_close(rules);
+}
+
+void rules_free(struct rules *rules)
+{
+    assert(LIST_EMPTY(&rules->streams));
+    for (size_t i = 0; i < rules->count; i++) active_free(rules->active[i]);
+    for (size_t i = 0; i < rules->text_count; i++) free(rules->texts[i]);
+    free(rules->active);
+    free(rules->texts);
+    rate_limit_free_clients(rules);
+    registers_deinit(&rules->registers);
+    pthread_mutex_destroy(&rules->lock);
+    free(rules);
+}

@@ -1,0 +1,63 @@
+/* rules: enforces the operator's rules at this member, and keeps them. doc/rules.md describes them for users.
+ *
+ *     etcdctl ─▶ rules_answer ─┐               ┌─▶ the file (main thread), the other members (peer loop)
+ *     members ─▶ rules_hear ───┴─▶ registers ──┴─▶ the active rules ─▶ node/guard.h, for every request
+ *
+ * A rule acts as soon as it is in memory, so neither a disk nor another member can hold it up. The flags --max-range-*
+ * and --max-client-bytes-per-second are built-in rules, which do not travel.
+ */
+#ifndef SERVER_RULES_RULES_H
+#define SERVER_RULES_RULES_H
+
+#include "api/method.h"
+#include "node/guard.h"
+#include "rules/rule.h"
+
+struct accounting;
+struct engine;
+struct loop;
+struct rules;
+
+/* All pointers are borrowed. */
+struct rules_config {
+    struct loop *loop; /* the main thread's */
+    struct accounting *accounting;
+    const struct logger *logger;
+    uint64_t max_range_keys, max_range_bytes, max_client_bytes_per_second; /* 0: no limit */
+};
+
+/* ---- main thread ---- */
+
+struct rules *rules_new(const struct rules_config *config)
+    __attribute__((returns_nonnull, warn_unused_result));
+/* For node_config.guard. */
+const struct node_guard *rules_guard(struct rules *rules) __attribute__((returns_nonnull));
+/* Reads FOLDER/rules, or warns that it cannot. Call it before the engine and the peers start. */
+void rules_start(struct rules *rules, struct engine *engine, const char *folder, uint64_t cluster_id);
+/* Saves the last change. Call it after clients and peers are closed, and before the engine stops. */
+void rules_stop(struct rules *rules);
+/* The engine has stopped, and the loops have run their last tasks. */
+void rules_free(struct rules *rules);
+
+/* ---- node thread ---- */
+
+/* Carries out a permitted request of the service cetcdpb.Rules, and appends the response without its header. */
+struct error *rules_answer(struct rules *rules, struct node *node, enum api_method_id method,
+                           const void *request, struct buf *response) __attribute__((warn_unused_result));
+
+/* ---- any thread ---- */
+
+/* Whether there is any rule. Takes no lock. */
+bool rules_are_active(const struct rules *rules);
+/* The most RULE_KEYS or RULE_BYTES in one answer, or RULE_UNLIMITED. */
+uint64_t rules_answer_limit(const struct rules *rules, enum rule_measure measure);
+/* Whether an answer exceeds these limits. If so, counts a refusal. */
+bool rules_refuse_answer(struct rules *rules, uint64_t keys, uint64_t bytes);
+
+/* Fills in registers and shares. Returns false if there has never been a rule, and so nothing to tell. */
+bool rules_tell(struct rules *rules, Cetcdpb__RuleNews *news, struct arena *arena);
+/* Takes the news of another member. */
+struct error *rules_hear(struct rules *rules, const Cetcdpb__RuleNews *news)
+    __attribute__((warn_unused_result));
+
+#endif

@@ -1,0 +1,171 @@
+/* Shared by the files of this folder.
+ *
+ *   rules.c        the life cycle, and the active rules as they follow the registers
+ *   exchange.c     what operators and other members ask and are told
+ *   rules_file.c   DATA-DIR/member/rules
+ *   verdict.c      the node's guard: whom a rule applies to; blocks
+ *   rate_limit.c   throttles, and the state of each call
+ *   caps.c         caps
+ *
+ * Only the node's thread changes the list of active rules. It holds the lock for that, and the other threads hold it to
+ * read the list. The peer loop takes the lock, too, so nobody may wait for a disk with it.
+ */
+#ifndef SERVER_RULES_RULES_INTERNAL_H
+#define SERVER_RULES_RULES_INTERNAL_H
+
+#include "rules/bucket.h"
+#include "rules/footprint.h"
+#include "rules/registers.h"
+#include "server/accounting/connections.h"
+#include "server/engine/engine.h"
+#include "server/rules/rate_limit.h"
+#include "server/rules/rules.h"
+
+#include <pthread.h>
+
+#define RULES_REGISTER "rule/" /* and the rule's name */
+
+/* What the clients under a cap hold through one member. */
+struct cap_share {
+    uint64_t member_id;
+    int64_t heard_at;
+    struct footprint held;
+};
+
+/* Node thread. */
+struct cap {
+    struct footprint used;    /* in the whole cluster; connections only here */
+    struct footprint pending; /* what the admitted requests may add */
+    int64_t measured_at;
+    int64_t first_bytes; /* `used` when it was first known */
+    struct seat *seats;  /* the connections that may stay */
+
+    /* With a prefix. */
+    int64_t revision;           /* up to which changes are in `used` */
+    struct prefix_count *count; /* under way; its result will be added to `used` */
+    bool is_counted;
+};
+
+struct active_rule {
+    struct arena *arena; /* holds this struct */
+    const Cetcdpb__Rule *rule;
+    uint64_t serial; /* refers to it from what may outlive it */
+    struct register_edit edit;
+    struct node_verdict refusal;
+    metric_counter refused, delayed;
+    struct cap cap;
+
+    /* Guarded by the lock. */
+    struct bucket requests, bytes;
+    struct bucket spared; /* for the requests that it never refuses */
+    struct footprint own_share;
+    struct cap_share shares[CLUSTER_MEMBERS_MAX]; /* of the other members */
+};
+
+struct rules_file {
+    char *path;
+    uv_work_t work;
+    bool is_writing;
+    int64_t retry_at;
+    struct buf content;  /* what is being written, */
+    uint64_t version;    /* of which version of the registers, */
+    struct error *error; /* and how that has ended */
+
+    /* Guarded by the lock. */
+    uint64_t saved_version;
+    struct error *problem;
+};
+
+struct rules {
+    struct rules_config config;
+    struct node_guard guard;
+    struct engine *engine;
+    struct active_rule *client_rate, *answer_limits[RULE_MEASURES]; /* the built-in rules, or NULL */
+    size_t built_in_count;                                          /* they are the first of `active` */
+    atomic_bool are_active;
+
+    pthread_mutex_t lock;
+    struct registers registers;
+    struct active_rule **active;
+    size_t count;
+    LIST_HEAD(, rate_limit) streams;
+    struct allowance *allowances; /* of each client, for client_rate */
+    struct refusals *refusals;
+
+    /* Node thread. */
+    uint64_t active_version, last_serial;
+    size_t unknown_count; /* rules of a later release */
+    char **texts;         /* of refusals, which requests and logs point to */
+    size_t text_count;
+    struct engine_task refresh;
+    atomic_bool is_refresh_posted;
+
+    /* Main thread. */
+    struct rules_file file;
+    struct loop_timer tick;
+    struct loop_task wake;
+    atomic_bool is_wake_posted;
+    bool is_stopped;
+};
+
+/* A request, and who makes it. */
+struct attempt {
+    struct node *node;
+    const void *message;
+    struct node_request *request; /* NULL: it creates a watcher, which cannot wait in the node */
+    const struct node_origin *origin;
+    struct rule_client client;
+    bool has_waited;
+    bool is_spared; /* an administrator's maintenance: it may be delayed, but not refused */
+    bool is_nobody; /* it lacks the login that keys need */
+};
+
+/* ---- rules.c ---- */
+
+/* Makes the active rules those of the registers, and measures the caps. Node thread. */
+void rules_refresh(struct rules *rules, struct node *node);
+/* The registers have changed. Any thread. */
+void rules_wake(struct rules *rules);
+/* Both return NULL if the rule is gone. */
+struct active_rule *rules_find(const struct rules *rules, uint64_t serial);
+struct active_rule *rules_find_edit(const struct rules *rules, struct register_edit edit);
+
+/* ---- rules_file.c: main thread ---- */
+
+void rules_file_load(struct rules *rules, const char *folder);
+/* Begins to write the file if that is due. Returns whether it is up to date. */
+bool rules_file_save(struct rules *rules);
+void rules_file_close(struct rules *rules);
+
+/* ---- verdict.c: node thread ---- */
+
+struct node_guard verdict_guard(struct rules *rules);
+bool verdict_applies(const Cetcdpb__Rule *rule, const struct attempt *attempt);
+/* Counts a refusal. Returns false if the rule only observes. */
+bool verdict_refuses(struct active_rule *active);
+/* Ends the open streams that a new rule blocks, and ties those that it throttles to it. The lock is held. */
+void verdict_review_streams(struct rules *rules, struct active_rule *active);
+
+/* ---- rate_limit.c: node thread ---- */
+
+void rate_limit_name_user(struct rate_limit *rate_limit, struct bytes user);
+/* Applies all throttles. If none refuses, the request is charged. */
+struct node_verdict rate_limit_check(struct rules *rules, const struct attempt *attempt);
+/* The same for the built-in throttle. */
+bool rate_limit_admits(struct rate_limit *rate_limit);
+bool rate_limit_lets_read_on(struct rate_limit *rate_limit);
+/* For these two, the lock is held. */
+void rate_limit_tie(struct rate_limit *rate_limit, const struct active_rule *throttle);
+void rate_limit_end_stream(struct rate_limit *stream, enum grpc_code code, const char *text);
+void rate_limit_free_clients(struct rules *rules);
+
+/* ---- caps.c: node thread ---- */
+
+void caps_measure(struct rules *rules, struct node *node, struct active_rule *active);
+/* Applies all caps. If the request goes on, what it may add is set aside until caps_on_leave. */
+struct node_verdict caps_check(struct rules *rules, const struct attempt *attempt);
+void caps_on_leave(void *context, struct node *node, const struct node_request *request);
+void caps_on_changes(void *context, struct node *node, const struct mvcc_change *changes, size_t count);
+void caps_deinit(struct cap *cap);
+
+#endif
