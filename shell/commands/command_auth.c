@@ -1,6 +1,7 @@
 /* auth, user and role. */
 #include "api/keys.h"
 #include "api/message.h"
+#include "base/arena_text.h"
 #include "shell/base/shell.h"
 #include "shell/base/typo.h"
 #include "shell/commands/commands.h"
@@ -253,8 +254,12 @@ static int run_user_delete(struct shell *shell, const struct invocation *line)
     Etcdserverpb__AuthUserDeleteRequest request = ETCDSERVERPB__AUTH_USER_DELETE_REQUEST__INIT;
     request.name = text_of(line, 0);
     const struct auth_detail detail = {.user = request.name};
-    return shell_call_and_show(shell, line, CLIENT_USER_DELETE, &request.base, SHELL_PATIENT,
-                               &present_user_delete, &detail);
+    int status = shell_call_and_show(shell, line, CLIENT_USER_DELETE, &request.base, SHELL_PATIENT,
+                                     &present_user_delete, &detail);
+    if (status == SHELL_OK)
+        shell_note(shell, "its open watches go on; `rule block %s --for=1m` ends them",
+                   arena_shell_word(shell->arena, arena_printf(shell->arena, "user:%s", request.name)));
+    return status;
 }
 
 static const struct flag user_get_flags[] = {

@@ -1,0 +1,327 @@
+/* rule block, throttle, cap, list and remove. A change is made at one member, and then brought to the others, so it
+ * also reaches those that are cut off from each other. */
+#include "shell/commands/command_rule.h"
+#include "api/message.h"
+#include "base/arena_text.h"
+#include "base/cstring.h"
+#include "base/duration.h"
+#include "shell/commands/commands.h"
+
+#define SAVE_TIME  (2 * SECOND)
+#define SAVE_PAUSE (20 * MILLISECOND)
+
+/* ---- asking the members ---- */
+
+static const char *explain(const struct broadcast_failure *failure)
+{
+    if (failure->code == GRPC_UNIMPLEMENTED)
+        return "it is upstream etcd, or an earlier release, and has no rules";
+    if (failure->code == GRPC_PERMISSION_DENIED)
+        return "etcdserver: permission denied: this needs the root role";
+    return failure->text;
+}
+
+static int ask_members(struct shell *shell, const struct invocation *line, struct broadcast *members)
+{
+    if (*flag_string(&line->flags, "from") != '\0')
+        return shell_fail(shell, SHELL_FAILED, "only running members have rules; a file does not");
+    int status = shell_open(shell, line);
+    if (status != SHELL_OK) return status;
+
+    const struct broadcast_options options = {.rpc = CLIENT_RULE_LIST,
+                                              .request = EMPTY_REQUEST,
+                                              .timeout = shell->command_timeout,
+                                              .only_given = !flag_bool(&line->flags, "cluster"),
+                                              .asks_past_unimplemented = true};
+    *members = broadcast_call(shell->client, &options, shell->arena);
+    if (members->count > 0) return SHELL_OK;
+    return shell_fail(shell, SHELL_FAILED, "%s: %s", members->failures[0].endpoint,
+                      explain(&members->failures[0]));
+}
+
+/* Replaces the member's response, unless the call fails. */
+static struct client_error *ask_one(struct shell *shell, struct broadcast *members, size_t member,
+                                    enum client_rpc rpc, const ProtobufCMessage *request)
+{
+    ProtobufCMessage *response;
+    struct client_error *error =
+        shell_call(shell, rpc, request, SHELL_BOUNDED, members->endpoints[member], &response);
+    if (error == NULL) members->responses[member] = response;
+    return error;
+}
+
+/* ---- naming the members that fall short ---- */
+
+static void warn(struct shell *shell, const char *member, const char *what, const char *why)
+{
+    const char *text = arena_printf(shell->arena, "Warning: %s %s: %s", member, what, why);
+    shell_print_error(shell, "%s\n", arena_escape_line(shell->arena, text));
+}
+
+static const char *name_at(const struct broadcast *members, const char *endpoint)
+{
+    for (size_t i = 0; members->members != NULL && i < members->members->n_members; i++) {
+        const Etcdserverpb__Member *member = members->members->members[i];
+        for (size_t k = 0; k < member->n_clienturls; k++)
+            if (strcmp(url_without_scheme(member->clienturls[k]), url_without_scheme(endpoint)) == 0)
+                return arena_printf(members->arena, "%s (%s)", member->name, endpoint);
+    }
+    return endpoint;
+}
+
+static void warn_of_members(struct shell *shell, const struct broadcast *members)
+{
+    for (size_t i = 0; i < members->failure_count; i++) {
+        const struct broadcast_failure *failure = &members->failures[i];
+        warn(shell, name_at(members, failure->endpoint),
+             failure->code == GRPC_UNIMPLEMENTED
+                 ? "does not enforce rules"
+                 : "did not answer, and may have other rules until the rest reach it",
+             explain(failure));
+    }
+    for (size_t i = 0; i < members->count; i++) {
+        const Cetcdpb__RulesResponse *response = members->responses[i];
+        if (*response->problem != '\0')
+            warn(shell, rule_member_name(members, i), "has a problem", response->problem);
+    }
+}
+
+static bool is_saving(const Cetcdpb__RulesResponse *response)
+{
+    return response->unsaved;
+}
+
+static void wait_until_saved(struct shell *shell, struct broadcast *members)
+{
+    int64_t end = client_now() + SAVE_TIME;
+    for (size_t i = 0; i < members->count; i++) {
+        while (is_saving(members->responses[i]) && shell_sleep(shell, SAVE_PAUSE)) {
+            client_error_free(ask_one(shell, members, i, CLIENT_RULE_LIST, EMPTY_REQUEST));
+            if (client_now() >= end) break;
+        }
+        if (is_saving(members->responses[i]))
+            warn(shell, rule_member_name(members, i), "has not saved the change", "it keeps trying");
+    }
+}
+
+/* ---- changing ---- */
+
+struct change {
+    enum client_rpc rpc;
+    const ProtobufCMessage *request;
+    const char *name;
+    const Cetcdpb__Rule *rule; /* NULL: it is removed */
+};
+
+static bool has_change(const struct broadcast *members, size_t member, const struct change *change)
+{
+    const Cetcdpb__RuleStatus *found = rule_find_status(members->responses[member], change->name);
+    if (change->rule == NULL) return found == NULL;
+    return found != NULL && rule_is_same(found->rule, change->rule);
+}
+
+/* `news` is what the last member knew after the change, or NULL. A member may know a rule of this name that the
+ * earlier ones did not. The change is then made again. */
+static struct client_error *change_member(struct shell *shell, struct broadcast *members, size_t member,
+                                          const struct change *change, Cetcdpb__Registers **news)
+{
+    Cetcdpb__RuleMergeRequest merge = CETCDPB__RULE_MERGE_REQUEST__INIT;
+    struct client_error *error = NULL;
+    merge.registers = *news;
+    if (*news != NULL) error = ask_one(shell, members, member, CLIENT_RULE_MERGE, &merge.base);
+    bool is_first_set = *news == NULL && change->rule != NULL; /* the same rule again gets a new expiry */
+    if (error != NULL || (!is_first_set && has_change(members, member, change))) return error;
+
+    error = ask_one(shell, members, member, change->rpc, change->request);
+    if (error == NULL) *news = ((Cetcdpb__RulesResponse *)members->responses[member])->registers;
+    return error;
+}
+
+/* Succeeds if any member has made the change, because that one passes it on. */
+static int change_members(struct shell *shell, struct broadcast *members, const struct change *change)
+{
+    Cetcdpb__Registers *news = NULL;
+    struct buf done = {0};
+    for (size_t i = 0; i < members->count; i++) {
+        struct client_error *error = change_member(shell, members, i, change, &news);
+        if (error == NULL) {
+            buf_printf(&done, "%s%s", done.size > 0 ? ", " : "", rule_member_name(members, i));
+            continue;
+        }
+        warn(shell, rule_member_name(members, i), "did not take the change", error->message);
+        client_error_free(error);
+    }
+    const char *names = arena_take_text(shell->arena, &done);
+    if (news == NULL) return shell_fail(shell, SHELL_FAILED, "no member has confirmed the change");
+
+    wait_until_saved(shell, members);
+    warn_of_members(shell, members);
+    if (!rule_prints_text(shell)) return rule_show_list(shell, members, change->name);
+    const char *state = change->rule == NULL ? "removed" : change->rule->observe ? "observing" : "in force";
+    shell_print(shell, "Rule %s is %s at %s\n", change->name, state, names);
+    return SHELL_OK;
+}
+
+/* ---- the commands ---- */
+
+static struct error *read_rule(const struct invocation *line, struct arena *arena,
+                               Cetcdpb__RuleSetRequest *request)
+{
+    Cetcdpb__Rule *rule = request->rule = rule_new(RULE_BLOCK, arena);
+    while (strcmp(rule_action_name(rule->action), line->command->name) != 0) rule->action++;
+    for (size_t i = 0; i < line->words.count; i++) TRY(rule_parse_target(rule, line->words.items[i], arena));
+    for (enum rule_measure measure = 0; measure < RULE_MEASURES; measure++) {
+        const char *flag = rule_measure_name(measure);
+        if (flag_find(&line->flags, flag) != NULL && flag_changed(&line->flags, flag))
+            TRY(rule_parse_limit(rule, measure, flag_string(&line->flags, flag), arena));
+    }
+
+    rule->writes = rule->action == RULE_BLOCK && flag_bool(&line->flags, "writes");
+    rule->observe = flag_bool(&line->flags, "observe");
+    rule->reason = arena_strdup(arena, flag_string(&line->flags, "reason"));
+    rule->name = flag_changed(&line->flags, "name") ? arena_strdup(arena, flag_string(&line->flags, "name"))
+                                                    : rule_default_name(rule, arena);
+
+    int64_t lifetime = flag_int(&line->flags, "for");
+    if (flag_changed(&line->flags, "for") && lifetime < MILLISECOND)
+        return error_new(ERROR_INVALID,
+                         "--for must be a time such as 30m; without it, the rule stays until it is removed");
+    request->milliseconds = (uint64_t)(lifetime / MILLISECOND);
+    return rule_check(rule);
+}
+
+static int run_set(struct shell *shell, const struct invocation *line)
+{
+    Cetcdpb__RuleSetRequest request = CETCDPB__RULE_SET_REQUEST__INIT;
+    struct broadcast members;
+    int status = shell_status_of(shell, SHELL_BAD_ARGUMENTS, read_rule(line, shell->arena, &request));
+    if (status == SHELL_OK) status = ask_members(shell, line, &members);
+    if (status != SHELL_OK) return status;
+
+    const char *summary = NULL;
+    status = rule_preview(shell, &members, request.rule, flag_bool(&line->flags, "dry-run"), &summary);
+    if (flag_bool(&line->flags, "dry-run")) {
+        warn_of_members(shell, &members);
+        return status;
+    }
+    if (!request.rule->observe && !shell_confirm(shell, "%s. Set it?", summary)) return SHELL_FAILED;
+    return change_members(shell, &members,
+                          &(struct change){CLIENT_RULE_SET, &request.base, request.rule->name, request.rule});
+}
+
+static int run_remove(struct shell *shell, const struct invocation *line)
+{
+    Cetcdpb__RuleRemoveRequest request = CETCDPB__RULE_REMOVE_REQUEST__INIT;
+    struct broadcast members;
+    if (line->words.count != 1)
+        return shell_fail(shell, SHELL_BAD_ARGUMENTS,
+                          "rule remove takes the name of a rule; `rule list` shows them");
+    int status = ask_members(shell, line, &members);
+    if (status != SHELL_OK) return status;
+
+    request.name = arena_string(shell->arena, line->words.items[0]);
+    const struct change change = {CLIENT_RULE_REMOVE, &request.base, request.name, NULL};
+    for (size_t i = 0; i < members.count; i++)
+        if (!has_change(&members, i, &change)) return change_members(shell, &members, &change);
+    warn_of_members(shell, &members);
+    return shell_fail(shell, SHELL_FAILED,
+                      "no member that answered has a rule \"%s\"; `rule list` shows the names",
+                      arena_escape_line(shell->arena, request.name));
+}
+
+static int run_list(struct shell *shell, const struct invocation *line)
+{
+    struct broadcast members;
+    int status = ask_members(shell, line, &members);
+    if (status != SHELL_OK) return status;
+    status = rule_show_list(shell, &members, NULL);
+    warn_of_members(shell, &members);
+    return status == SHELL_OK && members.failure_count > 0 ? SHELL_FAILED : status;
+}
+
+/* ---- the table ---- */
+
+/* clang-format off */
+#define SET_FLAGS \
+    {"for", 0, FLAG_DURATION, "0s", "remove the rule after this time, such as 30m", NULL}, \
+    {"observe", 0, FLAG_BOOL, "false", "only count what the rule would refuse or delay", NULL}, \
+    {"dry-run", 0, FLAG_BOOL, "false", "change nothing, show whom the rule would hit", NULL}, \
+    {"name", 0, FLAG_STRING, "", "the rule's name, which refused clients see; replaces a rule of that name", NULL}, \
+    {"reason", 0, FLAG_STRING, "", "a note for other operators and the audit log", NULL}
+/* clang-format on */
+
+#define TARGETS "A target is user:NAME, cert:NAME, address:IP[/BITS] or prefix:KEY. All targets must match.\n"
+
+static const struct flag block_flags[] = {
+    {"writes", 0, FLAG_BOOL, "false", "let reads, watches and lease renewals pass", NULL},
+    SET_FLAGS,
+    {0},
+};
+static const struct flag throttle_flags[] = {
+    {"requests", 0, FLAG_STRING, "", "requests per second", NULL},
+    {"bytes", 0, FLAG_STRING, "", "bytes of requests and answers per second, such as 10MB", NULL},
+    SET_FLAGS,
+    {0},
+};
+static const struct flag cap_flags[] = {
+    {"bytes", 0, FLAG_STRING, "", "bytes of live keys and values, such as 500MB", NULL},
+    {"keys", 0, FLAG_STRING, "", "number of live keys", NULL},
+    {"leases", 0, FLAG_STRING, "", "number of leases", NULL},
+    {"connections", 0, FLAG_STRING, "", "number of connections to each member; the rest are closed", NULL},
+    SET_FLAGS,
+    {0},
+};
+static const struct flag rule_flags[] = {
+    {"cluster", 0, FLAG_BOOL, "true", "ask all members; false: only the endpoints, which tell the others",
+     NULL},
+    {0},
+};
+
+static const struct command rule_block = {
+    .name = "block",
+    .usage = "[options] <target>...",
+    .summary = "Refuses the requests of a client or for a prefix, and ends their streams",
+    .description = TARGETS "An administrator's maintenance commands still get through.",
+    .flags = block_flags,
+    .run = run_set,
+    .properties = COMMAND_ASKS};
+static const struct command rule_throttle = {
+    .name = "throttle",
+    .usage = "[options] <target>...",
+    .summary = "Limits the requests or bytes per second of a client or a prefix",
+    .description = TARGETS
+    "All who match share the rate at each member. A request waits for up to a second, or is refused.",
+    .flags = throttle_flags,
+    .run = run_set,
+    .properties = COMMAND_ASKS};
+static const struct command rule_cap = {
+    .name = "cap",
+    .usage = "[options] <target>...",
+    .summary = "Limits the bytes, keys, leases or connections of a client or a prefix",
+    .description =
+        TARGETS "With a prefix, all keys under it count. Reads, deletes and writes that add nothing pass.",
+    .flags = cap_flags,
+    .run = run_set,
+    .properties = COMMAND_ASKS};
+static const struct command rule_list = {
+    .name = "list",
+    .usage = "",
+    .summary = "Lists the rules, what they have refused, and the members that lack them",
+    .run = run_list,
+    .properties = COMMAND_ONLY_READS};
+static const struct command rule_remove = {.name = "remove",
+                                           .usage = "<name>",
+                                           .summary = "Removes a rule",
+                                           .run = run_remove};
+
+static const struct command *const rule_children[] = {&rule_block, &rule_throttle, &rule_cap,
+                                                      &rule_list,  &rule_remove,   NULL};
+
+const struct command command_rule = {
+    .name = "rule",
+    .usage = "<subcommand>",
+    .summary = "Blocks, throttles or caps a client or a key prefix",
+    .inherited = rule_flags,
+    .children = rule_children,
+    .properties = COMMAND_WHOLE_NAME,
+};
