@@ -120,3 +120,8 @@ void fair_queue_remove(struct fair_queue *queue, struct fair_item *item)
     queue->count--;
     update(queue, flow);
 }
+
+bool fair_item_leads(const struct fair_item *item)
+{
+    return item->flow->next == item;
+}

@@ -43,6 +43,9 @@ struct fair_item *fair_queue_take(struct fair_queue *queue);
 /* Removes any item of this queue, free of charge. */
 void fair_queue_remove(struct fair_queue *queue, struct fair_item *item);
 
+/* Whether no item with the same path is before this one, which must be waiting. */
+bool fair_item_leads(const struct fair_item *item);
+
 static inline bool fair_item_waits(const struct fair_item *item)
 {
     return item->flow != NULL;

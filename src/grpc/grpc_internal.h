@@ -68,6 +68,8 @@ struct grpc_server {
     size_t calls_out; /* calls in use, outside the pool */
     int64_t turn;     /* loop_now() of the turn in which `bulky` connections wrote a lot */
     unsigned bulky;
+    TAILQ_HEAD(, grpc_connection) backlogged; /* they take turns */
+    struct loop_deferred read_backlogs;
     nghttp2_session_callbacks *callbacks;
     nghttp2_option *option;
     /* Shutdown. */
@@ -110,6 +112,8 @@ struct grpc_connection {
     struct transport *transport;
     nghttp2_session *session;
     struct http2_input input;
+    struct chain backlog; /* input that waits for the connection's turn */
+    TAILQ_ENTRY(grpc_connection) backlog_link;
     const struct http_router *router;
     LIST_ENTRY(grpc_connection) link;
     LIST_HEAD(, grpc_call) calls;

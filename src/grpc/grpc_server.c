@@ -131,6 +131,7 @@ struct grpc_server *grpc_server_new(struct loop *loop, const struct grpc_server_
 {
     struct grpc_server *server = mem_zalloc(1, sizeof(*server));
     server->loop = loop;
+    TAILQ_INIT(&server->backlogged);
     server->config = *config;
     struct grpc_server_config *c = &server->config;
     if (c->receive_limit == 0) c->receive_limit = GRPC_DEFAULT_RECEIVE_LIMIT;

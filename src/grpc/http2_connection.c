@@ -1,6 +1,9 @@
 /* One HTTP/2 connection of the gRPC server: the nghttp2 session between a transport and its calls.
  *
- * Input goes to the session as it arrives. Output is produced once per turn of the loop, in connection_write:
+ * Input goes to the session as it arrives, but only FRAMES_PER_TURN at a time. The rest waits in a backlog, so that
+ * thousands of calls on one connection do not delay a single call on another.
+ *
+ * Output is produced once per turn of the loop, in connection_write:
  * frames go directly into the transport's output chain, large messages by reference, and leave in a single
  * system call. If the transport is full, both the session and the reading of input pause.
  */
@@ -26,6 +29,7 @@ enum { PING_STRIKES_MAX = 2 };
 /* A connection writes about OUTPUT_HIGH bytes in one turn of the loop, and only this many of those that have
  * more get to write at all. This lets small messages such as events through without delay. */
 enum { BULKY_PER_TURN = 4 };
+enum { FRAMES_PER_TURN = 64, BACKLOGS_PER_TURN = 4, BACKLOG_MAX = 32 * 1024 };
 
 /* The comments give the most that any client library was seen to use per second. etcd's Go client, grpc-java,
  * tonic, grpc-js and gRPC's C core each did 100,000 puts on one connection, and 20,000 calls with deadlines
@@ -270,7 +274,8 @@ static bool is_over(struct grpc_connection *connection)
 static void update_input_pause(struct grpc_connection *connection)
 {
     size_t given_up_max = connection->input_stopped ? GIVEN_UP_MAX / 2 : GIVEN_UP_MAX;
-    bool stop = connection->output_full || connection->given_up_count > given_up_max;
+    bool stop = connection->output_full || connection->given_up_count > given_up_max ||
+                connection->backlog.size > BACKLOG_MAX;
     if (stop == connection->input_stopped) return;
     connection->input_stopped = stop;
     if (stop)
@@ -400,6 +405,9 @@ static void on_transport_close(void *context, const struct error *error)
     while (!LIST_EMPTY(&connection->exchanges)) http2_exchange_closed(LIST_FIRST(&connection->exchanges));
     assert(connection->stream_count == 0 && TAILQ_EMPTY(&connection->work) && connection->held == 0);
     nghttp2_session_del(connection->session);
+    if (connection->backlog.size > 0) TAILQ_REMOVE(&server->backlogged, connection, backlog_link);
+    if (TAILQ_EMPTY(&server->backlogged)) loop_defer_cancel(server->loop, &server->read_backlogs);
+    chain_deinit(&connection->backlog);
     loop_defer_cancel(server->loop, &connection->flush);
     loop_timer_clear(server->loop, &connection->keepalive);
     loop_timer_clear(server->loop, &connection->goaway);
@@ -638,24 +646,55 @@ static bool input_failed(struct grpc_connection *connection, int status)
     return true;
 }
 
-static void on_read(void *context, struct bytes bytes)
+/* Passes up to FRAMES_PER_TURN frames to the session, and returns the rest. */
+static struct bytes read_frames(struct grpc_connection *connection, struct bytes bytes)
 {
-    struct grpc_connection *connection = context;
-    if (connection->closing) return;
-    connection->last_read = loop_now(connection->server->loop);
-    while (bytes.size > 0 && !connection->closing) {
+    connection->input.frames_left = FRAMES_PER_TURN;
+    while (bytes.size > 0 && connection->input.frames_left > 0 && !connection->closing) {
         struct bytes next = http2_input_next(&connection->input, &bytes);
         if (connection->input.is_flooded) {
             reject_excess(connection, "CONTINUATION frames");
-            return;
+            return BYTES_EMPTY;
         }
         if (next.size == 0) continue;
         ssize_t used = nghttp2_session_mem_recv(connection->session, next.data, next.size);
-        if (used < 0 && !connection->closing && !input_failed(connection, (int)used)) return;
+        if (used < 0 && !connection->closing && !input_failed(connection, (int)used)) return BYTES_EMPTY;
     }
     if (nghttp2_session_want_write(connection->session) || !nghttp2_session_want_read(connection->session)) {
         connection_flush_later(connection);
     }
+    return connection->closing ? BYTES_EMPTY : bytes;
+}
+
+static void read_backlogs(struct loop *loop, struct loop_deferred *deferred)
+{
+    struct grpc_server *server = CONTAINER(deferred, struct grpc_server, read_backlogs);
+    struct grpc_connection *connection;
+    for (int i = 0; i < BACKLOGS_PER_TURN && (connection = TAILQ_FIRST(&server->backlogged)) != NULL; i++) {
+        struct bytes front = chain_front(&connection->backlog);
+        TAILQ_REMOVE(&server->backlogged, connection, backlog_link);
+        chain_consume(&connection->backlog, front.size - read_frames(connection, front).size);
+        if (connection->backlog.size > 0) TAILQ_INSERT_TAIL(&server->backlogged, connection, backlog_link);
+        update_input_pause(connection);
+    }
+    if (!TAILQ_EMPTY(&server->backlogged)) loop_defer_to_next_turn(loop, deferred);
+}
+
+static void on_read(void *context, struct bytes bytes)
+{
+    struct grpc_connection *connection = context;
+    struct grpc_server *server = connection->server;
+    if (connection->closing) return;
+    connection->last_read = loop_now(server->loop);
+    if (connection->backlog.size == 0) {
+        bytes = read_frames(connection, bytes);
+        if (bytes.size == 0) return;
+        TAILQ_INSERT_TAIL(&server->backlogged, connection, backlog_link);
+        server->read_backlogs.run = read_backlogs;
+        loop_defer_to_next_turn(server->loop, &server->read_backlogs);
+    }
+    chain_append(&connection->backlog, bytes);
+    update_input_pause(connection);
 }
 
 /* ---- start ---- */

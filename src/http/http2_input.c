@@ -49,6 +49,11 @@ struct bytes http2_input_next(struct http2_input *state, struct bytes *input)
         at += part;
         state->left -= part;
         if (at == size) break;
+        if (state->frames_left == 0) {
+            bytes_take(input, at);
+            return bytes_of(data, at);
+        }
+        state->frames_left--;
         size_t there = size - at, head = there < HTTP2_HEAD_SIZE ? HTTP2_HEAD_SIZE : needed(data + at, there);
         if (there < head) {
             memcpy(state->held, data + at, there);

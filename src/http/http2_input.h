@@ -21,6 +21,7 @@ struct http2_input {
     uint32_t last_stream;           /* highest stream that was opened */
     uint8_t held[HTTP2_RESET_SIZE]; /* the start of a frame that arrived in pieces */
     size_t held_size;
+    size_t frames_left;   /* set by the caller, and counted down: no further frame begins at 0 */
     size_t continuations; /* CONTINUATION frames since the last HEADERS */
     bool is_flooded;      /* too many CONTINUATION frames: the caller must close the connection */
 };

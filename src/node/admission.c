@@ -105,12 +105,12 @@ static int64_t stuck_since(const struct node *node, const struct node_request *r
     return max_int64(request->submitted_at, node->window.applied_at);
 }
 
-static void propose(struct node *node, struct node_request *request, uint32_t cost)
+static void propose(struct node *node, struct node_request *request, uint32_t cost, enum node_lane lane)
 {
     if (!node_reserve_answer(node, request, node_expected_answer(node, request->node.demand))) return;
     request->node.excused = stuck_since(node, request) - request->submitted_at;
     node_propose(node, request);
-    if (request->node.id != 0) node_window_enter(node, request->node.id, cost);
+    if (request->node.id != 0) node_window_enter(node, (struct node_windowed){request->node.id, cost, lane});
 }
 
 void node_admit_write(struct node *node, struct node_request *request)
@@ -124,10 +124,17 @@ void node_admit_write(struct node *node, struct node_request *request)
 
     request->node.demand = node_demand_of(node, request);
     uint32_t cost = node_write_cost(node, request->node.demand);
-    if (writes->order.count == 0 && node_window_fits(node, cost))
-        propose(node, request, cost);
-    else
+    enum node_lane lane = writes->order.count == 0 ? node_window_lane(node, cost) : NODE_LANE_NONE;
+    if (lane == NODE_LANE_NONE) {
+        bool has_queue = writes->order.count > 0;
         wait_for_turn(node, writes, request, cost);
+        if (!has_queue || !fair_item_leads(&request->node.turn) || !node_window_has_express_room(node, cost))
+            return;
+        fair_queue_remove(&writes->order, &request->node.turn);
+        node_queue_remove(request);
+        lane = NODE_LANE_EXPRESS;
+    }
+    propose(node, request, cost, lane);
 }
 
 bool node_admit_waiting_writes(struct node *node)
@@ -137,9 +144,10 @@ bool node_admit_waiting_writes(struct node *node)
     while ((request = node_next_turn(&node->admission.writes)) != NULL && !node_cannot_propose(node) &&
            !node_refuses_proposals(node, request)) {
         uint32_t cost = node_write_cost(node, request->node.demand);
-        if (!node_window_fits(node, cost)) break;
+        enum node_lane lane = node_window_lane(node, cost);
+        if (lane == NODE_LANE_NONE) break;
         node_take_turn(&node->admission.writes);
-        propose(node, request, cost);
+        propose(node, request, cost, lane);
         has_admitted = true;
     }
     return has_admitted;

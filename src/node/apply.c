@@ -425,8 +425,8 @@ static struct error *carry_out(struct node *node, const struct entry_kind *kind,
     uint64_t began = node_clock(node);
     int64_t revision = mvcc_revision(node->store);
     TRY(node_strand(node, application->waiter, run_entry(node, kind, application)));
-    node_measure_entry(node, application);
     node_window_leave(node, application->view.id);
+    node_measure_entry(node, application);
     tell_observer(node, kind, application, revision, began);
     if (application->waiter != NULL) {
         application->waiter->node.began = began;

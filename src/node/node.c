@@ -17,7 +17,8 @@ struct node_limits node_limits_default(void)
         .replicated_log_bytes = 4 << 20,
         .log_backlog_bytes = 256 << 20,
         .snapshot_bytes = 32 << 20, /* half a segment, so that the log needs only its last two */
-        .proposal_window = 4 * MILLISECOND,
+        .window_least = 250 * MICROSECOND,
+        .window_most = 250 * MILLISECOND,
         .log_compact_step = 100,
         .max_message_bytes = 1 << 20,
         .backend_memory_bytes = 64 << 20,

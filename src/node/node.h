@@ -250,8 +250,8 @@ struct node_limits {
     uint64_t replicated_log_bytes; /* the same at a leader, for entries that all members have */
     uint64_t log_backlog_bytes;    /* entries are refused while the log holds this much more than that */
     uint64_t snapshot_bytes;       /* applied bytes between two snapshots on disk, beside snapshot_count */
-    int64_t proposal_window;       /* work that is proposed and not applied, in nanoseconds (window.c) */
-    uint64_t log_compact_step;     /* applied entries between two compactions of the in-memory log */
+    int64_t window_least, window_most; /* nanoseconds of work that is proposed and not applied (window.c) */
+    uint64_t log_compact_step;         /* applied entries between two compactions of the in-memory log */
     uint64_t max_message_bytes; /* size of the entries in one message to a peer; 0: one entry per message */
     uint64_t backend_memory_bytes; /* applying pauses while uncommitted batches hold more than this */
     size_t batch_bytes;       /* a larger batch is committed early, so that its memory is soon used again */

@@ -240,28 +240,46 @@ uint32_t node_write_cost(const struct node *node, struct node_demand demand);
 void node_measure_entry(struct node *node, const struct node_application *application);
 
 /* ---- window.c ---- */
+enum node_lane {
+    NODE_LANE_SHARED,   /* as wide as the window */
+    NODE_LANE_OVERSIZE, /* one write of any cost */
+    NODE_LANE_EXPRESS,  /* a few cheap writes of those who have no others waiting */
+    NODE_LANE_NONE,
+};
+
+struct node_windowed {
+    uint64_t id;
+    uint32_t cost;
+    enum node_lane lane;
+};
+
 struct node_window {
-    struct node_windowed {
-        uint64_t id;
-        int64_t cost;
-    } * proposals; /* from `first` to `end`, oldest first; also those whose clients have given up */
+    int64_t size;
+    struct node_windowed *proposals; /* from `first` to `end`; also those whose clients have given up */
     size_t first, end, capacity;
-    int64_t filled;     /* the sum of their costs */
-    int64_t applied_at; /* when the last proposal of this member was applied */
-    int64_t moved_at;   /* the same, or when one entered the empty window */
+    int64_t filled[NODE_LANE_NONE]; /* the sums of their costs */
+    int64_t applied_at;             /* when the last proposal of this member was applied */
+    int64_t moved_at;               /* the same, or when one entered the empty window */
 
     struct node_round_trip {
         uint64_t id; /* the proposal that is being timed; 0: none */
         int64_t began;
         uint64_t applied_before; /* node_costs.applied */
+        bool was_full;
     } round;
-    uint64_t rounds;
-    int64_t idle_latency, lower_bound;
+    struct node_latency_sample {
+        int64_t rounds, sum, slowest;
+        bool has_met_work;
+    } sample;
+    uint64_t samples;
+    int64_t idle_latency;
 };
 
-bool node_window_fits(const struct node *node, uint32_t cost);
-void node_window_enter(struct node *node, uint64_t id, uint32_t cost);
-/* For each applied entry, whichever member has proposed it. */
+/* Where the write fits whose turn it is. */
+enum node_lane node_window_lane(struct node *node, uint32_t cost);
+bool node_window_has_express_room(const struct node *node, uint32_t cost);
+void node_window_enter(struct node *node, struct node_windowed proposal);
+/* For each applied entry, whichever member has proposed it, before node_measure_entry. */
 void node_window_leave(struct node *node, uint64_t id);
 void node_window_forget_lost(struct node *node);
 

@@ -2,54 +2,88 @@
  *
  * Entries are applied in the order of the log, so whatever is proposed delays all later requests, at every member. The
  * window keeps that delay short. Yet it must hold the work of a whole round trip through disks and network, or the
- * cluster would idle. Its size is therefore limits.proposal_window plus the latency of an idle cluster.
+ * cluster would idle. So one proposal at a time is timed, and as in TCP Vegas, a full window grows or shrinks until
  *
- * Under load that latency cannot be seen, because requests also wait for each other. But each round trip bounds it:
+ *     a round trip = 2 × that of an idle cluster + QUEUE_DELAY
  *
- *     the round trip - the time that the work of others can have taken  <=  idle latency  <=  the round trip
- *
- * The estimate moves only to stay within these bounds: down at once, and up after several round trips, so that one
- * stall does not count. As in TCP's BBR, the window shrinks for one round trip now and then, to see a quick one again.
+ * Disks vary, so the idle latency is the mean of a few round trips in a row. Any such sample can lower it. Only one that
+ * met hardly any other work can raise it, so that it never includes a queue. If disks or network have become slower,
+ * the window shrinks until there is one. And as in BBR, it shrinks now and then to see whether they have become faster.
  */
 #include "node/node_internal.h"
 
 #include "base/array.h"
 #include "base/number.h"
 
-enum {
-    GROWTH_MAX = 64,
-    SLOWDOWN_MAX = 8, /* how much longer than its cost work is believed to take on a slow or shared machine */
-    RAISE_ROUNDS = 8,
-    PROBE_ROUNDS = 128,
-};
+#define QUEUE_DELAY (8 * MILLISECOND)
 
-static int64_t full_size(const struct node *node)
+enum { SAMPLE_ROUNDS = 4, PROBE_SAMPLES = 64 };
+
+/* ---- its size ---- */
+
+static bool probes(const struct node_window *window)
 {
-    const struct node_window *window = &node->window;
-    return node->config.limits.proposal_window +
-           (window->rounds % PROBE_ROUNDS == 0 ? 0 : window->idle_latency);
+    return window->idle_latency > QUEUE_DELAY && window->samples % PROBE_SAMPLES == 0;
 }
 
-/* Two writes of any cost fit, so that one travels while the other is applied, and cheap ones fit beside them. */
-static int64_t counted(const struct node *node, uint32_t cost)
+static void learn_idle_latency(struct node_window *window, int64_t latency, bool is_quiet)
 {
-    return min_int64(cost, full_size(node) * 15 / 32);
+    struct node_latency_sample *sample = &window->sample;
+    sample->sum += latency;
+    sample->slowest = max_int64(sample->slowest, latency);
+    sample->has_met_work = sample->has_met_work || !is_quiet;
+    if (++sample->rounds < SAMPLE_ROUNDS) return;
+
+    int64_t mean = (sample->sum - sample->slowest) / (SAMPLE_ROUNDS - 1); /* one stall does not count */
+    if (!sample->has_met_work || mean < window->idle_latency) window->idle_latency = mean;
+    *sample = (struct node_latency_sample){0};
+    window->samples++;
 }
 
-/* Applying stops altogether when the database falls too far behind. Well before that, only cheap writes go on. */
+static void end_round(struct node *node)
+{
+    struct node_window *window = &node->window;
+    const struct node_limits *limits = &node->config.limits;
+    int64_t latency = node->now - window->round.began, filled = window->filled[NODE_LANE_SHARED];
+    int64_t met = max_int64((int64_t)(node->costs.applied - window->round.applied_before), filled);
+    learn_idle_latency(window, latency,
+                       met <= 2 * limits->window_least * (int64_t)cluster_member_count(node->cluster));
+
+    int64_t target = 2 * window->idle_latency + QUEUE_DELAY, size = window->size;
+    if (latency > target && (window->round.was_full || filled > size / 8))
+        size = latency > 2 * target ? size / 2 : size * 7 / 8;
+    else if (window->round.was_full)
+        size = latency < target / 2 ? size * 2 : size * 9 / 8;
+    window->size = clamp_int64(size, limits->window_least, limits->window_most);
+    window->round = (struct node_round_trip){0};
+}
+
+/* ---- proposals ---- */
+
+/* Applying stops altogether when the database falls too far behind. Well before that, only the express lane goes on. */
 static bool database_lags(const struct node *node)
 {
     return !node_backend_is_away(node) && backend_in_flight(node->backend) &&
            backend_pending_bytes(node->backend) > node->config.limits.backend_memory_bytes / 2;
 }
 
-bool node_window_fits(const struct node *node, uint32_t cost)
+enum node_lane node_window_lane(struct node *node, uint32_t cost)
 {
-    int64_t size = full_size(node);
-    return node->window.filled + counted(node, cost) <= (database_lags(node) ? size / 32 : size);
+    struct node_window *window = &node->window;
+    int64_t size = probes(window) ? node->config.limits.window_least : window->size;
+    if (database_lags(node)) return NODE_LANE_NONE;
+    if (window->filled[NODE_LANE_SHARED] + cost <= size) return NODE_LANE_SHARED;
+    if (window->filled[NODE_LANE_OVERSIZE] == 0) return NODE_LANE_OVERSIZE;
+    window->round.was_full = !probes(window);
+    return NODE_LANE_NONE;
 }
 
-void node_window_enter(struct node *node, uint64_t id, uint32_t cost)
+bool node_window_has_express_room(const struct node *node, uint32_t cost)
+{
+    return node->window.filled[NODE_LANE_EXPRESS] + cost <= node->config.limits.window_least / 2;
+}
+
+void node_window_enter(struct node *node, struct node_windowed proposal)
 {
     struct node_window *window = &node->window;
     if (window->first == window->end) window->moved_at = node->now;
@@ -60,24 +94,18 @@ void node_window_enter(struct node *node, uint64_t id, uint32_t cost)
         window->first = 0;
     }
     ARRAY_RESERVE(window->proposals, window->capacity, window->end + 1);
-    window->proposals[window->end] = (struct node_windowed){id, counted(node, cost)};
-    window->filled += window->proposals[window->end++].cost;
-    if (window->round.id == 0) window->round = (struct node_round_trip){id, node->now, node->costs.applied};
+    window->proposals[window->end++] = proposal;
+    window->filled[proposal.lane] += proposal.cost;
+    if (window->round.id == 0 && node->soft.lead != RAFT_NONE)
+        window->round = (struct node_round_trip){.id = proposal.id,
+                                                 .began = node->now,
+                                                 .applied_before = node->costs.applied};
 }
 
-static void end_round(struct node *node)
+static void release_up_to(struct node_window *window, uint64_t id)
 {
-    struct node_window *window = &node->window;
-    int64_t latency = node->now - window->round.began;
-    int64_t work = max_int64((int64_t)(node->costs.applied - window->round.applied_before), window->filled);
-    window->round.id = 0;
-    window->idle_latency = min_int64(window->idle_latency, latency);
-
-    if (window->rounds++ % RAISE_ROUNDS == 0)
-        window->lower_bound = GROWTH_MAX * node->config.limits.proposal_window;
-    window->lower_bound = min_int64(window->lower_bound, latency - SLOWDOWN_MAX * work);
-    if (window->rounds % RAISE_ROUNDS == 0)
-        window->idle_latency = max_int64(window->idle_latency, window->lower_bound);
+    for (; window->first < window->end && window->proposals[window->first].id <= id; window->first++)
+        window->filled[window->proposals[window->first].lane] -= window->proposals[window->first].cost;
 }
 
 /* Proposals keep their order, so earlier ones that are still missing were lost or withdrawn. */
@@ -85,10 +113,9 @@ void node_window_leave(struct node *node, uint64_t id)
 {
     struct node_window *window = &node->window;
     if (!node_proposal_is_of(id, node->config.member_id) || id >= node->next_id) return;
-    while (window->first < window->end && window->proposals[window->first].id <= id)
-        window->filled -= window->proposals[window->first++].cost;
-    window->moved_at = window->applied_at = node->now;
     if (window->round.id != 0 && window->round.id <= id) end_round(node);
+    release_up_to(window, id);
+    window->moved_at = window->applied_at = node->now;
 }
 
 /* Nobody reports a proposal that was lost on its way, or skipped by a snapshot. */
@@ -97,8 +124,6 @@ void node_window_forget_lost(struct node *node)
     struct node_window *window = &node->window;
     bool is_overdue =
         node->now - window->moved_at >= node_election_timeout(node) || node->leader_since > window->moved_at;
-    if (!is_overdue || node->applied < node->committed || node->proposal_count > 0) return;
-    window->first = window->end;
-    window->filled = 0;
-    window->round.id = 0;
+    if (is_overdue && node->applied >= node->committed && node->proposal_count == 0)
+        release_up_to(window, UINT64_MAX);
 }

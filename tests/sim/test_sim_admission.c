@@ -147,7 +147,7 @@ static void set_links(struct world *world, struct sim_link link)
             if (from != to) *sim_network_link(sim_cluster_network(world->cluster), from, to) = link;
 }
 
-/* At first, the window holds a dozen small puts. */
+/* The window holds a dozen small puts. */
 static int begin(void **state)
 {
     struct world *world = *state = mem_zalloc(1, sizeof(*world));
@@ -157,7 +157,7 @@ static int begin(void **state)
         for (size_t i = 0; i < CONNECTIONS; i++)
             budget_open(&world->connections[client][i], &world->budget, client);
     world->limits = node_limits_default();
-    world->limits.proposal_window = 40 * MICROSECOND;
+    world->limits.window_least = world->limits.window_most = 40 * MICROSECOND;
     world->cluster = sim_cluster_new(&(const struct sim_cluster_options){.seed = 1,
                                                                          .members = MEMBERS,
                                                                          .link.delay = MICROSECOND,
@@ -245,21 +245,37 @@ static void giving_up_does_not_free_the_window(void **state)
         sim_member_cancel(sim_cluster_member(world->cluster, leader), &call->request);
     }
     run_for(world, SECOND);
-    assert_int_equal(mvcc_revision(node_at(world, leader)->store), revision + 2);
+    assert_int_equal(mvcc_revision(node_at(world, leader)->store), revision + 1);
 }
 
-static void the_window_follows_the_latency(void **state)
+/* The cluster was fast before, so the member must find out that the delay is no queue. */
+static void the_window_grows_to_fill_a_slow_link(void **state)
 {
     struct world *world = *state;
-    set_links(world, (struct sim_link){.delay = 10 * MILLISECOND});
-    flood(world, leader_of(world), SMALL_PUTS, CALLS_MAX);
-    assert_true(finish(world, 0) < 30 * (20 * MILLISECOND)); /* 300 round trips with the first window */
-    int64_t far = node_at(world, leader_of(world))->window.idle_latency;
-    set_links(world, (struct sim_link){.delay = MICROSECOND});
-    run_for(world, SECOND);
-    flood(world, leader_of(world), SMALL_PUTS, 1);
+    size_t leader = leader_of(world);
+    node_at(world, leader)->config.limits.window_most = node_limits_default().window_most;
+    flood(world, leader, SMALL_PUTS, 1);
     finish(world, 0);
-    assert_true(node_at(world, leader_of(world))->window.idle_latency < far / 2);
+    set_links(world, (struct sim_link){.delay = 10 * MILLISECOND});
+    flood(world, leader, SMALL_PUTS, CALLS_MAX);
+    assert_true(finish(world, 0) < 30 * (20 * MILLISECOND)); /* 300 round trips with the first window */
+}
+
+/* The delay of the links stands for a cluster that takes a hundred times the cost of what is under way. */
+static void the_window_shrinks_until_the_queue_is_short(void **state)
+{
+    struct world *world = *state;
+    size_t leader = leader_of(world);
+    struct node *node = node_at(world, leader);
+    flood(world, leader, SMALL_PUTS, 1);
+    finish(world, 0);
+    node->window.size = node->config.limits.window_most = 2 * MILLISECOND;
+    flood(world, leader, SMALL_PUTS, CALLS_MAX);
+    while (world->answered < CALLS_MAX - FLOOD) {
+        set_links(world, (struct sim_link){.delay = 50 * node->window.filled[NODE_LANE_SHARED]});
+        run_for(world, MILLISECOND);
+    }
+    assert_in_range(100 * node->window.size, 4 * MILLISECOND, 60 * MILLISECOND);
 }
 
 static void writes_time_out_only_if_the_queue_stands_still(void **state)
@@ -308,7 +324,8 @@ int main(void)
         TEST(a_polite_request_passes_any_flood),
         TEST(renewals_and_health_checks_pass_all_reads),
         TEST(giving_up_does_not_free_the_window),
-        TEST(the_window_follows_the_latency),
+        TEST(the_window_grows_to_fill_a_slow_link),
+        TEST(the_window_shrinks_until_the_queue_is_short),
         TEST(writes_time_out_only_if_the_queue_stands_still),
         TEST(unread_responses_hold_up_only_their_client),
     };
