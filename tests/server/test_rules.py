@@ -137,7 +137,7 @@ def test_a_block_closes_every_door_but_that_of_maintenance(member):
         member.http("/v3/kv/range", {"key": b64("l"), "range_end": b64("m")}, source=THERE).text)["count"] == "1")
 
     client.status_()
-    for words in ("client list", "endpoint health", "member list", "alarm disarm", "compaction 2", "defrag",
+    for words in ("client list", "endpoint health", "member list", "alarm disarm", "compaction 2", "defrag", "du",
                   f"snapshot save {member.sandbox.path('copy')}", f"lease revoke {holder:x}", "rule remove all"):
         member.ctl(*words.split())
 
