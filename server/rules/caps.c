@@ -250,7 +250,10 @@ static bool may_stay(void *context, const struct connection *connection, const s
 
     /* A connection is known by its user only once a request was answered, but it has its seat before that. */
     struct seat *seat = seat_of(&active->cap, connection);
-    if (!matches_caller(active, caller) && (seat == NULL || caller->names.user.size > 0)) return true;
+    struct rule_client client = {caller->names.user, caller->names.certificate, caller->names.host};
+    if (seat != NULL && client.user.size == 0) client.user = bytes_from_string(active->rule->user);
+    if (!rule_matches_client(active->rule, &client)) return true;
+
     active->cap.used.of[RULE_CONNECTIONS]++;
     seat = take_seat(active, connection);
     if (seat != NULL) seat->is_taken = true;
@@ -290,6 +293,13 @@ enum fit { FITS, FITS_NOT_YET, FITS_NOT };
 static int64_t size_of(void *node, struct bytes key)
 {
     return node_key_size(node, key, INT64_MAX);
+}
+
+/* For a cap without bytes, any size will do, and no row has to be read. */
+static int64_t existence_of(void *node, struct bytes key)
+{
+    struct mvcc_entry entry;
+    return mvcc_find(node_store(node), key, INT64_MAX, &entry);
 }
 
 static int64_t room_for(const struct active_rule *active, const struct footprint *growth,
@@ -367,8 +377,9 @@ struct node_verdict caps_check(struct rules *rules, const struct attempt *attemp
     for (size_t i = rules->built_in_count; i < rules->count; i++) {
         struct active_rule *active = rules->active[i];
         if (active->rule->action != RULE_CAP || !verdict_applies(active->rule, attempt)) continue;
+        footprint_size_fn *measure = rule_limits(active->rule, RULE_BYTES) ? size_of : existence_of;
         const struct footprint growth =
-            footprint_growth(active->rule, attempt->message, size_of, attempt->node);
+            footprint_growth(active->rule, attempt->message, measure, attempt->node);
         enum fit fit = fit_of(rules, active, attempt, &growth);
         if (fit == FITS_NOT) verdict_refuses(active);
         if (fit == FITS || active->rule->observe) {
