@@ -314,8 +314,8 @@ def test_refusals_that_an_overloaded_member_cannot_record_are_counted(sandbox):
     member, count = start(sandbox, "--audit-log-events=changes,refusals"), 18000
     with Caller(member, "garbler") as caller, stopped_thread(member, "etcd-node"):
         for _ in range(count // 500):
-            for _ in range(500):
-                caller.call(b"Lease/LeaseGrant", rpc.PutRequest(key=b"no number"))
+            for path in [b"Lease/LeaseGrant"] * 499 + [b"Lease/LeaseRevoke"]:  # the last is too rare to be paced
+                caller.call(path, rpc.PutRequest(key=b"no number"))
             assert any(stream == caller.stream for _, _, stream, _ in caller.frames(LIMIT))
     dropped = member.metric("etcd_server_audit_dropped_lines_total")
     member.client.put(b"after")
