@@ -7,13 +7,12 @@
 #include "server/process/descriptors.h"
 #include "server/startup.h"
 
-#include <limits.h>
 #include <stdlib.h>
 #include <string.h>
 
 #define START_USUAL (2 * SECOND)
 
-/* Returns the connection limit for each listen address, or 0 if there are too few file descriptors to serve
+/* Returns the connection limit for all addresses together, or 0 if there are too few file descriptors to serve
  * clients. */
 static size_t connection_limit(void)
 {
@@ -25,6 +24,9 @@ static void on_accept(void *context, size_t index, struct transport *transport)
 {
     struct bound *bound = context;
     struct server *server = bound->server;
+    if (bound->traffic != TRAFFIC_PEER)
+        accounting_accept(server->accounting, transport,
+                          seats_taken(server->seats) >= server->connection_limit);
     port_accept(bound->traffic == TRAFFIC_PEER ? &server->peer.ports[bound->protection]
                                                : &server->io[index].ports[bound->traffic][bound->protection],
                 transport);
@@ -79,7 +81,8 @@ static struct error *bind_address(struct server *server, struct bound *bound)
         .address = bound->address,
         .loops = for_peers ? &server->peer.loop : loops,
         .loop_count = for_peers ? 1 : server->io_count,
-        .connection_limit = server->connection_limit,
+        .seats = server->seats,
+        .is_for_peers = for_peers,
         .reuse_port = server->options->socket_reuse_port,
         .on_accept = on_accept,
         .context = bound,
@@ -154,6 +157,7 @@ struct error *ports_limit(struct server *server)
         return error_new(ERROR_LIMIT,
                          "file descriptor limit of etcd process is too low; please set higher (more than %d)",
                          RESERVED_DESCRIPTORS);
+    server->seats = seats_new(server->connection_limit, server->connection_limit + RESERVED_DESCRIPTORS);
     return NULL;
 }
 
@@ -208,8 +212,6 @@ static void on_early(struct loop *loop, struct loop_timer *timer)
 
 void ports_answer_early(struct server *server)
 {
-    atomic_store(&server->room_to_hold,
-                 (long)(server->connection_limit < LONG_MAX ? server->connection_limit : LONG_MAX));
     server->early.run = on_early;
     loop_timer_set(server->control, &server->early, clock_monotonic() + START_USUAL);
 }

@@ -269,14 +269,12 @@ static void make_io(struct server *server)
         not_ready_router(&io->early_router, &io->endpoints);
         struct port port = {.http = io->http,
                             .router = &io->client_router,
-                            .early_router = &io->early_router,
-                            .room = &server->room_to_hold};
+                            .early_router = &io->early_router};
         ports_make(io->ports[TRAFFIC_HTTP], port, security->client_http);
         port.grpc = io->grpc;
         ports_make(io->ports[TRAFFIC_GRPC_HTTP], port, security->client);
         ports_make(io->ports[TRAFFIC_GRPC],
-                   (struct port){.grpc = io->grpc, .early_router = &io->early_router, .room = port.room},
-                   security->client);
+                   (struct port){.grpc = io->grpc, .early_router = &io->early_router}, security->client);
         ports_make(io->ports[TRAFFIC_METRICS],
                    (struct port){.http = io->http, .router = &server->metrics_router}, security->metrics);
         server->grpc_metrics[i] = grpc_server_metrics(io->grpc);

@@ -91,7 +91,8 @@ struct server {
     struct peer_io peer;
     struct bound bound[LISTENERS_MAX];
     size_t bound_count;
-    size_t connection_limit; /* for each of them */
+    size_t connection_limit; /* for all of them together */
+    struct seats *seats;
     struct vitals vitals;
     struct sampler *sampler; /* NULL: the flight recorder is off */
     struct security security;
@@ -130,8 +131,6 @@ struct server {
     struct loop_task published, removed, told_removed;
     struct loop_timer removal;
     struct loop_timer early; /* see ports_answer_early */
-    atomic_long
-        room_to_hold; /* for all addresses together, so that descriptors remain for the other members */
     bool accepts_clients;
     struct initial_check {
         bool under_way, is_published; /* control loop: clients have to wait for the check */
@@ -152,7 +151,7 @@ struct server {
 struct error *server_stop(struct server *server) __attribute__((warn_unused_result));
 /* ---- ports.c ---- */
 
-/* Sets connection_limit. Call it first: with too few descriptors, not even a loop can be made. */
+/* Sets connection_limit and seats. Call it first: with too few descriptors, not even a loop can be made. */
 struct error *ports_limit(struct server *server) __attribute__((warn_unused_result));
 /* Binds all addresses, so that an invalid one ends the start immediately. Does not serve anybody yet. */
 struct error *ports_bind(struct server *server) __attribute__((warn_unused_result));

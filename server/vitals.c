@@ -257,11 +257,7 @@ static void report_descriptors(const struct server *server, Cetcdpb__Report *rep
     report->descriptors_limit = descriptors_limit();
     report->descriptors_used = descriptors_used();
     report->connection_limit = server->connection_limit;
-    for (size_t i = 0; i < server->bound_count && !server->is_stopping; i++) {
-        size_t open = listener_connections(server->bound[i].listener);
-        if (server->bound[i].traffic != TRAFFIC_PEER && open > report->connections)
-            report->connections = open;
-    }
+    report->connections = seats_taken(server->seats);
 }
 
 /* Warns if a full listen queue has dropped connections. Two kernel counters must both have risen, because

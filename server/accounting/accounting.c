@@ -572,6 +572,7 @@ void accounting_take_note(struct accounting *accounting, struct node *node, cons
         name_by_identity(accounting, node, connection, end->identity, note->agent);
     else
         name_connection(accounting, connection, latest_user(connection), note->agent);
+    if (connection->is_placeholder) return;
 
     struct caller *caller = connection->caller;
     bool is_stream_closed = end->code == GRPC_CANCELED && api_method(end->method)->kind != GRPC_UNARY;

@@ -25,6 +25,8 @@ struct connection {
     int64_t opened_at, called_at;
     enum api_method_id method;    /* of the latest call */
     struct tcp_counters counters; /* the kernel's counters at the last sample */
+    struct loop_timer silence;    /* when a placeholder is listed */
+    bool is_listed;               /* a note of this placeholder was sent */
 
     /* The name of the connection's most recent user, guarded by the mutex accounting.users. The array also
      * keeps the I/O loop's fields and the node thread's fields in different cache lines. */
@@ -43,9 +45,11 @@ struct connection {
     struct accounting_loop *loop;
     struct caller *names; /* address and certificate, but no user or agent */
     int64_t handshake_time;
+    bool is_placeholder; /* it stands for a connection until the first call */
 };
 
-/* A message from an I/O loop to the node's thread: a call has ended, or a connection is no longer used. */
+/* A message from an I/O loop to the node's thread: a call has ended, a placeholder is to be listed, or a
+ * connection is no longer used. */
 struct note {
     struct note *next;
     struct connection *connection;

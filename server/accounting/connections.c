@@ -4,6 +4,7 @@
 
 #include "base/container.h"
 #include "net/inflight.h"
+#include "net/seats.h"
 #include "rules/footprint.h"
 #include "server/accounting/connections.h"
 #include "server/conditions/conditions.h"
@@ -21,10 +22,12 @@ enum {
     SAMPLED_MAX = 128, /* connections whose TCP counters a loop reads per second */
     NOTE_TEXT_MAX = 256,
     NOTE_REQUEST_MAX = 4096,
+    MANY_OF_ONE_HOST = 16, /* a few connections without calls are normal: they ask for metrics or health */
 };
 
-#define BATCH_TIME (100 * MILLISECOND)
-#define GRACE_TIME (2 * SECOND) /* in which a surplus connection can learn why, or begin maintenance */
+#define BATCH_TIME   (100 * MILLISECOND)
+#define SILENCE_TIME SECOND
+#define GRACE_TIME   (2 * SECOND) /* in which a surplus connection can learn why, or begin maintenance */
 
 /* Notes that go to the node's thread together. The batch and its notes are allocated in `arena`. */
 struct batch {
@@ -107,13 +110,20 @@ struct connection *connection_of_call(const struct grpc_call *call)
 
 static void on_unused(struct grpc_caller *caller)
 {
-    add_note(CONTAINER(caller, struct connection, shared))->is_last = true;
+    struct connection *connection = CONTAINER(caller, struct connection, shared);
+    if (connection->is_placeholder && !connection->is_listed) {
+        caller_unref(connection->names);
+        free(connection);
+    } else {
+        add_note(connection)->is_last = true;
+    }
 }
 
 static void on_closed(struct transport_watcher *watcher)
 {
     struct connection *connection = CONTAINER(watcher, struct connection, watcher);
     connection->transport = NULL;
+    loop_timer_clear(connection->loop->loop, &connection->silence);
     if (connection->loop->next_sampled == connection)
         connection->loop->next_sampled = LIST_NEXT(connection, link);
     pthread_mutex_lock(&connection->loop->accounting->users);
@@ -157,6 +167,7 @@ static struct accounting_loop *find_loop(const struct accounting *accounting, co
 
 static void sample(struct connection *connection)
 {
+    if (connection->is_placeholder) return;
     const struct tcp_counters before = connection->counters;
     if (tcp_counters_read(transport_socket(connection->transport), &connection->counters))
         conditions_add_client_packets(connection->names->names.host, &before, &connection->counters);
@@ -198,7 +209,6 @@ static struct connection *connection_new(struct accounting *accounting, struct t
     pthread_mutex_lock(&accounting->users);
     LIST_INSERT_HEAD(&connection->loop->connections, connection, link);
     pthread_mutex_unlock(&accounting->users);
-    keep_sampling(connection->loop);
     transport_set_watcher(transport, &connection->watcher);
     return connection;
 }
@@ -209,6 +219,39 @@ static bool is_dismissed(struct connection *connection, int64_t now)
         return false;
     bool is_in_use = connection->shared.references > 1 || now - connection->called_at < GRACE_TIME;
     return !is_in_use || !footprint_is_maintenance(connection->method);
+}
+
+static void list_placeholder(struct loop *event_loop, struct loop_timer *timer)
+{
+    struct connection *connection = CONTAINER(timer, struct connection, silence);
+    if (seat_host_count(connection->transport) < MANY_OF_ONE_HOST) return;
+    connection->is_listed = true;
+    add_note(connection)->ended = loop_now(event_loop);
+}
+
+void accounting_accept(struct accounting *accounting, struct transport *transport, bool is_crowded)
+{
+    struct connection *connection = connection_new(accounting, transport);
+    struct loop *event_loop = transport_loop(transport);
+    connection->is_placeholder = true;
+    connection->silence.run = list_placeholder;
+    loop_timer_set(event_loop, &connection->silence, loop_now(event_loop) + (is_crowded ? 0 : SILENCE_TIME));
+}
+
+/* Returns the connection of a transport that makes a call. The first call ends the placeholder, which lies below TLS. */
+static struct connection *calling_connection(struct accounting *accounting, struct transport *transport)
+{
+    struct transport_watcher *watcher = transport_watcher(transport);
+    struct connection *connection = watcher == NULL ? NULL : CONTAINER(watcher, struct connection, watcher);
+    if (connection != NULL && !connection->is_placeholder) return connection;
+
+    struct transport *accepted = transport->seat == NULL ? transport : seat_transport(transport->seat);
+    if (transport_watcher(accepted) != NULL) on_closed(transport_watcher(accepted));
+    transport_set_watcher(accepted, NULL);
+
+    connection = connection_new(accounting, transport);
+    keep_sampling(connection->loop);
+    return connection;
 }
 
 static void close_killed(struct loop *event_loop, struct loop_task *task)
@@ -294,9 +337,7 @@ void accounting_begin_call(struct accounting *accounting, struct grpc_call *call
 {
     struct transport *transport = grpc_call_transport(call);
     if (transport == NULL) return; /* an internal call, as from Lock, inherits its parent's caller */
-    struct transport_watcher *watcher = transport_watcher(transport);
-    struct connection *connection = watcher != NULL ? CONTAINER(watcher, struct connection, watcher)
-                                                    : connection_new(accounting, transport);
+    struct connection *connection = calling_connection(accounting, transport);
     connection->called_at = grpc_call_started(call);
     connection->method = (enum api_method_id)grpc_call_method_index(call);
     grpc_call_set_caller(call, &connection->shared);

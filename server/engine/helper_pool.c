@@ -11,8 +11,9 @@
 struct helper_pool {
     pthread_mutex_t mutex;
     pthread_cond_t filled;
-    STAILQ_HEAD(, helper_job) jobs;
-    size_t waiting, limit;
+    struct fair_queue jobs;
+    struct shares places; /* of the same jobs */
+    size_t limit;
     size_t idle; /* number of threads waiting for a job */
     bool ends;
     size_t threads_max, thread_count;
@@ -30,12 +31,12 @@ static struct helper_job *next_job(struct helper_pool *pool)
 {
     pthread_mutex_lock(&pool->mutex);
     pool->idle++;
-    while (STAILQ_EMPTY(&pool->jobs) && !pool->ends) pthread_cond_wait(&pool->filled, &pool->mutex);
+    while (pool->jobs.count == 0 && !pool->ends) pthread_cond_wait(&pool->filled, &pool->mutex);
     pool->idle--;
-    struct helper_job *job = STAILQ_FIRST(&pool->jobs);
-    if (job != NULL) {
-        STAILQ_REMOVE_HEAD(&pool->jobs, link);
-        pool->waiting--;
+    struct helper_job *job = NULL;
+    if (pool->jobs.count > 0) {
+        job = CONTAINER(fair_queue_take(&pool->jobs), struct helper_job, turn);
+        shares_remove(&job->place);
     }
     pthread_mutex_unlock(&pool->mutex);
     return job;
@@ -61,7 +62,6 @@ struct helper_pool *helper_pool_new(size_t threads, size_t queue_limit)
     pool->limit = queue_limit;
     pthread_mutex_init(&pool->mutex, NULL);
     pthread_cond_init(&pool->filled, NULL);
-    STAILQ_INIT(&pool->jobs);
     return pool;
 }
 
@@ -69,7 +69,7 @@ void helper_pool_free(struct helper_pool *pool)
 {
     if (pool == NULL) return;
     pthread_mutex_lock(&pool->mutex);
-    assert(pool->waiting == 0);
+    assert(pool->jobs.count == 0);
     pool->ends = true;
     pthread_cond_broadcast(&pool->filled);
     pthread_mutex_unlock(&pool->mutex);
@@ -87,21 +87,38 @@ static void start_thread(struct helper_pool *pool)
         pool->thread_count++;
 }
 
-bool helper_pool_run(struct helper_pool *pool, struct helper_job *job)
+/* Needs the mutex. */
+static void drop(struct helper_pool *pool, struct helper_job *job)
+{
+    fair_queue_remove(&pool->jobs, &job->turn);
+    shares_remove(&job->place);
+    job->is_dropped = true;
+    loop_post(job->loop, &job->delivery);
+}
+
+void helper_pool_run(struct helper_pool *pool, struct helper_job *job)
 {
     job->delivery.run = deliver;
     pthread_mutex_lock(&pool->mutex);
     start_thread(pool);
-    bool has_thread = pool->thread_count > 0, taken = pool->waiting < pool->limit;
-    if (has_thread && taken) {
-        STAILQ_INSERT_TAIL(&pool->jobs, job, link);
-        pool->waiting++;
+    bool has_thread = pool->thread_count > 0;
+    if (has_thread) {
+        fair_queue_put(&pool->jobs, &job->turn, job->source, HELPER_SOURCE_DEPTH, 1);
+        shares_put(&pool->places, &job->place, job->source, HELPER_SOURCE_DEPTH);
+        if (pool->jobs.count > pool->limit)
+            drop(pool, CONTAINER(shares_heaviest(&pool->places), struct helper_job, place));
         pthread_cond_signal(&pool->filled);
     }
     pthread_mutex_unlock(&pool->mutex);
-    if (has_thread) return taken;
+    if (has_thread) return;
 
     job->run(job);
     loop_post(job->loop, &job->delivery);
-    return true;
+}
+
+void helper_pool_cancel(struct helper_pool *pool, struct helper_job *job)
+{
+    pthread_mutex_lock(&pool->mutex);
+    if (fair_item_waits(&job->turn)) drop(pool, job);
+    pthread_mutex_unlock(&pool->mutex);
 }

@@ -3,29 +3,36 @@
  *     loop thread                 helper thread          loop thread
  *     helper_pool_run ─▶ queue ─▶ job->run ─▶ loop_post ─▶ job->done
  *
- * libuv's own pool is not used, because it reads files for snapshots, which many logins must not delay. Jobs
- * run in order, and the length of the queue is limited.
+ * libuv's own pool is not used, because it reads files for snapshots, which many logins must not delay.
+ *
+ * The sources of jobs take turns (base/fair_queue.h). If the queue is full, the source with the most jobs loses its
+ * oldest (base/shares.h).
  */
 #ifndef SERVER_ENGINE_HELPER_POOL_H
 #define SERVER_ENGINE_HELPER_POOL_H
 
-#include "base/list.h"
+#include "base/fair_queue.h"
+#include "base/shares.h"
 #include "net/loop.h"
 
 struct helper_pool;
 
 /* A pool that has no thread, or cannot start one, runs each job on the thread that brings it. */
 enum { HELPER_POOL_THREADS_MAX = 8 };
+enum { HELPER_SOURCE_DEPTH = 4 };
 
 /* Embed it in a larger struct, which must live until `done` has been called. */
 struct helper_job {
     void (*run)(struct helper_job *job);  /* runs on a helper thread */
     void (*done)(struct helper_job *job); /* runs on the thread of `loop` */
     struct loop *loop;
+    uint64_t source[HELPER_SOURCE_DEPTH]; /* who asks, from the widest group to the narrowest */
+    bool is_dropped; /* for `done`: it has not run, because it gave way or was canceled */
 
     /* Private to helper_pool.c. */
     struct loop_task delivery;
-    STAILQ_ENTRY(helper_job) link;
+    struct fair_item turn;
+    struct shares_place place;
 };
 
 /* Threads start when jobs arrive, so an idle server has none. */
@@ -33,7 +40,9 @@ struct helper_pool *helper_pool_new(size_t threads, size_t queue_limit)
     __attribute__((returns_nonnull, warn_unused_result));
 /* All jobs must be done. NULL is allowed. */
 void helper_pool_free(struct helper_pool *pool);
-/* Queues a job. Returns false if too many are waiting. Any thread. */
-bool helper_pool_run(struct helper_pool *pool, struct helper_job *job) __attribute__((warn_unused_result));
+/* Queues a job. Any thread. */
+void helper_pool_run(struct helper_pool *pool, struct helper_job *job);
+/* Drops the job if it is waiting; otherwise does nothing. Any thread. */
+void helper_pool_cancel(struct helper_pool *pool, struct helper_job *job);
 
 #endif

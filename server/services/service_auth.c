@@ -19,8 +19,10 @@
 #include "api/canonical.h"
 #include "api/message.h"
 #include "base/container.h"
+#include "base/crc32c.h"
 #include "base/text.h"
 #include "base/wire.h"
+#include "net/seats.h"
 #include "password/password.h"
 #include "server/engine/helper_pool.h"
 #include "server/engine/rpc.h"
@@ -29,7 +31,6 @@
 
 #include <assert.h>
 #include <openssl/crypto.h>
-#include <stdatomic.h>
 
 #include "raft_internal.pb-c.h"
 #include "rpc.pb-c.h"
@@ -43,7 +44,6 @@ struct auth_call {
     struct rpc rpc;
     bool asking; /* the node is processing `rpc` */
     struct helper_job job;
-    atomic_bool is_canceled; /* a job that has not begun is skipped */
     struct bytes name;
     struct bytes password; /* erased at the end */
     bool is_hashed;        /* the request has the hash of `password` */
@@ -151,33 +151,49 @@ static void ask(struct auth_call *auth, enum node_operation operation, const Pro
 static void run_job(struct helper_job *job)
 {
     struct auth_call *auth = CONTAINER(job, struct auth_call, job);
-    if (!atomic_load(&auth->is_canceled)) auth->run(auth);
+    auth->run(auth);
 }
 
 static void on_job_done(struct helper_job *job)
 {
     struct auth_call *auth = CONTAINER(job, struct auth_call, job);
-    if (grpc_call_is_live(auth->call))
-        auth->helped(auth);
-    else
+    if (!grpc_call_is_live(auth->call))
         end(auth);
+    else if (job->is_dropped)
+        refuse(auth, API_ERROR_TOO_MANY_REQUESTS);
+    else
+        auth->helped(auth);
 }
 
-/* Runs `run` on a helper thread and continues with `helped`. */
+/* Runs `run` on a helper thread and continues with `helped`. Hosts take turns, within a host its programs, then the
+ * names that they ask for, and then their connections. Whether a user exists makes no difference. */
 static void help(struct auth_call *auth, void (*run)(struct auth_call *auth),
                  void (*helped)(struct auth_call *auth))
 {
+    if (!grpc_call_is_live(auth->call)) {
+        end(auth);
+        return;
+    }
+
+    const struct transport *transport = grpc_call_transport(auth->call);
+    const uint64_t *path = seat_path(transport);
     auth->run = run;
     auth->helped = helped;
-    auth->job = (struct helper_job){.run = run_job, .done = on_job_done, .loop = grpc_call_loop(auth->call)};
-    if (!helper_pool_run(auth->service->helpers, &auth->job)) refuse(auth, API_ERROR_TOO_MANY_REQUESTS);
+    auth->job = (struct helper_job){
+        .run = run_job,
+        .done = on_job_done,
+        .loop = grpc_call_loop(auth->call),
+        .source = {path[SEAT_HOST], path[SEAT_PROGRAM], crc32c(0, auth->name.data, auth->name.size),
+                   (uintptr_t)transport},
+    };
+    helper_pool_run(auth->service->helpers, &auth->job);
 }
 
 static void on_cancel(struct grpc_call *call)
 {
     struct auth_call *auth = grpc_call_context(call);
     if (auth == NULL) return;
-    atomic_store(&auth->is_canceled, true);
+    helper_pool_cancel(auth->service->helpers, &auth->job);
     if (auth->asking && !auth->rpc.delivered) rpc_cancel(&auth->rpc);
 }
 

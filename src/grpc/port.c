@@ -5,6 +5,7 @@
 #include "base/duration.h"
 #include "base/memory.h"
 #include "net/early_probe.h"
+#include "net/seats.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -19,9 +20,9 @@ static const char preface[] = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 struct sniffer {
     struct port *port;
     LIST_ENTRY(sniffer) link;
-    TAILQ_ENTRY(sniffer) handshake; /* queued while `secure` */
+    struct shares_place handshake;
+    uint64_t program; /* for which the handshake is counted */
     struct transport *transport;
-    bool secure;
     struct loop_timer timer;
     uint8_t seen[SNIFF_MAX];
     size_t size;
@@ -53,11 +54,7 @@ static void sniffer_free(struct sniffer *sniffer)
 {
     loop_timer_clear(transport_loop(sniffer->transport), &sniffer->timer);
     LIST_REMOVE(sniffer, link);
-    if (sniffer->secure) {
-        TAILQ_REMOVE(&sniffer->port->handshakes, sniffer, handshake);
-        sniffer->port->handshake_count--;
-    }
-    if (sniffer->is_held) atomic_fetch_add(sniffer->port->room, 1);
+    shares_remove(&sniffer->handshake);
     buf_deinit(&sniffer->held);
     free(sniffer);
 }
@@ -141,21 +138,35 @@ static const struct transport_handler sniffer_handler = {
     .on_close = on_close,
 };
 
+static void count_handshake(struct sniffer *sniffer)
+{
+    const uint64_t *path = seat_path(sniffer->transport);
+    sniffer->program = path[SEAT_PROGRAM];
+    shares_put(&sniffer->port->handshakes, &sniffer->handshake, path, SEAT_PATH_DEPTH);
+}
+
+static void end_heaviest_handshake(struct port *port)
+{
+    struct sniffer *sniffer;
+    for (;;) {
+        sniffer = CONTAINER(shares_heaviest(&port->handshakes), struct sniffer, handshake);
+        if (sniffer->program == seat_path(sniffer->transport)[SEAT_PROGRAM]) break;
+        count_handshake(sniffer); /* it was still silent when it was counted */
+    }
+
+    struct transport *transport = sniffer->transport;
+    sniffer_give_up(sniffer);
+    transport_close(transport, error_new(ERROR_LIMIT, "tls: too many handshakes in progress"));
+}
+
 /* Wraps the sniffer's transport, started or not, in TLS. */
 static void encrypt(struct sniffer *sniffer)
 {
     struct port *port = sniffer->port;
     const struct transport_security *security = port->security;
-    if (port->handshakes.tqh_last == NULL) TAILQ_INIT(&port->handshakes);
-    if (port->handshake_count == PORT_HANDSHAKES_MAX) {
-        struct transport *oldest = TAILQ_FIRST(&port->handshakes)->transport;
-        sniffer_give_up(TAILQ_FIRST(&port->handshakes));
-        transport_close(oldest, error_new(ERROR_LIMIT, "tls: too many handshakes in progress"));
-    }
+    if (port->handshakes.count == PORT_HANDSHAKES_MAX) end_heaviest_handshake(port);
     sniffer->transport = security->secure(security->context, sniffer->transport, NULL);
-    sniffer->secure = true;
-    TAILQ_INSERT_TAIL(&port->handshakes, sniffer, handshake);
-    port->handshake_count++;
+    count_handshake(sniffer);
     transport_set_handler(sniffer->transport, &sniffer_handler, sniffer);
 }
 
@@ -176,7 +187,6 @@ static void release(struct sniffer *sniffer)
     struct buf held = sniffer->held;
     sniffer->held = (struct buf){0};
     sniffer->is_held = false;
-    atomic_fetch_add(sniffer->port->room, 1);
     transport_set_handler(sniffer->transport, &sniffer_handler, sniffer);
     if (held.size >= HELD_MAX) transport_read_start(sniffer->transport);
     if (sniffer->port->security != NULL && !sniffer->port->plain_too)
@@ -207,7 +217,6 @@ void port_accept(struct port *port, struct transport *transport)
     sniffer->timer.run = on_timeout;
     LIST_INSERT_HEAD(&port->sniffers, sniffer, link);
     sniffer->is_held = port->early_router != NULL;
-    bool lacks_room = sniffer->is_held && atomic_fetch_sub(port->room, 1) <= 0;
     if (port->security != NULL && !port->plain_too && !sniffer->is_held) {
         encrypt(sniffer);
     } else {
@@ -216,7 +225,6 @@ void port_accept(struct port *port, struct transport *transport)
         transport_set_handler(transport, sniffer->is_held ? &held_handler : &sniffer_handler, sniffer);
     }
     transport_start(sniffer->transport);
-    if (lacks_room) transport_close(transport, NULL);
 }
 
 /* A release may end other connections, those with the oldest handshakes. So the held ones get a list of their own. */

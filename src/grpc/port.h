@@ -6,20 +6,19 @@
  * HTTP router. Without "h2" it is HTTP/1.
  *
  * At most PORT_HANDSHAKES_MAX connections can be in their TLS handshake at a time. One more closes the
- * oldest, so that silent clients cannot lock out others.
+ * oldest of the host and program that have the most (net/seats.h), so that nobody can lock out others.
  *
  * A port with an early_router is not open yet. It holds connections without a word until port_open, except for those of
- * net/early_probe.h, which go to that router. It closes those for which there is no room.
+ * net/early_probe.h, which go to that router.
  */
 #ifndef GRPC_PORT_H
 #define GRPC_PORT_H
 
 #include "base/list.h"
+#include "base/shares.h"
 #include "grpc/grpc_server.h"
 #include "http/http1.h"
 #include "net/transport.h"
-
-#include <stdatomic.h>
 
 enum { PORT_HANDSHAKES_MAX = 1024 };
 
@@ -29,15 +28,13 @@ struct port {
     struct grpc_server *grpc;  /* NULL: no gRPC on this port */
     struct http1_server *http; /* NULL: no HTTP/1 */
     const struct http_router *router;
-    const struct http_router *early_router; /* NULL: the port is open */
-    atomic_long *room; /* with early_router: how many more may be held; ports can share it */
+    const struct http_router *early_router;    /* NULL: the port is open */
     const struct transport_security *security; /* NULL: plain text only */
     bool plain_too;              /* with security: also accept plain text, recognized by the first byte */
     int64_t first_bytes_timeout; /* ns to recognize the protocol; 0: 5 minutes. TLS has its own limit */
     /* Private to port.c; initially zero. */
     LIST_HEAD(, sniffer) sniffers;
-    TAILQ_HEAD(sniffer_queue, sniffer) handshakes; /* oldest first */
-    size_t handshake_count;
+    struct shares handshakes;
 };
 
 /* Takes ownership of a new transport that has not been started. */

@@ -2,6 +2,7 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "http/http_internal.h"
+#include "net/seats.h"
 #include "net/transport.h"
 
 #include <assert.h>
@@ -308,7 +309,11 @@ static void split_target(struct http_exchange *exchange)
 
 void exchange_route(struct http_exchange *exchange, const struct http_router *router)
 {
+    struct bytes agent = BYTES_EMPTY;
     split_target(exchange);
+    http_request_header(exchange, "user-agent", &agent);
+    seat_note_request(http_exchange_transport(exchange), agent, exchange->request.path);
+
     const struct http_route *route = find_route(router, exchange->request.path);
     exchange->request.context = router->context;
     exchange->request.route_extra = route == NULL ? NULL : route->extra;

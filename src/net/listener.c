@@ -18,20 +18,19 @@
 /* Limits the new connections that each loop gets in one turn. Setting one up costs as much as dozens of
  * requests, and those that are accepted together take each step of it in the same turn. */
 enum { ACCEPTS_PER_TURN = 8 };
-/* How long to stop accepting after the connection limit was reached or the process ran out of descriptors. */
-#define ACCEPT_PAUSE (50 * MILLISECOND)
-
-/* Shared with the transports, so it outlives the listener while connections are open. */
-struct count {
-    atomic_size_t references;
-    atomic_size_t open;
-};
+/* Connections that have given way hold their descriptors until their loops have closed them. */
+enum { EVICTIONS_MAX = 8 };
+/* How long to stop accepting while so many are not closed yet, and after the process has run out of descriptors. */
+#define EVICTION_PAUSE   MILLISECOND
+#define ACCEPT_PAUSE     (50 * MILLISECOND)
+#define WARNING_INTERVAL (5 * SECOND)
 
 struct listener {
     struct loop *loop;
     struct loop **loops;
     size_t loop_count, next;
-    size_t connection_limit;
+    struct seats *seats;
+    bool is_for_peers;
     void (*on_accept)(void *context, size_t index, struct transport *transport);
     void *context;
     const struct logger *logger;
@@ -39,11 +38,12 @@ struct listener {
     uint32_t drops; /* as the kernel last counted them */
     char *address;
     char *unix_path; /* removed on close */
-    struct count *count;
     uv_poll_t poll;
     bool polling, closing, poll_closed;
     struct loop_timer pause;
     size_t travelling; /* accepted sockets that have not reached their loops; listener's loop only */
+    size_t evictions;  /* that are under way */
+    int64_t warns_at;  /* no eviction is logged before this time */
 };
 
 /* Carries a socket to its loop, and then returns to report its arrival. */
@@ -52,24 +52,21 @@ struct arrival {
     struct listener *listener;
     int descriptor;
     size_t index;
+    struct seat *seat;
 };
 
-static void count_unref(struct count *count)
-{
-    if (atomic_fetch_sub(&count->references, 1) == 1) free(count);
-}
-
-static void on_transport_free(void *context)
-{
-    struct count *count = context;
-    atomic_fetch_sub(&count->open, 1);
-    count_unref(count);
-}
+/* Closes a connection on its loop, and then returns. */
+struct eviction {
+    struct loop_task task;
+    struct listener *listener;
+    struct seat *seat;
+    bool is_logged;
+};
 
 static void free_when_done(struct listener *listener)
 {
-    if (!listener->poll_closed || listener->travelling > 0) return;
-    count_unref(listener->count);
+    if (!listener->poll_closed || listener->travelling > 0 || listener->evictions > 0) return;
+    seats_unref(listener->seats);
     free(listener->address);
     free(listener->unix_path);
     free(listener->loops);
@@ -91,44 +88,79 @@ static void on_arrival(struct loop *loop, struct loop_task *task)
     struct arrival *arrival = (struct arrival *)task;
     struct listener *listener = arrival->listener;
     struct transport *transport = transport_stream_new(loop, arrival->descriptor);
-    transport->on_free = on_transport_free;
-    transport->on_free_context = listener->count;
+    seat_occupy(arrival->seat, transport);
     listener->on_accept(listener->context, arrival->index, transport);
     arrival->task.run = on_arrived;
     loop_post(listener->loop, &arrival->task);
 }
 
-static void hand_over(struct listener *listener, int descriptor)
+static void on_evicted(struct loop *loop, struct loop_task *task)
 {
+    (void)loop;
+    struct eviction *eviction = CONTAINER(task, struct eviction, task);
+    struct listener *listener = eviction->listener;
+    free(eviction);
+    listener->evictions--;
+    if (listener->closing) free_when_done(listener);
+}
+
+static void on_eviction(struct loop *loop, struct loop_task *task)
+{
+    (void)loop;
+    struct eviction *eviction = CONTAINER(task, struct eviction, task);
+    const struct transport *transport = seat_transport(eviction->seat);
+    if (eviction->is_logged && transport != NULL)
+        log_warn(eviction->listener->logger,
+                 "too many connections; closing some of the host that has the most",
+                 LOG_STRING("remote-addr", transport_peer_address(transport)),
+                 LOG_STRING("address", transport_local_address(transport)));
+    seat_vacate(eviction->seat);
+
+    task->run = on_evicted;
+    loop_post(eviction->listener->loop, task);
+}
+
+static void evict(struct listener *listener, struct seat *seat)
+{
+    int64_t now = loop_now(listener->loop);
+    struct eviction *eviction = mem_alloc(sizeof(*eviction));
+    *eviction = (struct eviction){.task.run = on_eviction,
+                                  .listener = listener,
+                                  .seat = seat,
+                                  .is_logged = now >= listener->warns_at};
+    if (eviction->is_logged) listener->warns_at = now + WARNING_INTERVAL;
+    listener->evictions++;
+    loop_post(seat_loop(seat), &eviction->task);
+}
+
+static void hand_over(struct listener *listener, const struct seat_request *request)
+{
+    struct seat *evicted;
     struct arrival *arrival = mem_zalloc(1, sizeof(*arrival));
     arrival->task.run = on_arrival;
     arrival->listener = listener;
-    arrival->descriptor = descriptor;
+    arrival->descriptor = request->descriptor;
     arrival->index = listener->next;
+    arrival->seat = seats_take(listener->seats, request, &evicted);
+    if (evicted != NULL) evict(listener, evicted);
+
     listener->next = (listener->next + 1) % listener->loop_count;
     listener->travelling++;
-    atomic_fetch_add(&listener->count->references, 1);
-    atomic_fetch_add(&listener->count->open, 1);
-    loop_post(listener->loops[arrival->index], &arrival->task);
+    loop_post(request->loop, &arrival->task);
 }
 
 static void on_acceptable(uv_poll_t *poll, int status, int events);
 
-static void pause_accepting(struct listener *listener)
+static void pause_accepting(struct listener *listener, int64_t duration)
 {
     uv_poll_stop(&listener->poll);
-    loop_timer_set(listener->loop, &listener->pause, clock_monotonic() + ACCEPT_PAUSE);
+    loop_timer_set(listener->loop, &listener->pause, clock_monotonic() + duration);
 }
 
 static void on_pause_over(struct loop *loop, struct loop_timer *timer)
 {
     (void)loop;
-    struct listener *listener = CONTAINER(timer, struct listener, pause);
-    if (listener->connection_limit != 0 && listener_connections(listener) >= listener->connection_limit) {
-        loop_timer_set(listener->loop, &listener->pause, clock_monotonic() + ACCEPT_PAUSE);
-    } else {
-        uv_poll_start(&listener->poll, UV_READABLE, on_acceptable);
-    }
+    uv_poll_start(&CONTAINER(timer, struct listener, pause)->poll, UV_READABLE, on_acceptable);
 }
 
 static bool is_transient(int system)
@@ -143,13 +175,18 @@ static void on_acceptable(uv_poll_t *poll, int status, int events)
     (void)events;
     struct listener *listener = poll->data;
     for (size_t i = 0; i < ACCEPTS_PER_TURN * listener->loop_count; i++) {
-        if (listener->connection_limit != 0 && listener_connections(listener) >= listener->connection_limit) {
-            pause_accepting(listener);
+        if (listener->evictions == EVICTIONS_MAX) {
+            pause_accepting(listener, EVICTION_PAUSE);
             return;
         }
-        int descriptor = accept4(listener->descriptor, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
-        if (descriptor >= 0) {
-            hand_over(listener, descriptor);
+
+        struct seat_request request = {.is_peer = listener->is_for_peers,
+                                       .loop = listener->loops[listener->next]};
+        socklen_t size = sizeof(request.address);
+        request.descriptor = accept4(listener->descriptor, (struct sockaddr *)&request.address, &size,
+                                     SOCK_NONBLOCK | SOCK_CLOEXEC);
+        if (request.descriptor >= 0) {
+            hand_over(listener, &request);
         } else if (errno == EAGAIN || errno == EWOULDBLOCK) {
             return;
         } else if (!is_transient(errno)) {
@@ -157,7 +194,7 @@ static void on_acceptable(uv_poll_t *poll, int status, int events)
             log_warn(listener->logger, "failed to accept a connection",
                      LOG_STRING("address", listener->address),
                      LOG_STRING("error", address_error_text(errno, text, sizeof(text))));
-            pause_accepting(listener);
+            pause_accepting(listener, ACCEPT_PAUSE);
             return;
         }
     }
@@ -280,13 +317,13 @@ struct error *listener_new(struct loop *loop, const struct listener_config *conf
     listener->address = address_text(&bound, size);
     listener->loops = mem_dup(config->loops, config->loop_count * sizeof(struct loop *));
     listener->loop_count = config->loop_count;
-    listener->connection_limit = config->connection_limit;
+    listener->is_for_peers = config->is_for_peers;
     listener->on_accept = config->on_accept;
     listener->context = config->context;
     listener->logger = config->logger == NULL ? &log_discard : config->logger;
     listener->pause.run = on_pause_over;
-    listener->count = mem_zalloc(1, sizeof(*listener->count));
-    atomic_init(&listener->count->references, 1);
+    size_t own_limit = config->connection_limit == 0 ? SIZE_MAX : config->connection_limit;
+    listener->seats = config->seats != NULL ? seats_ref(config->seats) : seats_new(own_limit, SIZE_MAX);
     *out = listener;
     return NULL;
 }
@@ -334,9 +371,4 @@ uint32_t listener_take_drops(struct listener *listener)
     if (getsockopt(listener->descriptor, SOL_SOCKET, SO_MEMINFO, counters, &size) == 0)
         listener->drops = counters[SK_MEMINFO_DROPS];
     return listener->drops - before;
-}
-
-size_t listener_connections(struct listener *listener)
-{
-    return atomic_load(&listener->count->open);
 }

@@ -5,8 +5,7 @@
  * "" stand for all addresses, IPv4 and IPv6. SO_REUSEADDR is set. The path of a unix socket is removed before
  * binding and on close.
  *
- * connection_limit bounds the number of open connections. Once it is reached, new ones wait in the kernel's
- * backlog until another closes.
+ * If the number of connections is limited, a new one replaces one of the heaviest client (seats.h).
  */
 #ifndef NET_LISTENER_H
 #define NET_LISTENER_H
@@ -14,6 +13,7 @@
 #include "base/error.h"
 #include "base/log.h"
 #include "net/loop.h"
+#include "net/seats.h"
 #include "net/transport.h"
 
 struct listener;
@@ -22,9 +22,11 @@ struct listener_config {
     const char *address;       /* copied */
     struct loop *const *loops; /* loops that serve the connections; copied */
     size_t loop_count;
-    size_t connection_limit; /* 0: none */
-    int backlog;             /* 0: SOMAXCONN */
-    bool reuse_port;         /* share the port with other processes that also set this */
+    size_t connection_limit; /* for this listener alone; 0: none */
+    struct seats *seats;     /* in place of that limit, one that it shares with others; may be NULL */
+    bool is_for_peers;
+    int backlog;     /* 0: SOMAXCONN */
+    bool reuse_port; /* share the port with other processes that also set this */
     /* Runs on the connection's loop, whose index in `loops` is `index`. The callee owns the transport, which
      * has not been started. */
     void (*on_accept)(void *context, size_t index, struct transport *transport);
@@ -47,7 +49,5 @@ const char *listener_address(const struct listener *listener);
 /* How many attempts to connect the kernel has dropped since the last call, as it does while its backlog is full. On
  * the listener's loop. */
 uint32_t listener_take_drops(struct listener *listener);
-/* Any thread. */
-size_t listener_connections(struct listener *listener);
 
 #endif

@@ -42,8 +42,7 @@ struct loop {
 
     struct loop_deferred *deferred, **deferred_end;
     struct loop_deferred *next_turn, **next_turn_end; /* moved to `deferred` after the loop has polled */
-    struct loop_deferred *slow, **slow_end;           /* moved to `deferred` a few at a time */
-    uv_idle_t idle; /* runs while next_turn or slow has entries, so that the loop does not block */
+    uv_idle_t idle; /* runs while next_turn has entries, so that the loop does not block */
 
     bool once;   /* in loop_run_once: do not block if something was already handled */
     int64_t now; /* 0: read the clock */
@@ -196,13 +195,6 @@ void loop_defer_to_next_turn(struct loop *loop, struct loop_deferred *deferred)
     uv_idle_start(&loop->idle, on_idle);
 }
 
-void loop_defer_slow(struct loop *loop, struct loop_deferred *deferred)
-{
-    if (deferred->link != NULL) return;
-    queue_deferred(&loop->slow_end, deferred);
-    uv_idle_start(&loop->idle, on_idle);
-}
-
 void loop_defer_cancel(struct loop *loop, struct loop_deferred *deferred)
 {
     if (deferred->link == NULL) return;
@@ -211,10 +203,8 @@ void loop_defer_cancel(struct loop *loop, struct loop_deferred *deferred)
         deferred->next->link = deferred->link;
     else if (loop->deferred_end == &deferred->next)
         loop->deferred_end = deferred->link;
-    else if (loop->next_turn_end == &deferred->next)
-        loop->next_turn_end = deferred->link;
     else
-        loop->slow_end = deferred->link;
+        loop->next_turn_end = deferred->link;
     deferred->link = NULL;
 }
 
@@ -246,12 +236,6 @@ static void begin_next_turn(struct loop *loop)
         loop_defer_cancel(loop, deferred);
         loop_defer(loop, deferred);
     }
-    for (int i = 0; i < LOOP_SLOW_PER_TURN && loop->slow != NULL; i++) {
-        struct loop_deferred *deferred = loop->slow;
-        loop_defer_cancel(loop, deferred);
-        loop_defer(loop, deferred);
-    }
-    if (loop->slow != NULL) uv_idle_start(&loop->idle, on_idle);
 }
 
 static void on_check(uv_check_t *handle)
@@ -362,7 +346,6 @@ struct loop *loop_new(void)
     loop->own_mail.run = take_own_mail;
     loop->deferred_end = &loop->deferred;
     loop->next_turn_end = &loop->next_turn;
-    loop->slow_end = &loop->slow;
     loop->armed_at = INT64_MAX;
     return loop;
 }

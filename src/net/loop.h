@@ -99,10 +99,6 @@ struct loop_deferred {
 void loop_defer(struct loop *loop, struct loop_deferred *deferred);
 /* For long work that runs piece by piece: lets the loop handle new events first. */
 void loop_defer_to_next_turn(struct loop *loop, struct loop_deferred *deferred);
-/* For steps that each use much CPU time, such as handshakes: runs at most LOOP_SLOW_PER_TURN of them per
- * turn, in the order queued. */
-enum { LOOP_SLOW_PER_TURN = 4 };
-void loop_defer_slow(struct loop *loop, struct loop_deferred *deferred);
 void loop_defer_cancel(struct loop *loop, struct loop_deferred *deferred);
 
 /* Call this after handling an event, when no other callback is running. If a loop of a pool has been busy for

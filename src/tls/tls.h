@@ -8,8 +8,9 @@
  * changes at each handshake (tls_files.h). Decisions and error texts match etcd, that is, Go's crypto/tls.
  *
  * Handshakes: the server allocates state only when the first byte arrives, so a silent connection costs no
- * more than a plain one. Only a few CPU-intensive steps run per turn of the loop (loop_defer_slow), so that a
- * flood of handshakes does not delay open connections. Each handshake must finish within handshake_timeout.
+ * more than a plain one. Only a few CPU-intensive steps run per turn of the loop, so that a flood of handshakes does not
+ * delay open connections. Hosts, and the programs of a host (net/seats.h), take turns at these steps.
+ * Each handshake must finish within handshake_timeout.
  * Sessions are never resumed or renegotiated, so every connection passes every check.
  *
  * A refused connection logs one line, "rejected connection on KIND endpoint", with the address and the

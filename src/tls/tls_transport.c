@@ -11,7 +11,9 @@
 
 #include "base/buf.h"
 #include "base/container.h"
+#include "base/fair_queue.h"
 #include "base/memory.h"
+#include "net/seats.h"
 #include "tls/tls_names.h"
 
 #include <assert.h>
@@ -27,6 +29,8 @@ enum {
     RECORD_HANDSHAKE = 22,
     RECORD_ALERT = 21,
     VECTORS = 64,
+    HANDSHAKE_STEPS_PER_TURN = 4,
+    HANDSHAKES_MANY = 16, /* behind so many, a client may have given up */
 };
 
 struct secure {
@@ -38,6 +42,7 @@ struct secure {
     struct bytes input; /* input for OpenSSL; valid during a call */
     struct buf held;    /* input that waits for its turn in a handshake, or for a paused user */
     struct loop_deferred work;
+    struct fair_item turn;   /* a server's handshake waits for its next step */
     struct loop_timer timer; /* limits the handshake */
     struct tls_address_check *check;
     char *common_name;
@@ -385,6 +390,48 @@ static void on_work(struct loop *loop, struct loop_deferred *deferred)
         read_held(secure);
 }
 
+/* The handshakes of a loop's servers that have input to process. */
+struct turns {
+    struct fair_queue queue;
+    struct loop_deferred work;
+};
+
+static struct turns *turns_of(struct loop *loop)
+{
+    static const char key;
+    return loop_local(loop, &key, sizeof(struct turns));
+}
+
+/* A connection is not read while it waits, so its end would be noticed only after the expensive first step. */
+static bool has_left_after_hello(struct secure *secure)
+{
+    char byte;
+    return secure->ssl == NULL &&
+           recv(transport_socket(secure->inner), &byte, 1, MSG_PEEK | MSG_DONTWAIT) == 0;
+}
+
+static void take_turns(struct loop *loop, struct loop_deferred *work)
+{
+    struct fair_queue *queue = &turns_of(loop)->queue;
+    for (int i = 0; i < HANDSHAKE_STEPS_PER_TURN && queue->count > 0; i++) {
+        struct secure *secure = CONTAINER(fair_queue_take(queue), struct secure, turn);
+        if (queue->count >= HANDSHAKES_MANY && has_left_after_hello(secure))
+            transport_close(&secure->transport, error_new(ERROR_CANCELED, "unexpected EOF"));
+        else
+            loop_defer(loop, &secure->work);
+    }
+    if (queue->count > 0) loop_defer_to_next_turn(loop, work);
+}
+
+static void wait_for_turn(struct secure *secure)
+{
+    if (fair_item_waits(&secure->turn)) return;
+    struct turns *turns = turns_of(secure->transport.loop);
+    fair_queue_put(&turns->queue, &secure->turn, seat_path(&secure->transport), SEAT_PATH_DEPTH, 1);
+    turns->work.run = take_turns;
+    loop_defer_to_next_turn(secure->transport.loop, &turns->work);
+}
+
 /* The first byte reveals a peer that uses plain text. */
 static bool looks_like_tls(struct secure *secure)
 {
@@ -405,7 +452,7 @@ static void read_for_handshake(struct secure *secure, struct bytes bytes)
     transport_read_stop(secure->inner);
     if (secure->check != NULL) return;
     if (secure->tls->role == TLS_SERVER)
-        loop_defer_slow(loop, &secure->work);
+        wait_for_turn(secure);
     else
         loop_defer(loop, &secure->work);
 }
@@ -511,6 +558,7 @@ static void secure_close(struct transport *transport)
     bool refused = !secure->opened && transport->error != NULL && transport->error->kind != ERROR_CANCELED;
     loop_timer_clear(transport->loop, &secure->timer);
     loop_defer_cancel(transport->loop, &secure->work);
+    if (fair_item_waits(&secure->turn)) fair_queue_remove(&turns_of(transport->loop)->queue, &secure->turn);
     if (secure->check != NULL) tls_address_cancel(secure->check);
     secure->check = NULL;
     if (refused && secure->tls->role == TLS_SERVER) log_rejected(secure, transport->error);
@@ -592,6 +640,7 @@ static struct transport *transport_new(struct tls *tls, enum tls_alpn alpn, stru
     secure->tls = tls;
     atomic_fetch_add(&tls->references, 1);
     secure->inner = inner;
+    secure->transport.seat = inner->seat;
     secure->handshake.alpn = alpn;
     secure->work.run = on_work;
     secure->timer.run = on_timeout;

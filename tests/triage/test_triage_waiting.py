@@ -101,7 +101,7 @@ def test_an_early_connection_becomes_an_ordinary_one(sandbox):
 def test_clients_of_several_addresses_leave_descriptors_for_the_other_members(sandbox):
     waiting, other = sandbox.cluster(2)
     ports = waiting.port, sandbox.port()
-    waiting.wrapper = ["prlimit", "--nofile=300"]  # 150 connections for each address
+    waiting.wrapper = ["prlimit", "--nofile=300"]  # 150 connections
     waiting.spawn(f"--listen-client-urls={waiting.endpoint},http://{waiting.host}:{ports[1]}")
     for port in ports:
         wait_for("it listens", lambda port=port: waiting.listens(port))

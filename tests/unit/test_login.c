@@ -443,7 +443,7 @@ static void worker_threads_do_every_job_once(void **state)
         jobs[i] = (struct counted){.job = {.run = count_run, .done = count_done, .loop = loop},
                                    .run = &run,
                                    .done = &done};
-        assert_true(helper_pool_run(pool, &jobs[i].job));
+        helper_pool_run(pool, &jobs[i].job);
     }
     while (done < JOBS) loop_run_once(loop, 10 * MILLISECOND);
     assert_int_equal(atomic_load(&run), JOBS);
@@ -452,28 +452,39 @@ static void worker_threads_do_every_job_once(void **state)
 }
 
 static atomic_bool gate;
+static atomic_size_t begun;
+static struct helper_job *order[10];
 
 static void wait_at_gate(struct helper_job *job)
 {
-    (void)job;
+    order[atomic_fetch_add(&begun, 1)] = job;
     while (!atomic_load(&gate)) usleep(1000);
 }
 
-static void a_full_queue_refuses(void **state)
+static void sources_take_turns_and_the_heaviest_gives_way(void **state)
 {
+    enum { JOBS = 50, LIGHT = 20, LIMIT = 9 };
     struct loop *loop = loop_new();
-    struct helper_pool *pool = helper_pool_new(1, 1);
-    struct counted jobs[50];
-    int done = 0, taken = 0;
+    struct helper_pool *pool = helper_pool_new(1, LIMIT);
+    struct counted jobs[JOBS];
+    int done = 0;
     (void)state;
-    for (size_t i = 0; i < 50; i++) {
-        jobs[i] =
-            (struct counted){.job = {.run = wait_at_gate, .done = count_done, .loop = loop}, .done = &done};
-        taken += helper_pool_run(pool, &jobs[i].job);
+    for (size_t i = 0; i < JOBS; i++) {
+        jobs[i] = (struct counted){
+            .job = {.run = wait_at_gate, .done = count_done, .loop = loop, .source = {7, i == LIGHT, 0, i}},
+            .done = &done};
+        helper_pool_run(pool, &jobs[i].job);
+        while (atomic_load(&begun) == 0) usleep(1000);
     }
-    assert_in_range(taken, 1, 2); /* one job runs and one waits */
+    helper_pool_cancel(pool, &jobs[0].job);
+    helper_pool_cancel(pool, &jobs[JOBS - 1].job);
     atomic_store(&gate, true);
-    while (done < taken) loop_run_once(loop, 10 * MILLISECOND);
+    while (done < JOBS) loop_run_once(loop, 10 * MILLISECOND);
+
+    assert_int_equal(atomic_load(&begun), LIMIT);
+    assert_ptr_equal(order[2], &jobs[LIGHT].job);
+    assert_false(jobs[0].job.is_dropped);
+    assert_true(jobs[1].job.is_dropped && jobs[JOBS - 1].job.is_dropped);
     helper_pool_free(pool);
     loop_free(loop);
 }
@@ -493,7 +504,7 @@ int main(void)
         cmocka_unit_test(invalid_token_options_are_refused),
         cmocka_unit_test(token_options_select_the_provider),
         cmocka_unit_test(worker_threads_do_every_job_once),
-        cmocka_unit_test(a_full_queue_refuses),
+        cmocka_unit_test(sources_take_turns_and_the_heaviest_gives_way),
     };
     return cmocka_run_group_tests(tests, make_keys, remove_keys);
 }

@@ -1002,7 +1002,7 @@ static void an_address_in_use_is_reported_with_gos_text(void **state)
     stop(&f);
 }
 
-static void connections_beyond_the_limit_wait_for_one_to_close(void **state)
+static void a_connection_beyond_the_limit_replaces_another(void **state)
 {
     (void)state;
     struct fixture f = {0};
@@ -1011,7 +1011,7 @@ static void connections_beyond_the_limit_wait_for_one_to_close(void **state)
     struct listener_config config = {.address = "127.0.0.1:0",
                                      .loops = loops,
                                      .loop_count = 1,
-                                     .connection_limit = 2,
+                                     .seats = seats_new(2, SIZE_MAX),
                                      .on_accept = on_accept,
                                      .context = &f};
     assert_null(listener_new(f.loop, &config, &f.listener));
@@ -1025,14 +1025,11 @@ static void connections_beyond_the_limit_wait_for_one_to_close(void **state)
                                                                         .target = "/hello",
                                                                         .handler = &answer_handler,
                                                                         .context = &answers[i]});
-        if (i < 2) run_until(&f, &answers[i].done);
+        run_until(&f, &answers[i].done);
     }
-    int64_t end = clock_monotonic() + 150 * MILLISECOND;
-    while (clock_monotonic() < end) loop_run_once(f.loop, 10 * MILLISECOND);
-    assert_false(answers[2].done);
-    assert_int_equal(listener_connections(f.listener), 2);
+    assert_int_equal(seats_taken(config.seats), 2);
+    seats_unref(config.seats);
     http1_client_free(clients[0]);
-    run_until(&f, &answers[2].done);
     assert_int_equal(answers[2].status, 200);
     http1_client_free(clients[1]);
     http1_client_free(clients[2]);
@@ -1073,7 +1070,7 @@ int main(void)
         cmocka_unit_test(only_a_request_that_changes_nothing_is_repeated),
         cmocka_unit_test(a_refused_handshake_is_not_tried_again),
         cmocka_unit_test(an_address_in_use_is_reported_with_gos_text),
-        cmocka_unit_test(connections_beyond_the_limit_wait_for_one_to_close),
+        cmocka_unit_test(a_connection_beyond_the_limit_replaces_another),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -667,47 +667,14 @@ static void test_too_many_handshakes(void **state)
     }
     for (int i = 0; i < 4; i++) loop_run_once(loop, 0);
     assert_int_equal(open_count, PORT_HANDSHAKES_MAX);
-    assert_int_equal(port.handshake_count, PORT_HANDSHAKES_MAX);
+    assert_int_equal(port.handshakes.count, PORT_HANDSHAKES_MAX);
     assert_non_null(strstr(logged, "tls: too many handshakes in progress"));
     port_close(&port);
     for (int i = 0; i < 4; i++) loop_run_once(loop, 0);
     assert_int_equal(open_count, 0);
-    assert_int_equal(port.handshake_count, 0);
+    assert_int_equal(port.handshakes.count, 0);
     loop_free(loop);
     tls_free(tls);
-}
-
-struct slow_work {
-    struct loop_deferred deferred;
-    unsigned *done;
-};
-
-static void on_slow_work(struct loop *loop, struct loop_deferred *deferred)
-{
-    (void)loop;
-    (*((struct slow_work *)deferred)->done)++;
-}
-
-static void test_slow_work_is_shared_out(void **state)
-{
-    (void)state;
-    enum { WORKS = LOOP_SLOW_PER_TURN * 3 };
-    struct loop *loop = loop_new();
-    struct slow_work works[WORKS];
-    unsigned done = 0;
-    for (size_t i = 0; i < WORKS; i++) {
-        works[i] = (struct slow_work){.deferred.run = on_slow_work, .done = &done};
-        loop_defer_slow(loop, &works[i].deferred);
-    }
-    loop_defer_cancel(loop, &works[WORKS - 1].deferred);
-    unsigned before = 0;
-    for (int turns = 0; turns < 20 && done < WORKS - 1; turns++) {
-        loop_run_once(loop, SECOND);
-        assert_true(done - before <= LOOP_SLOW_PER_TURN);
-        before = done;
-    }
-    assert_int_equal(done, WORKS - 1);
-    loop_free(loop);
 }
 
 /* ---- files ---- */
@@ -1044,7 +1011,6 @@ int main(void)
         cmocka_unit_test(test_plain_text),
         cmocka_unit_test(test_handshake_timeout),
         cmocka_unit_test(test_too_many_handshakes),
-        cmocka_unit_test(test_slow_work_is_shared_out),
         cmocka_unit_test(test_renewal),
         cmocka_unit_test(test_failed_reload_is_repeated),
         cmocka_unit_test(test_system_authorities_are_tried_again),
