@@ -159,6 +159,8 @@ static void configure_node(struct server *server)
     const struct options *options = server->options;
     struct node_config *node = &server->node_config;
     struct node_limits limits = node_limits_default();
+    inflight_budget_init(&server->budget, options->max_inflight_bytes, server->logger);
+    limits.watch_memory_bytes = server->budget.for_events;
     limits.max_request_bytes = options->max_request_bytes;
     limits.max_txn_operations = options->max_txn_ops;
     limits.quota_bytes = options_quota(options);
@@ -237,7 +239,6 @@ static void make_io(struct server *server)
         .queue_limit = NODE_QUEUE_MAX,
         .stop_on_defragment = options->gates[GATE_STOP_GRPC_SERVICE_ON_DEFRAG],
     };
-    inflight_budget_init(&server->budget, options->max_inflight_bytes, server->logger);
     server->metrics.budget = &server->budget;
     server->grpc_config = (struct grpc_server_config){
         .budget = &server->budget,

@@ -677,11 +677,14 @@ static void write_admission(struct metrics_writer *writer, struct metrics_source
     metrics_sample(writer, "for=\"memory\"", budget->requests.all.waiting + budget->responses.all.waiting);
     metrics_sample(writer, "for=\"read\"", (double)metric_gauge_read(&sources->node->queued_reads));
     metrics_sample(writer, "for=\"write\"", (double)metric_gauge_read(&sources->node->queued_writes));
-    metrics_begin(writer, "etcd_server_inflight_bytes", "gauge",
-                  "Memory that is reserved for the requests and responses that are under way.");
+    metrics_begin(
+        writer, "etcd_server_inflight_bytes", "gauge",
+        "Memory that is reserved for the requests and responses that are under way, without watch events.");
     metrics_sample(writer, NULL, (double)(budget_held(&budget->requests) + budget_held(&budget->responses)));
-    metrics_begin(writer, "etcd_server_inflight_limit_bytes", "gauge", "The budget for that memory.");
-    metrics_sample(writer, NULL, (double)(budget->requests.limit + budget->responses.limit));
+    metrics_begin(writer, "etcd_server_inflight_limit_bytes", "gauge",
+                  "The memory budget for requests, responses and watch events.");
+    metrics_sample(writer, NULL,
+                   (double)(budget->requests.limit + budget->responses.limit + budget->for_events));
     metrics_begin(
         writer, "etcd_server_stalled_connections_closed_total", "counter",
         "Connections that were closed because they had stalled while others waited for their memory.");

@@ -31,11 +31,16 @@ bool message_budget_take(struct loop *loop)
     return ++budget->count <= MESSAGE_BUDGET;
 }
 
+void message_budget_add(struct loop *loop, size_t count)
+{
+    budget_of(loop)->count += count;
+}
+
 size_t message_budget_reserve(struct loop *loop, size_t wanted)
 {
     enum { RESERVED_MAX = MESSAGE_BUDGET / 4 };
     size_t reserved = wanted < RESERVED_MAX ? wanted : RESERVED_MAX;
-    budget_of(loop)->count += reserved;
+    message_budget_add(loop, reserved);
     return reserved;
 }
 

@@ -41,7 +41,7 @@ enum {
     REQUEST_BYTES = 16,        /* of a short request, to estimate how many wait */
     REQUEST_ARENA_BYTES = 448, /* enough for its task and its decoded form */
     FEW_PARTS = 8,
-    SMALL_EVENT = 256, /* bytes */
+    EVENTS_PER_MESSAGE = 16, /* a longer response counts as several in the message budget */
 };
 
 #define RESPONSE_TIME MILLISECOND /* by which each merged response delays the report */
@@ -255,10 +255,12 @@ static void send_message(struct session *session, struct watch_message *message)
 {
     int64_t began = clock_monotonic();
     session->unreported.merged += message->is_merged && session->taken != NULL;
-    if (message->size <= SMALL_EVENT * message->part_count && message->size < GRPC_SEND_HIGH)
+    if (message->size <= WATCH_SMALL_EVENT * message->part_count && message->size < GRPC_SEND_HIGH)
         send_joined(session->call, message);
     else
         send_shared(session->call, message);
+    if (message->part_count >= EVENTS_PER_MESSAGE)
+        message_budget_add(session->loop, message->part_count / EVENTS_PER_MESSAGE);
     session->unreported.bytes += message->size;
     session->unreported.events += events_in(message);
     observe(session, message->kind, began, message->part_count);

@@ -12,6 +12,7 @@
 
 enum {
     DEFAULT_BYTES = 384 << 20,
+    LEAST_BYTES = 4 << 20,
     STALL_POLLS =
         5 * SECOND / BUDGET_POLL, /* polls are counted, so that a paused server does not blame its clients */
     STALL_BYTES = 64 * 1024,      /* a connection that moves less in that time has stalled */
@@ -54,7 +55,7 @@ void inflight_budget_init(struct inflight_budget *budget, uint64_t bytes, const 
         uint64_t memory = host == 0 ? group : MIN(group, host);
         bytes = MIN(memory / 4, DEFAULT_BYTES);
     }
-    budget->requests.limit = (size_t)MIN(bytes, SIZE_MAX / 4) / 3;
+    budget->requests.limit = budget->for_events = (size_t)MIN(MAX(bytes, LEAST_BYTES), SIZE_MAX / 4) / 4;
     budget->responses.limit = 2 * budget->requests.limit;
     budget->logger = logger;
 }

@@ -24,6 +24,7 @@ struct transport;
 /* Shared by all loops. */
 struct inflight_budget {
     struct budget requests, responses;
+    size_t for_events; /* of watches, which the node counts itself (watch/watch.h) */
     metric_counter evictions;
     const struct logger *logger;
 };

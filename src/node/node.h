@@ -260,6 +260,7 @@ struct node_limits {
     uint64_t range_slice;     /* keys read per run; a large one counts as several (mvcc_row_work) */
     int64_t residency_time;   /* nanoseconds for which a page is believed to stay in the page cache */
     uint64_t watch_window_bytes; /* a watch stream with more undelivered bytes than this is not sent more */
+    uint64_t watch_memory_bytes; /* for the undelivered events of all streams; 0: no limit */
 };
 
 /* The defaults of etcd 3.6, for limits that etcd has. */

@@ -149,6 +149,7 @@ static struct error *build_state(struct node *node, struct mvcc_stored_keys *key
     node->may_advance_ticks = node->config.initial_tick_advance;
     struct watch_options watches = {
         .window_bytes = node->config.limits.watch_window_bytes,
+        .memory_bytes = (size_t)node->config.limits.watch_memory_bytes,
         .fragment_bytes = node->config.limits.max_request_bytes + 512 * 1024,
         .progress_interval = node->config.watch_progress_interval,
         .seed = rng_next(&node->rng),

@@ -53,7 +53,7 @@ static void end_round(struct node *node)
     if (latency > target && (window->round.was_full || filled > size / 8))
         size = latency > 2 * target ? size / 2 : size * 7 / 8;
     else if (window->round.was_full)
-        size = latency < target / 2 ? size * 2 : size * 9 / 8;
+        size = latency < target * 2 / 3 ? size * 2 : size * 9 / 8;
     window->size = clamp_int64(size, limits->window_least, limits->window_most);
     window->round = (struct node_round_trip){0};
 }

@@ -33,6 +33,7 @@ static struct watch_options with_defaults(const struct watch_options *given)
 {
     struct watch_options options = *given;
     if (options.window_bytes == 0) options.window_bytes = defaults.window_bytes;
+    if (options.memory_bytes == 0) options.memory_bytes = SIZE_MAX;
     if (options.control_bytes == 0) options.control_bytes = defaults.control_bytes;
     if (options.fragment_bytes == 0) options.fragment_bytes = defaults.fragment_bytes;
     if (options.watchers_max == 0) options.watchers_max = defaults.watchers_max;
@@ -108,6 +109,9 @@ static void count_unsent(struct watch_stream *stream, size_t bytes)
 static void uncount_unsent(struct watch_stream *stream, size_t bytes)
 {
     assert(bytes <= stream->unsent_bytes && bytes <= stream->hub->unsent_bytes);
+    size_t freed = bytes == 0 ? 0 : (size_t)((uint64_t)stream->memory * bytes / stream->unsent_bytes);
+    stream->memory -= freed;
+    stream->hub->memory -= freed;
     stream->unsent_bytes -= bytes;
     stream->hub->unsent_bytes -= bytes;
 }
@@ -471,6 +475,10 @@ static void batch_append(struct watcher *watcher, int64_t revision, struct blob 
         size_t size = sizeof(*batch) + watcher->batch_capacity * sizeof(batch->parts[0]);
         batch = watcher->batch = mem_realloc(batch, size);
     }
+    bool is_shared = part->size > WATCH_SMALL_EVENT && part->references > 1;
+    size_t memory = is_shared ? sizeof(struct blob *) : part->size;
+    watcher->stream->memory += memory;
+    watcher->stream->hub->memory += memory;
     batch->parts[batch->part_count++] = blob_ref(part);
     batch->size += part->size;
     count_unsent(watcher->stream, part->size);

@@ -27,6 +27,9 @@
  * client that keeps sending requests without reading is disconnected (watch_message.overflow). Progress
  * responses are omitted before that.
  *
+ * All streams also share memory_bytes: a window is full early if its events take an eighth of what is left. But each
+ * stream may have WATCH_MEMORY_LEAST, so those that are not read cannot stop the others.
+ *
  * Guarantees for each watcher: it receives events in order of revision, each exactly once and none missing;
  * if that is impossible, a canceled response reports the compact revision. All events of a revision are in
  * one response or its fragments. If a response with events or progress has revision r in its header, the
@@ -51,6 +54,10 @@ struct watch_stream;
 /* ---- responses ---- */
 
 enum { WATCH_HEAD_MAX = 80, WATCH_BACKLOG = 128, WATCH_COMPACTED_MAX = 128 };
+enum {
+    WATCH_MEMORY_LEAST = 64 * 1024,
+    WATCH_SMALL_EVENT = 256, /* bytes; the caller copies such events instead of sharing them */
+};
 
 /* An encoded WatchResponse: `head` followed by the parts. */
 enum watch_message_kind { WATCH_EVENTS, WATCH_ANSWER, WATCH_PROGRESS };
@@ -81,6 +88,7 @@ void watch_message_free(struct watch_message *message);
 
 struct watch_options {
     size_t window_bytes;       /* per stream; 0: 1 MiB */
+    size_t memory_bytes;       /* for the events of all streams; 0: no limit */
     size_t control_bytes;      /* undelivered responses to requests, per stream; 0: 1 MiB */
     size_t fragment_bytes;     /* larger responses are split if the client wants fragments; 0: 2 MiB */
     size_t watchers_max;       /* per stream; 0: 1 000 000 */

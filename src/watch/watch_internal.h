@@ -89,6 +89,7 @@ struct watch_stream {
     struct mail *first, *last; /* responses that were not taken yet */
     size_t queued_bytes;
     size_t unsent_bytes; /* bytes queued, taken but not delivered, or in open batches */
+    size_t memory;       /* about how much of that is not counted for another stream */
     uint64_t backlog;    /* about how many responses that would be without merging, for synced watchers */
     bool overflowed;
 
@@ -120,7 +121,7 @@ struct watch_hub {
     struct watcher_list unsynced;
     struct heap progress;
     size_t stream_count, watcher_count, slow_count;
-    size_t queued_bytes, unsent_bytes;
+    size_t queued_bytes, unsent_bytes, memory;
     uint64_t events;
 };
 
@@ -156,7 +157,10 @@ static inline size_t watch_stream_watchers(const struct watch_stream *stream)
 }
 static inline bool watch_stream_is_full(const struct watch_stream *stream)
 {
-    return stream->overflowed || stream->unsent_bytes >= stream->hub->options.window_bytes;
+    const struct watch_hub *hub = stream->hub;
+    if (stream->overflowed || stream->unsent_bytes >= hub->options.window_bytes) return true;
+    return stream->memory >= WATCH_MEMORY_LEAST &&
+           hub->memory + 8 * stream->memory >= hub->options.memory_bytes;
 }
 void watcher_set_state(struct watcher *watcher, enum watcher_state state);
 /* Informs the client that revisions which the watcher still needs were compacted. */

@@ -12,7 +12,7 @@ from harness.client import Client, grpc, put_op, range_op, rpc
 from harness.waiting import LIMIT, wait_for
 from http2_calls import NO_WINDOW, begin, call
 
-BUDGET, VALUE, KEYS = 3 << 20, 50000, 10
+BUDGET, VALUE, KEYS = 4 << 20, 50000, 10
 LIST = {"key": b"data/", "range_end": b"data0"}
 CLOSED = "closing a stalled connection"
 
@@ -53,7 +53,7 @@ def test_a_stalled_client_holds_up_only_itself(member, rude):
         wait_for("it waits", lambda: waiting(member) > 10)
         assert len(member.client.range(**LIST).kvs) == KEYS
         member.client.put(b"large", bytes(1000000))
-        wait_for("the polite client's memory is back", lambda: member.metric("etcd_server_inflight_bytes") < BUDGET * 0.6)
+        wait_for("the polite client's memory is back", lambda: member.metric("etcd_server_inflight_bytes") < BUDGET / 2)
         assert waiting(member) > 10
     assert CLOSED not in member.log()
 
@@ -109,3 +109,17 @@ def test_those_who_wait_for_a_lock_leave_memory_for_the_unlock(member):
     wait_for("all have their keys", lambda: client.get(b"lock/", range_end=b"lock0", count_only=True).count == len(calls))
     for one in calls:
         one.cancel()
+
+
+def test_streams_that_are_not_read_share_the_memory_for_events(member):
+    def slow_watchers():
+        return member.metric("etcd_debugging_mvcc_slow_watcher_total")
+
+    create = rpc.WatchRequest(create_request=rpc.WatchCreateRequest(key=b"w/", range_end=b"w0"))
+    with h2.Raw(member, NO_WINDOW) as raw:
+        raw.send(b"".join(call(stream, b"Watch/Watch", create, flags=0) for stream in range(1, 60, 2)))
+        wait_for("they watch", lambda: member.metric("etcd_debugging_mvcc_watcher_total") == 30)
+        for _ in range(25):  # half of a stream's own window
+            last = member.client.txn(success=[put_op(b"w/%d" % i, bytes(180)) for i in range(100)]).header.revision
+        wait_for("they get no more", lambda: slow_watchers() == 30)
+        assert len(member.client.events(last - 24, last)) == 2500
