@@ -6,6 +6,7 @@
 #include "base/duration.h"
 #include "server/engine/rpc.h"
 #include "server/rules/rate_limit.h"
+#include "server/services/message_budget.h"
 
 #include <stdlib.h>
 
@@ -16,12 +17,13 @@
  * A client renews all its leases on one stream, and each renewal needs a round between the members. So a
  * stream passes many renewals to the node at once, where they share rounds. Their results may come back in
  * any order; the responses are sent in the order of the requests. The stream is paused while its window is
- * full, and while the client does not read. */
+ * full, and while the client does not read. Among many busy streams, it also waits for its turn (message_budget.h). */
 
 enum {
     WINDOW_MAX = 4096,   /* enough for 10 000 renewals a second if each takes 400 ms */
     LOOP_WINDOW = 16384, /* is divided among the streams of a loop that wait for results */
     WINDOW_MIN = 16,
+    STREAMS_MANY = 64,
 };
 
 /* Not in the call's arena, because a stream may live for years and that arena never shrinks. */
@@ -38,6 +40,7 @@ struct renewal_stream {
     STAILQ_HEAD(, renewal) window; /* oldest first */
     size_t count;
     size_t *busy_streams; /* of this loop: those whose window is not empty */
+    struct message_budget_waiter waiter;
     struct rate_limit rate_limit;
     struct node_identity identity;
     int64_t identified_at;    /* seconds since 1970 */
@@ -47,6 +50,7 @@ struct renewal_stream {
 
 static bool takes_more(const struct renewal_stream *stream)
 {
+    if (stream->waiter.waits != NULL) return false;
     if (stream->has_last_request || grpc_call_pending(stream->call) >= GRPC_SEND_HIGH) return false;
     return stream->count < WINDOW_MIN ||
            (stream->count < WINDOW_MAX && stream->count * *stream->busy_streams < LOOP_WINDOW);
@@ -122,12 +126,18 @@ static void renew(struct renewal_stream *stream, int64_t lease)
     rpc_start(rpc, context->engine);
 }
 
+static void on_turn(struct message_budget_waiter *waiter)
+{
+    advance(CONTAINER(waiter, struct renewal_stream, waiter));
+}
+
 static void keep_alive_open(struct grpc_call *call)
 {
     static const char key;
     const struct service_context *context = grpc_call_server_context(call);
     struct renewal_stream *stream = arena_zalloc(grpc_call_arena(call), sizeof(*stream));
     stream->call = call;
+    stream->waiter.run = on_turn;
     STAILQ_INIT(&stream->window);
     stream->busy_streams = loop_local(grpc_call_loop(call), &key, sizeof(*stream->busy_streams));
     service_identify(call, grpc_call_arena(call), &stream->identity);
@@ -146,6 +156,8 @@ static void keep_alive_message(struct grpc_call *call, struct bytes message)
                                      NULL);
     if (decoded != NULL) {
         renew(stream, decoded->id);
+        if (*stream->busy_streams > STREAMS_MANY && !message_budget_take(grpc_call_loop(call)))
+            message_budget_wait(grpc_call_loop(call), &stream->waiter);
         if (!takes_more(stream)) grpc_call_pause(call);
     } else {
         stream->undecodable = arena_copy(grpc_call_arena(call), message);
@@ -173,6 +185,7 @@ static void keep_alive_close(struct grpc_call *call)
     struct renewal_stream *stream = grpc_call_context(call);
     struct renewal *renewal;
     rate_limit_close_stream(&stream->rate_limit);
+    message_budget_cancel(&stream->waiter);
     STAILQ_FOREACH(renewal, &stream->window, link)
     if (!renewal->is_done) rpc_cancel(&renewal->rpc);
 }
