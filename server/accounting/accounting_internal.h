@@ -44,6 +44,7 @@ struct connection {
     /* Set at creation, so any thread may read them. */
     struct accounting_loop *loop;
     struct caller *names; /* address and certificate, but no user or agent */
+    const void *identity;
     int64_t handshake_time;
     bool is_placeholder; /* it stands for a connection until the first call */
 };

@@ -205,6 +205,7 @@ static struct connection *connection_new(struct accounting *accounting, struct t
     connection->loop = find_loop(accounting, transport_loop(transport));
     connection->handshake_time = transport_handshake_time(transport);
     connection->names = names_of(accounting, transport);
+    connection->identity = transport->seat;
     connection->opened_at = loop_now(connection->loop->loop);
     pthread_mutex_lock(&accounting->users);
     LIST_INSERT_HEAD(&connection->loop->connections, connection, link);
@@ -273,6 +274,11 @@ void connection_kill(struct connection *connection)
 {
     atomic_store(&connection->is_killed, true);
     post_kill(connection->loop);
+}
+
+const void *connection_identity(const struct connection *connection)
+{
+    return connection->identity != NULL ? connection->identity : connection;
 }
 
 const struct caller_names *connection_names(const struct connection *connection)

@@ -10,6 +10,8 @@ struct grpc_call;
 
 /* It lasts as long as the call. NULL: the server has made the call itself. */
 struct connection *connection_of_call(const struct grpc_call *call);
+/* A key that is the same before and after its first call, unlike the pointer. Any thread. */
+const void *connection_identity(const struct connection *connection);
 /* Its address and certificate. Any thread. */
 const struct caller_names *connection_names(const struct connection *connection)
     __attribute__((returns_nonnull));

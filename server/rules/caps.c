@@ -198,34 +198,35 @@ static void measure_clients(struct rules *rules, struct active_rule *active)
 
 /* ---- connections ---- */
 
-struct seat {
+struct cap_seat {
     const void *connection; /* only compared: it may be gone */
     bool is_taken;          /* the present search has found the connection */
     UT_hash_handle hh;
 };
 
-static struct seat *seat_of(const struct cap *cap, const void *connection)
+static struct cap_seat *seat_of(const struct cap *cap, const void *connection)
 {
-    struct seat *seat;
-    HASH_FIND_PTR(cap->seats, &connection, seat);
+    struct cap_seat *seat;
+    const void *identity = connection_identity(connection);
+    HASH_FIND_PTR(cap->seats, &identity, seat);
     return seat;
 }
 
 /* Returns NULL if the connection has no seat, and none is free. */
-static struct seat *take_seat(struct active_rule *active, const void *connection)
+static struct cap_seat *take_seat(struct active_rule *active, const void *connection)
 {
-    struct seat *seat = seat_of(&active->cap, connection);
+    struct cap_seat *seat = seat_of(&active->cap, connection);
     if (seat != NULL || HASH_COUNT(active->cap.seats) >= rule_limit(active->rule, RULE_CONNECTIONS))
         return seat;
     seat = mem_zalloc(1, sizeof(*seat));
-    seat->connection = connection;
+    seat->connection = connection_identity(connection);
     HASH_ADD_PTR(active->cap.seats, connection, seat);
     return seat;
 }
 
 static void free_empty_seats(struct cap *cap)
 {
-    struct seat *seat, *next;
+    struct cap_seat *seat, *next;
     HASH_ITER (hh, cap->seats, seat, next) {
         if (seat->is_taken) {
             seat->is_taken = false;
@@ -249,7 +250,7 @@ static bool may_stay(void *context, const struct connection *connection, const s
         return true;
 
     /* A connection is known by its user only once a request was answered, but it has its seat before that. */
-    struct seat *seat = seat_of(&active->cap, connection);
+    struct cap_seat *seat = seat_of(&active->cap, connection);
     struct rule_client client = {caller->names.user, caller->names.certificate, caller->names.host};
     if (seat != NULL && client.user.size == 0) client.user = bytes_from_string(active->rule->user);
     if (!rule_matches_client(active->rule, &client)) return true;

@@ -37,8 +37,8 @@ struct cap {
     struct footprint used;    /* in the whole cluster; connections only here */
     struct footprint pending; /* what the admitted requests may add */
     int64_t measured_at;
-    int64_t first_bytes; /* `used` when it was first known */
-    struct seat *seats;  /* the connections that may stay */
+    int64_t first_bytes;    /* `used` when it was first known */
+    struct cap_seat *seats; /* the connections that may stay */
 
     /* With a prefix. */
     int64_t revision;           /* up to which changes are in `used` */

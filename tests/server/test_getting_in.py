@@ -9,7 +9,7 @@ import ssl
 import pytest
 from harness import users
 from harness.outsider import Outsider
-from harness.raw_http2 import PREFACE, SETTINGS, frame
+from harness.raw_http2 import DATA, END_HEADERS, END_STREAM, HEADERS, PREFACE, SETTINGS, Raw, frame, grpc_message, request_headers
 from harness.waiting import LIMIT, wait_for
 
 OWN, OTHER = "127.0.0.1", "127.0.0.77"
@@ -94,6 +94,16 @@ def test_silent_connections_can_be_found_and_closed_before_they_do_harm(sandbox,
     wait_for("they are closed", lambda: member.ctl("client", "kill", OTHER, status=None) and closed(leaked) >= 15)
 
 
+def test_a_cap_closes_silent_connections_and_those_that_stay_can_call(member):
+    links = connect(member, OTHER, 10)
+    member.ctl("rule", "cap", f"address:{OTHER}", "--connections=3")
+    wait_for("the others are closed", lambda: closed(links) == 7)
+    for link in links:
+        if not closed([link]):
+            link.sendall(post("kv/range", key="YQ=="))
+            assert link.recv(100).startswith(b"HTTP/1.1 200")
+
+
 def test_peers_and_files_keep_their_descriptors_whichever_ports_leak(sandbox):
     victim, other = sandbox.cluster(2)
     metrics = sandbox.port()
@@ -169,3 +179,12 @@ def test_root_logs_in_while_the_queue_of_logins_is_full(sandbox, host, password)
     before = member.processor_time()
     assert connect(member, host, 1, login)[0].recv(100)
     assert member.processor_time() - before < 15, "the checks of those who have left would take a minute"
+
+
+def test_streams_of_renewals_that_take_turns_all_come_to_their_end(member):
+    streams, headers = set(range(1, 200, 2)), request_headers(b"/etcdserverpb.Lease/LeaseKeepAlive")
+    with Raw(member) as raw:
+        raw.send(b"".join(frame(HEADERS, END_HEADERS, stream, headers) + frame(DATA, END_STREAM, stream, grpc_message(b"\x08\1") * 10)
+                          for stream in sorted(streams)))
+        ends = (stream for kind, flags, stream, _ in raw.frames(LIMIT) if kind == HEADERS and flags & END_STREAM)
+        assert {next(ends) for _ in streams} == streams
