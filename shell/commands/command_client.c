@@ -22,10 +22,10 @@ enum { ASKED_LEAST = 1000 };
     {                                                                                                        \
         "sort", 0, FLAG_STRING, "load",                                                                      \
             "by load (the largest share of any measure), calls, in, out, time, errors, watchers, backlog, "  \
-            "behind, leases, grants, writes, compactions, connects, admission, pages, live, history, keys "  \
-            "or stored",                                                                                     \
+            "behind, leases, grants, writes, compactions, connects, admission, pages, live, history, keys, " \
+            "stored or conns",                                                                               \
             "load calls in out time errors watchers backlog behind leases grants writes compactions "        \
-            "connects admission pages live history keys stored"                                              \
+            "connects admission pages live history keys stored conns"                                        \
     }
 
 /* ---- asking ---- */
@@ -545,7 +545,8 @@ static const struct command client_kill = {
     .name = "kill",
     .usage = "<id | host | host:port>",
     .summary = "Closes a client's connections, all connections from a host, or a single connection",
-    .description = "Its calls and watches end. Its leases remain, and nothing stops it from reconnecting.",
+    .description =
+        "Its calls and watches end. Its leases remain, and only `rule block` keeps it from coming back.",
     .run = run_kill};
 static const struct command client_revoke_leases = {
     .name = "revoke-leases",

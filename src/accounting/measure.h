@@ -26,6 +26,7 @@ enum measure_id {
     MEASURE_HISTORY,
     MEASURE_KEYS,
     MEASURE_STORED,
+    MEASURE_OPEN,
     MEASURES,
 };
 

@@ -64,7 +64,7 @@ server                   base api fs wal backend cluster member rescue password 
 src/tools/value          base api
 src/tools/source         base api raft fs wal backend watch cluster node member archive/format archive/restore net grpc
 src/tools/logs           base
-src/tools/triage         base accounting rules
+src/tools/triage         base api accounting rules
 src/tools/triage/collect base api net tls http client accounting triage
 src/tools/triage/facts   base accounting rules triage triage/collect
 src/tools/triage/judge   base http triage triage/collect triage/facts

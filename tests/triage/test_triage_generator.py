@@ -25,7 +25,7 @@ from harness.sandbox import Sandbox
 SETTLE = 7  # seconds between the fault and the diagnosis; etcd takes five to give up a connection
 SLOW = 0.5  # well above the 0.2 s of triage, so that a busy machine does not put the two on different sides
 DESTRUCTIVE = re.compile(r"member remove|force-new-cluster|replace the member|stop the member|restore the|data directory away")
-CHANGES = re.compile(r"compaction|defrag|alarm|member (remove|promote)|snapshot|downgrade")  # other tests run these
+CHANGES = re.compile(r"compaction|defrag|alarm|member (remove|promote)|snapshot|downgrade|rule ")  # other tests run these
 
 
 class Witness(threading.Thread):

@@ -29,6 +29,9 @@ void load_text_totals(struct buf *out, const Cetcdpb__Load *load)
                units_count((double)total.of[COST_ERRORS]).text,
                units_bytes((double)total.of[COST_BYTES_IN]).text,
                units_bytes((double)total.of[COST_BYTES_OUT]).text, duration(total.of[COST_NODE_TIME]).text);
+    if (total.of[COST_STORED_BYTES] > 0)
+        buf_printf(out, "; stored: %s live, %s of history", load_text(load, MEASURE_LIVE).text,
+                   load_text(load, MEASURE_HISTORY).text);
 }
 
 void load_text_request(struct buf *out, const Cetcdpb__SlowRequest *request, const char *ellipsis)

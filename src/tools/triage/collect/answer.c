@@ -17,6 +17,7 @@ const ProtobufCMessageDescriptor *answer_descriptor(enum answer_kind kind)
         [ANSWER_CLIENTS] = &cetcdpb__client_list_response__descriptor,
         [ANSWER_ALIAS] = &etcdserverpb__member_list_response__descriptor,
         [ANSWER_WAITING] = &cetcdpb__waiting__descriptor,
+        [ANSWER_RULES] = &cetcdpb__rules_response__descriptor,
     };
     assert(kind < ANSWER_KINDS);
     return descriptors[kind];
@@ -117,6 +118,9 @@ void answer_apply(const struct answer *answer, struct model *model)
         break;
     case ANSWER_CLIENTS:
         clients_apply(model, answer->serial, message, answer->now);
+        break;
+    case ANSWER_RULES:
+        clients_apply_rules(model, answer->serial, message);
         break;
     case ANSWER_HASH:
         model_apply_hash(model, answer->serial, message);

@@ -21,6 +21,7 @@ enum answer_kind {
     ANSWER_LOCAL,   /* evidence from the local host, as text in failure.why */
     ANSWER_ALIAS,   /* MemberListResponse at a model_alias, which `serial` names */
     ANSWER_WAITING, /* Waiting: sent instead of metrics by a member that awaits a quorum */
+    ANSWER_RULES,
     ANSWER_KINDS
 };
 

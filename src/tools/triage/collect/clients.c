@@ -3,6 +3,7 @@
 #include "accounting/caller.h"
 #include "accounting/summary.h"
 #include "api/message.h"
+#include "base/array.h"
 #include "tools/triage/collect/model.h"
 
 void clients_apply(struct model *model, uint64_t serial, const Cetcdpb__ClientListResponse *response,
@@ -14,6 +15,57 @@ void clients_apply(struct model *model, uint64_t serial, const Cetcdpb__ClientLi
     arena_free(member->clients_arena);
     member->clients_arena = arena_new();
     member->last_clients = (const void *)message_copy(&response->base, member->clients_arena);
+}
+
+void clients_apply_rules(struct model *model, uint64_t serial, const Cetcdpb__RulesResponse *response)
+{
+    struct model_member *member = model_member_by_serial(model, serial);
+    if (member == NULL || model_member_is_foreign(model, member)) return;
+    arena_free(member->rules_arena);
+    member->rules_arena = arena_new();
+    member->rules = (const void *)message_copy(&response->base, member->rules_arena);
+}
+
+static bool enforces(const struct model_member *member, const Cetcdpb__Rule *rule)
+{
+    for (size_t i = 0; member->rules != NULL && i < member->rules->n_rules; i++) {
+        const Cetcdpb__Rule *own = member->rules->rules[i]->rule;
+        if (own != NULL && strcmp(own->name, rule->name) == 0) return own->observe == rule->observe;
+    }
+    return false;
+}
+
+uint64_t clients_not_enforcing(const struct model *model, const Cetcdpb__Rule *rule)
+{
+    uint64_t members = 0;
+    for (size_t i = 0; i < model->member_count; i++)
+        if (model->members[i]->is_up && !enforces(model->members[i], rule)) members |= UINT64_C(1) << i;
+    return members;
+}
+
+static void add_rule(struct model_clients *clients, const Cetcdpb__RuleStatus *status)
+{
+    if (status->rule == NULL || status->rule->built_in) return;
+    for (size_t i = 0; i < clients->rule_count; i++) {
+        if (strcmp(clients->rules[i].rule->name, status->rule->name) != 0) continue;
+        clients->rules[i].refused += status->refused;
+        clients->rules[i].delayed += status->delayed;
+        return;
+    }
+    const Cetcdpb__RuleStatus *copy = (void *)message_copy(&status->base, clients->now_arena);
+    ARRAY_ADD_IN(clients->now_arena, clients->rules, clients->rule_count, *copy);
+}
+
+static void derive_rules(struct model *model)
+{
+    for (size_t i = 0; i < model->member_count; i++) {
+        struct model_member *member = model->members[i];
+        if (!member->is_up) member->rules = NULL; /* another release may come back in its place */
+        if (member->rules == NULL) continue;
+        model->clients.takes_rules = true;
+        for (size_t k = 0; k < member->rules->n_rules; k++)
+            add_rule(&model->clients, member->rules->rules[k]);
+    }
 }
 
 double clients_sent_to_dashboards(const struct model_member *member)
@@ -58,4 +110,5 @@ void clients_derive(struct model *model)
     }
     if (count > 0) clients->now = summary_of_clients(answers, count, clients->now_arena);
     derive_gains(clients, last.most_connected, last.gains);
+    derive_rules(model);
 }

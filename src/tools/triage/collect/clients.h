@@ -6,6 +6,7 @@
 #include "base/arena.h"
 
 #include "clients.pb-c.h"
+#include "rules.pb-c.h"
 
 enum { CLIENTS_ASKED = 16 }; /* clients requested from each member per round */
 
@@ -18,10 +19,17 @@ struct model_clients {
     struct arena *now_arena, *before_arena;
     const Cetcdpb__Client *most_connected; /* points into `now`; NULL if none has many connections */
     uint8_t gains; /* bit i: that client gained connections i refreshes ago; a loss clears all */
+    /* The operator's rules at any member, with the sums of their counts; in now_arena. */
+    Cetcdpb__RuleStatus *rules;
+    size_t rule_count;
+    bool takes_rules; /* a member has listed its rules, even if it has none */
 };
 
 void clients_apply(struct model *model, uint64_t serial, const Cetcdpb__ClientListResponse *response,
                    int64_t now);
+void clients_apply_rules(struct model *model, uint64_t serial, const Cetcdpb__RulesResponse *response);
+/* Returns the members that answer and are not known to enforce the rule. Bit i stands for model->members[i]. */
+uint64_t clients_not_enforcing(const struct model *model, const Cetcdpb__Rule *rule);
 /* Returns the bytes per second that the member sends to etcdtop and diagnose; 0 if it does not report them. */
 double clients_sent_to_dashboards(const struct model_member *member);
 /* Recomputes model->clients. model_derive calls it. */

@@ -287,7 +287,8 @@ bool collector_awaits(const struct collector *collector, int64_t until, bool onl
     LIST_FOREACH (question, &collector->questions, all)
         if (question->started <= until &&
             (!only_surveys || question->kind == ANSWER_USAGE || question->kind == ANSWER_HASH ||
-             question->kind == ANSWER_MEMBERS || question->kind == ANSWER_CONDITIONS))
+             question->kind == ANSWER_MEMBERS || question->kind == ANSWER_CONDITIONS ||
+             question->kind == ANSWER_RULES))
             return true;
     return false;
 }
@@ -296,6 +297,7 @@ bool collector_awaits(const struct collector *collector, int64_t until, bool onl
 
 static void ask_member(struct collector *collector, const struct model_member *member);
 static void ask_details(struct collector *collector, const struct model_member *member);
+static void ask_rules(struct collector *collector, const struct model_member *member);
 static void ask_cluster(struct collector *collector);
 static void ask_all_metrics(struct collector *collector);
 
@@ -413,6 +415,7 @@ static void on_reply(void *context, struct client_reply *reply)
     member = model_member_by_serial(collector->model, question->serial); /* the answer may have removed it */
     if (!collector->closed && kind == ANSWER_STATUS && was_silent && member != NULL)
         ask_details(collector, member);
+    if (!collector->closed && kind == ANSWER_CLIENTS && member != NULL) ask_rules(collector, member);
     bool is_timed = kind == ANSWER_STATUS || kind == ANSWER_READ;
     if (!collector->closed && is_timed && !waits_for_status(collector)) ask_all_metrics(collector);
     /* Asks about the cluster once all endpoints have said who they are or have failed. */
@@ -502,6 +505,16 @@ static void ask_clients(struct collector *collector, const struct model_member *
     request.limit = CLIENTS_ASKED;
     client_call(collector->client, CLIENT_CLIENT_LIST, &request.base, &options, on_reply,
                 question_new(collector, ANSWER_CLIENTS, member->serial));
+}
+
+/* It needs the same role as the list of clients, so a refusal is not provoked again. */
+static void ask_rules(struct collector *collector, const struct model_member *member)
+{
+    if (!member->clients.good || is_asked(collector, ANSWER_RULES, member->serial)) return;
+    Cetcdpb__RuleListRequest request = CETCDPB__RULE_LIST_REQUEST__INIT;
+    struct client_call_options options = bounded(collector, member->endpoint);
+    client_call(collector->client, CLIENT_RULE_LIST, &request.base, &options, on_reply,
+                question_new(collector, ANSWER_RULES, member->serial));
 }
 
 static void ask_details(struct collector *collector, const struct model_member *member)

@@ -251,6 +251,19 @@ static void derive_report(const struct model *model, struct model_member *member
         model_drop_report(member);
 }
 
+/* Metrics do not tell a rule's refusals from others with the same code, but a report lists only the others. */
+static unsigned ruled_codes(const struct model *model, const struct model_member *member)
+{
+    const Cetcdpb__Report *report = member->report;
+    if (report == NULL || (model->clients.takes_rules && model->clients.rule_count == 0)) return 0;
+
+    unsigned codes = 1U << GRPC_PERMISSION_DENIED | 1U << GRPC_RESOURCE_EXHAUSTED;
+    for (size_t i = 0; i < report->n_refusals; i++)
+        if (report->refusals[i]->weight > 1 && report->refusals[i]->code < GRPC_CODES)
+            codes &= ~(1U << report->refusals[i]->code);
+    return codes;
+}
+
 static void derive_experience(const struct model *model, struct model_member *member)
 {
     struct experience *experience = &member->experience;
@@ -259,6 +272,7 @@ static void derive_experience(const struct model *model, struct model_member *me
     bool counts = member->has_metrics && !member->is_foreign && member->trouble != MODEL_LOGIN_REFUSED;
     size_t count = counts ? member->scrape_count : 0;
     for (size_t age = 0; age < count; age++) scrapes[age] = model_scrape(member, age);
+    experience->ruled_codes = ruled_codes(model, member);
     experience_derive(experience, scrapes, count, model->now, model->interval);
     ring_push(&member->read_history, experience->read_peak);
     ring_push(&member->write_history, experience->write_p99);

@@ -148,11 +148,13 @@ struct calls {
     bool often_fail;
 };
 
-static struct calls count_calls(const struct scrape *first, const struct scrape *now)
+static struct calls count_calls(const struct experience *experience, const struct scrape *first,
+                                const struct scrape *now)
 {
     struct calls calls = {.seconds = (double)(now->at - first->at) / 1e9, .code = GRPC_OK};
     double most = 0;
     for (int code = 0; code < GRPC_CODES; code++) {
+        if ((experience->ruled_codes >> code & 1) != 0) continue;
         double more = increase(first->calls[code], now->calls[code]);
         calls.all += more;
         if (code == GRPC_OK) continue;
@@ -170,11 +172,12 @@ static struct calls count_calls(const struct scrape *first, const struct scrape 
 }
 
 /* Whether calls have failed between more than one pair of scrapes. */
-static bool fail_repeatedly(const struct scrape *const *scrapes, size_t count)
+static bool fail_repeatedly(const struct experience *experience, const struct scrape *const *scrapes,
+                            size_t count)
 {
     size_t times = 0;
     for (size_t age = 0; age + 1 < count; age++)
-        times += count_calls(scrapes[age + 1], scrapes[age]).failed > 0;
+        times += count_calls(experience, scrapes[age + 1], scrapes[age]).failed > 0;
     return times > 1;
 }
 
@@ -183,8 +186,8 @@ static bool fail_repeatedly(const struct scrape *const *scrapes, size_t count)
 static void derive_calls(struct experience *experience, const struct scrape *const *scrapes, size_t count)
 {
     const struct scrape *first = scrape_before(scrapes, count, RECENT);
-    const struct calls calls = count_calls(first, scrapes[0]),
-                       earlier = count_calls(scrape_before(scrapes, count, WINDOW), first);
+    const struct calls calls = count_calls(experience, first, scrapes[0]),
+                       earlier = count_calls(experience, scrape_before(scrapes, count, WINDOW), first);
     bool is_denied = blames_client(calls.code);
     bool goes_on = earlier.often_fail && earlier.failed >= FAILED_LEAST;
 
@@ -192,10 +195,10 @@ static void derive_calls(struct experience *experience, const struct scrape *con
     experience->failed_code = calls.code;
     if (!(calls.all > 0)) return;
     experience->failed_share = calls.failed / calls.all;
-    experience->calls_fail =
-        calls.often_fail && calls.failed >= FAILED_LEAST &&
-        (!is_denied || goes_on ||
-         (calls.failed >= DENIED_LEAST_PER_SECOND * calls.seconds && fail_repeatedly(scrapes, count)));
+    experience->calls_fail = calls.often_fail && calls.failed >= FAILED_LEAST &&
+                             (!is_denied || goes_on ||
+                              (calls.failed >= DENIED_LEAST_PER_SECOND * calls.seconds &&
+                               fail_repeatedly(experience, scrapes, count)));
     experience->is_doubtful |=
         calls.often_fail && (!is_denied || calls.failed > 1 || calls.code == GRPC_UNAUTHENTICATED);
 }

@@ -25,6 +25,7 @@ struct experience {
     size_t ring_count;       /* all reads added since experience_forget */
     uint64_t asked, refused; /* our reads, and our failed reads, that the member's metrics include */
     char read_error[100];    /* the error of the last failed read */
+    unsigned ruled_codes;    /* bit i: calls that end with code i are refused by rules, and do not count */
 
     /* experience_derive computes the remaining fields from about the last ten seconds. */
     size_t reads, reads_failed, reads_slow;

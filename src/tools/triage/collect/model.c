@@ -50,6 +50,7 @@ struct model *model_new(int64_t interval)
 static void member_free(struct model_member *member)
 {
     arena_free(member->clients_arena);
+    arena_free(member->rules_arena);
     arena_free(member->report_arena);
     free(member);
 }

@@ -153,6 +153,8 @@ struct model_member {
     struct model_fetch clients;
     const Cetcdpb__ClientListResponse *last_clients; /* in clients_arena; NULL: there has been no answer */
     struct arena *clients_arena;
+    const Cetcdpb__RulesResponse *rules; /* in rules_arena; NULL: unknown */
+    struct arena *rules_arena;
     char local[MODEL_TEXT *
                32]; /* facts about why it does not answer, if it is on this host (tools/host/postmortem.h) */
 

@@ -7,6 +7,7 @@
 #include "base/array.h"
 #include "tools/triage/collect/links.h"
 #include "tools/triage/facts/gather.h"
+#include "tools/triage/suspect.h"
 #include "tools/triage/units.h"
 
 #include <inttypes.h>
@@ -74,6 +75,21 @@ bool gather_is_far_on_purpose(const struct gathering *on, double round_trip);
 
 /* Returns the client that causes a large share of this measure; all NULL if none does. */
 struct fact_client gather_heaviest(const struct gathering *on, enum measure_id id);
+/* Names a suspect that is known to cause the load by this measure. */
+struct fact_client gather_blamed(const struct gathering *on, struct suspect suspect, enum measure_id id);
+/* Returns the member that gets most of the client's load by this measure, or else the cluster. */
+const struct gathering *gather_place(const struct gathering *on, const Cetcdpb__Client *client,
+                                     enum measure_id id);
+/* Whether an operator's throttle holds the client back. */
+bool gather_is_throttled(const struct gathering *on, const Cetcdpb__Client *client);
+
+struct filler {
+    enum measure_id held; /* MEASURE_LIVE, MEASURE_HISTORY or MEASURE_LEASES; MEASURES: unknown */
+    struct fact_client client;
+};
+#define FILLER_UNKNOWN ((struct filler){.held = MEASURES})
+/* Returns who is measured to account for the growth of the member's database, or else for its size. Adds F_FILLED. */
+struct filler gather_filler(const struct gathering *on, bool is_growing);
 
 /* How often something has occurred in the last seconds. */
 struct tally {
@@ -98,6 +114,7 @@ gather_fn gather_log, gather_slow_periods;           /* log.c: the members' rece
 gather_fn gather_disk, gather_data;                  /* storage.c: disks, space, hashes and backups */
 gather_fn gather_experience, gather_shared_slowness; /* calls.c: latency and failures of calls */
 gather_fn gather_member_load, gather_client_load;    /* load.c: the load that clients cause */
+gather_fn gather_rules;                              /* blame.c: the operator's rules */
 gather_fn gather_survey, gather_host;                /* host.c: the members on this host */
 
 #endif

@@ -5,8 +5,8 @@
 #include "base/cstring.h"
 #include "tools/triage/facts/gather_internal.h"
 
-#define BLAMED_SHARE     0.4   /* a client with this share of a measure is named */
 #define BUSY_SHARE       0.2   /* the share of a member's time that makes it busy */
+#define CALL_EXPENSIVE   1e-3  /* seconds of the node's time */
 #define READ_HIGH        5e6   /* bytes to one client */
 #define READ_LARGE       200e3 /* bytes of an answer */
 #define SENT_HIGH        20e6  /* bytes to all clients */
@@ -39,51 +39,11 @@ enum {
          each != NULL && each < (list)->clients + (list)->n_clients; each++)                                 \
         if (!caller_is_dashboard(bytes_from_string((*each)->caller->agent)))
 
-/* Returns the connection that causes most of the client's load by this measure, or NULL. */
-static const Cetcdpb__Connection *main_connection(const Cetcdpb__Client *client, enum measure_id id)
-{
-    for (size_t i = 0; i < client->n_connections; i++)
-        if (measure_of(client->connections[i]->load, id) > measure_of(client->load, id) / 2)
-            return client->connections[i];
-    return NULL;
-}
-
-/* Returns the member that gets most of the client's load by this measure, or else the cluster. */
-static const struct gathering *place_of(const struct gathering *on, const Cetcdpb__Client *client,
-                                        enum measure_id id)
-{
-    const Cetcdpb__Connection *connection = main_connection(client, id);
-    return connection == NULL ? on->cluster : gather_by_id(on, connection->member_id);
-}
-
 static const char *caller_text(const struct gathering *on, const Cetcdpb__Caller *caller)
 {
     struct buf text = {0};
     summary_write_caller(&text, caller);
     return arena_take_text(on->arena, &text);
-}
-
-static struct fact_client client_of(const struct gathering *on, const Cetcdpb__Client *client,
-                                    enum measure_id id)
-{
-    const Cetcdpb__Connection *connection = main_connection(client, id);
-    Cetcdpb__Caller caller = *client->caller;
-    if (connection != NULL) caller.address = connection->address;
-    struct fact_client named = {caller_text(on, &caller), client->id, NULL};
-    for (size_t i = 0; i < client->n_requests; i++) {
-        if (!(measure_of(client->requests[i]->load, id) > measure_of(client->load, id) / 4)) continue;
-        struct buf kind = {0};
-        summary_write_kind(&kind, client->requests[i], "*");
-        named.requests = gather_join(on, named.requests, ", ", arena_take_text(on->arena, &kind));
-    }
-    return named;
-}
-
-struct fact_client gather_heaviest(const struct gathering *on, enum measure_id id)
-{
-    const struct wait_user user = waits_heaviest(on->model->clients.now, id);
-    return user.client != NULL && user.share >= BLAMED_SHARE ? client_of(on, user.client, id)
-                                                             : (struct fact_client){0};
 }
 
 /* ---- Refusals ---- */
@@ -210,11 +170,18 @@ static void gather_heavy_load(const struct gathering *on)
     double reads = RATE(on, methods[SCRAPE_RANGE].handled),
            writes = RATE(on, methods[SCRAPE_PUT].handled) + RATE(on, methods[SCRAPE_TXN].handled);
 
+    /* Requests may keep the node busy without any of them being slow enough for the log. */
+    const Cetcdpb__Load *load = on->member->last_clients == NULL ? NULL : on->member->last_clients->load;
+    double time = measure_of(load, MEASURE_TIME);
+    if (time >= 2 * BUSY_SHARE && time >= CALL_EXPENSIVE * measure_of(load, MEASURE_CALLS))
+        applying = fmax(applying, time);
+
     if (applying >= BUSY_SHARE && RATE(on, cpu) >= BUSY_SHARE)
         ADD_FACT(on, HEAVY_REQUESTS, .value = fmin(1, applying), .client = gather_heaviest(on, MEASURE_TIME));
     if (on->member->event_rate >= EVENTS_MANY)
         ADD_FACT(on, FAN_OUT, .value = on->member->event_rate, .text = units_count(on->now->watchers).text,
-                 .client = gather_heaviest(on, MEASURE_WATCHERS));
+                 .client = gather_heaviest(on, MEASURE_WATCHERS))
+            ->client.rule = ""; /* no throttle slows events */
 
     if (RATE(on, received) >= RECEIVED_HIGH)
         ADD_FACT(on, FLOOD, .text = TEXT("%s of requests a second", units_bytes(RATE(on, received)).text),
@@ -238,6 +205,11 @@ void gather_member_load(const struct gathering *on)
     double logins = RATE(on, methods[SCRAPE_LOGIN].handled),
            waiting = fmin(scrape_open(on->now, SCRAPE_LOGIN), scrape_open(on->first, SCRAPE_LOGIN));
     if (hurts) gather_heavy_load(on);
+
+    /* A throttled client still connects and asks to log in, at the pace of the rule's refusals. */
+    enum measure_id knocks = logins > 0 ? MEASURE_ADMISSION : MEASURE_CONNECTIONS;
+    const Cetcdpb__Client *client = suspect_find(on->model->clients.now, knocks, 0, on->arena).client;
+    if (!hurts && client != NULL && gather_is_throttled(on, client)) return;
 
     if ((logins >= LOGINS_MANY && is_strained) || (waiting >= LOGINS_MANY && logins > 0))
         ADD_FACT(on, LOGINS, .value = logins, .text = waiting > 0 ? TEXT("%.0f", waiting) : NULL,
@@ -267,8 +239,9 @@ static bool keeps_lagging(const struct model_clients *clients, const Cetcdpb__Cl
 static void blame(const struct gathering *on, const Cetcdpb__Client *client, enum measure_id id,
                   struct fact fact)
 {
-    fact.subject = place_of(on, client, id)->subject;
-    fact.client = client_of(on, client, id);
+    fact.subject = gather_place(on, client, id)->subject;
+    fact.client = gather_blamed(on, (struct suspect){client, 1}, id);
+    if (fact.kind == F_WATCH_AHEAD) fact.client.rule = NULL; /* it harms only its client */
     const struct fact *known = facts_own(on->facts, fact.subject, fact.kind);
     if (known == NULL || known->value < fact.value) facts_add(on->facts, fact);
 }
@@ -278,9 +251,9 @@ static void gather_requests(const struct gathering *on, const Cetcdpb__Client *c
     double bytes = 0, calls = 0, time = 0;
     for (size_t i = 0; i < client->n_requests; i++) {
         const Cetcdpb__RequestKind *kind = client->requests[i];
-        if (!HAS(on, CLIENT_FAILS) && keeps_failing(on, kind)) {
+        if (!HAS(on, CLIENT_FAILS) && keeps_failing(on, kind) && !gather_is_throttled(on, client)) {
             ADD_FACT(on, CLIENT_FAILS, .value = measure_of(kind->load, MEASURE_ERRORS), .text = kind->method,
-                     .client = client_of(on, client, MEASURE_ERRORS));
+                     .client = gather_blamed(on, (struct suspect){client, 1}, MEASURE_ERRORS));
             add_refusal(on, commonest_refusal(on, kind->method, GRPC_OK));
         }
 
@@ -337,7 +310,7 @@ static void gather_client(const struct gathering *on, const Cetcdpb__Client *cli
     for (size_t i = 0; i < client->n_connections; i++) has_new |= client->connections[i]->age_seconds <= 3;
 
     if (__builtin_popcount(clients->gains) >= GAINS_LEAST)
-        blame(on, client, MEASURE_CALLS,
+        blame(on, client, MEASURE_OPEN,
               (struct fact){.kind = F_CONNECTIONS_GROW,
                             .value = (double)client->connection_count,
                             .degree = client->connection_count > USUAL_MOST});
@@ -366,11 +339,13 @@ static void gather_sums(const struct gathering *on)
     if (sender != NULL && sent > least && answers > 0 && sent / answers >= READ_LARGE &&
         MEMBERS_WITH(on, LARGE_READS) == 0 && !HAS(on, LARGE_READS))
         ADD_FACT(sender->member->sent_rate > sent / 2 ? sender : on, LARGE_READS, .value = sent,
+                 .client = gather_heaviest(on, MEASURE_OUT),
                  .text = TEXT("%s range requests/s, with answers of %s each", units_count(answers).text,
                               units_bytes(sent / answers).text));
 
     if (grants > GRANTS_MANY && MEMBERS_WITH(on, LEASE_GRANTS) == 0 && !HAS(on, LEASE_GRANTS))
-        ADD_FACT(on, LEASE_GRANTS, .value = grants, .text = units_count(on->model->leases).text);
+        ADD_FACT(on, LEASE_GRANTS, .value = grants, .client = gather_heaviest(on, MEASURE_GRANTS),
+                 .text = units_count(on->model->leases).text);
     else if (expiries > EXPIRIES_MANY && grants < expiries / 2)
         ADD_FACT(on, LEASES_EXPIRE, .value = expiries);
 }
@@ -405,8 +380,9 @@ static void gather_locks(const struct gathering *on)
     if (list != NULL && list->n_locks > 0) {
         const Cetcdpb__Lock *lock = list->locks[0];
         if (lock->waiters < LOCK_WAITERS_MANY || lock->held_milliseconds < LOCK_HELD_LONG_MS) return;
-        const struct fact_client holder = {lock->holder == NULL ? NULL : caller_text(on, lock->holder),
-                                           lock->holder_id, NULL};
+        const struct fact_client holder = {.name =
+                                               lock->holder == NULL ? NULL : caller_text(on, lock->holder),
+                                           .id = lock->holder_id};
         ADD_FACT(on, LOCK_QUEUE, .value = (double)lock->waiters,
                  .age = (double)lock->longest_wait_milliseconds / 1e3);
         ADD_FACT(on, LOCK_HELD, .value = (double)lock->held_milliseconds / 1e3, .text = lock->name,
@@ -437,6 +413,7 @@ static void gather_hot_key(const struct gathering *on)
     double seconds = traffic_seconds(traffic);
     if (key == NULL || !(seconds > 0) || key->bytes / seconds <= HOT_BYTES || key->bytes < traffic->bytes / 2)
         return;
+    if (key->writes < 2) return; /* a large value is not hot until it is rewritten */
     ADD_FACT(on, HOT_KEY, .value = key->bytes / traffic->bytes, .text = traffic_row_text(key, text),
              .client = gather_heaviest(on, MEASURE_IN));
     ADD_FACT(on, HOT_KEY_RATE, .value = key->bytes / seconds,

@@ -156,11 +156,14 @@ static void gather_descriptors(const struct gathering *on)
     double limit = report != NULL ? (double)report->descriptors_limit : on->now->open_files_limit;
     double clients = report != NULL ? (double)report->connections : used;
     double allowed = report != NULL ? (double)report->connection_limit : limit - ETCD_RESERVE;
-    if (limit > 0 && used >= NEARLY_ALL * limit)
-        ADD_FACT(on, DESCRIPTORS_LOW, .value = used, .text = TEXT("and its limit is %.0f", limit));
-    else if (allowed > 0 && clients >= NEARLY_ALL * allowed)
-        ADD_FACT(on, DESCRIPTORS_LOW, .value = used,
-                 .text = TEXT("and its limit of %.0f lets clients have %.0f", limit, allowed));
+    bool is_full = limit > 0 && used >= NEARLY_ALL * limit;
+    if (!is_full && !(allowed > 0 && clients >= NEARLY_ALL * allowed)) return;
+
+    const struct suspect holder = suspect_find(on->model->clients.now, MEASURE_OPEN,
+                                               SUSPECT_SHARE * (is_full ? used : clients), on->arena);
+    ADD_FACT(on, DESCRIPTORS_LOW, .value = used, .client = gather_blamed(on, holder, MEASURE_OPEN),
+             .text = is_full ? TEXT("and its limit is %.0f", limit)
+                             : TEXT("and its limit of %.0f lets clients have %.0f", limit, allowed));
 }
 
 static bool is_starved(const struct gathering *on)

@@ -242,8 +242,22 @@ static bool compaction_frees(const struct model *model, double history, double i
                : (history - 1 - model->keys) * REQUEST_LARGEST > fmax(in_use - room, 0);
 }
 
+/* Whether old revisions are the reason. Where the writes are measured, nothing is estimated from their number. */
+static bool history_fills(const struct gathering *on, enum measure_id held, double in_use, double room)
+{
+    const struct model *model = on->model;
+    const struct load all = load_of_message(model->clients.now == NULL ? NULL : model->clients.now->load);
+    double history = (double)all.now.of[LOAD_HISTORY_BYTES];
+    if (HAS(on, FILLS) && held != MEASURES) return held == MEASURE_HISTORY;
+
+    bool is_measured = held != MEASURES || (HAS(on, FILLS) && all.total.of[COST_STORED_BYTES] > 0);
+    if (is_measured && usage_size(&model->usage.total) == 0)
+        return history > fmax(in_use - room, in_use / 10);
+    return compaction_frees(model, history_of(on), in_use, room);
+}
+
 /* Adds facts on what would shrink the database below the fraction `goal` of its quota, such as a compaction. */
-static void gather_remedies(const struct gathering *on, double goal)
+static void gather_remedies(const struct gathering *on, double goal, enum measure_id held)
 {
     const struct model *model = on->model;
     const struct model_member *member = on->member;
@@ -270,7 +284,9 @@ static void gather_remedies(const struct gathering *on, double goal)
 
     if (in_use < room && free_part(member) >= FREE_WORTH)
         ADD_FACT(on, PAGES_FREE, .value = free_part(member));
-    if (compaction_frees(model, history, in_use, room))
+    if (held == MEASURE_LEASES)
+        ADD_FACT(on, LEASES_FILL);
+    else if (history_fills(on, held, in_use, room))
         ADD_FACT(on, HISTORY_FILLS, .value = history, .text = units_count(model->keys).text);
     /* Pages freed by a compaction count as free only after the next write, which the quota may block. */
     else if (size > 0 ? size < room / 2 : history < 1 && free_part(member) >= FREE_SOME)
@@ -315,16 +331,17 @@ static void gather_quota(const struct gathering *on, bool is_refusing)
         if (alarm_of(on, ETCDSERVERPB__ALARM_TYPE__CORRUPT) == NULL)
             ADD_FACT(on, ALARM_LEFT, .value = used, .text = LABEL(member));
     } else if (is_refusing) {
-        ADD_FACT(on, QUOTA_FULL, .value = used, .text = sizes);
-        gather_remedies(on, with_room);
+        const struct filler filler = gather_filler(on, false);
+        ADD_FACT(on, QUOTA_FULL, .value = used, .text = sizes, .client = filler.client);
+        gather_remedies(on, with_room, filler.held);
     } else if (used >= MODEL_QUOTA_HIGH || is_soon) {
+        const struct filler filler = gather_filler(on, is_soon);
         ADD_FACT(on, QUOTA_HIGH, .value = used, .text = sizes,
-                 .degree = used >= QUOTA_NEARLY || (is_soon && left < HOUR),
-                 .client = is_soon ? gather_heaviest(on, MEASURE_IN) : (struct fact_client){0});
+                 .degree = used >= QUOTA_NEARLY || (is_soon && left < HOUR), .client = filler.client);
         if (is_soon)
             ADD_FACT(on, FILLS, .value = (double)left / 1e9, .text = units_bytes(member->growth * 60).text);
         /* While the database grows, a remedy helps only if it frees a large part of the database. */
-        gather_remedies(on, is_soon ? used / 2 : MODEL_QUOTA_HIGH);
+        gather_remedies(on, is_soon ? used / 2 : MODEL_QUOTA_HIGH, filler.held);
     } else if (history > HISTORY_LONG && history >= 10 * model->keys &&
                used * (1 - free_part(member)) >= HISTORY_LARGE) {
         ADD_FACT(on, HISTORY_LONG, .value = used * (1 - free_part(member)),

@@ -48,8 +48,8 @@ static void write_evidence(const struct facts *facts, const struct match *match,
     if (match->subject != FACTS_CLUSTER || finding->evidence_count > 0)
         show(finding, facts, match->symptoms[0]);
     if (client != NULL) {
-        snprintf(line, sizeof(line), "client %s: %s%s%s", client->id, client->name,
-                 client->requests[0] != 0 ? "; its requests: " : "", client->requests);
+        snprintf(line, sizeof(line), "client%s%s: %s%s%s", client->id[0] != 0 ? " " : "", client->id,
+                 client->name, client->requests[0] != 0 ? "; its requests: " : "", client->requests);
         add_evidence(finding, line);
     }
 
@@ -64,8 +64,9 @@ static void write_evidence(const struct facts *facts, const struct match *match,
 static const struct fact_client *client_of(const struct facts *facts, const struct match *match)
 {
     const struct row *row = match->row;
-    for (size_t i = 0; i < ROW_NEEDS_MAX + ROW_SHOWS_MAX && row->resource == CETCDPB__RESOURCE__CLIENTS;
-         i++) {
+    if (row->resource != CETCDPB__RESOURCE__CLIENTS && row->resource != CETCDPB__RESOURCE__DESCRIPTORS)
+        return NULL;
+    for (size_t i = 0; i < ROW_NEEDS_MAX + ROW_SHOWS_MAX; i++) {
         enum fact_kind kind = i < ROW_NEEDS_MAX ? row->needs[i] : row->shows[i - ROW_NEEDS_MAX];
         const struct fact *fact = facts_get(facts, match->subject, kind);
         if (fact != NULL && fact->client.name[0] != 0) return &fact->client;
@@ -148,15 +149,23 @@ static bool write_target(struct buf *out, const struct facts *facts, enum next_t
 }
 
 static void write_command(const struct phrase *phrase, const struct model_verdict *verdict, enum next next,
-                          struct model_finding *finding)
+                          const struct fact_client *client, struct model_finding *finding)
 {
     const struct facts *facts = phrase->facts;
+    if (client != NULL && client->rule[0] != 0) next = NEXT_RULE;
     if (next == NEXT_NONE && phrase->client != NULL) next = NEXT_CLIENT;
     if (next == NEXT_DEFRAG && HOLDS(DEFRAG_ENDPOINTS)) next = NEXT_DEFRAG_SOME;
     const struct next_entry *entry = catalogue_next(next);
     char words[sizeof(finding->command)];
     struct buf line = {0};
     phrase_write_command(words, sizeof(words), phrase, entry->words);
+    if (next == NEXT_RULE && client != NULL) {
+        size_t used = strlen(finding->advice);
+        snprintf(words, sizeof(words), "%s %s", entry->words, client->rule);
+        snprintf(finding->advice + used, sizeof(finding->advice) - used,
+                 ". The next command holds the client back%s%s",
+                 client->caveat[0] != 0 ? ", along with " : "", client->caveat);
+    }
 
     bool is_possible = ((entry->effects & NEEDS_QUORUM) == 0 || verdict->reads != MODEL_NO) &&
                        !lacks_room(facts, next) && (HAVING(ANSWERS) != 0 || !HOLDS(WITNESSED));
@@ -210,7 +219,7 @@ void finding_text_write(const struct facts *facts, const struct model_verdict *v
 
     write_evidence(facts, match, client, finding);
     write_advice(&phrase, verdict, row, finding);
-    write_command(&phrase, verdict, row->next, finding);
+    write_command(&phrase, verdict, row->next, client, finding);
 
     if (match->runner_up != NULL && finding->evidence_count >= 2) {
         char line[MODEL_TEXT];

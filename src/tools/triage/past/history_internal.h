@@ -34,6 +34,7 @@ struct timed_fact {
     /* For a fact from a recorder: the row and the texts of its finding at that time. */
     const struct row *row;
     const char *title, *cause, *advice, *evidence;
+    bool names_client;
 };
 
 /* A time in which a member's process did not run, or was starting. */

@@ -40,6 +40,7 @@ static void describe(const struct step *step, const struct fact *fact, const str
         arena_strdup(arena, finding == NULL || (sentence[0] != 0 && !tells_age) ? sentence : finding->text);
     timed->fact.text = arena_strdup(arena, fact->text);
     timed->fact.value = fact->value;
+    timed->names_client = fact->client.name[0] != 0;
     timed->fact.others = 0;
     for (uint64_t left = fact->others; left != 0; left &= left - 1)
         timed->fact.others |= facts_bit(subject_of(step, mask_first(left)));
@@ -68,7 +69,10 @@ static void record(const struct step *step, const struct fact *fact, const struc
         timed->span.end = step->span.end;
         bool is_surer = finding != NULL &&
                         (timed->row == NULL || ((timed->row->traits & GUESS) != 0 && !finding->is_guess));
-        if (is_surer || is_much_worse(fact, timed->fact.value)) describe(step, fact, finding, timed);
+        bool names_client = fact->client.name[0] != 0;
+        bool is_better =
+            names_client != timed->names_client ? names_client : is_much_worse(fact, timed->fact.value);
+        if (is_surer || is_better) describe(step, fact, finding, timed);
         return;
     }
     if (count >= RECORDED_MAX) return;

@@ -1,0 +1,208 @@
+/* Names the client in a fact, with the rule that would stop it. Gathers the facts about who fills the database, and
+ * about the rules that are active. */
+#include "accounting/ledger.h"
+#include "accounting/summary.h"
+#include "tools/triage/facts/gather_internal.h"
+
+/* Small keys take up to this multiple of their measured bytes in the file, for row headers and half-empty pages. */
+#define FILE_OVERHEAD 4.0
+#define LEASE_BYTES   40.0 /* of a lease's row */
+
+/* ---- Rules ---- */
+
+bool gather_is_throttled(const struct gathering *on, const Cetcdpb__Client *client)
+{
+    const struct model_clients *clients = &on->model->clients;
+    for (size_t i = 0; i < clients->rule_count; i++) {
+        const Cetcdpb__RuleStatus *status = &clients->rules[i];
+        bool bites = status->rule->action == RULE_THROTTLE && !status->rule->observe &&
+                     status->delayed + status->refused > 0;
+        if (bites && suspect_is_under(client, status->rule)) return true;
+    }
+    return false;
+}
+
+/* Whether the rule is active with a limit that is not much looser. Rates take seconds to show its effect. */
+static bool is_active(const struct model_clients *clients, const Cetcdpb__Rule *offered)
+{
+    enum rule_measure measure = (enum rule_measure)offered->limits[0]->measure;
+    int64_t slack = offered->action == RULE_THROTTLE ? 5 : 1;
+    for (size_t i = 0; i < clients->rule_count; i++) {
+        const Cetcdpb__Rule *rule = clients->rules[i].rule;
+        if (strcmp(rule->name, offered->name) == 0)
+            return !rule->observe && rule_limit(rule, measure) <= slack * rule_limit(offered, measure);
+    }
+    return false;
+}
+
+void gather_rules(const struct gathering *on)
+{
+    const struct model_clients *clients = &on->model->clients;
+    const char *rules = NULL;
+    uint64_t lacking = 0;
+    for (size_t i = 0; i < clients->rule_count; i++) {
+        const Cetcdpb__RuleStatus *status = &clients->rules[i];
+        rules =
+            gather_join(on, rules, "; ",
+                        TEXT("%s: %s (%" PRIu64 " refused, %" PRIu64 " delayed)", status->rule->name,
+                             suspect_rule_text(status->rule, on->arena), status->refused, status->delayed));
+        lacking |= clients_not_enforcing(on->model, status->rule);
+    }
+    if (rules != NULL)
+        ADD_FACT(on, RULES, .value = (double)clients->rule_count, .text = rules, .others = lacking);
+    if (lacking != 0) ADD_FACT(on, RULES_UNEVEN);
+
+    EACH_MEMBER (each, on)
+        if (each->member->rules != NULL && each->member->rules->problem[0] != 0)
+            ADD_FACT(each, RULES_PROBLEM, .text = each->member->rules->problem);
+}
+
+/* ---- Naming the client ---- */
+
+/* Returns the connection that causes most of the client's load by this measure, or NULL. */
+static const Cetcdpb__Connection *main_connection(const Cetcdpb__Client *client, enum measure_id id)
+{
+    for (size_t i = 0; i < client->n_connections; i++)
+        if (measure_of(client->connections[i]->load, id) > measure_of(client->load, id) / 2)
+            return client->connections[i];
+    return NULL;
+}
+
+const struct gathering *gather_place(const struct gathering *on, const Cetcdpb__Client *client,
+                                     enum measure_id id)
+{
+    const Cetcdpb__Connection *connection = main_connection(client, id);
+    return connection == NULL ? on->cluster : gather_by_id(on, connection->member_id);
+}
+
+static void offer_rule(const struct gathering *on, struct suspect suspect, enum measure_id id,
+                       struct fact_client *named)
+{
+    const struct model_clients *clients = &on->model->clients;
+    const Cetcdpb__Load *load = suspect.client->load;
+    /* A cap stops leases that pile up, and leaves the client's other calls alone. */
+    if (id == MEASURE_GRANTS && (double)load->leases > 2 * measure_of(load, id)) id = MEASURE_LEASES;
+    const Cetcdpb__Rule *rule =
+        clients->takes_rules ? suspect_rule(clients->now, suspect.client, id, on->arena) : NULL;
+    if (rule == NULL || is_active(clients, rule)) return;
+
+    named->rule = suspect_rule_text(rule, on->arena);
+    if (!rule_names_client(rule))
+        named->caveat = "everybody who uses that prefix";
+    else if (suspect_count_under(clients->now, rule) > suspect.count)
+        named->caveat = "other clients that it cannot tell apart";
+}
+
+struct fact_client gather_blamed(const struct gathering *on, struct suspect suspect, enum measure_id id)
+{
+    const Cetcdpb__Client *client = suspect.client;
+    if (client == NULL) return (struct fact_client){0};
+
+    const Cetcdpb__Connection *connection = main_connection(client, id);
+    Cetcdpb__Client shown = *client;
+    Cetcdpb__Caller caller = *client->caller;
+    shown.caller = &caller;
+    if (connection != NULL) caller.address = connection->address;
+
+    struct fact_client named = {.name = suspect_name((struct suspect){&shown, suspect.count}, on->arena),
+                                .id = client->id};
+    for (size_t i = 0; i < client->n_requests; i++) {
+        if (!(measure_of(client->requests[i]->load, id) > measure_of(client->load, id) / 4)) continue;
+        struct buf kind = {0};
+        summary_write_kind(&kind, client->requests[i], "*");
+        named.requests = gather_join(on, named.requests, ", ", arena_take_text(on->arena, &kind));
+    }
+    offer_rule(on, suspect, id, &named);
+    return named;
+}
+
+struct fact_client gather_heaviest(const struct gathering *on, enum measure_id id)
+{
+    return gather_blamed(on, suspect_find(on->model->clients.now, id, 0, on->arena), id);
+}
+
+/* ---- Who fills the database ---- */
+
+/* `by` is the measure that has shown the suspect, and `held` is what it fills the database with. */
+static struct filler filler_of(const struct gathering *on, struct suspect suspect, enum measure_id by,
+                               enum measure_id held)
+{
+    const Cetcdpb__RequestKind *row = summary_main_prefix(suspect.client, by, SUMMARY_NEARLY_ALL);
+    const Cetcdpb__Load *load = row != NULL ? row->load : suspect.client->load;
+    const char *what =
+        held == MEASURE_LEASES
+            ? TEXT("%s leases", units_count((double)load->leases).text)
+            : TEXT("%s in %s live keys and %s of history%s%s", units_bytes((double)load->live_bytes).text,
+                   units_count((double)load->keys).text, units_bytes((double)load->history_bytes).text,
+                   row != NULL ? " under " : "", row != NULL ? row->prefix : "");
+    ADD_FACT(on, FILLED,
+             .text = TEXT("%s has stored %s%s", suspect_name(suspect, on->arena), what,
+                          suspect.client->connection_count == 0 ? ", and has left" : ""));
+
+    /* Rewrites pass a cap, so history needs a throttle. */
+    return (struct filler){held, gather_blamed(on, suspect, held == MEASURE_HISTORY ? MEASURE_IN : by)};
+}
+
+/* Finds who is writing fast enough to account for the growth. */
+static struct filler find_writer(const struct gathering *on)
+{
+    const Cetcdpb__ClientListResponse *list = on->model->clients.now;
+    double least = on->member->growth / FILE_OVERHEAD, stored = measure_of(list->load, MEASURE_STORED);
+    struct suspect suspect = suspect_find(list, MEASURE_GRANTS, fmax(least, stored) / LEASE_BYTES, on->arena);
+    if (suspect.client != NULL) return filler_of(on, suspect, MEASURE_LEASES, MEASURE_LEASES);
+
+    suspect = suspect_find(list, MEASURE_STORED, least, on->arena);
+    if (suspect.client == NULL) suspect = suspect_all(list, on->arena);
+    if (suspect.client == NULL || measure_of(suspect.client->load, MEASURE_STORED) < least)
+        return FILLER_UNKNOWN;
+
+    /* New keys that are soon deleted, as in a queue, leave only history, too. */
+    const Cetcdpb__RequestKind *row = summary_main_prefix(suspect.client, MEASURE_STORED, 0.5);
+    const Cetcdpb__Load *load = row != NULL ? row->load : suspect.client->load;
+    bool adds_keys = load->per_minute->created_bytes > load->per_minute->stored_bytes / 2 &&
+                     load->live_bytes > load->history_bytes / 2;
+    return filler_of(on, suspect, MEASURE_STORED, adds_keys ? MEASURE_LIVE : MEASURE_HISTORY);
+}
+
+/* Finds who holds the most, if that is at least so many bytes. */
+static struct filler find_holder(const struct gathering *on, double least)
+{
+    static const enum measure_id kinds[] = {MEASURE_LIVE, MEASURE_HISTORY, MEASURE_LEASES};
+    const Cetcdpb__ClientListResponse *list = on->model->clients.now;
+    /* Members know the owners of only so many leases. */
+    double lease = LEASE_BYTES * (list->load->leases >= LEDGER_LEASES_MAX
+                                      ? fmax(1, on->model->leases / (double)list->load->leases)
+                                      : 1);
+    struct suspect holder = {0};
+    enum measure_id held = MEASURES;
+    for (size_t i = 0; i < ARRAY_COUNT(kinds); i++) {
+        double unit = kinds[i] == MEASURE_LEASES ? lease : 1;
+        const struct suspect suspect = suspect_find(list, kinds[i], least / unit, on->arena);
+        if (suspect.client == NULL) continue;
+        holder = suspect;
+        held = kinds[i];
+        least = measure_of(holder.client->load, held) * unit;
+    }
+    if (holder.client == NULL) return FILLER_UNKNOWN;
+
+    /* A rule helps only against a client that keeps running into the quota, and would fill any room that is made. */
+    struct filler filler = filler_of(on, holder, held, held);
+    bool keeps_trying = HAS(on->cluster, ALARMED) && measure_of(holder.client->load, MEASURE_ERRORS) >= 1;
+    bool sends_most = measure_of(holder.client->load, MEASURE_IN) > measure_of(list->load, MEASURE_IN) / 2;
+    if (!keeps_trying || !sends_most || gather_is_throttled(on, holder.client)) filler.client.rule = NULL;
+    return filler;
+}
+
+struct filler gather_filler(const struct gathering *on, bool is_growing)
+{
+    const struct model_member *member = on->member;
+    if (on->model->clients.now == NULL) return FILLER_UNKNOWN;
+    if (!is_growing) return find_holder(on, SUSPECT_SHARE * (double)member->db_size);
+
+    const struct filler writer = find_writer(on);
+    if (writer.held != MEASURES) return writer;
+
+    /* A writer that has stopped accounts for the growth if it holds more than there was before. */
+    double grown = member->growth * (double)member->growth_span / 1e9;
+    return find_holder(on, (double)member->db_size - grown + SUSPECT_SHARE * grown);
+}
