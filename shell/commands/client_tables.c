@@ -76,6 +76,21 @@ static void print_clients(struct print_target *target, const void *response, con
     print(target, &table);
 }
 
+static void print_clients_briefly(struct print_target *target, const void *response, const void *detail)
+{
+    const Cetcdpb__ClientListResponse *list = response;
+    struct text_table table = TABLE_OF("ID", ">CALLS/s", ">IN/s", ">OUT/s", "CLIENT");
+    (void)detail;
+    for (size_t i = 0; i < list->n_clients; i++) {
+        add(&table, list->clients[i]->id);
+        for (enum measure_id id = MEASURE_CALLS; id <= MEASURE_OUT; id++)
+            add(&table, load_text(list->clients[i]->load, id).text);
+        summary_write_caller(&table.text, list->clients[i]->caller);
+        end_cell(&table);
+    }
+    print(target, &table);
+}
+
 static void print_connections(struct print_target *target, const void *response, const void *broadcast)
 {
     const Cetcdpb__ClientListResponse *list = response;
@@ -248,6 +263,7 @@ static void print_kill(struct print_target *target, const void *response, const 
     }
 
 const struct presentation present_clients = PRESENTATION(print_clients);
+const struct presentation present_clients_briefly = PRESENTATION(print_clients_briefly);
 const struct presentation present_connections = PRESENTATION(print_connections);
 const struct presentation present_request_kinds = PRESENTATION(print_request_kinds);
 const struct presentation present_client = PRESENTATION(print_client);

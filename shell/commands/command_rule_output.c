@@ -258,5 +258,5 @@ int rule_preview(struct shell *shell, const struct broadcast *members, const Cet
     bool asks = !is_dry && !rule->observe && shell->streams.confirm != NULL;
     if (!asks) shell_print(shell, "%s\n", *summary);
     if (!is_dry && hit.n_clients > CLIENTS_SHOWN) hit.n_clients = CLIENTS_SHOWN;
-    return hit.n_clients == 0 ? SHELL_OK : shell_show(shell, &present_clients, &hit, members);
+    return hit.n_clients == 0 ? SHELL_OK : shell_show(shell, &present_clients_briefly, &hit, members);
 }

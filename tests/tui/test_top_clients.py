@@ -6,6 +6,7 @@ from harness import users
 from harness.client import rpc
 from harness.crowd import Caller, Crowd
 from harness.member import stopped_thread
+from harness.outsider import Outsider
 from harness.programs import ETCD35
 from harness.terminal import like
 from harness.waiting import wait_for
@@ -113,3 +114,20 @@ def test_an_etcdtop_that_polls_is_not_among_the_busiest_clients(etcdtop, member)
         for _ in range(calls):
             caller.call(b"KV/Range", rpc.RangeRequest(key=b"k"))
     etcdtop(on=member.address, width=200, height=60).wait(like(r"busiest clients[\s\S]*\(app\)"), absent="(etcdtop/")
+
+
+def test_a_rule_is_made_for_a_client_or_a_prefix_and_removed(etcdtop, member):
+    Outsider(member, "127.0.0.77").put("/reports/1")
+    top = etcdtop(on=member.address, width=120)
+    top.wait("★ leader")
+    top.send("W").wait("127.0.0.77", "limit")
+    top.send("/0.77\r", "Q").wait("rule throttle address:127.0.0.77")
+    top.send("\r").wait("Set it?")
+    top.send("y")
+    wait_for("it is set", lambda: "127.0.0.77" in member.ctl("rule", "list").stdout)
+    top.wait("in force")
+    top.send(":limits\r").wait("throttle address:127.0.0.77", "0 refused")
+    top.send("x").wait("rule remove throttle-")
+    top.send("\r").wait("no rules")
+    top.send("\t").wait("Put /reports/")
+    top.send("/reports\r", "Q").wait("rule throttle prefix:/reports/ --requests=1")

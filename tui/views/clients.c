@@ -4,6 +4,7 @@
 #include "base/array.h"
 #include "base/duration.h"
 #include "tools/triage/load_text.h"
+#include "tools/triage/suspect.h"
 #include "tui/app/sheet.h"
 #include "tui/data/fetch_status.h"
 #include "tui/data/member_poll.h"
@@ -629,13 +630,13 @@ static void write_total(const struct clients *own, struct buf *out)
 static void headline(const struct sheet *sheet, const struct model *model, struct buf *out)
 {
     const struct clients *own = (const struct clients *)sheet;
-    (void)model;
     if (sheet->view.type == &view_client)
         buf_append_string(out, own->id);
     else if (sheet->view.type == &view_slow_log)
         buf_append_string(out, "requests of the last 15 minutes");
     else if (own->sum != NULL && own->sum->n_clients > 0)
         write_total(own, out);
+    if (model->clients.rule_count > 0) buf_printf(out, "; active rules: %zu", model->clients.rule_count);
 }
 
 /* ---- Key bindings ---- */
@@ -665,14 +666,32 @@ static void run_kill(struct view *view, struct app *app)
     if (target != NULL) app_command(app, app_format(app, "client kill -- %s", field_word(app, target)));
 }
 
+/* Puts a rule on the command line, where it can be changed. The command shows its preview, and asks. */
+static void run_rule(struct view *view, struct app *app)
+{
+    const struct clients *own = clients_of(view);
+    const struct row *row = selected_row(own);
+    if (row == NULL || !app_model(app)->clients.takes_rules) return;
+
+    struct arena *arena = app_scratch(app);
+    const Cetcdpb__Rule *rule = row->kind != NULL ? suspect_prefix_rule(row->kind, arena)
+                                                  : suspect_chosen_rule(own->sum, row->client, arena);
+    if (rule == NULL)
+        app_message(app, MODEL_NOTE,
+                    "a rule for this would hit too many; select a prefix among the requests");
+    else
+        app_begin_command(app, bytes_from_string(app_format(app, "rule %s", suspect_rule_text(rule, arena))));
+}
+
 static void run_copy(struct view *view, struct app *app)
 {
     const char *target = target_of(clients_of(view));
     if (target != NULL) app_copy(app, bytes_from_string(target), "%s", target);
 }
 
-static const struct view_type *next_list(const struct view *view)
+static const struct view_type *next_list(const struct view *view, const struct model *model)
 {
+    if (view->type == &view_clients && model->clients.rule_count > 0) return &view_rules;
     return view->type == &view_clients    ? &view_requests
            : view->type == &view_requests ? &view_slow_log
                                           : &view_clients;
@@ -680,14 +699,14 @@ static const struct view_type *next_list(const struct view *view)
 
 static void run_next(struct view *view, struct app *app)
 {
-    app_switch(app, next_list(view));
+    app_switch(app, next_list(view, app_model(app)));
 }
 
 static const char *hint(const struct view *view, const struct model *model, const struct binding *binding)
 {
     const struct clients *own = (const struct clients *)view;
-    (void)model;
-    if (binding->run == run_next) return next_list(view)->name;
+    if (binding->run == run_next) return next_list(view, model)->name;
+    if (binding->run == run_rule && !model->clients.takes_rules) return NULL;
     if ((binding->run == run_kill || binding->run == run_copy) && target_of(own) == NULL) return NULL;
     return binding->run == sheet_choose && selected_row(own) == NULL ? NULL : binding->label;
 }
@@ -700,6 +719,11 @@ static const char *hint(const struct view *view, const struct model *model, cons
 #define BINDING_KILL                                                                                         \
     LIST_DELETE("disconnect", "close the client's connections; asks first", BINDING_CHANGES | BINDING_ROOT,  \
                 run_kill)
+#define BINDING_RULE                                                                                         \
+    {                                                                                                        \
+        {'Q'}, "Q", "limit", "make a rule for the client or prefix; previews, and asks",                     \
+            BINDING_BOTTOM | BINDING_CHANGES | BINDING_ROOT, run_rule                                        \
+    }
 #define BINDING_COPY LIST_COPY("copy the client's id, or the connection's address", run_copy)
 #define BINDING_NEXT                                                                                         \
     {                                                                                                        \
@@ -707,9 +731,10 @@ static const char *hint(const struct view *view, const struct model *model, cons
             run_next                                                                                         \
     }
 
-static const struct binding clients_bindings[] = {BINDING_OPEN, BINDING_KILL, BINDING_COPY,  BINDING_NEXT,
-                                                  SHEET_TABLE,  LIST_RELOAD,  SHEET_BINDINGS};
-static const struct binding requests_bindings[] = {BINDING_NEXT, SHEET_TABLE, LIST_RELOAD, SHEET_BINDINGS};
+static const struct binding clients_bindings[] = {BINDING_OPEN, BINDING_KILL, BINDING_RULE, BINDING_COPY,
+                                                  BINDING_NEXT, SHEET_TABLE,  LIST_RELOAD,  SHEET_BINDINGS};
+static const struct binding requests_bindings[] = {BINDING_RULE, BINDING_NEXT, SHEET_TABLE, LIST_RELOAD,
+                                                   SHEET_BINDINGS};
 static const struct binding slow_log_bindings[] = {BINDING_OPEN, BINDING_NEXT, SHEET_TABLE, LIST_RELOAD,
                                                    SHEET_BINDINGS};
 static const struct binding client_bindings[] = {BINDING_KILL, LIST_RELOAD, SHEET_BINDINGS};
