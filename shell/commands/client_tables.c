@@ -59,6 +59,8 @@ static void print_clients(struct print_target *target, const void *response, con
     const Cetcdpb__ClientListResponse *list = response;
     struct text_table table =
         TABLE_OF("ID", "USER", "ADDRESS", ">CONNS", "*", ">LIVE", ">HISTORY", "MOSTLY", "AGENT");
+    /* Earlier releases count neither stored bytes nor this gauge, which includes our own connection. */
+    bool is_measured = measure_of(list->load, MEASURE_OPEN) > 0;
     (void)detail;
     for (size_t i = 0; i < list->n_clients; i++) {
         const Cetcdpb__Client *client = list->clients[i];
@@ -67,8 +69,8 @@ static void print_clients(struct print_target *target, const void *response, con
         add(&table, client->caller->address);
         add(&table, units_count((double)client->connection_count).text);
         add_measures(&table, client->load);
-        add(&table, load_text(client->load, MEASURE_LIVE).text);
-        add(&table, load_text(client->load, MEASURE_HISTORY).text);
+        add(&table, is_measured ? load_text(client->load, MEASURE_LIVE).text : "?");
+        add(&table, is_measured ? load_text(client->load, MEASURE_HISTORY).text : "?");
         if (client->n_requests > 0) summary_write_kind(&table.text, client->requests[0], "*");
         end_cell(&table);
         add(&table, client->caller->agent);
