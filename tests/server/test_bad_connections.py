@@ -14,7 +14,7 @@ from harness.client import Client, rpc
 from harness.options import scale
 from harness.programs import installed, run
 from harness.raw_http2 import END_HEADERS, END_STREAM, Raw, frame, grpc_message, literal
-from harness.waiting import LIMIT, are_at_rest, holds_for, wait_for
+from harness.waiting import LIMIT, holds_for, wait_for
 from harness.wire import varint
 from http2_calls import NO_WINDOW, begin, call, cancel, window
 
@@ -210,7 +210,7 @@ def test_a_small_call_overtakes_270_mb_of_answers_that_wait(server, connect):
     incoming = raw.frames(120)
     raw.send(window(0, (1 << 31) - 1 - 65535))
     flood(raw, (call(stream, b"KV/Range", rpc.RangeRequest(key=b"large")) for stream in streams))
-    wait_for("the member has done what it can", lambda: are_at_rest([server.pid], 0.01))
+    wait_for("the member has done what it can", lambda: server.metric("etcd_server_queued_requests", **{"for": "memory"}) > 100)
     raw.send(call(999, b"KV/Put", rpc.PutRequest(key=b"small")) + window(999, 1000))
     answers(incoming, [999])
     raw.send(b"".join(window(stream, 2000000) for stream in streams))
