@@ -90,6 +90,7 @@ static bool may_read_much(const struct node_request *request)
 bool node_admit_read(struct node *node, struct node_request *request)
 {
     struct node_turns *reads = &node->admission.reads;
+    node_window_sees(node, 0);
     bool is_free = reads->order.count == 0 && node_may_read_more(node);
     if (is_free || request->internal || !may_read_much(request)) return true;
     request->node.demand = node_demand_of(node, request);
@@ -124,6 +125,7 @@ void node_admit_write(struct node *node, struct node_request *request)
 
     request->node.demand = node_demand_of(node, request);
     uint32_t cost = node_write_cost(node, request->node.demand);
+    node_window_sees(node, request->identity.origin.client ^ request->node.demand.kind);
     enum node_lane lane = writes->order.count == 0 ? node_window_lane(node, cost) : NODE_LANE_NONE;
     if (lane == NODE_LANE_NONE) {
         bool has_queue = writes->order.count > 0;

@@ -263,18 +263,22 @@ struct node_window {
 
     struct node_round_trip {
         uint64_t id; /* the proposal that is being timed; 0: none */
-        int64_t began;
+        int64_t cost, began;
         uint64_t applied_before; /* node_costs.applied */
         bool was_full;
     } round;
     struct node_latency_sample {
-        int64_t rounds, sum, slowest;
+        int64_t rounds, sum, slowest, cost;
         bool has_met_work;
     } sample;
     uint64_t samples;
     int64_t idle_latency;
+    uint32_t last_flow;
+    int64_t company_at; /* when a request has last met the proposals of another flow */
 };
 
+/* For each request. `flow` stands for the client and kind of a write, and is 0 for anything else. */
+void node_window_sees(struct node *node, uint32_t flow);
 /* Where the write fits whose turn it is. */
 enum node_lane node_window_lane(struct node *node, uint32_t cost);
 bool node_window_has_express_room(const struct node *node, uint32_t cost);

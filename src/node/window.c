@@ -6,6 +6,9 @@
  *
  *     a round trip = 2 × that of an idle cluster + QUEUE_DELAY
  *
+ * Longer queues make larger batches, which are cheaper. So while one client sends one kind of write, and nobody else is
+ * there to suffer, LONE_DELAY is allowed.
+ *
  * Disks vary, so the idle latency is the mean of a few round trips in a row. Any such sample can lower it. Only one that
  * met hardly any other work can raise it, so that it never includes a queue. If disks or network have become slower,
  * the window shrinks until there is one. And as in BBR, it shrinks now and then to see whether they have become faster.
@@ -16,8 +19,14 @@
 #include "base/number.h"
 
 #define QUEUE_DELAY (8 * MILLISECOND)
+#define LONE_DELAY  (100 * MILLISECOND)
+#define LONE_AFTER  (3 * SECOND)
 
-enum { SAMPLE_ROUNDS = 4, PROBE_SAMPLES = 64 };
+enum {
+    SAMPLE_ROUNDS = 4,
+    PROBE_SAMPLES = 64,
+    SLOWDOWN_MAX = 32, /* how much longer than its cost a write may take on slow machines */
+};
 
 /* ---- its size ---- */
 
@@ -30,12 +39,14 @@ static void learn_idle_latency(struct node_window *window, int64_t latency, bool
 {
     struct node_latency_sample *sample = &window->sample;
     sample->sum += latency;
+    sample->cost += window->round.cost;
     sample->slowest = max_int64(sample->slowest, latency);
     sample->has_met_work = sample->has_met_work || !is_quiet;
     if (++sample->rounds < SAMPLE_ROUNDS) return;
 
     int64_t mean = (sample->sum - sample->slowest) / (SAMPLE_ROUNDS - 1); /* one stall does not count */
-    if (!sample->has_met_work || mean < window->idle_latency) window->idle_latency = mean;
+    int64_t least = sample->has_met_work ? 0 : mean - SLOWDOWN_MAX * sample->cost / SAMPLE_ROUNDS;
+    window->idle_latency = clamp_int64(window->idle_latency, least, mean);
     *sample = (struct node_latency_sample){0};
     window->samples++;
 }
@@ -49,13 +60,21 @@ static void end_round(struct node *node)
     learn_idle_latency(window, latency,
                        met <= 2 * limits->window_least * (int64_t)cluster_member_count(node->cluster));
 
-    int64_t target = 2 * window->idle_latency + QUEUE_DELAY, size = window->size;
+    int64_t delay = node->now - window->company_at > LONE_AFTER ? LONE_DELAY : QUEUE_DELAY;
+    int64_t target = 2 * window->idle_latency + delay, size = window->size;
     if (latency > target && (window->round.was_full || filled > size / 8))
         size = latency > 2 * target ? size / 2 : size * 7 / 8;
     else if (window->round.was_full)
         size = latency < target * 2 / 3 ? size * 2 : size * 9 / 8;
     window->size = clamp_int64(size, limits->window_least, limits->window_most);
     window->round = (struct node_round_trip){0};
+}
+
+void node_window_sees(struct node *node, uint32_t flow)
+{
+    struct node_window *window = &node->window;
+    if (flow != window->last_flow && window->first < window->end) window->company_at = node->now;
+    window->last_flow = flow;
 }
 
 /* ---- proposals ---- */
@@ -98,6 +117,7 @@ void node_window_enter(struct node *node, struct node_windowed proposal)
     window->filled[proposal.lane] += proposal.cost;
     if (window->round.id == 0 && node->soft.lead != RAFT_NONE)
         window->round = (struct node_round_trip){.id = proposal.id,
+                                                 .cost = proposal.cost,
                                                  .began = node->now,
                                                  .applied_before = node->costs.applied};
 }
@@ -112,7 +132,10 @@ static void release_up_to(struct node_window *window, uint64_t id)
 void node_window_leave(struct node *node, uint64_t id)
 {
     struct node_window *window = &node->window;
-    if (!node_proposal_is_of(id, node->config.member_id) || id >= node->next_id) return;
+    if (!node_proposal_is_of(id, node->config.member_id) || id >= node->next_id) {
+        node_window_sees(node, 0);
+        return;
+    }
     if (window->round.id != 0 && window->round.id <= id) end_round(node);
     release_up_to(window, id);
     window->moved_at = window->applied_at = node->now;

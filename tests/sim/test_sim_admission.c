@@ -273,6 +273,7 @@ static void the_window_shrinks_until_the_queue_is_short(void **state)
     flood(world, leader, SMALL_PUTS, CALLS_MAX);
     while (world->answered < CALLS_MAX - FLOOD) {
         set_links(world, (struct sim_link){.delay = 50 * node->window.filled[NODE_LANE_SHARED]});
+        node_window_sees(node, (uint32_t)world->answered);
         run_for(world, MILLISECOND);
     }
     assert_in_range(100 * node->window.size, 4 * MILLISECOND, 60 * MILLISECOND);
