@@ -57,10 +57,7 @@ static void print(struct print_target *target, struct text_table *table)
 static void print_clients(struct print_target *target, const void *response, const void *detail)
 {
     const Cetcdpb__ClientListResponse *list = response;
-    struct text_table table =
-        TABLE_OF("ID", "USER", "ADDRESS", ">CONNS", "*", ">LIVE", ">HISTORY", "MOSTLY", "AGENT");
-    /* Earlier releases count neither stored bytes nor this gauge, which includes our own connection. */
-    bool is_measured = measure_of(list->load, MEASURE_OPEN) > 0;
+    struct text_table table = TABLE_OF("ID", "USER", "ADDRESS", ">CONNS", "*", "MOSTLY", "AGENT");
     (void)detail;
     for (size_t i = 0; i < list->n_clients; i++) {
         const Cetcdpb__Client *client = list->clients[i];
@@ -69,11 +66,26 @@ static void print_clients(struct print_target *target, const void *response, con
         add(&table, client->caller->address);
         add(&table, units_count((double)client->connection_count).text);
         add_measures(&table, client->load);
-        add(&table, is_measured ? load_text(client->load, MEASURE_LIVE).text : "?");
-        add(&table, is_measured ? load_text(client->load, MEASURE_HISTORY).text : "?");
         if (client->n_requests > 0) summary_write_kind(&table.text, client->requests[0], "*");
         end_cell(&table);
         add(&table, client->caller->agent);
+    }
+    print(target, &table);
+}
+
+static void print_client_storage(struct print_target *target, const void *response, const void *detail)
+{
+    const Cetcdpb__ClientListResponse *list = response;
+    struct text_table table = TABLE_OF("ID", ">LIVE", ">HISTORY", ">KEYS", ">STORED/s", "CLIENT");
+    /* Earlier releases count neither stored bytes nor this gauge, which includes our own connection. */
+    bool is_measured = measure_of(list->load, MEASURE_OPEN) > 0;
+    (void)detail;
+    for (size_t i = 0; i < list->n_clients; i++) {
+        add(&table, list->clients[i]->id);
+        for (enum measure_id id = MEASURE_LIVE; id <= MEASURE_STORED; id++)
+            add(&table, is_measured ? load_text(list->clients[i]->load, id).text : "?");
+        summary_write_caller(&table.text, list->clients[i]->caller);
+        end_cell(&table);
     }
     print(target, &table);
 }
@@ -265,6 +277,7 @@ static void print_kill(struct print_target *target, const void *response, const 
     }
 
 const struct presentation present_clients = PRESENTATION(print_clients);
+const struct presentation present_client_storage = PRESENTATION(print_client_storage);
 const struct presentation present_clients_briefly = PRESENTATION(print_clients_briefly);
 const struct presentation present_connections = PRESENTATION(print_connections);
 const struct presentation present_request_kinds = PRESENTATION(print_request_kinds);

@@ -178,7 +178,12 @@ static int run_list(struct shell *shell, const struct invocation *line)
     if (connections) split_clients(sum, shell->arena);
     sort_clients(&order, sum, shell->arena);
     sum->n_requests = 0;
-    status = show(shell, connections ? &present_connections : &present_clients, sum, &broadcast);
+    bool is_by_storage = order.by >= MEASURE_LIVE && order.by <= MEASURE_STORED;
+    status = show(shell,
+                  connections     ? &present_connections
+                  : is_by_storage ? &present_client_storage
+                                  : &present_clients,
+                  sum, &broadcast);
     if (sum->clients_left_out > 0 && !flag_changed(&line->flags, "limit") &&
         shell->style.format != OUTPUT_JSON)
         shell_print_error(shell, "(%" PRIu64 " less active ones not shown; --limit=0 lists all)\n",

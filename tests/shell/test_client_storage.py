@@ -21,6 +21,8 @@ def test_stored_bytes_stay_with_their_writer_until_they_are_compacted(cluster):
         assert job.put(f"/import/{number}", 10000)
     job.leave()
     assert stored() == (10, 10, 1)
+    assert "HISTORY" in cluster[2].ctl("client", "list", "--sort=live").stdout
+    assert "HISTORY" not in cluster[2].ctl("client", "list").stdout  # scripts count its columns
     assert "/import/" in cluster[2].ctl("client", "get", listed(cluster[2], job)["id"]).stdout.partition("HISTORY")[2]
 
     cluster[1].client.put(b"/import/1", b"taken over")
