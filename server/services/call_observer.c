@@ -196,6 +196,12 @@ static bool should_be_quick(struct grpc_call *call)
             method == API_METHOD_TXN || method == API_METHOD_LEASE_GRANT);
 }
 
+static bool may_log(struct loop *loop)
+{
+    static const char key;
+    return log_quota_take(loop_local(loop, &key, sizeof(struct log_quota)), loop_now(loop) / SECOND);
+}
+
 void call_observer_end(struct call_observer *observer, struct grpc_call *call)
 {
     const struct call_observer_config *config = &observer->config;
@@ -204,7 +210,7 @@ void call_observer_end(struct call_observer *observer, struct grpc_call *call)
     int64_t took = clock_monotonic() - grpc_call_started(call);
     if (config->extensive) count_duration(&observer->durations[grpc_call_method_index(call)], took);
     if (took >= SECOND / 2 && should_be_quick(call)) conditions_add_slow_call(took);
-    if (is_unary && (took > config->slow || is_debug))
+    if (is_unary && (is_debug || (took > config->slow && may_log(grpc_call_loop(call)))))
         log_stats(observer, call, took, took > config->slow ? LOG_WARN : LOG_DEBUG);
 }
 

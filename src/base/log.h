@@ -120,4 +120,18 @@ void log_field_write(struct buf *line, const struct log_field *field, const char
 #define log_warn(logger_, ...)  LOG_AT(logger_, LOG_WARN, __VA_ARGS__)
 #define log_error(logger_, ...) LOG_AT(logger_, LOG_ERROR, __VA_ARGS__)
 
+/* For records that are expensive to make, and most numerous under overload. Zero-initialised is valid; one thread. */
+struct log_quota {
+    int64_t second;
+    unsigned used;
+};
+
+/* Whether one more may be made in this second. */
+static inline bool log_quota_take(struct log_quota *quota, int64_t second)
+{
+    enum { PER_SECOND = 100 };
+    if (quota->second != second) *quota = (struct log_quota){.second = second};
+    return ++quota->used <= PER_SECOND;
+}
+
 #endif

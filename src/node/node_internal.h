@@ -1009,6 +1009,7 @@ struct node {
     struct node_config config;
     const struct logger *logger;
     struct logger raft_logger; /* the same logger, named "raft" */
+    struct log_quota traces;
     struct rng rng;
 
     /* Time */

@@ -18,8 +18,8 @@
 #include "base/array.h"
 #include "base/number.h"
 
-#define QUEUE_DELAY (8 * MILLISECOND)
-#define LONE_DELAY  (100 * MILLISECOND)
+#define QUEUE_DELAY (6 * MILLISECOND)
+#define LONE_DELAY  (50 * MILLISECOND)
 #define LONE_AFTER  (3 * SECOND)
 
 enum {
