@@ -8,6 +8,7 @@
 #include "base/text.h"
 #include "net/inflight.h"
 #include "server/conditions/conditions.h"
+#include "server/http/gateway_answer.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -21,16 +22,17 @@ struct gateway_call {
     struct inflight *inflight;  /* a reference, once the body has turned out to be large */
     struct inflight_request memory;
     struct json_scanner scanner;
-    struct buf value;      /* the part of the current JSON value that has arrived */
-    struct buf held;       /* streams: input that the method does not accept yet */
-    struct buf request;    /* other methods: the request, until the method is called */
-    struct buf answer;     /* response of a unary method */
-    struct error *refused; /* why the body is invalid */
-    bool has_value;        /* the only value of a non-streaming request is complete */
-    bool body_over;        /* ignore further input */
-    bool ended;            /* the whole body has arrived */
-    bool begun;            /* the response has started */
-    bool over;             /* the response is complete */
+    struct buf value;                      /* the part of the current JSON value that has arrived */
+    struct buf held;                       /* streams: input that the method does not accept yet */
+    struct buf request;                    /* other methods: the request, until the method is called */
+    struct buf answer;                     /* response of a unary method */
+    struct gateway_conversion *conversion; /* makes it instead, if it is large */
+    struct error *refused;                 /* why the body is invalid */
+    bool has_value;                        /* the only value of a non-streaming request is complete */
+    bool body_over;                        /* ignore further input */
+    bool ended;                            /* the whole body has arrived */
+    bool begun;                            /* the response has started */
+    bool over;                             /* the response is complete */
     bool paused;
 };
 
@@ -68,6 +70,12 @@ static void respond_failure(struct gateway_call *call, enum grpc_code code, stru
     buf_deinit(&body);
 }
 
+static void respond_success(struct gateway_call *call, struct bytes json)
+{
+    call->over = true;
+    call->config.carrier->respond(call->config.context, GRPC_OK, BYTES_EMPTY, json);
+}
+
 static void end_stream(struct gateway_call *call, enum grpc_code code, struct bytes text)
 {
     const struct gateway_carrier *carrier = call->config.carrier;
@@ -88,16 +96,13 @@ static void end_stream(struct gateway_call *call, enum grpc_code code, struct by
 static void finish(struct gateway_call *call, enum grpc_code code, struct bytes text)
 {
     drop_slot(call);
+    if (call->conversion != NULL) return;
     if (call->config.method->kind != GRPC_UNARY) {
         end_stream(call, code, text);
     } else if (code != GRPC_OK) {
         respond_failure(call, code, text);
     } else {
-        struct buf answer = call->answer;
-        call->answer = (struct buf){0};
-        call->over = true;
-        call->config.carrier->respond(call->config.context, GRPC_OK, BYTES_EMPTY, buf_bytes(&answer));
-        buf_deinit(&answer);
+        respond_success(call, buf_bytes(&call->answer));
     }
 }
 
@@ -122,27 +127,35 @@ static void send_line(struct gateway_call *call, struct buf *line)
     if (waiting >= HTTP_SEND_HIGH && call->call != NULL) grpc_local_call_stop(call->call);
 }
 
+static void on_converted(void *context, struct bytes json, const struct error *error)
+{
+    struct gateway_call *call = context;
+    call->conversion = NULL;
+    if (error != NULL)
+        respond_failure(call, GRPC_INTERNAL, bytes_from_string(error->text));
+    else
+        respond_success(call, json);
+}
+
 static void on_message(void *context, struct bytes bytes)
 {
     struct gateway_call *call = context;
-    struct arena *arena = arena_new();
-    bool is_unary = call->config.method->kind == GRPC_UNARY;
+    const struct gateway_answer answer = {call->config.method->response, call->config.dialect, bytes};
     struct error *error = NULL;
-    struct buf line = {0};
-    const ProtobufCMessage *message = message_unpack(call->config.method->response, bytes, arena, &error);
-    if (message == NULL) {
-        give_up(call, GRPC_INTERNAL, bytes_from_string(error->text));
-    } else if (is_unary) {
-        json_write(&call->answer, message, call->config.dialect);
-    } else {
+    if (call->config.method->kind != GRPC_UNARY) {
+        struct buf line = {0};
         buf_append_string(&line, "{\"result\":");
-        json_write(&line, message, call->config.dialect);
+        error = gateway_answer_write(&line, &answer);
         buf_append_string(&line, "}\n");
-        send_line(call, &line);
+        if (error == NULL) send_line(call, &line);
+        buf_deinit(&line);
+    } else if (bytes.size < GATEWAY_ANSWER_LARGE) {
+        error = gateway_answer_write(&call->answer, &answer);
+    } else {
+        call->conversion = gateway_conversion_begin(call->call, &answer, on_converted, call);
     }
-    buf_deinit(&line);
+    if (error != NULL) give_up(call, GRPC_INTERNAL, bytes_from_string(error->text));
     error_free(error);
-    arena_free(arena);
 }
 
 static void on_finish(void *context, enum grpc_code code, struct bytes text)
@@ -421,6 +434,7 @@ void gateway_call_free(struct gateway_call *call)
     if (call == NULL) return;
     call->over = true;
     give_up(call, GRPC_CANCELED, BYTES_EMPTY);
+    if (call->conversion != NULL) gateway_conversion_cancel(call->conversion);
     buf_deinit(&call->value);
     buf_deinit(&call->held);
     drop_slot(call);

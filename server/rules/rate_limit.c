@@ -350,6 +350,10 @@ static void on_stream_end(struct loop *loop, struct loop_task *task)
         pthread_mutex_lock(&stream->rules->lock);
         stream->end = NULL;
         pthread_mutex_unlock(&stream->rules->lock);
+        /* The status comes last, so a stream that is not read would stay, with its watchers and memory. */
+        struct transport *transport = grpc_call_transport(stream->call);
+        if (transport != NULL && grpc_call_pending(stream->call) >= GRPC_SEND_LOW)
+            transport_close(transport, NULL);
         grpc_call_finish(stream->call, end->code, bytes_from_string(end->text));
     }
     free(end);

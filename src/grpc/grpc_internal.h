@@ -202,7 +202,7 @@ struct local_call {
     bool stopped;
     bool finish_waits;
     struct loop_deferred resume;
-    struct buf queue; /* undelivered messages, each preceded by its size */
+    struct chain queue; /* undelivered messages, each preceded by its size */
 };
 
 struct grpc_call {

@@ -23,7 +23,7 @@ static void release(struct grpc_call *call)
 {
     struct local_call *local = call->local;
     loop_defer_cancel(call->server->loop, &local->resume);
-    buf_deinit(&local->queue);
+    chain_deinit(&local->queue);
     LIST_REMOVE(call, link);
     call->local = NULL;
     free(local);
@@ -56,15 +56,14 @@ void local_send(struct grpc_call *call, const struct grpc_part *parts, size_t co
         blob_unref(parts[0].blob);
         return;
     }
-    size_t begin = local->queue.size;
-    buf_append(&local->queue, &size, sizeof(size));
+    chain_append(&local->queue, bytes_of(&size, sizeof(size)));
     for (size_t i = 0; i < count; i++) {
-        buf_append_bytes(&local->queue, parts[i].bytes);
-        blob_unref(parts[i].blob);
+        if (parts[i].blob == NULL)
+            chain_append(&local->queue, parts[i].bytes);
+        else /* an event is not copied for each of its watchers */
+            chain_append_blob(&local->queue, parts[i].blob, parts[i].bytes);
     }
-    if (local->stopped) return;
-    assert(begin == 0);
-    grpc_local_call_continue(call);
+    if (!local->stopped) grpc_local_call_continue(call);
 }
 
 static struct grpc_call *make_call(struct grpc_server *server, const struct grpc_metadata *metadata,
@@ -74,6 +73,7 @@ static struct grpc_call *make_call(struct grpc_server *server, const struct grpc
     struct grpc_call *call = server_take_call(server);
     struct local_call *local = mem_zalloc(1, sizeof(*local));
     local->call = call;
+    local->queue.block_size = 256;
     local->handler = handler;
     local->context = context;
     local->transport = transport;
@@ -208,26 +208,28 @@ void grpc_local_call_stop(struct grpc_call *call)
     if (call->local != NULL) call->local->stopped = true;
 }
 
-/* Delivers the queued messages. If the caller stops again, the rest returns to the front of the queue. */
+static void dequeue(struct chain *queue, void *to, size_t size)
+{
+    while (size > 0) {
+        struct bytes front = chain_front(queue);
+        size_t part = front.size < size ? front.size : size;
+        to = mempcpy(to, front.data, part);
+        chain_consume(queue, part);
+        size -= part;
+    }
+}
+
+/* Delivers the queued messages, until the caller stops again. */
 static void deliver_queue(struct grpc_call *call)
 {
     struct local_call *local = call->local;
-    struct buf queue = local->queue;
-    local->queue = (struct buf){0};
-    size_t used = 0;
-    while (call->local != NULL && !local->stopped && used < queue.size) {
-        size_t size;
-        memcpy(&size, queue.data + used, sizeof(size));
-        local->handler->on_message(local->context, bytes_of(queue.data + used + sizeof(size), size));
-        used += sizeof(size) + size;
-    }
-    if (call->local != NULL && used < queue.size) {
-        buf_consume(&queue, used);
-        buf_append_bytes(&queue, buf_bytes(&local->queue));
-        buf_deinit(&local->queue);
-        local->queue = queue;
-    } else {
-        buf_deinit(&queue);
+    while (call->local != NULL && !local->stopped && local->queue.size > 0) {
+        size_t size = 0;
+        dequeue(&local->queue, &size, sizeof(size));
+        struct blob *message = blob_new(size);
+        dequeue(&local->queue, message->data, size);
+        local->handler->on_message(local->context, blob_bytes(message));
+        blob_unref(message);
     }
 }
 

@@ -123,3 +123,32 @@ def test_streams_that_are_not_read_share_the_memory_for_events(member):
             last = member.client.txn(success=[put_op(b"w/%d" % i, bytes(180)) for i in range(100)]).header.revision
         wait_for("they get no more", lambda: slow_watchers() == 30)
         assert len(member.client.events(last - 24, last)) == 2500
+
+
+def test_a_block_ends_watches_that_are_not_read(member):
+    def watchers():
+        return member.metric("etcd_debugging_mvcc_watcher_total")
+
+    body = '{"create_request": {"key": "aw=="}}'
+    with contextlib.ExitStack() as connections:
+        for _ in range(3):
+            raw = connections.enter_context(h2.Raw(member, preface=False))
+            raw.send(f"POST /v3/watch HTTP/1.1\r\nHost: etcd\r\nContent-Length: {len(body)}\r\n\r\n{body}".encode())
+        wait_for("they watch", lambda: watchers() == 3)
+        wait_for("their sockets are full", lambda: member.client.put(b"k", bytes(500000)) and
+                 member.metric("etcd_debugging_mvcc_pending_events_total") >= 3 and member.client.revision() > KEYS + 30)
+        member.ctl("rule", "block", "prefix:k")
+        wait_for("they are gone", lambda: watchers() == 0)
+
+
+def test_large_json_answers_are_whole_and_may_be_abandoned(member):
+    body = json.dumps({name: base64.b64encode(key).decode() for name, key in LIST.items()})
+
+    def ask(number):
+        with h2.Raw(member, preface=False) as raw:
+            raw.send(f"POST /v3/kv/range HTTP/1.1\r\nHost: etcd\r\nContent-Length: {len(body)}\r\n\r\n{body}".encode())
+            member.client.get(b"%d" % number)
+        return [base64.b64decode(kv["value"]) for kv in json.loads(member.http("/v3/kv/range", body).text)["kvs"]]
+
+    with ThreadPoolExecutor(4) as pool:
+        assert all(values == [bytes(VALUE)] * KEYS for values in pool.map(ask, range(20)))

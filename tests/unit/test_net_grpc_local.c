@@ -113,6 +113,11 @@ static void local_calls_reach_the_same_handlers(void **state)
 
     call = grpc_local_call(f.server, "/test.T/Hold", NULL, 0, INT64_MAX, NULL, &local_handler, &canceled);
     grpc_local_call_message(call, BYTES_LITERAL("x"));
+    struct blob *event = blob_from(BYTES_LITERAL("for many watchers"));
+    grpc_local_call_stop(call);
+    grpc_call_send_blob(service.held, blob_ref(event));
+    assert_int_equal(event->references, 2); /* it waits without being copied */
+    blob_unref(event);
     grpc_local_call_cancel(call);
     assert_false(canceled.done);
     assert_int_equal(service.canceled, 1);
