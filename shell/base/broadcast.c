@@ -86,7 +86,9 @@ static void take_result(struct broadcast *broadcast, const struct call *call, ui
 
 static struct call call_of(const struct broadcast_options *options, const char *endpoint)
 {
-    return (struct call){.rpc = options->rpc, .request = options->request, .options.endpoint = endpoint};
+    return (struct call){.rpc = options->rpc,
+                         .request = options->request,
+                         .options = {.endpoint = endpoint, .fails_fast = true}};
 }
 
 static void ask_given(const struct broadcast_options *options, struct broadcast *broadcast)

@@ -44,6 +44,7 @@ static void on_state(void *context, enum grpc_channel_state state, const struct 
         error_free(connection->failure);
         connection->failure = error_new(error->kind, "%s", error->text);
         if (connection->balanced) client->failed = connection;
+        operation_fail_fast(connection);
     }
     if (state == GRPC_CHANNEL_IDLE && (!connection->retired || !TAILQ_EMPTY(&connection->waiting)))
         grpc_channel_connect(connection->channel); /* stay connected */

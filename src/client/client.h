@@ -115,6 +115,7 @@ struct client_call_options {
     /* send the call to this endpoint, which need not belong to the client; NULL: any that is up */
     const char *endpoint;
     bool is_probe;       /* it fails when its connection breaks, as a write does */
+    bool fails_fast;     /* it fails when one more attempt to connect to `endpoint` has failed */
     bool require_leader; /* a member that knows no leader refuses the call */
     const char *token;   /* copied; NULL: the token of the client's own user */
     /* A tool makes this call by itself. If it has been refused before, or the password has, it fails the same way

@@ -69,7 +69,7 @@ struct operation {
     struct operation_list *queue;   /* the list that contains `waiting` */
     struct buf request;
     int64_t deadline;
-    bool require_leader, is_probe, is_automatic;
+    bool require_leader, is_probe, fails_fast, is_automatic;
     bool without_token; /* the login request itself */
     char *token;        /* token of another user; NULL: the client's own */
     struct connection *pinned;
@@ -143,6 +143,8 @@ bool operation_is_open(const struct operation *operation);
 /* operation_wake restarts all operations in the queue; operation_fail_all ends them with copies of
  * `error`. */
 void operation_wake(struct operation_list *queue);
+/* After a failed attempt to connect: ends the operations that do not wait for another. */
+void operation_fail_fast(struct connection *connection);
 void operation_fail_all(struct operation_list *queue, const struct client_error *error);
 
 /* Returns the connection to an endpoint, creating one if needed. On failure returns NULL and sets *error. */

@@ -307,6 +307,9 @@ static void begin_attempt(struct operation *operation)
         return;
     }
     struct connection *connection = operation->pinned;
+    if (operation->fails_fast && connection != NULL &&
+        grpc_channel_state(connection->channel) == GRPC_CHANNEL_TRANSIENT_FAILURE)
+        grpc_channel_connect(connection->channel);
     if (connection == NULL)
         connection = pick(client);
     else if (!is_up(connection))
@@ -343,6 +346,18 @@ void operation_fail_all(struct operation_list *queue, const struct client_error 
     struct operation *operation;
     TAILQ_FOREACH (operation, &batch, waiting) operation->queue = &batch;
     while ((operation = TAILQ_FIRST(&batch)) != NULL) finish(operation, client_error_copy(error));
+}
+
+void operation_fail_fast(struct connection *connection)
+{
+    struct operation *operation, *next;
+    for (operation = TAILQ_FIRST(&connection->waiting); operation != NULL; operation = next) {
+        next = TAILQ_NEXT(operation, waiting);
+        if (!operation->fails_fast) continue;
+        struct client_error *late = unreachable(connection);
+        end_later(operation, client_error_new(GRPC_UNAVAILABLE, bytes_from_string(late->cause)));
+        client_error_free(late);
+    }
 }
 
 /* ---- timers ---- */
@@ -409,6 +424,7 @@ void operation_start_encoded(struct operation *operation, struct client *client,
     operation->deadline = options->deadline;
     operation->require_leader = options->require_leader;
     operation->is_probe = options->is_probe;
+    operation->fails_fast = options->fails_fast;
     operation->is_automatic = options->is_automatic;
     operation->without_token = rpc == CLIENT_AUTHENTICATE;
     operation->deadline_timer.run = on_deadline;
