@@ -16,7 +16,7 @@
 #include <pthread.h>
 #include <semaphore.h>
 
-enum progress_unit { PROGRESS_BYTES, PROGRESS_KEYS };
+enum progress_unit { PROGRESS_BYTES, PROGRESS_KEYS, PROGRESS_COUNT };
 
 struct progress {
     struct shell *shell; /* NULL: nothing is shown */

@@ -4,6 +4,7 @@
 #include "base/arena_text.h"
 #include "base/duration.h"
 #include "shell/base/broadcast.h"
+#include "shell/base/progress.h"
 #include "shell/commands/client_tables.h"
 #include "shell/commands/commands.h"
 
@@ -382,39 +383,72 @@ static int keep_leaked(struct leak *leak)
     return SHELL_OK;
 }
 
-static int revoke_lease(const struct leak *leak, int64_t id, size_t *revoked)
-{
-    Etcdserverpb__LeaseRevokeRequest request = ETCDSERVERPB__LEASE_REVOKE_REQUEST__INIT;
-    const Etcdserverpb__LeaseRevokeResponse *response;
-    request.id = id;
-    struct client_error *error =
-        shell_call(leak->shell, CLIENT_LEASE_REVOKE, &request.base, SHELL_BOUNDED, leak->leader, &response);
-    *revoked += error == NULL;
-    if (error == NULL) return SHELL_OK;
+struct revocations {
+    size_t done;
+    struct client_error *error; /* the first */
+};
 
-    bool has_expired = client_error_is(error, API_ERROR_LEASE_NOT_FOUND);
-    const char *text = client_error_take_text(error, leak->shell->arena);
-    return has_expired
-               ? SHELL_OK
-               : shell_fail(leak->shell, SHELL_FAILED, "lease %016" PRIx64 ": %s", (uint64_t)id, text);
+/* Takes over the error. A lease may have expired meanwhile. */
+static void count_revocation(struct revocations *revoked, struct client_error *error)
+{
+    revoked->done += error == NULL;
+    if (revoked->error == NULL && !client_error_is(error, API_ERROR_LEASE_NOT_FOUND))
+        revoked->error = error;
+    else
+        client_error_free(error);
+}
+
+/* Revokes them all at once, unless an undo journal or a dry run must see each call. */
+static void revoke_batch(const struct leak *batch, struct revocations *revoked)
+{
+    struct shell *shell = batch->shell;
+    const struct client_call_options options = {.endpoint = batch->leader,
+                                                .deadline = client_deadline_after(shell->command_timeout)};
+    struct blocking_inbox *inbox = blocking_inbox_new(shell->client);
+    size_t open = 0;
+    for (size_t i = 0; i < batch->count && revoked->error == NULL; i++) {
+        Etcdserverpb__LeaseRevokeRequest request = ETCDSERVERPB__LEASE_REVOKE_REQUEST__INIT;
+        request.id = batch->leases[i];
+        if (shell->call != NULL) {
+            count_revocation(revoked, shell_call(shell, CLIENT_LEASE_REVOKE, &request.base, SHELL_BOUNDED,
+                                                 batch->leader, NULL));
+        } else {
+            blocking_post(inbox, CLIENT_LEASE_REVOKE, &request.base, &options, NULL);
+            open++;
+        }
+    }
+
+    struct blocking_event event;
+    while (open > 0 && blocking_next(inbox, 0, &event) == BLOCKING_EVENT) {
+        if (event.kind == CLIENT_EVENT_END) {
+            count_revocation(revoked, client_error_copy(event.error));
+            open--;
+        }
+        blocking_event_deinit(&event);
+    }
+    if (open > 0) count_revocation(revoked, client_error_canceled());
+    blocking_inbox_free(inbox);
 }
 
 /* Each batch is judged again, since its leases may have been renewed after the preview. */
-static int revoke_leaked(const struct leak *leak)
+static int revoke_leaked(const struct leak *leak, const struct invocation *line)
 {
     enum { BATCH = 50 };
-    size_t revoked = 0;
+    struct revocations revoked = {0};
+    struct progress progress;
     int status = SHELL_OK;
-    for (size_t at = 0; at < leak->count && status == SHELL_OK; at += BATCH) {
+    progress_begin(&progress, leak->shell, line, "revoking", PROGRESS_COUNT);
+    for (size_t at = 0; at < leak->count && status == SHELL_OK && revoked.error == NULL; at += BATCH) {
         struct leak batch = *leak;
         batch.leases += at;
         batch.count = MIN(BATCH, leak->count - at);
+        progress_set(&progress, at, leak->count);
         status = keep_leaked(&batch);
-        for (size_t i = 0; i < batch.count && status == SHELL_OK; i++)
-            status = revoke_lease(leak, batch.leases[i], &revoked);
+        if (status == SHELL_OK) revoke_batch(&batch, &revoked);
     }
-    shell_print(leak->shell, "revoked %zu lease%s\n", revoked, revoked == 1 ? "" : "s");
-    return status;
+    progress_end(&progress);
+    shell_print(leak->shell, "revoked %zu lease%s\n", revoked.done, revoked.done == 1 ? "" : "s");
+    return revoked.error != NULL ? shell_fail_call(leak->shell, SHELL_FAILED, revoked.error) : status;
 }
 
 static bool confirm_revocation(const struct leak *leak, const struct invocation *line)
@@ -455,7 +489,7 @@ static int run_revoke_leases(struct shell *shell, const struct invocation *line)
     shell_print(shell, "%8" PRIu64 " kept: idle for less than --idle=%" PRId64 "s\n", leak.young,
                 leak.least_idle);
     if (leak.count > 0 && !flag_bool(&line->flags, "dry-run"))
-        status = confirm_revocation(&leak, line) ? revoke_leaked(&leak) : SHELL_FAILED;
+        status = confirm_revocation(&leak, line) ? revoke_leaked(&leak, line) : SHELL_FAILED;
     return status == SHELL_OK && broadcast.failure_count > 0 ? SHELL_FAILED : status;
 }
 
@@ -499,6 +533,7 @@ static const struct flag get_flags[] = {
 static const struct flag revoke_flags[] = {
     {"idle", 0, FLAG_DURATION, "30s", "keep leases that were granted or renewed within this time", NULL},
     {"dry-run", 0, FLAG_BOOL, "false", "only show the preview", NULL},
+    {"progress", 0, FLAG_BOOL, "true", "on a terminal, show progress", NULL},
     {"yes", 'y', FLAG_BOOL, "false", "do not ask for confirmation", NULL},
     {0},
 };
