@@ -158,17 +158,20 @@ static struct bytes unescape(const char *text, struct arena *arena)
     return arena_take_bytes(arena, &plain);
 }
 
-/* Requests are known only by the first levels of their keys, so this errs on the side of a hit. */
-static bool uses_prefix(const Cetcdpb__Client *client, struct bytes prefix, struct arena *arena)
+enum hit { HIT_NO, HIT_PERHAPS, HIT_YES };
+
+/* Requests are known only by the first levels of their keys, which do not decide about a longer prefix. */
+static enum hit uses_prefix(const Cetcdpb__Client *client, struct bytes prefix, struct arena *arena)
 {
+    enum hit hit = HIT_NO;
     for (size_t i = 0; i < client->n_requests; i++) {
         const Cetcdpb__RequestKind *kind = client->requests[i];
         struct bytes known = unescape(kind->prefix, arena);
         if (!kind->has_keys) continue;
-        if (bytes_starts_with(known, prefix) || (!kind->exact_key && bytes_starts_with(prefix, known)))
-            return true;
+        if (bytes_starts_with(known, prefix)) return HIT_YES;
+        if (!kind->exact_key && bytes_starts_with(prefix, known)) hit = HIT_PERHAPS;
     }
-    return false;
+    return hit;
 }
 
 struct preview {
@@ -197,24 +200,24 @@ static Cetcdpb__ClientListResponse *list_clients(struct preview *preview, const 
     return summary_of_clients(lists, count, shell->arena);
 }
 
-static bool is_hit(struct preview *preview, const Cetcdpb__Rule *rule, const Cetcdpb__Client *client)
+static enum hit hit_of(struct preview *preview, const Cetcdpb__Rule *rule, const Cetcdpb__Client *client)
 {
     struct arena *arena = preview->shell->arena;
     const Cetcdpb__Caller *caller = client->caller;
     const struct rule_client names = {unescape(caller->user, arena), unescape(caller->certificate, arena),
                                       unescape(caller->address, arena)};
     struct bytes prefix = message_bytes(rule->prefix);
-    if (!rule_matches_client(rule, &names)) return false;
-    if (prefix.size == 0 || uses_prefix(client, prefix, arena)) return true;
-    if (client->n_requests < SHORT_LIST) return false;
+    if (!rule_matches_client(rule, &names)) return HIT_NO;
+    enum hit hit = prefix.size == 0 ? HIT_YES : uses_prefix(client, prefix, arena);
+    if (hit == HIT_YES || client->n_requests < SHORT_LIST) return hit;
 
     /* The list has only its heaviest kinds of request. */
     if (preview->details++ >= DETAILS_MAX) {
         preview->is_partial = true;
-        return false;
+        return hit;
     }
     const Cetcdpb__ClientListResponse *detail = list_clients(preview, client->id);
-    return detail->n_clients > 0 && uses_prefix(detail->clients[0], prefix, arena);
+    return detail->n_clients > 0 ? uses_prefix(detail->clients[0], prefix, arena) : hit;
 }
 
 static void write_stored(struct buf *out, const struct preview *preview, const Cetcdpb__Rule *rule)
@@ -235,6 +238,21 @@ static void write_stored(struct buf *out, const struct preview *preview, const C
     client_error_free(error);
 }
 
+/* With authentication, at least this command's own connection has a user. AuthStatus would need a quorum. */
+static bool lacks_authentication(const Cetcdpb__ClientListResponse *list)
+{
+    for (size_t i = 0; i < list->n_clients; i++)
+        if (list->clients[i]->connection_count > 0 && *list->clients[i]->caller->user != '\0') return false;
+    return list->n_clients > 0;
+}
+
+static int show_hit(const struct preview *preview, Cetcdpb__ClientListResponse *hit, bool is_dry)
+{
+    if (!is_dry && hit->n_clients > CLIENTS_SHOWN) hit->n_clients = CLIENTS_SHOWN;
+    return hit->n_clients == 0 ? SHELL_OK
+                               : shell_show(preview->shell, &present_clients_briefly, hit, preview->members);
+}
+
 int rule_preview(struct shell *shell, const struct broadcast *members, const Cetcdpb__Rule *rule, bool is_dry,
                  const char **summary)
 {
@@ -242,14 +260,22 @@ int rule_preview(struct shell *shell, const struct broadcast *members, const Cet
     const Cetcdpb__ClientListResponse *all = list_clients(&preview, "");
     Cetcdpb__ClientListResponse hit = CETCDPB__CLIENT_LIST_RESPONSE__INIT;
     hit.load = all->load;
-    for (size_t i = 0; i < all->n_clients; i++)
-        if (is_hit(&preview, rule, all->clients[i]))
-            ARRAY_ADD_IN(shell->arena, hit.clients, hit.n_clients, all->clients[i]);
+    Cetcdpb__ClientListResponse unsure = hit;
+    for (size_t i = 0; i < all->n_clients; i++) {
+        enum hit found = hit_of(&preview, rule, all->clients[i]);
+        Cetcdpb__ClientListResponse *list = found == HIT_YES ? &hit : &unsure;
+        if (found != HIT_NO) ARRAY_ADD_IN(shell->arena, list->clients, list->n_clients, all->clients[i]);
+    }
+    hit.clients_left_out = unsure.n_clients;
+    if (*rule->user != '\0' && lacks_authentication(all))
+        shell_print_error(
+            shell,
+            "Warning: authentication is off, so a rule for a user matches nobody; use address: or cert:\n");
 
     struct buf text = {0};
     rule_write(&text, rule);
     buf_printf(&text, " matches %zu of %zu recent clients%s", hit.n_clients, all->n_clients,
-               preview.is_partial ? ", and perhaps others" : "");
+               preview.is_partial || unsure.n_clients > 0 ? ", and perhaps others" : "");
     if (rule->prefix.len > 0) write_stored(&text, &preview, rule);
     *summary = arena_take_text(shell->arena, &text);
     if (!rule_prints_text(shell))
@@ -257,6 +283,9 @@ int rule_preview(struct shell *shell, const struct broadcast *members, const Cet
 
     bool asks = !is_dry && !rule->observe && shell->streams.confirm != NULL;
     if (!asks) shell_print(shell, "%s\n", *summary);
-    if (!is_dry && hit.n_clients > CLIENTS_SHOWN) hit.n_clients = CLIENTS_SHOWN;
-    return hit.n_clients == 0 ? SHELL_OK : shell_show(shell, &present_clients_briefly, &hit, members);
+    int status = show_hit(&preview, &hit, is_dry);
+    if (status != SHELL_OK || unsure.n_clients == 0) return status;
+    shell_print(shell,
+                "These may or may not use the prefix; only the first levels of their keys are known:\n");
+    return show_hit(&preview, &unsure, is_dry);
 }

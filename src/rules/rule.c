@@ -104,6 +104,15 @@ Cetcdpb__Rule *rule_new(Cetcdpb__Rule__Action action, struct arena *arena)
     return rule;
 }
 
+/* Our tools print a prefix with one of these after it. */
+static const char *final_wildcard(struct bytes prefix)
+{
+    static const char *const marks[] = {"*", "...", "…"};
+    for (size_t i = 0; i < ARRAY_COUNT(marks); i++)
+        if (bytes_ends_with(prefix, bytes_from_string(marks[i]))) return marks[i];
+    return NULL;
+}
+
 struct error *rule_parse_target(Cetcdpb__Rule *rule, struct bytes word, struct arena *arena)
 {
     struct bytes value = word;
@@ -119,6 +128,12 @@ struct error *rule_parse_target(Cetcdpb__Rule *rule, struct bytes word, struct a
     if (field != NULL ? **field != '\0' : rule->prefix.len > 0)
         return error_new(ERROR_INVALID,
                          "all targets must match, so a rule takes only one %s; make a rule for each", kind);
+    const char *wildcard = field == NULL ? final_wildcard(value) : NULL;
+    if (wildcard != NULL)
+        return error_new(
+            ERROR_INVALID,
+            "a prefix is not a pattern: it matches all keys that begin with it; leave out the final \"%s\"",
+            wildcard);
 
     if (field != NULL)
         *field = arena_string(arena, value);

@@ -75,6 +75,8 @@ def test_a_rule_is_previewed_observed_enforced_audited_and_removed(sandbox):
     for target in "address:127.0.0.64/26", "prefix:/reports/":
         preview = rule(member, f"block {target} --dry-run").stdout
         assert THERE in preview and "127.0.0.55" not in preview and not listed(member)
+    sure, _, unsure = rule(member, "block prefix:/reports/2 --dry-run").stdout.partition("may or may not")
+    assert "matches 0 of" in sure and THERE in unsure
 
     rule(member, f"block address:{THERE} --observe")
     assert put_from(member, THERE).status == 200
@@ -95,10 +97,18 @@ def test_a_rule_is_previewed_observed_enforced_audited_and_removed(sandbox):
     wait_for("the expiry", lambda: put_from(member, THERE).status == 200)
 
 
+def test_a_rule_for_a_user_needs_authentication(sandbox):
+    member = sandbox.member().start()
+    assert "authentication is off" in rule(member, "block user:app").stderr
+    users.enable(member, "rootpw")
+    assert not rule(member, "block user:app --dry-run", ROOT).stderr
+
+
 def test_mistakes_are_explained_and_set_nothing(sandbox):
     member = sandbox.member("--max-range-keys=5").start()
     for words, advice in {"block": "needs a target", "block 10.0.0.7": "address:IP", "block prefix:": "not a target",
                           "block address:10.0.0.7:80": "without a port", "block user:a user:b": "a rule for each",
+                          "block prefix:/a/*": "not a pattern", "block prefix:/a/…": "not a pattern",
                           "cap user:a": "needs --bytes", "cap prefix:a --leases=1": "no prefix", "cap user:a --bytes=much": "1.5GB",
                           "throttle user:a --requests=0": "rule block", "block user:a --for=0s": "30m",
                           "block user:a --name='a b'": "letters", "remove nothing": "rule list", "remove max-range-keys": "flag"}.items():
@@ -267,7 +277,8 @@ def test_rules_need_no_quorum_and_reach_members_that_were_away(cluster):
     two.kill()
     three.kill()
     rule(one, "remove removed --cluster=false")
-    done = rule(one, f"block address:{THERE} --name=added --command-timeout=3s")
+    done = rule(one, f"block address:{THERE} --name=added --command-timeout=1h")
+    assert "connection refused" in done.stderr and "{" not in done.stderr
     assert two.name in done.stderr and three.name in done.stderr and put_from(one, THERE).status == 403
 
     one.kill()
