@@ -29,7 +29,8 @@ def test_among_200_clients_the_three_that_misbehave_are_named(member, same_agent
     found = wait_for("all three are found", lambda: len(found := about_load(look([member]))) == len(RULES) and found)
     for rule, caller in zip(RULES, (crowd.reader, crowd.watcher, crowd.leaser), strict=True):
         assert f"the client is {caller.address} ({caller.agent.decode()})" in found[rule]["text"]
-    assert crowd.watcher.address in member.ctl(*shlex.split(found["slow-watchers"]["next"])).stdout
+    assert "closed" in member.ctl(*shlex.split(found["slow-watchers"]["next"])).stdout
+    goes("slow-watchers", [member])
     assert "along with other clients" in found["lease-storm"]["advice"]
     crowd.close()
     wait_for("the findings are gone", lambda: not about_load(look([member])))

@@ -102,9 +102,33 @@ def test_a_database_full_of_leases(sandbox):
 
 def test_under_the_alarm_the_writer_is_stopped_before_room_is_made(sandbox):
     member = sandbox.member(f"--quota-backend-bytes={4 * MIB}", COMMITS_SOON).start()
-    Outsider(member, RUDE).repeat(lambda client, turn: client.put(f"/reports/{turn}", 100_000))
+    rude = Outsider(member, RUDE).repeat(lambda client, turn: client.put(f"/reports/{turn}", 100_000))
     run_next(finding(member, "no-space", f"rule cap address:{RUDE} prefix:/reports/"), member)
     finding(member, "no-space", "du")
+
+    rude.leave()
+    member.ctl("del", "--prefix", "/reports/")
+    member.ctl("compaction", "--physical", str(member.client.revision()))
+    member.ctl("defrag")
+    member.ctl("alarm", "disarm")
+    assert 0 < sum(rude.put(f"/reports/{turn}", 100_000) for turn in range(45)) <= 21
+    assert Outsider(member, POLITE).put("/other", 500_000)
+
+
+def test_a_block_of_everybody_is_not_healthy(sandbox):
+    member = sandbox.member().start()
+    clients = [Outsider(member, host) for host in (RUDE, POLITE)]
+    assert all(client.put("/app/a/1") and client.put("/app/b/1") for client in clients)
+    for target, is_wide in (f"address:{RUDE}", False), ("prefix:/app/a/", False), (f"address:{RUDE}/2", True), ("prefix:/app/", True):
+        member.ctl("rule", "block", target, "--name=it")
+        assert not clients[0].put("/app/a/1")
+        if is_wide:
+            found = finding(member, "clients-blocked")
+            assert "can write: yes" not in member.ctl("diagnose", status=1).stdout
+            run_next(found, member)
+            assert clients[0].put("/app/a/1")
+        else:
+            assert "clients-blocked" not in rules(look([member]))
 
 
 @pytest.mark.timed

@@ -80,7 +80,8 @@ static void a_flood_gets_the_narrowest_rule_or_none(void **state)
     for (size_t i = 0; i < ARRAY_COUNT(floods); i++) {
         const Cetcdpb__ClientListResponse *list = list_of(floods[i].writers, arena);
         const Cetcdpb__Client *client = suspect_find(list, MEASURE_CALLS, 0, arena).client;
-        const Cetcdpb__Rule *rule = client == NULL ? NULL : suspect_rule(list, client, MEASURE_CALLS, arena);
+        const Cetcdpb__Rule *rule =
+            client == NULL ? NULL : suspect_rule(list, client, MEASURE_CALLS, 0, arena);
         assert_string_equal(rule == NULL ? "" : suspect_rule_text(rule, arena), floods[i].rule);
     }
     arena_free(arena);

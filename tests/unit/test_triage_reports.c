@@ -1,6 +1,7 @@
 /* What triage concludes from the reports of our members, where the metrics leave several causes. */
 #include "tests/unit/triage_cluster.h"
 
+#include "accounting/ledger.h"
 #include "tools/triage/collect/listening.h"
 #include "tools/triage/report/report.h"
 
@@ -809,9 +810,71 @@ static void warnings_are_read_by_their_kinds(void **state)
     }
 }
 
+/* For some seconds, m1 sends 50 MB/s to one client, which calls this method. Returns the brief report. */
+static const char *report_on_receiver(struct model *model, enum api_method_id method, struct arena *arena)
+{
+    Cetcdpb__ClientListRequest request = CETCDPB__CLIENT_LIST_REQUEST__INIT;
+    Cetcdpb__ClientListResponse list = CETCDPB__CLIENT_LIST_RESPONSE__INIT;
+    Cetcdpb__RulesResponse rules = CETCDPB__RULES_RESPONSE__INIT;
+    const struct kind kind = kind_of_keys(method, BYTES_LITERAL("/a/k"), BYTES_EMPTY);
+    struct ledger *ledger = ledger_new(1);
+    ledger_advance(ledger, 1000 * SECOND);
+    struct ledger_connection *connection =
+        ledger_connect(ledger,
+                       &(struct caller_names){.host = BYTES_LITERAL("10.0.0.7"),
+                                              .address = BYTES_LITERAL("10.0.0.7:1")},
+                       NULL);
+    ledger_count(ledger, connection, &kind,
+                 &(struct common_cost){{[COST_CALLS] = 15, [COST_BYTES_OUT] = 150000000}});
+    ledger_charge(connection, COST_LEASE_GRANTS, 1);
+    ledger_list(ledger, &request, NULL, arena, &list);
+    ledger_disconnect(ledger, connection);
+    ledger_free(ledger);
+
+    told[0].sent = 50e6;
+    told[0].ranges = 5;
+    for (int i = 0; i < 3; i++) {
+        clients_apply(model, 1, &list, now + SECOND);
+        clients_apply_rules(model, 1, &rules);
+        refresh(model);
+    }
+    struct buf text = {0};
+    report_brief(model, NULL, &text);
+    model_free(model);
+    return arena_take_text(arena, &text);
+}
+
+static void a_client_is_named_only_for_what_it_does(void **state)
+{
+    (void)state;
+    struct arena *arena = arena_new();
+    assert_has(report_on_receiver(new_cluster(), API_METHOD_WATCH, arena), "nothing is wrong");
+
+    struct model *model = new_cluster();
+    told[0].grants = 1000;
+    assert_has(report_on_receiver(model, API_METHOD_WATCH, arena), "per second  [lease-storm]");
+    arena_free(arena);
+}
+
+static void a_dead_member_does_not_hide_the_rule_for_a_flood(void **state)
+{
+    (void)state;
+    struct arena *arena = arena_new();
+    struct model *model = new_cluster();
+    refresh(model);
+    told[2].failure = MODEL_REFUSED;
+    told[0].active[2] = told[1].active[2] = 0;
+    const char *report = report_on_receiver(model, API_METHOD_RANGE, arena);
+    assert_has(report, "[member-down]");
+    assert_has(report, "rule throttle address:10.0.0.7");
+    arena_free(arena);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_client_is_named_only_for_what_it_does),
+        cmocka_unit_test(a_dead_member_does_not_hide_the_rule_for_a_flood),
         cmocka_unit_test(listeners_are_compared_with_the_address_called),
         cmocka_unit_test(flags_and_network_are_told_apart),
         cmocka_unit_test(a_fault_of_all_links_is_no_members),

@@ -42,7 +42,7 @@ static struct told {
     const char *name, *url; /* in the member list; NULL: the usual ones; "": none */
     bool is_closed;         /* its certificate has expired, and only old connections still work */
     double clock_ahead, certificate_days, started, leader_changes, sent, ranges, slow_watchers, disk_space,
-        log_wait, leader_moves, keys, defragmenting, puts, logins, locked, compactions;
+        log_wait, leader_moves, keys, defragmenting, puts, logins, locked, compactions, grants;
 } told[MEMBERS];
 
 static struct histogram syncs[MEMBERS]; /* counted since the start, as in a member's metrics */
@@ -147,6 +147,7 @@ static inline void tell_metrics(struct model *model, size_t i)
     scrape.log_wait = told[i].log_wait;
     scrape.defragmenting = told[i].defragmenting;
     scrape.puts = told[i].puts > 0 ? told[i].puts * rounds : NAN;
+    scrape.leases_granted = told[i].grants > 0 ? told[i].grants * rounds : NAN;
     scrape.keys = told[i].keys;
     scrape.methods[SCRAPE_LOGIN] = (struct scrape_calls){told[i].logins * (rounds + 1),
                                                          told[i].logins * rounds, told[i].logins * rounds};

@@ -191,6 +191,8 @@ static bool hits_whole_server(const Cetcdpb__ClientListResponse *list, const Cet
 
 /* ---- Limits ---- */
 
+#define QUOTA_OFFERED 0.5 /* no cap lets a client fill more of the quota */
+
 /* A `load` of at least `least` is ended by a limit of `share` times the client's `base`, but of at most `most`. */
 static const struct remedy {
     enum measure_id load;
@@ -248,12 +250,17 @@ static Cetcdpb__Rule *rule_of(const Cetcdpb__ClientListResponse *list, const Cet
 }
 
 Cetcdpb__Rule *suspect_rule(const Cetcdpb__ClientListResponse *list, const Cetcdpb__Client *client,
-                            enum measure_id id, struct arena *arena)
+                            enum measure_id id, double quota_used, struct arena *arena)
 {
-    for (const struct remedy *remedy = remedies; remedy < remedies + ARRAY_COUNT(remedies); remedy++) {
-        bool is_too_rare = remedy->limit == RULE_REQUESTS && measure_of(client->load, MEASURE_CALLS) < 2;
-        if (remedy->load == id && measure_of(client->load, id) >= remedy->least && !is_too_rare)
-            return rule_of(list, client, remedy, arena);
+    for (size_t i = 0; i < ARRAY_COUNT(remedies); i++) {
+        struct remedy remedy = remedies[i];
+        bool is_too_rare = remedy.limit == RULE_REQUESTS && measure_of(client->load, MEASURE_CALLS) < 2;
+        if (remedy.load != id || measure_of(client->load, id) < remedy.least || is_too_rare) continue;
+
+        /* Scaling what it has now also allows for the file's overhead, and for the data of others. */
+        if (remedy.base == MEASURE_LIVE && quota_used > QUOTA_OFFERED)
+            remedy.share *= QUOTA_OFFERED / quota_used;
+        return rule_of(list, client, &remedy, arena);
     }
     return NULL;
 }

@@ -26,9 +26,9 @@ struct suspect suspect_all(const Cetcdpb__ClientListResponse *list, struct arena
 const char *suspect_name(struct suspect suspect, struct arena *arena) __attribute__((returns_nonnull));
 
 /* Returns a rule that ends the client's load by this measure. NULL if the load is too small to matter, or every rule
- * would hit a whole API server or proxy. */
+ * would hit a whole API server or proxy. `quota_used` is the share of the quota that the database takes; 0: unknown. */
 Cetcdpb__Rule *suspect_rule(const Cetcdpb__ClientListResponse *list, const Cetcdpb__Client *client,
-                            enum measure_id id, struct arena *arena);
+                            enum measure_id id, double quota_used, struct arena *arena);
 /* Like suspect_rule, for an operator who has chosen the client: by its most striking measure, however small. */
 Cetcdpb__Rule *suspect_chosen_rule(const Cetcdpb__ClientListResponse *list, const Cetcdpb__Client *client,
                                    struct arena *arena);

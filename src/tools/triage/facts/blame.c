@@ -1,7 +1,9 @@
 /* Names the client in a fact, with the rule that would stop it. Gathers the facts about who fills the database, and
  * about the rules that are active. */
+#include "accounting/caller.h"
 #include "accounting/ledger.h"
 #include "accounting/summary.h"
+#include "base/cstring.h"
 #include "tools/triage/facts/gather_internal.h"
 
 /* Small keys take up to this multiple of their measured bytes in the file, for row headers and half-empty pages. */
@@ -35,6 +37,38 @@ static bool is_active(const struct model_clients *clients, const Cetcdpb__Rule *
     return false;
 }
 
+/* Whether the rule is a block for all the keys that the client uses. */
+static bool shuts_out(const Cetcdpb__RuleStatus *status, const Cetcdpb__Client *client)
+{
+    const Cetcdpb__Rule *rule = status->rule;
+    if (rule->action != RULE_BLOCK || rule->observe || status->refused == 0) return false;
+    for (size_t i = 0; i < client->n_requests; i++) {
+        const Cetcdpb__RequestKind *kind = client->requests[i];
+        if (kind->has_keys && !rule_matches_range(rule, bytes_from_string(kind->prefix), BYTES_EMPTY))
+            return false;
+    }
+    return suspect_is_under(client, rule);
+}
+
+/* A block of a single client is what was meant, even if the cluster has no other. */
+static void gather_wide_block(const struct gathering *on, const Cetcdpb__RuleStatus *status)
+{
+    enum { RECENT_SECONDS = 60 };
+    const Cetcdpb__ClientListResponse *list = on->model->clients.now;
+    double all = 0, blocked = 0;
+    for (size_t i = 0; list != NULL && i < list->n_clients; i++) {
+        const Cetcdpb__Client *client = list->clients[i];
+        const char *agent = client->caller->agent;
+        if (caller_is_dashboard(bytes_from_string(agent)) || string_starts_with(agent, "etcdctl/")) continue;
+        bool comes_back = client->load->total->connections > 1 && client->idle_seconds <= RECENT_SECONDS;
+        if (client->connection_count == 0 && !comes_back) continue;
+        all++;
+        blocked += shuts_out(status, client);
+    }
+    if (blocked > 1 && blocked >= SUMMARY_NEARLY_ALL * all)
+        ADD_FACT(on, BLOCKS_ALL, .value = blocked / all, .text = status->rule->name);
+}
+
 void gather_rules(const struct gathering *on)
 {
     const struct model_clients *clients = &on->model->clients;
@@ -47,6 +81,7 @@ void gather_rules(const struct gathering *on)
                         TEXT("%s: %s (%" PRIu64 " refused, %" PRIu64 " delayed)", status->rule->name,
                              suspect_rule_text(status->rule, on->arena), status->refused, status->delayed));
         lacking |= clients_not_enforcing(on->model, status->rule);
+        gather_wide_block(on, status);
     }
     if (rules != NULL)
         ADD_FACT(on, RULES, .value = (double)clients->rule_count, .text = rules, .others = lacking);
@@ -82,8 +117,9 @@ static void offer_rule(const struct gathering *on, struct suspect suspect, enum 
     const Cetcdpb__Load *load = suspect.client->load;
     /* A cap stops leases that pile up, and leaves the client's other calls alone. */
     if (id == MEASURE_GRANTS && (double)load->leases > 2 * measure_of(load, id)) id = MEASURE_LEASES;
+    double quota_used = on->member != NULL ? on->member->quota_used : 0;
     const Cetcdpb__Rule *rule =
-        clients->takes_rules ? suspect_rule(clients->now, suspect.client, id, on->arena) : NULL;
+        clients->takes_rules ? suspect_rule(clients->now, suspect.client, id, quota_used, on->arena) : NULL;
     if (rule == NULL || is_active(clients, rule)) return;
 
     named->rule = suspect_rule_text(rule, on->arena);
@@ -116,9 +152,16 @@ struct fact_client gather_blamed(const struct gathering *on, struct suspect susp
     return named;
 }
 
+struct fact_client gather_cause(const struct gathering *on, enum measure_id id, double amount)
+{
+    /* The clients' rates are averages over seconds, so they show only a part of a load that has just begun. */
+    double least = SUSPECT_SHARE * amount / METER_SECONDS;
+    return gather_blamed(on, suspect_find(on->model->clients.now, id, least, on->arena), id);
+}
+
 struct fact_client gather_heaviest(const struct gathering *on, enum measure_id id)
 {
-    return gather_blamed(on, suspect_find(on->model->clients.now, id, 0, on->arena), id);
+    return gather_cause(on, id, 0);
 }
 
 /* ---- Who fills the database ---- */

@@ -75,6 +75,8 @@ bool gather_is_far_on_purpose(const struct gathering *on, double round_trip);
 
 /* Returns the client that causes a large share of this measure; all NULL if none does. */
 struct fact_client gather_heaviest(const struct gathering *on, enum measure_id id);
+/* The same for an amount that is known from elsewhere: the client's own load must account for it. */
+struct fact_client gather_cause(const struct gathering *on, enum measure_id id, double amount);
 /* Names a suspect that is known to cause the load by this measure. */
 struct fact_client gather_blamed(const struct gathering *on, struct suspect suspect, enum measure_id id);
 /* Returns the member that gets most of the client's load by this measure, or else the cluster. */

@@ -185,12 +185,12 @@ static void gather_heavy_load(const struct gathering *on)
 
     if (RATE(on, received) >= RECEIVED_HIGH)
         ADD_FACT(on, FLOOD, .text = TEXT("%s of requests a second", units_bytes(RATE(on, received)).text),
-                 .client = gather_heaviest(on, MEASURE_IN));
+                 .client = gather_cause(on, MEASURE_IN, RATE(on, received)));
     else if (fmax(reads, writes) >= CALLS_MANY)
         ADD_FACT(on, FLOOD,
                  .text = TEXT("%s %s a second", units_count(fmax(reads, writes)).text,
                               reads > writes ? "reads" : "writes"),
-                 .client = gather_heaviest(on, MEASURE_CALLS));
+                 .client = gather_cause(on, MEASURE_CALLS, fmax(reads, writes)));
 }
 
 void gather_member_load(const struct gathering *on)
@@ -219,7 +219,7 @@ void gather_member_load(const struct gathering *on)
              (is_strained || member->waits.connections >= 4 * CONNECTIONS_MANY))
         ADD_FACT(on, HANDSHAKES, .value = member->waits.connections,
                  .text = units_count(member->waits.calls).text,
-                 .client = gather_heaviest(on, MEASURE_CONNECTIONS));
+                 .client = gather_cause(on, MEASURE_CONNECTIONS, member->waits.connections));
 }
 
 /* ---- In the cluster ---- */
@@ -246,9 +246,28 @@ static void blame(const struct gathering *on, const Cetcdpb__Client *client, enu
     if (known == NULL || known->value < fact.value) facts_add(on->facts, fact);
 }
 
+struct reads {
+    double bytes, calls, time;
+};
+
+/* Sums up the kinds of read that have large answers. */
+static struct reads large_reads(Cetcdpb__RequestKind *const *kinds, size_t count)
+{
+    struct reads sum = {0};
+    for (size_t i = 0; i < count; i++) {
+        const Cetcdpb__Load *load = kinds[i]->load;
+        bool is_read = string_starts_with(kinds[i]->method, "Range") || strcmp(kinds[i]->method, "Txn") == 0;
+        if (!is_read || measure_of(load, MEASURE_OUT) < measure_of(load, MEASURE_CALLS) * READ_LARGE)
+            continue;
+        sum.bytes += measure_of(load, MEASURE_OUT);
+        sum.calls += measure_of(load, MEASURE_CALLS);
+        sum.time += measure_of(load, MEASURE_TIME);
+    }
+    return sum;
+}
+
 static void gather_requests(const struct gathering *on, const Cetcdpb__Client *client)
 {
-    double bytes = 0, calls = 0, time = 0;
     for (size_t i = 0; i < client->n_requests; i++) {
         const Cetcdpb__RequestKind *kind = client->requests[i];
         if (!HAS(on, CLIENT_FAILS) && keeps_failing(on, kind) && !gather_is_throttled(on, client)) {
@@ -256,23 +275,17 @@ static void gather_requests(const struct gathering *on, const Cetcdpb__Client *c
                      .client = gather_blamed(on, (struct suspect){client, 1}, MEASURE_ERRORS));
             add_refusal(on, commonest_refusal(on, kind->method, GRPC_OK));
         }
-
-        bool is_read = string_starts_with(kind->method, "Range") || strcmp(kind->method, "Txn") == 0;
-        if (!is_read ||
-            measure_of(kind->load, MEASURE_OUT) < measure_of(kind->load, MEASURE_CALLS) * READ_LARGE)
-            continue;
-        bytes += measure_of(kind->load, MEASURE_OUT);
-        calls += measure_of(kind->load, MEASURE_CALLS);
-        time += measure_of(kind->load, MEASURE_TIME);
     }
 
     /* Require repeated reads: a single large list, as before a watch, is normal. */
-    if ((bytes >= READ_HIGH || time >= BUSY_SHARE) && calls >= 0.6)
+    const struct reads reads = large_reads(client->requests, client->n_requests);
+    if ((reads.bytes >= READ_HIGH || reads.time >= BUSY_SHARE) && reads.calls >= 0.6)
         blame(on, client, MEASURE_OUT,
               (struct fact){.kind = F_LARGE_READS,
-                            .value = bytes,
+                            .value = reads.bytes,
                             .text = TEXT("%s range requests/s, with answers of %s each",
-                                         units_count(calls).text, units_bytes(bytes / calls).text)});
+                                         units_count(reads.calls).text,
+                                         units_bytes(reads.bytes / reads.calls).text)});
 }
 
 static void gather_client(const struct gathering *on, const Cetcdpb__Client *client)
@@ -318,6 +331,23 @@ static void gather_client(const struct gathering *on, const Cetcdpb__Client *cli
         ADD_FACT(on, AWAIT_LOAD, .value = PATIENCE_MOST);
 }
 
+/* The metrics do not tell answers from events. The member's accounts do, if it has them. */
+static double sent_to_readers(const struct gathering *on)
+{
+    const Cetcdpb__ClientListResponse *list = on->member->last_clients;
+    if (list == NULL || !model_is_fresh(on->model, &on->member->clients)) return on->member->sent_rate;
+    return fmin(on->member->sent_rate, large_reads(list->requests, list->n_requests).bytes);
+}
+
+static struct fact_client reader_of(const struct gathering *on, double bytes)
+{
+    const struct suspect suspect = suspect_find(on->model->clients.now, MEASURE_OUT, 0, on->arena);
+    const Cetcdpb__Client *client = suspect.client;
+    if (client == NULL || large_reads(client->requests, client->n_requests).bytes < SUSPECT_SHARE * bytes)
+        return (struct fact_client){0};
+    return gather_blamed(on, suspect, MEASURE_OUT);
+}
+
 /* Finds heavy load in the metrics' totals, where the per-client accounting is missing or has shown nothing. */
 static void gather_sums(const struct gathering *on)
 {
@@ -326,25 +356,25 @@ static void gather_sums(const struct gathering *on)
 
     EACH_MEMBER (each, on) {
         if (!each->member->is_up || isnan(each->member->sent_rate)) continue;
-        sent += each->member->sent_rate;
+        sent += sent_to_readers(each);
         double before = each->first->ranges - each->first->own_reads;
         double after = fmax(each->now->ranges - each->now->own_reads, before);
         answers += fmax(0, scrape_rate(before, after, each->now->at - each->first->at));
         grants = fmax(grants, each->member->grant_rate);
         expiries = fmax(expiries, RATE(each, leases_expired));
-        if (sender == NULL || each->member->sent_rate > sender->member->sent_rate) sender = each;
+        if (sender == NULL || sent_to_readers(each) > sent_to_readers(sender)) sender = each;
     }
 
     double least = gather_has_symptoms(on) ? READ_HIGH : SENT_HIGH;
     if (sender != NULL && sent > least && answers > 0 && sent / answers >= READ_LARGE &&
         MEMBERS_WITH(on, LARGE_READS) == 0 && !HAS(on, LARGE_READS))
-        ADD_FACT(sender->member->sent_rate > sent / 2 ? sender : on, LARGE_READS, .value = sent,
-                 .client = gather_heaviest(on, MEASURE_OUT),
+        ADD_FACT(sent_to_readers(sender) > sent / 2 ? sender : on, LARGE_READS, .value = sent,
+                 .client = reader_of(on, sent),
                  .text = TEXT("%s range requests/s, with answers of %s each", units_count(answers).text,
                               units_bytes(sent / answers).text));
 
     if (grants > GRANTS_MANY && MEMBERS_WITH(on, LEASE_GRANTS) == 0 && !HAS(on, LEASE_GRANTS))
-        ADD_FACT(on, LEASE_GRANTS, .value = grants, .client = gather_heaviest(on, MEASURE_GRANTS),
+        ADD_FACT(on, LEASE_GRANTS, .value = grants, .client = gather_cause(on, MEASURE_GRANTS, grants),
                  .text = units_count(on->model->leases).text);
     else if (expiries > EXPIRIES_MANY && grants < expiries / 2)
         ADD_FACT(on, LEASES_EXPIRE, .value = expiries);
@@ -415,7 +445,7 @@ static void gather_hot_key(const struct gathering *on)
         return;
     if (key->writes < 2) return; /* a large value is not hot until it is rewritten */
     ADD_FACT(on, HOT_KEY, .value = key->bytes / traffic->bytes, .text = traffic_row_text(key, text),
-             .client = gather_heaviest(on, MEASURE_IN));
+             .client = gather_cause(on, MEASURE_IN, key->bytes / seconds));
     ADD_FACT(on, HOT_KEY_RATE, .value = key->bytes / seconds,
              .text = units_count(key->writes / seconds).text);
 }

@@ -175,6 +175,7 @@ static void write_command(const struct phrase *phrase, const struct model_verdic
                    lacks_root && words[0] != '-' ? "--user=root " : "", words);
         if (line.size < sizeof(finding->command)) memcpy(finding->command, buf_string(&line), line.size + 1);
         finding->command_effects = entry->effects;
+        finding->offers_rule = next == NEXT_RULE;
         if (lacks_root) show(finding, facts, facts_own(facts, FACTS_CLUSTER, F_LACKS_ROOT));
     }
     buf_deinit(&line);

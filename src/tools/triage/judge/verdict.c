@@ -149,6 +149,9 @@ struct model_verdict verdict_of(struct facts *facts)
         verdict.spare = 0;
     }
 
+    /* It then depends on who asks. */
+    if (HOLDS(BLOCKS_ALL) && verdict.writes == MODEL_YES) verdict.writes = MODEL_NOT_KNOWN;
+
     snprintf(fewer, sizeof(fewer), "%d", voters - 1);
     if (verdict.health == MODEL_HEALTHY && HOLDS(MEMBERS_KNOWN) && voters % 2 == 0 &&
         HAVING(LEARNER_READY) == 0)

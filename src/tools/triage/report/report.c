@@ -302,17 +302,40 @@ void report_text(const struct model *model, const struct report_program *program
     buf_deinit(&text);
 }
 
-/* Lists the remaining findings by id, so that none is hidden from a reader or from grep. */
-static void say_rest(const struct model *model, struct buf *out)
+/* Lists the findings other than the first and `shown` by id, so that none is hidden from a reader or from grep. */
+static void say_rest(const struct model *model, size_t shown, struct buf *out)
 {
-    buf_append_string(out, model->finding_count > 1 ? "\nalso " : "\n");
+    size_t count = 0;
     for (size_t i = 1; i < model->finding_count; i++) {
         const struct model_member *member = model_member_by_serial(model, model->findings[i].member);
-        buf_printf(out, "%s%s%s%s", model->findings[i].id, member != NULL ? " at " : "",
-                   member != NULL ? model_member_label(member).text : "",
-                   i + 1 < model->finding_count ? ", " : "; ");
+        if (i == shown) continue;
+        buf_printf(out, "%s%s%s%s", count++ == 0 ? "\nalso " : ", ", model->findings[i].id,
+                   member != NULL ? " at " : "", member != NULL ? model_member_label(member).text : "");
     }
-    buf_append_string(out, "--verbose shows all evidence\n");
+    buf_printf(out, "%s--verbose shows all evidence\n", count > 0 ? "; " : "\n");
+}
+
+static void say_briefly(const struct model_finding *finding, const struct report_program *program,
+                        struct buf *out)
+{
+    buf_printf(out, "\n%s  ", finding_severity_name(finding->severity));
+    say_text(out, finding->text);
+    buf_printf(out, "  [%s]\n", finding->code);
+    if (strstr(finding->text, finding->cause) == NULL)
+        say_part(out, finding->is_guess ? "maybe" : "likely", finding->cause);
+    for (size_t i = 0, shown = 0; i < finding->evidence_count && shown < REPORT_BRIEF_FACTS; i++)
+        if (strstr(finding->evidence[i], finding->cause) == NULL)
+            say_part(out, shown++ == 0 ? "evidence" : "", finding->evidence[i]);
+    say_part(out, "do", finding->advice);
+    say_command(finding, program, out);
+}
+
+/* Returns 0 if no finding offers one. */
+static size_t first_with_rule(const struct model *model)
+{
+    for (size_t i = 0; i < model->finding_count; i++)
+        if (model->findings[i].offers_rule) return i;
+    return 0;
 }
 
 void report_brief(const struct model *model, const struct report_program *program, struct buf *out)
@@ -322,18 +345,11 @@ void report_brief(const struct model *model, const struct report_program *progra
     say_verdict(model, &text);
 
     if (model->finding_count > 0) {
-        buf_printf(&text, "\n%s  ", finding_severity_name(finding->severity));
-        say_text(&text, finding->text);
-        buf_printf(&text, "  [%s]\n", finding->code);
-        if (strstr(finding->text, finding->cause) == NULL)
-            say_part(&text, finding->is_guess ? "maybe" : "likely", finding->cause);
-        for (size_t i = 0, shown = 0; i < finding->evidence_count && shown < REPORT_BRIEF_FACTS; i++)
-            if (strstr(finding->evidence[i], finding->cause) == NULL)
-                say_part(&text, shown++ == 0 ? "evidence" : "", finding->evidence[i]);
-        say_part(&text, "do", finding->advice);
-        say_command(finding, program, &text);
+        size_t second = first_with_rule(model);
+        say_briefly(finding, program, &text);
         if (finding->resource == CETCDPB__RESOURCE__CERTIFICATES) say_certificates(model, &text);
-        say_rest(model, &text);
+        if (second > 0) say_briefly(&model->findings[second], program, &text);
+        say_rest(model, second, &text);
     } else {
         buf_printf(&text, "nothing is wrong that can be seen from here; %zu of %zu voters answer\n",
                    model->voters_up, model->voters);
