@@ -54,7 +54,7 @@ static void deliver(struct loop *loop, struct loop_task *task)
     (void)loop;
     if (next != NULL && next->run == deliver) prefetch_rpc(CONTAINER(next, struct rpc, deliver));
     fill_response(&rpc->request);
-    budget_set(&rpc->request.memory, 0); /* the connection counts the response once it is sent */
+    budget_set(&rpc->request.memory, 0); /* whoever keeps or sends the response counts it from now on */
     rpc->delivered = true;
     if (!rpc->cancelling) rpc->done(rpc);
 }

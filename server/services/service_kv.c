@@ -196,6 +196,7 @@ static void on_answer(struct rpc *rpc)
         delay =
             rate_limit_charge_request(&stream->rate_limit, answer,
                                       has_failed || stream->closed ? CHARGE_ALWAYS : CHARGE_UNLESS_IN_DEBT);
+    budget_set(&answer->memory, delay > 0 ? node_response_size(answer) : 0);
     if (delay > 0) {
         loop_timer_set(rpc->loop, &stream->delay, clock_monotonic() + delay);
         return;

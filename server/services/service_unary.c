@@ -123,6 +123,7 @@ static void on_answer(struct rpc *rpc)
     unary->asking = NULL;
 
     int64_t delay = unary->rate_limit == NULL ? 0 : pay(unary);
+    budget_set(&request->memory, delay > 0 ? node_response_size(request) : 0);
     if (delay > 0) {
         metric_add(&engine_node_metrics(rpc->engine)->waited[WAIT_ADMISSION], (uint64_t)delay);
         loop_timer_set(rpc->loop, &unary->delay, clock_monotonic() + delay);

@@ -33,10 +33,13 @@ static bool is_free(const struct budget_account *account, size_t size)
     return account->held + size < BUDGET_ALLOWANCE;
 }
 
-static bool has_room(const struct budget_account *account)
+static bool has_room(const struct budget_account *account, size_t size)
 {
-    const struct budget *budget = account->budget;
-    return account->held + account->client->held + budget->all.held < budget->limit;
+    size_t limit = account->budget->limit, client = account->client->held, all = account->budget->all.held;
+    if (account->held + client + all < limit) return true;
+
+    /* The claims above count for less than 1.5 times the limit, so they cannot take this reserve. */
+    return client == 0 && size <= limit / 64 && all < limit + limit / 2 + limit / 8;
 }
 
 /* The claim has left its account's fair queue. */
@@ -54,6 +57,7 @@ static void end_wait(struct budget_claim *claim)
 
 void budget_set(struct budget_claim *claim, size_t size)
 {
+    if (claim->account == NULL) return;
     if (claim->queue != NULL) {
         fair_queue_remove(&claim->account->waiting, &claim->item);
         end_wait(claim);
@@ -69,7 +73,7 @@ bool budget_claim(struct budget_queue *queue, struct budget_claim *claim, size_t
     budget_set(claim, 0);
     claim->size = size;
     if ((account->waiting.count == 0 && is_free(account, size)) ||
-        (account->client->waiting == 0 && has_room(account))) {
+        (account->client->waiting == 0 && has_room(account, size))) {
         add(account, size);
         return true;
     }
@@ -89,7 +93,7 @@ bool budget_claim(struct budget_queue *queue, struct budget_claim *claim, size_t
 static struct budget_claim *grant_next(struct budget_queue *queue, struct budget_account *account)
 {
     struct budget_claim *claim = CONTAINER(fair_queue_first(&account->waiting), struct budget_claim, item);
-    if (!is_free(account, claim->size) && !has_room(account)) {
+    if (!is_free(account, claim->size) && !has_room(account, claim->size)) {
         if (is_free(account, 0)) account->client->shortage++;
         if (account->client->held == 0) account->budget->all.shortage++;
         return NULL;

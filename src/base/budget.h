@@ -6,11 +6,12 @@
  *
  * So one connection gets a third of the limit and one client half, and the less somebody holds, the more surely there
  * is room for them. (Network switches share their buffers like this: Choudhury and Hahne's dynamic thresholds.)
- * Three more rules keep everybody going:
+ * Four more rules keep everybody going:
  *
  *   - Where there is room, a claim of any size is granted. So even one that exceeds the limit gets through.
  *   - Against the others, a client counts for half the limit at most, however large that last claim was.
  *   - The first BUDGET_ALLOWANCE bytes of a connection are free.
+ *   - Beyond the limit, there is a reserve for one modest claim of each client that holds nothing.
  *
  * Nobody is woken when memory is released. While claims wait, call budget_grant every BUDGET_POLL.
  *
@@ -71,7 +72,8 @@ void budget_open(struct budget_account *account, struct budget *budget, uint64_t
  * the kinds of claims take turns. */
 bool budget_claim(struct budget_queue *queue, struct budget_claim *claim, size_t size, uint64_t kind)
     __attribute__((warn_unused_result));
-/* The same for memory that is in use already, so it cannot wait. Size 0 releases or withdraws the claim. */
+/* The same for memory that is in use already, so it cannot wait. Size 0 releases or withdraws the claim.
+ * Without an account, it does nothing. */
 void budget_set(struct budget_claim *claim, size_t size);
 /* Grants the waiting claims for which there is room. `granted` must not make or withdraw claims. */
 void budget_grant(struct budget_queue *queue, void (*granted)(void *context, struct budget_claim *claim),

@@ -277,6 +277,7 @@ void call_work_later(struct grpc_call *call)
 static void unqueue(struct grpc_call *call, size_t size)
 {
     call->connection->queued -= size;
+    if (size > 0 && call->method->kind != GRPC_BIDI) call->connection->queued_answers -= size;
     if (call->is_large) call->connection->queued_large -= size;
 }
 
@@ -324,6 +325,7 @@ static void account(struct grpc_call *call, size_t added)
 {
     struct grpc_connection *connection = call->connection;
     connection->queued += added;
+    if (call->method->kind != GRPC_BIDI) connection->queued_answers += added;
     if (call->is_large) {
         connection->queued_large += added;
     } else if (call->output.size >= LARGE_ANSWER) {

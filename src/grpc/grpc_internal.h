@@ -142,13 +142,14 @@ struct grpc_connection {
     bool closing;                 /* ignores further input */
     bool output_full;             /* the peer does not read, so we stop reading too */
     bool input_stopped;
-    bool is_narrow;      /* streams begin with NARROW_WINDOW */
-    size_t early;        /* bytes received for calls that wait for memory */
-    size_t held;         /* bytes received for paused calls */
-    size_t owed;         /* part of `held` that has not been returned to the connection's window */
-    size_t queued;       /* bytes that calls have not yet passed to the session */
-    size_t queued_large; /* part of `queued` that belongs to large responses */
-    size_t reserved;     /* set aside for responses, see grpc_call_reserve_room */
+    bool is_narrow;        /* streams begin with NARROW_WINDOW */
+    size_t early;          /* bytes received for calls that wait for memory */
+    size_t held;           /* bytes received for paused calls */
+    size_t owed;           /* part of `held` that has not been returned to the connection's window */
+    size_t queued;         /* bytes that calls have not yet passed to the session */
+    size_t queued_answers; /* part of `queued` that belongs to no endless stream */
+    size_t queued_large;   /* part of `queued` that belongs to large responses */
+    size_t reserved;       /* set aside for responses, see grpc_call_reserve_room */
     TAILQ_HEAD(, grpc_call) crowded_out; /* wait to send large responses; use work_link */
     struct bucket buckets[ABUSE_KINDS];
 };

@@ -745,7 +745,7 @@ void connection_new(struct grpc_server *server, struct transport *transport, str
     struct grpc_connection *connection = mem_zalloc(1, sizeof(*connection));
     connection->server = server;
     connection->transport = transport;
-    transport->queued = &connection->queued;
+    transport->queued = &connection->queued_answers;
     connection->input = http2_input_begin();
     connection->router = router;
     connection->flush.run = connection_write;

@@ -26,7 +26,8 @@ struct http2_exchange {
     bool is_answered; /* the response was sent */
     bool data_deferred;
     bool no_body;
-    bool work; /* http2_exchange_do_work must handle it */
+    bool has_length; /* the response is no stream */
+    bool work;       /* http2_exchange_do_work must handle it */
     LIST_ENTRY(http2_exchange) link;
 };
 
@@ -60,6 +61,7 @@ static void wake(struct http2_exchange *stream)
 static void response_begin(struct http_exchange *exchange, int status, int64_t size)
 {
     struct http2_exchange *stream = carrier(exchange);
+    stream->has_length = size >= 0;
     stream->no_body = http_method_is(exchange, "HEAD") || !http_status_has_body(status);
     size_t count = 0;
     nghttp2_nv *headers =
@@ -91,6 +93,7 @@ static void response_send(struct http_exchange *exchange, struct blob *piece)
         return;
     }
     stream->connection->queued += piece->size;
+    if (stream->has_length) stream->connection->queued_answers += piece->size;
     chain_append_blob(&stream->output, piece, blob_bytes(piece));
     wake(stream);
 }
@@ -210,6 +213,7 @@ void http2_exchange_data_sent(struct http2_exchange *stream, size_t length)
 {
     chain_move(transport_output(stream->connection->transport), &stream->output, length);
     stream->connection->queued -= length;
+    if (stream->has_length) stream->connection->queued_answers -= length;
     if (stream->exchange->high && stream->output.size < HTTP_SEND_LOW) {
         stream->work = true;
         connection_flush_later(stream->connection);
@@ -221,6 +225,7 @@ void http2_exchange_closed(struct http2_exchange *stream)
     struct grpc_connection *connection = stream->connection;
     LIST_REMOVE(stream, link);
     connection->queued -= stream->output.size;
+    if (stream->has_length) connection->queued_answers -= stream->output.size;
     connection->header_bytes -= stream->header_bytes;
     connection_released(connection, stream->held.size);
     connection_stream_gone(connection);

@@ -16,6 +16,7 @@ enum {
     STALL_POLLS =
         5 * SECOND / BUDGET_POLL, /* polls are counted, so that a paused server does not blame its clients */
     STALL_BYTES = 64 * 1024,      /* a connection that moves less in that time has stalled */
+    DRAIN_PERIODS = 24,           /* and so has one that would need more of them for its responses */
 };
 
 /* One for each loop. Its timer runs while a claim waits or a connection is polled. */
@@ -107,9 +108,10 @@ static void check_progress(struct inflight *inflight)
                                      budget_shortage(&inflight->responses)};
     inflight->before = now;
     if (inflight->polls == 0 || now.shortage == before.shortage) return;
-    if (inflight->unsent.size > 0 && now.written - before.written < STALL_BYTES)
+    size_t unsent = inflight->unsent.size;
+    if (unsent >= BUDGET_ALLOWANCE && now.written - before.written < MAX(STALL_BYTES, unsent / DRAIN_PERIODS))
         evict(inflight, "the client does not read its responses");
-    else if (inflight->unsent.size == 0 && now.read - before.read < STALL_BYTES)
+    else if (unsent == 0 && now.read - before.read < STALL_BYTES)
         evict(inflight, "the client does not finish its requests");
 }
 

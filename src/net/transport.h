@@ -95,7 +95,7 @@ struct transport {
     struct seat *seat; /* see seats.h; NULL unless a listener has accepted it */
     struct transport_watcher *watcher;
     struct inflight *inflight; /* see inflight.h; may be NULL */
-    const size_t *queued;      /* bytes that the handler has not put into the output yet; may be NULL */
+    const size_t *queued;      /* of answers that the handler has not put into the output yet; may be NULL */
 };
 
 /* Sets the callbacks. They may be replaced at any time, for example after looking at the first bytes. */

@@ -63,6 +63,7 @@ static void on_memory(void *context, struct budget_claim *claim)
 {
     struct node *node = context;
     struct node_request *request = CONTAINER(claim, struct node_request, memory);
+    request->node.excused = node->now - request->submitted_at;
     node_queue_remove(request);
     if (request->node.is_write)
         wait_for_turn(node, &node->admission.writes, request, 1); /* it has paid for its turn */
@@ -75,7 +76,7 @@ void node_admission_end(struct node *node, struct node_request *request)
     struct node_turns *turns = request->node.is_write ? &node->admission.writes : &node->admission.reads;
     size_t size = node_response_size(request);
     if (fair_item_waits(&request->node.turn)) fair_queue_remove(&turns->order, &request->node.turn);
-    if (request->memory.account != NULL) budget_set(&request->memory, size <= SMALL_ANSWER ? 0 : size);
+    budget_set(&request->memory, size <= SMALL_ANSWER ? 0 : size);
 }
 
 /* ---- reads ---- */
@@ -100,10 +101,10 @@ bool node_admit_read(struct node *node, struct node_request *request)
 
 /* ---- writes ---- */
 
-/* Waiting behind writes that succeed does not count toward the request timeout. */
+/* Waiting for memory, or behind writes that succeed, does not count toward the request timeout. */
 static int64_t stuck_since(const struct node *node, const struct node_request *request)
 {
-    return max_int64(request->submitted_at, node->window.applied_at);
+    return max_int64(request->submitted_at + request->node.excused, node->window.applied_at);
 }
 
 static void propose(struct node *node, struct node_request *request, uint32_t cost, enum node_lane lane)

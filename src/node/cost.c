@@ -22,7 +22,7 @@ enum {
     PER_EVENT = 200,
 };
 
-enum { KIND_LEVELS = 2, KIND_BYTES = 64, UNKNOWN_ANSWER = 64 * 1024 };
+enum { KIND_LEVELS = 2, KIND_BYTES = 64, UNKNOWN_ANSWER = BUDGET_ALLOWANCE / 2 };
 
 struct tally {
     const struct mvcc_index *index;

@@ -475,8 +475,8 @@ static void batch_append(struct watcher *watcher, int64_t revision, struct blob 
         size_t size = sizeof(*batch) + watcher->batch_capacity * sizeof(batch->parts[0]);
         batch = watcher->batch = mem_realloc(batch, size);
     }
-    bool is_shared = part->size > WATCH_SMALL_EVENT && part->references > 1;
-    size_t memory = is_shared ? sizeof(struct blob *) : part->size;
+    /* Of a shared event, the second receiver counts for half, the third for a third, and so on. */
+    size_t memory = part->size <= WATCH_SMALL_EVENT ? part->size : part->size / part->references;
     watcher->stream->memory += memory;
     watcher->stream->hub->memory += memory;
     batch->parts[batch->part_count++] = blob_ref(part);

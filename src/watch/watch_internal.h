@@ -89,7 +89,7 @@ struct watch_stream {
     struct mail *first, *last; /* responses that were not taken yet */
     size_t queued_bytes;
     size_t unsent_bytes; /* bytes queued, taken but not delivered, or in open batches */
-    size_t memory;       /* about how much of that is not counted for another stream */
+    size_t memory;       /* its part of that, since streams share events */
     uint64_t backlog;    /* about how many responses that would be without merging, for synced watchers */
     bool overflowed;
 

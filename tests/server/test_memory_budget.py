@@ -4,13 +4,14 @@ import contextlib
 import json
 import os
 import random
+import struct
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from harness import raw_http2 as h2
 from harness.client import Client, grpc, put_op, range_op, rpc
 from harness.waiting import LIMIT, wait_for
-from http2_calls import NO_WINDOW, begin, call
+from http2_calls import NO_WINDOW, begin, call, window
 
 BUDGET, VALUE, KEYS = 4 << 20, 50000, 10
 LIST = {"key": b"data/", "range_end": b"data0"}
@@ -152,3 +153,38 @@ def test_large_json_answers_are_whole_and_may_be_abandoned(member):
 
     with ThreadPoolExecutor(4) as pool:
         assert all(values == [bytes(VALUE)] * KEYS for values in pool.map(ask, range(20)))
+
+
+def test_answers_that_a_throttle_delays_stay_in_the_budget(member):
+    member.ctl("rule", "throttle", "prefix:data/", "--bytes=20kB")
+    with h2.Raw(member, struct.pack(">HI", 4, 1 << 20)) as raw:
+        raw.send(window(0, 1 << 30) + b"".join(unread_write(stream) for stream in range(1, 20, 2)))
+        assert any(flags & h2.END_STREAM for kind, flags, *_ in raw.frames(LIMIT) if kind == h2.HEADERS)
+        wait_for("the next one waits for the rule", lambda: member.client.revision() > KEYS + 2)
+        wait_for("it is counted", lambda: member.metric("etcd_server_inflight_bytes") > VALUE * KEYS * 0.8)
+
+
+def test_unread_watches_do_not_count_against_the_answers_beside_them(member):
+    create = rpc.WatchRequest(create_request=rpc.WatchCreateRequest(key=b"watched"))
+    with h2.Raw(member, NO_WINDOW) as raw:
+        raw.send(window(0, 1 << 30) + call(1, b"Watch/Watch", create, flags=0))
+        wait_for("it watches", lambda: member.metric("etcd_debugging_mvcc_watcher_total"))
+        member.client.put(b"watched", bytes(1400000))
+        incoming = raw.frames(2 * LIMIT)
+        for stream in range(3, 13, 2):
+            raw.send(unread_list(stream) + window(stream, 1 << 20))
+            assert any(number == stream and flags & h2.END_STREAM for _, flags, number, _ in incoming)
+
+
+def test_an_event_counts_for_a_stalled_stream_although_another_has_read_it(member):
+    create = rpc.WatchCreateRequest(key=b"watched")
+    reader = member.client.watch_once(create)
+    next(reader)
+    with h2.Raw(member, NO_WINDOW) as raw:
+        raw.send(call(1, b"Watch/Watch", rpc.WatchRequest(create_request=create), flags=0))
+        wait_for("both watch", lambda: member.metric("etcd_debugging_mvcc_watcher_total") == 2)
+        for _ in range(15):  # three quarters of a stream's own window
+            member.client.put(b"watched", bytes(VALUE))
+            next(reader)
+        wait_for("it gets no more", lambda: member.metric("etcd_debugging_mvcc_slow_watcher_total") == 1)
+    reader.cancel()

@@ -308,6 +308,7 @@ static void unread_responses_hold_up_only_their_client(void **state)
         await(world, &ask(world, 0, RUDE, 0, get(world, "/data/1", ""))->rank, 1);
         sim_member_cancel(sim_cluster_member(world->cluster, 0), &world->calls[99].request);
 
+        run_for(world, 10 * SECOND); /* longer than the request timeout, without any write */
         world->keeps_responses = false;
         for (struct call *call = world->calls; call < world->calls + world->asked; call++)
             if (call->rank != 0) budget_set(&call->request.memory, 0);

@@ -146,6 +146,15 @@ static void a_claim_beyond_the_limit_leaves_room_for_other_clients(void **state)
     assert_int_equal(bank->granted, 1);
 }
 
+static void no_number_of_large_claims_takes_the_reserve(void **state)
+{
+    struct bank *bank = *state;
+    for (size_t i = 0; i < ACCOUNTS; i++) budget_open(&bank->accounts[i], &bank->budget, i);
+    for (size_t i = 1; i < ACCOUNTS; i++) gets(bank, i, i == 1 ? LIMIT / 2 - MIB : LIMIT);
+    assert_true(gets(bank, 0, MIB));
+    assert_false(gets(bank, 0, MIB));
+}
+
 static void random_claims_stay_within_the_limit(void **state)
 {
     struct bank *bank = *state;
@@ -167,6 +176,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_connection_gets_a_third_and_a_client_half, open_bank, close_bank),
         cmocka_unit_test_setup_teardown(a_claim_beyond_the_limit_leaves_room_for_other_clients, open_bank,
                                         close_bank),
+        cmocka_unit_test_setup_teardown(no_number_of_large_claims_takes_the_reserve, open_bank, close_bank),
         cmocka_unit_test_setup_teardown(random_claims_stay_within_the_limit, open_bank, close_bank),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
