@@ -13,22 +13,20 @@ TOO_MANY = "etcdserver: too many requests"
 LEASE = 77
 
 
-def fall_behind(member):
-    """Writes until a put is refused; returns the puts that are still waiting."""
+def fall_behind(member, other):
+    """Its own clients could not push it that far, because their writes wait for their turn. Returns such a write."""
+    def gap():
+        return member.metric("etcd_server_proposals_committed_total") - member.metric("etcd_server_proposals_applied_total")
+
     value = b"x" * 1000000
-    puts = [member.client.later("put_", key=b"large%d" % number, value=value) for number in range(APPLIED // len(value) + 8)]
-
-    def each_has_its_fate():
-        committed, applied = (member.metric(f"etcd_server_proposals_{name}_total") for name in ("committed", "applied"))
-        return committed - applied == sum(not put.done() for put in puts) > 0
-
-    for first in range(0, 3 * GAP, 500):
-        wait_for("each put is applied, is refused, or waits to be applied", each_has_its_fate, pause=0.1)
-        if refused := {put.details() for put in puts if put.done() and put.exception()}:
-            assert refused == {TOO_MANY}
-            return [put for put in puts if not put.done()]
-        puts += [member.client.later("put_", key=b"k%d" % number, value=b"v") for number in range(first, first + 500)]
-    pytest.fail(f"{len(puts)} puts, and none was refused")
+    for number in range(APPLIED // len(value) + 8):
+        other.client.put(b"large%d" % number, value)
+    wait_for("it has stopped applying", lambda: gap() >= 4)
+    put = member.client.later("put_", key=b"taken")
+    wait_for("it has the put", lambda: member.metric("etcd_server_proposals_pending") or put.done())
+    other.client.fill((b"k%d" % number, b"v") for number in range(GAP))
+    wait_for("it is far behind", lambda: gap() > GAP)
+    return [put]
 
 
 def check_that_peers_learn_nothing_of_leases(member):
@@ -42,12 +40,15 @@ def check_that_peers_learn_nothing_of_leases(member):
 @pytest.mark.parametrize("gate", [pytest.param("false", marks=pytest.mark.soak), "true"],
                          ids=["revocations_too", "but_revocations_with_PriorityRequest"])
 def test_a_member_that_is_behind_refuses_writes_and_carries_out_those_that_it_took(sandbox, gate):
-    # The long election timeout gives requests more time.
-    member = sandbox.member("--backend-batch-interval=1h", "--election-timeout=20000", f"--feature-gates=PriorityRequest={gate}")
-    client = member.start().client
+    # The long election timeout gives requests more time, and keeps the member from withdrawing.
+    cluster = sandbox.cluster(3)
+    member = cluster[0]
+    member.flags += ["--backend-batch-interval=1h", "--election-timeout=50000", f"--feature-gates=PriorityRequest={gate}"]
+    cluster.start().move_leader(member)
+    client = member.client
     client.grant(1000, LEASE)
     with stopped_thread(member, "etcd-backend"):
-        taken = fall_behind(member)
+        taken = fall_behind(member, cluster[1])
         check_that_peers_learn_nothing_of_leases(member)
         revoked = client.later("revoke_", ID=LEASE)
         assert refusal(client.put, b"a").details() == TOO_MANY
@@ -60,4 +61,4 @@ def test_a_member_that_is_behind_refuses_writes_and_carries_out_those_that_it_to
         call.result()
     assert client.leases() == ([] if gate == "true" else [LEASE])
     client.put(b"a")
-    assert client.get(b"k", range_end=b"l", count_only=True).count >= GAP - 100
+    assert client.get(b"k", range_end=b"l", count_only=True).count == GAP
