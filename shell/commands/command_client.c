@@ -316,11 +316,12 @@ static int run_kill(struct shell *shell, const struct invocation *line)
 
 struct leak {
     struct shell *shell;
-    const char *leader; /* its endpoint */
-    int64_t least_idle; /* seconds */
+    const char *leader;      /* its endpoint */
+    int64_t least_idle;      /* seconds */
+    bool may_begin_renewing; /* the client is still there, and the operator has not said how long it waits */
     int64_t *leases;
     size_t count;
-    uint64_t keys, renewed, young;
+    uint64_t keys, renewed, undecided, young;
 };
 
 static int ask_lease_states(struct shell *shell, const char *endpoint, int64_t *leases, size_t count,
@@ -357,8 +358,11 @@ static int find_leader(struct leak *leak, const struct broadcast *members)
 static void judge_lease(struct leak *leak, const Cetcdpb__LeaseState *lease)
 {
     if (lease->ttl == 0) return;
-    if (!lease->never_renewed && lease->idle_seconds < lease->ttl - lease->ttl / 4) {
+    bool is_overdue = lease->idle_seconds >= lease->ttl - lease->ttl / 4;
+    if (!is_overdue && !lease->never_renewed) {
         leak->renewed++;
+    } else if (!is_overdue && leak->may_begin_renewing) {
+        leak->undecided++;
     } else if (lease->idle_seconds < leak->least_idle) {
         leak->young++;
     } else {
@@ -473,6 +477,8 @@ static int run_revoke_leases(struct shell *shell, const struct invocation *line)
     const Cetcdpb__Client *client = sum->clients[0];
     struct leak leak = {.shell = shell,
                         .least_idle = flag_int(&line->flags, "idle") / SECOND,
+                        .may_begin_renewing =
+                            client->connection_count > 0 && !flag_changed(&line->flags, "idle"),
                         .leases = client->leases,
                         .count = client->n_leases};
     status = find_leader(&leak, &broadcast);
@@ -488,6 +494,11 @@ static int run_revoke_leases(struct shell *shell, const struct invocation *line)
     shell_print(shell, "%8" PRIu64 " kept: renewed, by the client or by a change of leader\n", leak.renewed);
     shell_print(shell, "%8" PRIu64 " kept: idle for less than --idle=%" PRId64 "s\n", leak.young,
                 leak.least_idle);
+    if (leak.undecided > 0)
+        shell_print(shell,
+                    "%8" PRIu64
+                    " kept: never renewed, but not overdue yet; if the client never renews, add --idle=0s\n",
+                    leak.undecided);
     if (leak.count > 0 && !flag_bool(&line->flags, "dry-run"))
         status = confirm_revocation(&leak, line) ? revoke_leaked(&leak, line) : SHELL_FAILED;
     return status == SHELL_OK && broadcast.failure_count > 0 ? SHELL_FAILED : status;

@@ -44,6 +44,7 @@ def test_only_leaked_leases_are_revoked(sandbox, terminal):
     there.ctl("lease", "keep-alive", "--once", "1")
 
     command = "client", "revoke-leases", listed(here, leaker)["id"]
+    assert "59 kept: never renewed, but not overdue" in here.ctl(*command).stdout
     assert "59 kept: idle" in here.ctl(*command, "--idle=5m").stdout
     assert "59 leaked; keys that end with them: 3" in here.ctl(*command, "--idle=0s", "--dry-run").stdout
     asking = terminal(OURS.etcdctl, f"--endpoints={here.endpoint}", *command, "--idle=0s")
