@@ -61,9 +61,9 @@ def test_headers_do_not_show_the_terms_of_failed_elections(sandbox, release):
 
 def test_a_stream_with_too_many_unread_responses_ends_so_that_clients_resume(member):
     """The Go client and jetcd give up all their watches at any other code."""
-    refused = rpc.WatchRequest(create_request=rpc.WatchCreateRequest(key=b"b", range_end=b"a"))
+    create = rpc.WatchRequest(create_request=rpc.WatchCreateRequest(key=b"a"))
     channel = grpc.insecure_channel(member.address, [("grpc.http2.bdp_probe", 0), ("grpc.enable_http_proxy", 0)])
     member.sandbox.defer(channel.close)
-    stream = channel.stream_stream("/etcdserverpb.Watch/Watch")(itertools.repeat(refused.SerializeToString(), 200_000))
+    stream = channel.stream_stream("/etcdserverpb.Watch/Watch")(itertools.repeat(create.SerializeToString(), 200_000))
     wait_for("the member ends it", lambda: member.metric("grpc_server_handled_total", grpc_method="Watch", default=0), limit=120, pause=0.2)
     assert refusal(list, stream).code() == grpc.StatusCode.UNAVAILABLE

@@ -80,7 +80,7 @@ def test_large_answers_arrive_unchanged_and_those_that_nobody_reads_take_no_memo
         for _ in range(4):  # more than 50 MB in all
             answer = unread.enter_context(gateway.http_stream("/v3/kv/range", {"key": "AA==", "range_end": "AA=="}))
             assert answer.status == 200
-        wait_for("the gateway has taken what it can", lambda: are_at_rest([gateway.pid, member.pid], 0.02))
+        wait_for("the gateway has taken what it can", lambda: are_at_rest([gateway.pid], 0.02))
         assert gateway.connect().get(b"big0").count == 1
         assert gateway.memory() - before < 10 << 20
     gateway.stop()
