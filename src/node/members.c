@@ -173,7 +173,11 @@ void node_publish(struct node *node)
     else
         publish_to_all(node);
     node->publishing = true;
-    node->publish_retry = node->now + node->request_timeout;
+    /* The proposal may be lost in a stream that the leader has given up. Repeating it does no harm, so a long election
+ * timeout need not keep the member from serving. */
+    const int64_t default_timeout = 7 * SECOND;
+    node->publish_retry =
+        node->now + (node->request_timeout < default_timeout ? node->request_timeout : default_timeout);
 }
 
 void node_write_members(struct node *node, struct buf *out, uint32_t field)

@@ -136,9 +136,34 @@ static void a_change_outlasts_the_leader_that_was_asked_first(void **state)
     story_free(story);
 }
 
+static bool is_publishing(struct story *story, void *node)
+{
+    (void)story;
+    return ((struct node *)node)->publishing;
+}
+
+static void a_lost_publication_is_repeated_soon_despite_a_long_timeout(void **state)
+{
+    struct story *story = story_new(1, 3, 1000, 1000);
+    size_t member = (story_leader(story) + 1) % 3;
+    (void)state;
+    sim_cluster_kill(story->cluster, member);
+    assert_null(sim_cluster_start(story->cluster, member));
+    struct node *node = story_node(story, member);
+    node->request_timeout = 100 * SECOND;
+    story_until(story, is_publishing, node);
+    sim_network_lose(sim_cluster_network(story->cluster), member);
+    story_run(story, SECOND);
+    assert_false(node->published);
+    story_run(story, 10 * SECOND);
+    assert_true(node->published);
+    story_free(story);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_lost_publication_is_repeated_soon_despite_a_long_timeout),
         cmocka_unit_test(a_late_member_knows_who_is_connected),
         cmocka_unit_test(a_late_member_knows_the_origin),
         cmocka_unit_test(a_member_of_an_earlier_release_finds_the_origin_in_its_log),
