@@ -13,6 +13,7 @@ build proto/.stamp
 build etcd
 run_tests server/test_stop_under_load.py storage/test_page_cache.py cluster/test_long_apply.py \
     -k 'under_load or set_aside or one_of_two_members'
+run_tests server/test_memory_budget.py -k 'burst or json'
 [ $# -gt 1 ] || exit 0
 build etcdctl etcdutl tests/unit/test_preload tests/harness/slow_link tests/bench/bench_load tests/bolt/bolt_tool
 for _ in $(seq "$2"); do
