@@ -14,6 +14,7 @@
 #include <inttypes.h>
 #include <stdatomic.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 enum { NO_CHECKSUM = 0 }; /* the page was free when the file was opened, and has not been written since */
 
@@ -135,19 +136,27 @@ struct error *bolt_read_pages(const struct bolt_tx *tx, struct fs_file *file, ui
     return NULL;
 }
 
-/* A restart must find the transaction's state, unless a commit has replaced it since. */
+static bool is_same_state(const struct meta *a, const struct meta *b)
+{
+    return a->txid == b->txid && a->root == b->root && a->sequence == b->sequence &&
+           a->freelist == b->freelist && a->high_water == b->high_water;
+}
+
+/* A restart takes the valid meta page with the higher txid. That must be the transaction's, unless a commit has replaced
+ * it since. A page of an earlier file in this place is valid too, and may have any txid. */
 static struct error *check_meta_pages(const struct bolt_tx *tx, const uint8_t *pages)
 {
     struct bolt *db = tx->db;
-    for (size_t id = 0; id < 2; id++) {
-        struct meta meta;
-        if (meta_decode(pages + id * db->page_size, &meta) == NULL && meta.txid >= tx->meta.txid) return NULL;
-    }
+    struct meta taken = {0}, meta;
+    for (size_t id = 0; id < 2; id++)
+        if (meta_decode(pages + id * db->page_size, &meta) == NULL && meta.txid > taken.txid) taken = meta;
+    if (is_same_state(&taken, &tx->meta)) return NULL;
 
     pthread_mutex_lock(&db->writer_lock);
-    bool is_latest = db->meta.txid == tx->meta.txid;
+    uint64_t written = db->meta.txid + (db->failure != NULL); /* a failed commit may have reached the disk */
+    bool is_replaced = written > tx->meta.txid && written >= taken.txid;
     pthread_mutex_unlock(&db->writer_lock);
-    return is_latest ? wrong_page(db, tx->meta.txid % 2) : NULL;
+    return is_replaced ? NULL : wrong_page(db, MAX(taken.txid, tx->meta.txid) % 2);
 }
 
 struct error *bolt_scrub(const struct bolt_tx *tx, struct fs_file *device, uint64_t offset)

@@ -101,6 +101,30 @@ static void the_scrub_needs_only_the_newer_meta_page(void **state)
     close_file(&file);
 }
 
+static void the_scrub_finds_a_valid_meta_page_of_another_file(void **state)
+{
+    (void)state;
+    for (uint64_t ahead = 0; ahead < 4; ahead++) {
+        struct file file = open_file();
+        struct fs_file *writer;
+        struct bolt_tx *tx;
+        struct bolt_stats stats;
+        uint8_t page[PAGE] = {0};
+        bolt_stats(file.db, &stats);
+        struct meta foreign = {
+            .page_size = PAGE, .root = 3, .freelist = 2, .high_water = 4, .txid = stats.txid + ahead};
+        meta_encode(page, foreign.txid % 2, &foreign);
+        must(fs_open(fs_sim_fs(file.sim), "/db", FS_WRITE, &writer));
+        must(fs_file_pwrite(writer, page, PAGE, foreign.txid % 2 * PAGE));
+        must(fs_file_close(writer));
+
+        must(bolt_begin_read(file.db, &tx));
+        assert_false(call_succeeds(bolt_scrub(tx, file.device, 0)));
+        bolt_end_read(tx);
+        close_file(&file);
+    }
+}
+
 static void a_page_that_is_damaged_during_a_transaction_is_not_copied(void **state)
 {
     (void)state;
@@ -133,6 +157,7 @@ int main(void)
         cmocka_unit_test(an_image_under_way_ends_when_its_file_is_condemned),
         cmocka_unit_test(a_known_crc_gives_a_row_the_same_checksum),
         cmocka_unit_test(the_scrub_needs_only_the_newer_meta_page),
+        cmocka_unit_test(the_scrub_finds_a_valid_meta_page_of_another_file),
         cmocka_unit_test(a_page_that_is_damaged_during_a_transaction_is_not_copied),
     };
     return cmocka_run_group_tests_name("bolt_checksums", tests, NULL, NULL);
