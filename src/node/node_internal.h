@@ -169,6 +169,7 @@ void node_reply(struct node *node, struct node_request *request, enum api_error 
 /* Returns it with this response and takes over the reference. */
 void node_reply_blob(struct node *node, struct node_request *request, struct blob *response);
 void node_reply_text(struct node *node, struct node_request *request, const char *text);
+void node_init_request_queues(struct node *node);
 void node_queue_put(struct node_request_queue *queue, struct node_request *request);
 void node_queue_remove(struct node_request *request);
 /* Returns `error`. If there is one, it has interrupted the work on this request, which node_fail_requests must find. */

@@ -209,25 +209,7 @@ static struct error *build_raft(struct node *node)
 
 static void init_queues(struct node *node)
 {
-    struct node_request_queue *queues[] = {&node->proposed,
-                                           &node->member_changes,
-                                           &node->compaction.requests,
-                                           &node->changes_held,
-                                           &node->reads_local,
-                                           &node->settling,
-                                           &node->reads_waiting,
-                                           &node->reads_asked,
-                                           &node->reads_confirmed,
-                                           &node->jobs.queue,
-                                           &node->cache.reads_missed,
-                                           &node->cache.reads_fetching,
-                                           &node->transfers,
-                                           &node->unidentified,
-                                           &node->admission.writes.requests,
-                                           &node->admission.reads.requests,
-                                           &node->admission.without_memory,
-                                           &node->guarded};
-    for (size_t i = 0; i < sizeof(queues) / sizeof(queues[0]); i++) TAILQ_INIT(queues[i]);
+    node_init_request_queues(node);
     STAILQ_INIT(&node->apply_queue);
     STAILQ_INIT(&node->stand_in.deferred);
     TAILQ_INIT(&node->held_watches);

@@ -94,7 +94,8 @@ struct error *node_strand(struct node *node, struct node_request *request, struc
     return error;
 }
 
-void node_fail_requests(struct node *node)
+/* Each queue in which a request can wait, and then NULL. */
+static struct node_request_queue *queue_at(struct node *node, size_t index)
 {
     struct node_request_queue *queues[] = {&node->proposed,
                                            &node->member_changes,
@@ -114,9 +115,21 @@ void node_fail_requests(struct node *node)
                                            &node->admission.reads.requests,
                                            &node->admission.without_memory,
                                            &node->guarded};
-    for (size_t i = 0; i < sizeof(queues) / sizeof(queues[0]); i++) {
+    return index < sizeof(queues) / sizeof(queues[0]) ? queues[index] : NULL;
+}
+
+void node_init_request_queues(struct node *node)
+{
+    struct node_request_queue *queue;
+    for (size_t i = 0; (queue = queue_at(node, i)) != NULL; i++) TAILQ_INIT(queue);
+}
+
+void node_fail_requests(struct node *node)
+{
+    struct node_request_queue *queue;
+    for (size_t i = 0; (queue = queue_at(node, i)) != NULL; i++) {
         struct node_request *request;
-        while ((request = TAILQ_FIRST(queues[i])) != NULL) {
+        while ((request = TAILQ_FIRST(queue)) != NULL) {
             node_queue_remove(request);
             if (request->node.registered) node_withdraw(node, request);
             if (request->node.job != NULL) node_job_abandon(node, request);
