@@ -565,7 +565,8 @@ static struct error *open_member(struct server *server)
         .on_purgeable = housekeeping_purge_soon,
         .purge_context = server,
     };
-    return load_or_repair(server, &member);
+    TRY(load_or_repair(server, &member));
+    return start_check_refuse_split(&server->member, options);
 }
 
 static struct error *open_audit_log(struct server *server)

@@ -6,6 +6,7 @@
 #include "base/duration.h"
 #include "base/memory.h"
 #include "fs/output_file.h"
+#include "member/marker_files.h"
 #include "net/loop.h"
 #include "server/maintenance/earlier_data.h"
 
@@ -114,6 +115,50 @@ static struct error *check_members(struct start_check *check, const struct backe
     check->may_be_apart = check->is_apart = missing.size > 0;
     buf_deinit(&missing);
     return NULL;
+}
+
+static bool names_other_members(const struct options *options)
+{
+    struct cluster_initial initial = {0};
+    bool lists_others =
+        call_succeeds(cluster_initial_parse(options->initial_cluster, &initial)) && initial.count > 1;
+    cluster_initial_deinit(&initial);
+    return lists_others || *options->discovery_url != '\0' || *options->discovery_srv != '\0' ||
+           *options->discovery_endpoints != '\0';
+}
+
+static void count_row(void *context, struct bytes key, struct bytes value)
+{
+    (void)key, (void)value;
+    ++*(size_t *)context;
+}
+
+static bool has_had_other_members(const struct member *member)
+{
+    struct backend_reader reader;
+    size_t count = 0;
+    if (!call_succeeds(backend_read_begin(member->backend, &reader)))
+        return true; /* it waits for their copy */
+    error_free(buckets_visit(&reader, BUCKET_MEMBERS, count_row, &count));
+    error_free(buckets_visit(&reader, BUCKET_MEMBERS_REMOVED, count_row, &count));
+    backend_read_end(&reader);
+    return count != 1;
+}
+
+struct error *start_check_refuse_split(const struct member *member, const struct options *options)
+{
+    struct error *error = NULL;
+    char *marker = mem_printf("%s/" MARKER_ALONE, member->directory.member);
+    if (access(marker, F_OK) == 0 && !options->force_new_cluster && names_other_members(options) &&
+        !has_had_other_members(member))
+        error = error_new(
+            ERROR_INVALID,
+            "%s was restored as a cluster of one, but this member's options name others, so each host "
+            "would keep its own writes. `etcdutl restore BACKUP` restores all members (restore.md). To "
+            "go on alone, delete %s",
+            member->directory.root, marker);
+    free(marker);
+    return error;
 }
 
 /* ---- started empty ---- */

@@ -34,6 +34,11 @@ struct start_check_config {
     metric_gauge *former_until;
 };
 
+/* The one case that is refused, because etcd's tools cannot cause it: the member was restored from an archive with
+ * MARKER_ALONE, its cluster has never had another member, and its options name others. Changes nothing. */
+struct error *start_check_refuse_split(const struct member *member, const struct options *options)
+    __attribute__((warn_unused_result));
+
 /* Call it before the node runs and before anything is written to --backup-dir. It waits only briefly for that directory. */
 struct start_check *start_check_new(const struct start_check_config *config)
     __attribute__((returns_nonnull, warn_unused_result));

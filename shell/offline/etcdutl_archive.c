@@ -15,7 +15,6 @@
 #include "shell/base/time_flag.h"
 #include "shell/offline/etcdutl.h"
 #include "shell/offline/remote_copy.h"
-#include "shell/offline/restore_members.h"
 #include "shell/offline/snapshot_input.h"
 
 #include <errno.h>
@@ -258,22 +257,6 @@ static int try_restore(struct shell *shell, struct restoring *restoring)
     return SHELL_OK;
 }
 
-/* Requires --initial-cluster if the backup has several members. With the default, each host would start its
- * own single-member cluster. */
-static struct error *check_members_are_named(const struct restoring *restoring)
-{
-    struct stored_members members;
-    if (flag_changed(&restoring->steps.line->flags, "initial-cluster")) return NULL;
-    TRY(restore_members_read(restoring->restore.output, restoring->steps.shell->arena, &members));
-    if (members.count <= 1) return NULL;
-    return error_new(
-        ERROR_INVALID,
-        "the cluster had %zu members (%s), and this would make a separate cluster of one.\n"
-        "`etcdutl restore` with the same directory restores all of them. Or name the members here, with "
-        "--name, --initial-cluster and --initial-advertise-peer-urls",
-        members.count, members.all);
-}
-
 /* Refuses a --bump-revision that would reuse revisions in the archive. The exception is a member that is
  * restored after the others have started, since the higher revisions are theirs. */
 static struct error *check_bump_is_enough(const struct restoring *restoring)
@@ -299,7 +282,6 @@ static struct error *make_members_database(void *context, const char *path)
     struct restoring *restoring = context;
     restoring->began = clock_wall();
     TRY(make_database(restoring, path));
-    TRY(check_members_are_named(restoring));
     return check_bump_is_enough(restoring);
 }
 
@@ -313,6 +295,7 @@ int etcdutl_restore_archive(struct shell *shell, const struct invocation *line,
     options->snapshot = restoring.restore.place.directories[0];
     options->make_database = make_members_database;
     options->context = &restoring;
+    options->is_alone_by_default = !flag_changed(&line->flags, "initial-cluster");
     struct error *error = member_restore(options);
     options->context = NULL;
     if (error != NULL) return etcdutl_fail(shell, SHELL_FAILED, error);

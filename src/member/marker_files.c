@@ -87,6 +87,11 @@ struct restore_marker marker_read_restore(const struct member *member)
     return restore;
 }
 
+struct error *marker_save_alone(const struct member *member)
+{
+    return save(member, MARKER_ALONE, mem_strdup(MARKER_ALONE " 1\n"));
+}
+
 /* ---- origin ---- */
 
 struct error *marker_save_origin(const struct member *member)

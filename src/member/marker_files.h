@@ -17,6 +17,9 @@
  *                      revision 2000000000             cluster went on, and the members whose place it took
  *                      replaces 8e9e05c52164694d ...
  *
+ *     member/alone     alone 1                         a cluster of several was restored as this one member, because
+ *                                                      nobody named the members
+ *
  * A member whose log has no entry from a leader starts in any case, because it asks the others about its past again.
  * Version 1 of the fence has no line "until".
  */
@@ -57,6 +60,10 @@ struct error *marker_save_restore(const struct member *member, const struct rest
     __attribute__((warn_unused_result));
 /* Returns zeros if the file cannot be read. */
 struct restore_marker marker_read_restore(const struct member *member);
+
+#define MARKER_ALONE "alone"
+
+struct error *marker_save_alone(const struct member *member) __attribute__((warn_unused_result));
 
 /* Any thread may call the functions below. */
 

@@ -10,6 +10,7 @@
 #include "member/datadir.h"
 #include "member/first_log.h"
 #include "member/image.h"
+#include "member/marker_files.h"
 #include "member/snapshot_file.h"
 #include "mvcc/revision.h"
 #include "wal/snap.h"
@@ -23,6 +24,7 @@ struct restore {
     struct cluster *cluster;
     uint64_t cluster_id;
     uint64_t id;
+    size_t former_members;
 };
 
 /* ---- checking the options ---- */
@@ -101,6 +103,7 @@ static struct error *replace_members(struct restore *restore, struct backend *ba
     log_info(restore->options->logger, "Trimming membership information from the backend...");
     struct error *error = cluster_load(before, backend);
     if (error == NULL) {
+        restore->former_members = cluster_member_count(before);
         if (cluster_version(before, &version)) cluster_set_version(restore->cluster, NULL, version);
         cluster_set_downgrade(restore->cluster, NULL, cluster_downgrade(before));
         error = cluster_store(restore->cluster, backend);
@@ -214,6 +217,16 @@ static struct error *make_log(const struct restore *restore, const struct raft_s
     return error_first(error, second);
 }
 
+static struct error *mark_if_alone(const struct restore *restore)
+{
+    const struct member member = {.directory = restore->directory, .wal_options.fs = restore->options->fs};
+    if (!restore->options->is_alone_by_default || restore->former_members <= 1) return NULL;
+    log_warn(restore->options->logger,
+             "this makes a separate cluster of one; `etcdutl restore` restores all members",
+             LOG_UINT("former-members", restore->former_members));
+    return marker_save_alone(&member);
+}
+
 /* Creates the log last, because a directory with a log counts as complete. */
 static struct error *make_all(struct restore *restore)
 {
@@ -223,6 +236,7 @@ static struct error *make_all(struct restore *restore)
     if (error == NULL) error = datadir_mark_restoring(&restore->directory, restore->options->fs, true);
     if (error == NULL) error = make_snap(restore, &snapshot);
     if (error == NULL) error = make_backend(restore);
+    if (error == NULL) error = mark_if_alone(restore);
     if (error == NULL) error = fs_sync_directory(restore->options->fs, restore->directory.snap);
     if (error == NULL) error = datadir_mark_restoring(&restore->directory, restore->options->fs, false);
     if (error == NULL) error = make_log(restore, &snapshot);

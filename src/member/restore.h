@@ -33,6 +33,8 @@ struct restore_options {
     int64_t
         first_revision; /* if not 0, the same, but this is the result; it must be above the newest revision */
     bool drops_alarms;  /* they name former members, and would keep the new cluster from writing */
+    /* Nobody has named the members. If the snapshot has several, the directory gets MARKER_ALONE. */
+    bool is_alone_by_default;
     struct fs *fs;
     const struct logger *logger;
     cluster_sha1 *sha1;

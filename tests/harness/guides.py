@@ -36,6 +36,12 @@ def blocks_of(page, language="sh"):
     return blocks
 
 
+def indented_blocks(page, section):
+    """The commands in a section that need more than a Reader has."""
+    text = re.search(rf"^## {section}\n((?:(?!##).*\n)*)", (SOURCE / page).read_text(), re.M)[1]
+    return re.findall(r"^\n((?:    .*\n)+)", text, re.M)
+
+
 def shows(expected, printed):
     pattern = ".*".join(map(re.escape, expected.replace("\n...\n", "\n...").split("...")))
     return re.fullmatch(pattern, printed.rstrip("\n") + "\n", re.S)

@@ -12,7 +12,7 @@ import tempfile
 from pathlib import Path
 
 import pytest
-from harness.guides import blocks_of
+from harness.guides import blocks_of, indented_blocks
 from harness.programs import SOURCE, installed, need_root, run
 from harness.waiting import wait_for
 
@@ -65,7 +65,7 @@ def certificate_guide(*sections):
 
 def indented_commands(page, section):
     """The first indented block in a section of the manual."""
-    return re.search(rf"^## {section}\n(?:(?!##).*\n)*?\n((?:    .*\n)+)", (SOURCE / page).read_text(), re.M)[1]
+    return indented_blocks(page, section)[0]
 
 
 class Shell:

@@ -6,10 +6,11 @@ import shlex
 import shutil
 import signal
 import time
+from pathlib import Path
 
 import pytest
 from disaster import World, page
-from harness.guides import environment
+from harness.guides import environment, indented_blocks
 from harness.options import each_seed
 from harness.programs import BUILD, ETCD34, ETCD35, OURS, installed, need_root, run
 from harness.waiting import wait_for
@@ -281,10 +282,25 @@ def test_rivals_are_found_among_full_backups_alone(sandbox, member, restore, hea
     assert re.findall(r"  (\d+) keys", restore(sandbox.path("backups"), "--dry-run", status=1).stderr) == [f"{heartbeats}", "10"]
 
 
-def test_etcds_command_does_not_split_an_archived_cluster(sandbox):
-    _, backups = archiving(sandbox, size=2)
-    assert "`etcdutl restore`" in run(OURS.etcdutl, "snapshot", "restore", backups, "--data-dir", sandbox.path("new"), status=1).stderr
-    assert not sandbox.path("new").exists()
+def test_a_drill_serves_alone_but_does_not_split_the_cluster(sandbox):
+    cluster, backups = archiving(sandbox, size=2)
+    cluster.stop()
+    member, drill = cluster[0], indented_blocks("doc/restore.md", "A drill")[0].splitlines()[0]
+    member.data = sandbox.path("drill")
+    assert "separate cluster of one" in run("sh", "-c", drill, cwd=sandbox.folder, env=environment(BACKUP=backups)).stderr
+    assert "`etcdutl restore BACKUP`" in member.start_refused()
+
+    alone = f"--initial-cluster={member}={member.peer_url}"
+    assert member.start(alone).client.get(b"app/9").kvs
+    member.stop()
+    assert "cluster of one" in member.start_refused("--initial-cluster=", "--discovery-srv=example.invalid")
+    marker = Path(re.search(r'delete (\S+)"', member.start_refused())[1])
+    marker.unlink()
+    member.start().ctl("member", "add", str(cluster[1]), "--learner", f"--peer-urls={cluster[1].peer_url}")
+    member.stop()
+
+    marker.touch()  # it means nothing once the cluster has grown
+    assert member.start().client.get(b"app/9").kvs
 
 
 def test_etcds_command_does_not_repeat_revisions_in_a_second_try(sandbox):
