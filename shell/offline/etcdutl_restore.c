@@ -272,6 +272,12 @@ static void show_plan(const struct job *job)
     if (job->own != NULL)
         shell_print(shell, "Directory %s%s\n", job->site.data,
                     job->site.origin[0] != '\0' ? TEXT(", from %s", job->site.origin) : "");
+    if (job->site.own_restore[0] != '\0')
+        shell_print(
+            shell,
+            "Warning   prefer the distribution's own restore, which also restores its CAs (restore.md):\n"
+            "          %sSNAPSHOT\n",
+            job->site.own_restore);
 }
 
 /* Adapts a path or unit name for another host, by replacing the last occurrence of this member's name with

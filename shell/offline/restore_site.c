@@ -125,6 +125,7 @@ static struct error *take_member(struct restore_site *site, const struct host *h
     site->is_running = member->pid != 0;
     site->stop = installer_step(host, member, INSTALLER_STOP, site->arena);
     site->start = installer_step(host, member, INSTALLER_START, site->arena);
+    site->own_restore = installer_step(host, member, INSTALLER_RESTORE, site->arena);
 
     if (strchr("tT1", member->settings[HOST_FORCE_NEW_CLUSTER][0]) != NULL)
         return error_new(
@@ -223,6 +224,7 @@ struct error *restore_site_find(struct restore_site *site, const char *name, con
         .initial_cluster = "",
         .stop = "",
         .start = "",
+        .own_restore = "",
         .members = {.all = "", .voters = ""},
         .scratch = "",
         .new_data = "",

@@ -75,6 +75,16 @@ def test_rancher_takes_the_data_directory_that_counts(host, secure, product, pla
     assert_is_found(host, secure, "/srv/my data/server/tls/etcd/client.crt")
 
 
+@pytest.mark.parametrize("product", ["k3s", "rke2"])
+def test_restore_finds_a_stopped_member_of_rancher_and_names_its_own_command(sandbox, host, member, product):
+    """rke2-killall.sh has deleted the pod's manifest."""
+    data = f"/var/lib/rancher/{product}/server/db/etcd"
+    host.write(f"{data}/config", as_yaml({"name": member.name, "data-dir": data, "initial-advertise-peer-urls": member.peer_url}))
+    member.ctl("snapshot", "save", sandbox.path("saved"))
+    plan = run(OURS.etcdutl, "restore", sandbox.path("saved"), "--dry-run", env=host.env).stdout
+    assert f"Directory {host.root}{data}," in plan and f"{product} server --cluster-reset --cluster-reset-restore-path=" in plan
+
+
 @pytest.mark.parametrize("log", ["journal", "/var/log/k3s.log", "/srv/k3s.log"])
 def test_the_lines_of_etcd_are_taken_from_the_log_of_k3s(host, secure, log):
     text = f"I0102 03:04:04.000000 1 kubelet.go:1] the words of Kubernetes\n{WARNING}\n"

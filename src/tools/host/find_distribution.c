@@ -48,7 +48,9 @@ static const struct distribution {
      .variables = "RKE2",
      .settings = "/etc/rancher/rke2/config.yaml",
      .folder = "/var/lib/rancher/rke2",
-     .manifests = "${DIR}/agent/pod-manifests"},
+     .manifests = "${DIR}/agent/pod-manifests",
+     .marker = "${DIR}/server/db/etcd/config",
+     .command = "etcd --config-file=${DIR}/server/db/etcd/config"},
     {.etc_folder = "/etc/k0s",
      .program = "k0s",
      .role = "controller",
@@ -171,6 +173,10 @@ static bool describe(const struct setup *setup, struct launch *launch, struct ho
     if (log != NULL) member->output_file = member->unit_output = host_path(setup->host, member->arena, log);
     if (log == NULL && member->unit[0] == 0 && row->unit != NULL)
         member->unit = arena_printf(member->arena, "%s.service", row->unit);
+    if (row->manifests != NULL) { /* it runs as a pod, but rke2-killall.sh deletes the manifest */
+        member->unit = "";
+        member->log_pattern = "/var/log/pods/kube-system_etcd-*/etcd/*.log";
+    }
 
     member->origin = arena_strdup(member->arena, file);
     if (row->embedded != NULL) member->program = row->embedded;

@@ -31,6 +31,7 @@
     [INSTALLER_CHANGE_FLAG] = ("set it under etcd-arg in /etc/rancher/" program "/config.yaml, and run `systemctl restart %u`"), \
     [INSTALLER_SETTINGS] = ("/etc/rancher/" program "/config.yaml, under etcd-arg"), \
     [INSTALLER_RENEW] = ("systemctl stop %u && " program " certificate rotate%d && " START_UNIT), \
+    [INSTALLER_RESTORE] = (program " server%d --cluster-reset --cluster-reset-restore-path="), \
     [INSTALLER_ROTATE_CA] = (program " certificate rotate-ca")
 
 /* The templates of the steps. %u is the unit, %s the manifest, %m its name, %o the files to edit, and %l the files of

@@ -18,6 +18,7 @@ enum installer_step {
     INSTALLER_RENEW,           /* renews all certificates of this host, but no CA */
     INSTALLER_RESTART_CLIENTS, /* restarts the clients that must read the renewed files */
     INSTALLER_ROTATE_CA,       /* the name of a procedure in the installer's manual */
+    INSTALLER_RESTORE,         /* its own restore, which lacks only the snapshot's path at its end */
     INSTALLER_STEPS
 };
 
