@@ -35,6 +35,8 @@ x-options: &options
   ETCDCTL_CACERT: /etc/etcd/tls/ca.crt
   ETCDCTL_CERT: /etc/etcd/tls/tls.crt
   ETCDCTL_KEY: /etc/etcd/tls/tls.key
+  # Where the tools unpack a backup.
+  TMPDIR: /var/tmp
 
 x-member: &member
   image: ${CETCD_IMAGE:-cetcd:0.6.0}
@@ -65,6 +67,7 @@ services:
     volumes:
       - data-1:/var/lib/etcd
       - backups:/var/backups/etcd
+      - scratch:/var/tmp
       - ./certificates/etcd-1:/etc/etcd/tls:ro,z
 
   etcd-2:
@@ -78,6 +81,7 @@ services:
     volumes:
       - data-2:/var/lib/etcd
       - backups:/var/backups/etcd
+      - scratch:/var/tmp
       - ./certificates/etcd-2:/etc/etcd/tls:ro,z
 
   etcd-3:
@@ -91,6 +95,7 @@ services:
     volumes:
       - data-3:/var/lib/etcd
       - backups:/var/backups/etcd
+      - scratch:/var/tmp
       - ./certificates/etcd-3:/etc/etcd/tls:ro,z
 
 volumes:
@@ -98,3 +103,4 @@ volumes:
   data-2:
   data-3:
   backups:
+  scratch:

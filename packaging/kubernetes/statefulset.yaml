@@ -117,6 +117,8 @@ spec:
             - {name: ETCDCTL_CACERT, value: /etc/etcd/tls/ca.crt}
             - {name: ETCDCTL_CERT, value: /etc/etcd/tls/tls.crt}
             - {name: ETCDCTL_KEY, value: /etc/etcd/tls/tls.key}
+            # Where the tools unpack a backup.
+            - {name: TMPDIR, value: /var/tmp}
           ports:
             - {name: client, containerPort: 2379}
             - {name: peer, containerPort: 2380}
@@ -148,7 +150,9 @@ spec:
             - {name: data, mountPath: /var/lib/etcd}
             - {name: backups, mountPath: /var/backups/etcd}
             - {name: tls, mountPath: /etc/etcd/tls, readOnly: true}
+            - {name: scratch, mountPath: /var/tmp}
       volumes:
+        - {name: scratch, emptyDir: {}}
         - name: tls
           secret: {secretName: etcd-tls, defaultMode: 0440}
   # The sizes fit a database at the default quota of 2 GiB.

@@ -7,7 +7,7 @@ import kubernetes_node
 import pytest
 from container_images import ETCD, OURS
 from guest import certificate_guide, commands_of, indented_commands
-from harness.guides import blocks_of
+from harness.guides import blocks_of, indented_blocks
 from harness.programs import SOURCE
 from kubernetes_node import CTR, MANIFEST, api
 
@@ -97,7 +97,7 @@ def check_the_service_for_clients(node):
                "https://etcd-client.apps.svc:2379/health")
 
 
-def test_the_statefulset_survives_a_crash_a_rolling_update_and_the_loss_of_a_volume(node):
+def test_the_statefulset_survives_a_crash_a_rolling_update_the_loss_of_a_volume_and_a_restore(node):
     admin = node.neighbor
     admin.evidence = ["kubectl get -n apps pods,pvc,events", "kubectl logs -n apps --prefix -l app.kubernetes.io/name=etcd"]
     kubernetes_node.start_the_rest(node)
@@ -127,3 +127,12 @@ def test_the_statefulset_survives_a_crash_a_rolling_update_and_the_loss_of_a_vol
     admin.run(roll_out)
     assert len(node.run("ls -d /volumes/*/data/member").split()) == 4
     node.until("! ls /volumes/*/data/member/fenced")
+
+    shutil.copy(SOURCE / "packaging/kubernetes/restore.yaml", admin.folder)
+    node.until(f"{client_of(0)} put key fourth")
+    node.until("test $(grep -rl fourth /volumes/*/archive | cut -d/ -f3 | sort -u | wc -l) = 3")
+    when = node.run("date -u +%FT%T.%NZ")
+    node.until(f"{client_of(0)} del key")
+    look, first, others = indented_blocks("doc/restore.md", "With the StatefulSet")
+    admin.run(f"NAMESPACE=apps WHEN={when}\n{look}{{\n{first}}} >first\nPLAN=$(grep -Pom1 '(?<=--plan )\\S+' first)\n{others}{roll_out}")
+    assert node.until(f"{client_of(2)} get key") == "key\nfourth"

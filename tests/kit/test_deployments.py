@@ -5,10 +5,11 @@ under Docker and a kubelet."""
 import dataclasses
 import re
 import shutil
+import time
 
 import pytest
 import yaml
-from harness.guides import Reader, blocks_of, environment
+from harness.guides import Reader, blocks_of, environment, indented_blocks
 from harness.programs import SOURCE, installed, need_root, run
 from harness.waiting import wait_for
 
@@ -48,6 +49,12 @@ def in_kubernetes(_):
     return [pod(statefulset["spec"], f"{statefulset['metadata']['name']}-{number}") for number in range(statefulset["spec"]["replicas"])]
 
 
+def folder_of(volume, pod_name):
+    if "secret" in volume:
+        return f"certificates/{volume['secret']['secretName']}"
+    return f"{volume['name']}-{pod_name}" if "emptyDir" in volume else volume["persistentVolumeClaim"]["claimName"]
+
+
 def pod(spec, name):
     def expand(text):
         return re.sub(r"\$\((\w+)\)", lambda found: env[found[1]], text)
@@ -58,7 +65,7 @@ def pod(spec, name):
         env[one["name"]] = expand(one["value"]) if "value" in one else fields[one["valueFrom"]["fieldRef"]["fieldPath"]]
 
     volumes = {claim["metadata"]["name"]: f"{claim['metadata']['name']}-{name}" for claim in spec["volumeClaimTemplates"]}
-    volumes |= {one["name"]: f"certificates/{one['secret']['secretName']}" for one in spec["template"]["spec"]["volumes"]}
+    volumes |= {one["name"]: folder_of(one, name) for one in spec["template"]["spec"]["volumes"]}
     mounts = {mount["mountPath"]: volumes[mount["name"]] for mount in container["volumeMounts"]}
 
     host = f"{name}.{spec['serviceName']}.{NAMESPACE}.svc"
@@ -99,8 +106,8 @@ class Deployment:
         assert blocks
         self.reader.follow([dataclasses.replace(block, commands=with_addresses(block.commands, self.addresses)) for block in blocks])
 
-    def start(self, number):
-        container = self.containers[number]
+    def start(self, number, container=None):
+        container = container or self.containers[number]
         script = [f"mount --bind {self.etc} /etc", "mount -t tmpfs none /var/lib", "mount -t tmpfs none /var/backups"]
         for path, name in container.mounts.items():
             self.sandbox.path(name).mkdir(mode=0o700, exist_ok=True)
@@ -178,6 +185,50 @@ def test_backups_reach_their_volume_and_a_member_without_data_rejoins(sandbox, d
     wait_for("diagnose sees all members", lambda: "may fail: 1" in cluster.inside(0, "etcdctl", "diagnose", status=None).stdout)
 
 
+def run_pods(cluster, commands, **variables):
+    """Runs the pods that the commands give to `kubectl create`, and returns their output."""
+    created = run("bash", "-ec", 'kubectl() { [ $1 != create ] || { echo ---; cat; }; }\n' + commands, cwd=SOURCE / "packaging/kubernetes",
+                  env=environment(NAMESPACE=NAMESPACE, **variables)).stdout
+    output = ""
+    for one in yaml.safe_load_all(created):
+        [container], volumes = one["spec"]["containers"], {volume["name"]: folder_of(volume, "restore") for volume in one["spec"]["volumes"]}
+        process = cluster.start(0, Container([], container["command"], {each["name"]: each["value"] for each in container["env"]},
+                                             {mount["mountPath"]: volumes[mount["name"]] for mount in container["volumeMounts"]}, []))
+        assert process.ended() == 0, process.log()
+        output += process.log()
+    return output
+
+
+def test_the_statefulset_is_restored_by_the_manual(deploy):
+    def wait_until_archived(revision):
+        wait_for("all archives have it", lambda: all(f" to {revision} can be" in cluster.inside(
+            number, "etcdutl", "snapshot", "verify", "/var/backups/etcd", status=None).stdout for number in range(3)), pause=0.2)
+
+    cluster = deploy("Kubernetes")
+    cluster.as_client(0, "Connect")
+    wait_until_archived(2)
+    when = f"{time.time():.3f}"
+    cluster.inside(0, "etcdctl", "del", "greeting")
+    wait_until_archived(3)
+
+    look, first, others = indented_blocks("doc/restore.md", "With the StatefulSet")
+    assert ": 1 keys" in cluster.inside(0, "env", f"WHEN={when}", "sh", "-c", look.partition(" -- ")[2]).stdout
+    for member in cluster.members:
+        member.stop()
+    plan = re.search(r"--plan (\S+)", run_pods(cluster, first, WHEN=when))[1]
+    assert run_pods(cluster, f"{{\n{first}}} >/dev/null\n{others}", PLAN=plan).count("Restored") == 2
+
+    cluster.members = [cluster.start(number) for number in range(3)]
+    for number, member in enumerate(cluster.members):
+        member.wait_for_log("ready to serve client requests")
+        assert cluster.inside(number, "etcdctl", "get", "greeting").stdout == "greeting\nhello\n"
+
+
+@pytest.mark.quick
+def test_the_tools_have_scratch_space_beside_a_read_only_root():
+    assert all(container.env["TMPDIR"] in container.mounts for container in (*in_compose(None), *in_kubernetes(None)))
+
+
 def test_a_pod_without_a_quorum_is_alive_but_not_ready_and_reports_its_certificates(deploy):
     cluster = deploy("Kubernetes")
     _, liveness, readiness = cluster.containers[0].probes
@@ -191,7 +242,7 @@ def test_a_pod_without_a_quorum_is_alive_but_not_ready_and_reports_its_certifica
 
 
 @pytest.mark.quick
-@pytest.mark.parametrize("file", ["compose/compose.yaml", "kubernetes/statefulset.yaml"])
+@pytest.mark.parametrize("file", ["compose/compose.yaml", "kubernetes/statefulset.yaml", "kubernetes/restore.yaml"])
 def test_the_image_is_of_this_release(file):
     version = re.search(r"AC_INIT\(\[cetcd\], \[(.+?)\]", (SOURCE / "configure.ac").read_text())[1]
     assert re.findall(r"image: .*cetcd:([\d.]+)", (SOURCE / "packaging" / file).read_text()) == [version]
