@@ -202,6 +202,7 @@ static void set_signals(void)
 static int start(struct options_parsed *parsed, int argc, char **argv, int *signal_number)
 {
     const struct logger *logger = NULL;
+    secret_remember(argv);
     struct error *error = options_parse(argc, argv, environ, parsed);
     if (error == NULL && parsed->options.version) {
         print_version(&parsed->options);
@@ -216,7 +217,7 @@ static int start(struct options_parsed *parsed, int argc, char **argv, int *sign
     if (error == NULL) error = archiver_prepare(&parsed->options);
     if (error == NULL) error = open_log(&parsed->options, &logger);
     if (error != NULL) {
-        refused_start_report(argc, argv, environ, error);
+        refused_start_report(argc, argv, environ, secret_mask_error(error)); /* it may quote an option */
         return refuse(parsed, error);
     }
     log_arguments(logger, parsed->memory, argc, argv);

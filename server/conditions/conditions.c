@@ -183,8 +183,7 @@ static struct condition *condition_of(const struct log_record *record, const str
     return quietest;
 }
 
-/* Records a warning as a condition. Any user may read a report, so no field that can hold a key or a user name is
- * copied. */
+/* Records a warning as a condition. Any user may read its message, but only administrators its detail. */
 static void raise_condition(const struct log_record *record)
 {
     static const char *const places[] = {"remote-addr", "remote", "address", "host", NULL};
@@ -487,6 +486,18 @@ bool conditions_heard_of_trouble(uint64_t member_id)
                            stored->report->log_wait * MILLISECOND >= SECOND);
     pthread_mutex_unlock(&state.mutex);
     return has_trouble;
+}
+
+bool conditions_has_lost_users(void)
+{
+    bool is_enabled = false;
+    pthread_mutex_lock(&state.mutex);
+    const Cetcdpb__Report *own = state.vitals.report;
+    bool is_unsure = own != NULL && own->fitness != CETCDPB__REPORT__FITNESS__FIT && !own->has_authentication;
+    for (size_t i = 0; is_unsure && i < HEARD_MAX; i++)
+        is_enabled |= state.heard[i].arena != NULL && state.heard[i].report->has_authentication;
+    pthread_mutex_unlock(&state.mutex);
+    return is_enabled;
 }
 
 const char *conditions_listeners(struct arena *arena)

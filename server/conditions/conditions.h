@@ -60,6 +60,9 @@ const char *conditions_listeners(struct arena *arena) __attribute__((returns_non
 /* Whether another member seems to be in trouble: its report is overdue, or says that the member is not
  * serving or that its disk hangs. */
 bool conditions_heard_of_trouble(uint64_t member_id);
+/* Whether this member runs without its database, and so takes everybody for an administrator, although another member
+ * reports that authentication is enabled. */
+bool conditions_has_lost_users(void);
 
 /* Converts a duration for a field of a report, clamped to the field's range. */
 uint32_t conditions_milliseconds(int64_t nanoseconds);

@@ -109,7 +109,7 @@ static void show_option(struct shown *shown, const struct option *option)
     case OPTION_URLS:
     case OPTION_OPTIONAL_URLS:
     case OPTION_ORIGINS:
-        show_list(shown, key, value.string);
+        show_list(shown, key, secret_mask_word(shown->arena, option->name, value.string));
         break;
     default:
         show(shown, LOG_STRING(key, secret_mask_word(shown->arena, option->name, value.string)));

@@ -1,6 +1,7 @@
 #include "server/peer/discovery.h"
 
 #include "base/duration.h"
+#include "base/secret.h"
 #include "base/text.h"
 #include "cluster/url.h"
 #include "member/datadir.h"
@@ -112,7 +113,7 @@ static struct error *persist(struct seeker *seeker, struct error *(*step)(struct
 {
     struct backoff backoff = {.first = FIRST_PAUSE, .longest = LONGEST_PAUSE};
     for (;;) {
-        struct error *error = step(seeker);
+        struct error *error = secret_mask_error(step(seeker));
         if (!error_is(error, ERROR_UNAVAILABLE)) return error;
         int64_t pause = backoff_next(&backoff, &seeker->rng);
         log_warn(seeker->logger, "error connecting to discovery service", LOG_STRING("error", error->text),
@@ -362,7 +363,7 @@ struct error *discovery_find(const struct options *options, cluster_sha1 *sha1, 
     if (has_url && joins)
         return error_new(ERROR_INVALID, "discovery URL should not be set when joining existing initial "
                                         "cluster: use the --initial-cluster that `member add` prints");
-    if (!has_domain) return ask_service(options, sha1, logger, memory, found);
+    if (!has_domain) return secret_mask_error(ask_service(options, sha1, logger, memory, found));
     struct error *error = ask_dns(options, logger, memory, found);
     return error == NULL ? NULL : error_wrap(error, "error setting up initial cluster");
 }

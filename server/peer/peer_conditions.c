@@ -5,6 +5,7 @@
 
 #include "api/message.h"
 #include "base/container.h"
+#include "base/secret.h"
 #include "server/conditions/conditions.h"
 #include "server/conditions/tcp_counters.h"
 #include "server/peer/proxy_environment.h"
@@ -255,6 +256,14 @@ static uint64_t sender_of(const struct peers *peers, const Cetcdpb__Report *repo
     return sender == 0 && unnamed == 1 ? added : sender;
 }
 
+/* Members of earlier releases quote the output of their ship command, and refused options, as they are. */
+static void mask_secrets(Cetcdpb__Report *report, struct arena *arena)
+{
+    report->last_words = secret_mask_foreign(arena, report->last_words);
+    for (size_t i = 0; i < report->n_conditions; i++)
+        report->conditions[i]->detail = secret_mask_foreign(arena, report->conditions[i]->detail);
+}
+
 static void serve_report(struct http_exchange *exchange)
 {
     const struct peers *peers = http_request(exchange)->context;
@@ -270,6 +279,7 @@ static void serve_report(struct http_exchange *exchange)
     } else if (peers_find(peers, report->member_id) == NULL) {
         http_error(exchange, 404, "error sender not found");
     } else {
+        mask_secrets(report, http_exchange_arena(exchange));
         /* Also log the peer's fatal error. With authentication on and no quorum, nobody can log in to fetch
          * the report. */
         if (report->last_words[0] != 0)

@@ -1,6 +1,8 @@
 #include "server/services/local_answer.h"
 
 #include "api/message.h"
+#include "base/container.h"
+#include "node/guard.h"
 #include "server/engine/rpc.h"
 
 /* A call that waits for the node's permission check. It is allocated in the call's arena. */
@@ -8,6 +10,9 @@ struct local_call {
     struct rpc rpc; /* must be first: call_observer reads the call's context as a struct rpc */
     const void *request;
     local_answer_fn *answer;
+    struct engine_task check_role;
+    struct loop_task reply;
+    bool is_administrator;
 };
 
 const void *local_answer_accept(struct grpc_call *call, struct bytes message)
@@ -19,10 +24,17 @@ const void *local_answer_accept(struct grpc_call *call, struct bytes message)
     return NULL;
 }
 
-static void on_status(struct rpc *rpc)
+bool local_answer_is_for_administrator(struct grpc_call *call)
 {
-    const struct local_call *local = (const struct local_call *)rpc;
+    return ((const struct local_call *)grpc_call_context(call))->is_administrator;
+}
+
+static void reply(struct loop *loop, struct loop_task *task)
+{
+    struct local_call *local = CONTAINER(task, struct local_call, reply);
+    struct rpc *rpc = &local->rpc;
     struct grpc_call *call = rpc->context;
+    (void)loop;
     if (rpc_code(&rpc->request) == GRPC_OK) {
         const Etcdserverpb__StatusResponse *status =
             (const void *)message_unpack(&etcdserverpb__status_response__descriptor,
@@ -37,6 +49,21 @@ static void on_status(struct rpc *rpc)
     grpc_call_unref(call);
 }
 
+/* Node thread. */
+static void check_role(struct engine *engine, struct node *node, struct engine_task *task)
+{
+    struct local_call *local = CONTAINER(task, struct local_call, check_role);
+    (void)engine;
+    local->is_administrator = node_is_administrator(node, node_user(node, &local->rpc.request.identity));
+    loop_post(local->rpc.loop, &local->reply);
+}
+
+/* The role is checked second, because the Status request waits until this member knows a new token. */
+static void on_status(struct rpc *rpc)
+{
+    engine_post_from(rpc->engine, rpc->loop, &CONTAINER(rpc, struct local_call, rpc)->check_role);
+}
+
 void local_answer_start(struct grpc_call *call, const void *request, local_answer_fn *answer)
 {
     static const Etcdserverpb__StatusRequest status = ETCDSERVERPB__STATUS_REQUEST__INIT;
@@ -47,7 +74,9 @@ void local_answer_start(struct grpc_call *call, const void *request, local_answe
                                          .done = on_status,
                                          .context = grpc_call_ref(call)},
                                  .request = request,
-                                 .answer = answer};
+                                 .answer = answer,
+                                 .check_role.run = check_role,
+                                 .reply.run = reply};
 
     service_identify(call, grpc_call_arena(call), &local->rpc.request.identity);
     grpc_call_set_context(call, local);

@@ -3,6 +3,7 @@
 
 #include "api/message.h"
 #include "server/conditions/conditions.h"
+#include "server/conditions/disclosure.h"
 
 enum { OTHERS_MAX = 64 };
 
@@ -18,6 +19,11 @@ static struct blob *answer(struct grpc_call *call, const void *message, Etcdserv
     for (size_t i = 0; i < request->n_others && i < OTHERS_MAX; i++) {
         others[response.n_others] = conditions_heard(request->others[i], arena);
         response.n_others += others[response.n_others] != NULL;
+    }
+
+    if (!local_answer_is_for_administrator(call) || conditions_has_lost_users()) {
+        response.report = disclosure_limit(response.report, arena);
+        for (size_t i = 0; i < response.n_others; i++) others[i] = disclosure_limit(others[i], arena);
     }
     return message_blob(&response.base);
 }

@@ -4,6 +4,7 @@
 
 #include "api/message.h"
 #include "base/container.h"
+#include "server/conditions/conditions.h"
 #include "server/engine/rpc.h"
 #include "server/recorder/flight_recorder.h"
 
@@ -72,6 +73,7 @@ static void on_cancel(struct grpc_call *call)
 static void on_permission(struct rpc *rpc)
 {
     struct flight_call *asked = CONTAINER(rpc, struct flight_call, rpc);
+    if (conditions_has_lost_users()) rpc->request.error = API_ERROR_UNFIT;
     enum grpc_code code = rpc_code(&rpc->request);
     if (code == GRPC_OK && !asked->is_canceled && flight_recorder_read(&asked->read)) {
         loop_timer_set(rpc->loop, &asked->timeout, clock_monotonic() + DISK_TIMEOUT);

@@ -6,6 +6,7 @@
 #include "base/mailbox.h"
 #include "base/memory.h"
 #include "base/rng.h"
+#include "base/secret.h"
 #include "base/text.h"
 #include "base/wire.h"
 #include "grpc/grpc_client.h"
@@ -257,9 +258,11 @@ static void send_when_due(struct tracer *tracer);
 static void on_close(struct grpc_client_call *call, const struct grpc_client_status *status)
 {
     struct tracer *tracer = grpc_client_call_context(call);
+    struct arena *arena = arena_new();
     if (status->code != GRPC_OK)
         log_warn(tracer->logger, "failed to send traces", LOG_UINT("spans", tracer->sending),
-                 LOG_BYTES("error", status->text));
+                 LOG_STRING("error", secret_mask_foreign(arena, arena_string(arena, status->text))));
+    arena_free(arena);
     atomic_fetch_sub(&tracer->count, tracer->sending);
     tracer->sending = 0;
     send_when_due(tracer);

@@ -6,19 +6,23 @@
 #include "base/duration.h"
 #include "base/error_combine.h"
 #include "base/moment.h"
+#include "base/secret.h"
 #include "base/temporary.h"
 #include "member/backup.h"
 #include "net/loop.h"
 #include "shell/offline/etcdutl.h"
 
 #include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
 #include <spawn.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
-enum { DEPTH_MAX = 32, DIRECTORIES_MAX = 64 };
+enum { DEPTH_MAX = 32, DIRECTORIES_MAX = 64, LINE_SIZE_MAX = 1 << 16, PAUSE_MILLISECONDS = 200 };
 
 struct copy {
     struct arena *arena;
@@ -34,21 +38,60 @@ struct shipped {
 
 /* ---- fetching ---- */
 
-/* Runs the fetch command with its stdout redirected to stderr, since stdout is for the report. The command
- * keeps the terminal, so that it can ask for a password. */
+static void show_masked(struct buf *line)
+{
+    struct arena *arena = arena_new();
+    (void)fputs(secret_mask_foreign(arena, buf_string(line)), stderr);
+    arena_free(arena);
+    buf_clear(line);
+}
+
+/* Copies the command's output to stderr, since stdout is for the report, and returns its wait status. Secrets are masked
+ * line by line. On a terminal, a pause ends a line, too: it may be a prompt. */
+static int relay_output(pid_t process, int pipe)
+{
+    struct buf line = {0};
+    char part[4096];
+    int status = -1;
+    for (;;) {
+        if (poll(&(struct pollfd){pipe, POLLIN, 0}, 1, PAUSE_MILLISECONDS) <= 0) {
+            if (isatty(STDERR_FILENO)) show_masked(&line);
+            if (waitpid(process, &status, WNOHANG) != 0) break; /* a child of it may keep the pipe open */
+            continue;
+        }
+        ssize_t size = read(pipe, part, sizeof(part));
+        if (size <= 0) break;
+        for (ssize_t i = 0; i < size; i++) {
+            buf_append(&line, &part[i], 1);
+            if (strchr("\r\n", part[i]) != NULL || line.size == LINE_SIZE_MAX) show_masked(&line);
+        }
+    }
+
+    show_masked(&line);
+    buf_deinit(&line);
+    if (status == -1) TEMP_FAILURE_RETRY(waitpid(process, &status, 0));
+    return status;
+}
+
+/* Runs the fetch command. It keeps the terminal as its input, so that it can ask for a password. */
 static struct error *run_command(char *const *words)
 {
+    int ends[2];
+    if (pipe2(ends, O_CLOEXEC) != 0) return error_system(errno, "create a pipe");
+    secret_remember(words);
+
     posix_spawn_file_actions_t actions;
     pid_t process;
     posix_spawn_file_actions_init(&actions);
-    posix_spawn_file_actions_adddup2(&actions, STDERR_FILENO, STDOUT_FILENO);
+    posix_spawn_file_actions_adddup2(&actions, ends[1], STDOUT_FILENO);
+    posix_spawn_file_actions_adddup2(&actions, ends[1], STDERR_FILENO);
     int failure = posix_spawnp(&process, words[0], &actions, NULL, words, environ);
     posix_spawn_file_actions_destroy(&actions);
-    if (failure != 0) return error_system(failure, "start %s", words[0]);
+    close(ends[1]);
+    int status = failure == 0 ? relay_output(process, ends[0]) : 0;
+    close(ends[0]);
 
-    int status;
-    if (TEMP_FAILURE_RETRY(waitpid(process, &status, 0)) < 0)
-        return error_system(errno, "wait for %s", words[0]);
+    if (failure != 0) return secret_mask_error(error_system(failure, "start %s", words[0]));
     if (status == 0) return NULL;
     return error_new(ERROR_OTHER, "%s ended with %s %d", words[0], WIFEXITED(status) ? "status" : "signal",
                      WIFEXITED(status) ? WEXITSTATUS(status) : WTERMSIG(status));

@@ -1,14 +1,25 @@
 #include "base/secret.h"
 
+#include "base/array.h"
 #include "base/cstring.h"
+#include "base/memory.h"
+#include "base/text.h"
 
 #include <ctype.h>
+#include <stdlib.h>
+#include <unistd.h>
 
-enum { NAME_MAX_SIZE = 128 };
+enum { NAME_MAX_SIZE = 128, KNOWN_MAX = 256 };
+/* A remembered secret below the first size is ignored, and below the second it counts only as a whole word. */
+enum { KNOWN_SIZE_MIN = 4, UNMISTAKABLE_SIZE = 8 };
+
+static char *known[KNOWN_MAX];
+static size_t known_count;
 
 enum kind {
     KIND_PLAIN,
     KIND_SECRET,
+    KIND_COMMAND,
     KIND_LOGIN /* NAME:PASSWORD */,
     KIND_PROXY /* a URL, whose scheme may be missing */
 };
@@ -22,29 +33,84 @@ static bool is_of_name(uint8_t byte)
 
 static enum kind kind_of(struct bytes name)
 {
-    static const char *const secret[] = {"passw",    "passphrase", "-pass-",       "-pw-",
-                                         "-pwd-",    "-secret-",   "-token-",      "-credential",
-                                         "-apikey-", "-api-key-",  "-access-key-", "-authorization-",
-                                         NULL};
-    static const char *const excepted[] = {"-file-$",          "-path-$",
-                                           "-dir-$",           "-ttl-$",
-                                           "-no-password-$",   "-auth-token-$",
-                                           "-cluster-token-$", "-discovery-token-$",
-                                           "-discovery-key-$", "-etcdctl-key-$",
-                                           "-watch-key-$",     NULL};
+    static const char *const secret[] = {"passw",         "passphrase", "-pass-",       "-pw-",
+                                         "-pwd-",         "-secret-",   "-token-",      "-credential",
+                                         "-apikey-",      "-api-key-",  "-access-key-", "-authorization-",
+                                         "-account-key-", "-sig-$",     "-signature-$", "-cookie-$",
+                                         "-sshpass-",     NULL};
+    static const char *const excepted[] = {"-file-$",
+                                           "-path-$",
+                                           "-dir-$",
+                                           "-ttl-$",
+                                           "-no-password-$",
+                                           "--auth-token-$",
+                                           "-etcd-auth-token-$",
+                                           "-cluster-token-$",
+                                           "-discovery-token-$",
+                                           "-discovery-key-$",
+                                           "-etcdctl-key-$",
+                                           "-watch-key-$",
+                                           NULL};
     static const char *const logins[] = {"-user-$", "--u-$", NULL};
+    static const char *const commands[] = {"-ship-command-$", "-fetch-command-$", NULL};
 
-    char words[NAME_MAX_SIZE + sizeof("--$")] = "-"; /* the name, normalised: API_KEY becomes "-api-key-$" */
-    size_t size = name.size < NAME_MAX_SIZE ? name.size : NAME_MAX_SIZE;
-    for (size_t i = 0; i < size; i++) words[i + 1] = name.data[i] == '_' ? '-' : (char)tolower(name.data[i]);
-    memcpy(words + size + 1, "-$", sizeof("-$"));
+    char words[2 * (size_t)NAME_MAX_SIZE + sizeof("--$")] = "-"; /* API_KEY and apiKey become "-api-key-$" */
+    size_t size = name.size < NAME_MAX_SIZE ? name.size : NAME_MAX_SIZE, used = 1;
+    for (size_t i = 0; i < size; i++) {
+        if (i > 0 && islower(name.data[i - 1]) && isupper(name.data[i])) words[used++] = '-';
+        words[used++] = name.data[i] == '_' ? '-' : (char)tolower(name.data[i]);
+    }
+    memcpy(words + used, "-$", sizeof("-$"));
 
     bool is_variable = size > 0 && isupper(name.data[0]) && memchr(name.data, '_', size) != NULL;
-    if (string_contains_any(words, excepted)) return KIND_PLAIN;
+    if (string_contains_any(words, excepted) || strcmp(words, "-auth-token-$") == 0) return KIND_PLAIN;
     if (string_contains_any(words, secret) || (is_variable && strstr(words, "-key-$") != NULL))
         return KIND_SECRET;
+    if (string_contains_any(words, commands)) return KIND_COMMAND;
     if (strstr(words, "-proxy-$") != NULL) return KIND_PROXY;
     return string_contains_any(words, logins) && (is_variable || words[1] == '-') ? KIND_LOGIN : KIND_PLAIN;
+}
+
+/* ---- remembered secrets ---- */
+
+/* Returns the character at *at and moves past it. A URL may spell any character as %XX. */
+static int take_decoded(const char **at)
+{
+    const uint8_t *text = (const uint8_t *)(*at)++;
+    if (text[0] != '%' || !isxdigit(text[1]) || !isxdigit(text[2])) return text[0];
+    *at += 2;
+    return 16 * text_hex_digit(text[1]) + text_hex_digit(text[2]);
+}
+
+/* Returns the size of the longest remembered secret with which `text` begins, or 0. */
+static size_t known_size(const char *text, bool begins_word)
+{
+    size_t longest = 0;
+    for (size_t i = 0; i < known_count; i++) {
+        const char *at = text, *secret = known[i];
+        bool is_same = true;
+        while (is_same && *secret != '\0')
+            is_same = *at != '\0' && take_decoded(&at) == take_decoded(&secret);
+        size_t size = (size_t)(at - text);
+        if (is_same && size > longest &&
+            (size >= UNMISTAKABLE_SIZE || (begins_word && !isalnum((uint8_t)*at))))
+            longest = size;
+    }
+    return longest;
+}
+
+/* Remembers a value. Its secret may be only the part after "user:" or "Bearer ", or in a script the first word. */
+static void remember(struct bytes value)
+{
+    char *text = mem_printf("%.*s", (int)value.size, (const char *)value.data);
+    const char *word = text + strspn(text, "'\""), *rest = text + strcspn(text, ": ");
+    const struct bytes parts[] = {value, bytes_of(word, strcspn(word, "'\"; \r\n")),
+                                  bytes_from_string(rest + (*rest != '\0'))};
+    for (size_t i = 0; i < ARRAY_COUNT(parts); i++)
+        if (parts[i].size >= KNOWN_SIZE_MIN && known_count < KNOWN_MAX &&
+            (i == 0 || parts[i].size < value.size))
+            known[known_count++] = mem_printf("%.*s", (int)parts[i].size, (const char *)parts[i].data);
+    free(text);
 }
 
 /* ---- values ---- */
@@ -52,7 +118,9 @@ static enum kind kind_of(struct bytes name)
 struct scan {
     struct bytes text;
     size_t at, copied;
-    bool is_word; /* quotes mean nothing, and a value ends with the text */
+    bool is_word;    /* quotes mean nothing, and a value ends with the text */
+    bool is_foreign; /* "name: value" counts, too */
+    bool remembers;
     struct buf *out;
 };
 
@@ -76,6 +144,7 @@ static void skip_spaces(struct scan *scan)
 static void mask(struct scan *scan, size_t from, size_t to)
 {
     if (from == to) return;
+    if (scan->remembers) remember(bytes_of(scan->text.data + from, to - from));
     buf_append(scan->out, scan->text.data + scan->copied, from - scan->copied);
     buf_append_string(scan->out, SECRET_MASK);
     scan->copied = scan->at = to;
@@ -90,16 +159,34 @@ static size_t end_of_value(const struct scan *scan)
     return end;
 }
 
+/* Returns the position of the next of these characters, or of the end. */
+static size_t find_any(const struct scan *scan, const char *stops)
+{
+    size_t at = scan->at;
+    while (at < scan->text.size && strchr(stops, scan->text.data[at]) == NULL) at++;
+    return at;
+}
+
 static void take_login_of_url(struct scan *scan)
 {
-    size_t start = scan->at, sign = start;
-    for (size_t at = start; at < scan->text.size && strchr("/\" \n", scan->text.data[at]) == NULL; at++)
-        if (scan->text.data[at] == '@') sign = at;
-    mask(scan, start, sign);
+    /* A colon that no port follows begins a password. That may contain slashes, as the keys of S3 do. */
+    const uint8_t *text = scan->text.data;
+    size_t end = find_any(scan, "/\" \n"), colon = find_any(scan, ":@[/\" \n"), after = colon + 1;
+    while (after < end && isdigit(text[after])) after++;
+    if (after < end && text[colon] == ':' && isalpha(text[after]) && find_any(scan, "@/\" \n") == end)
+        end = find_any(scan, "\" \n");
+
+    size_t sign = scan->at;
+    for (size_t at = scan->at; at < end; at++)
+        if (text[at] == '@') sign = at;
+    /* A lone user name is often a common word, so it is masked only here. */
+    if (!scan->remembers || colon < sign) mask(scan, scan->at, sign);
 }
 
 static void take_value(struct scan *scan, enum kind kind)
 {
+    if (kind == KIND_COMMAND && scan->is_word && !scan->remembers && find_any(scan, " =") < scan->text.size)
+        mask(scan, find_any(scan, " =") + 1, scan->text.size);
     if (kind == KIND_PROXY) take_login_of_url(scan);
     while (kind == KIND_LOGIN && strchr(scan->is_word ? ":" : ":\" \n", peek(scan)) == NULL) scan->at++;
     if (kind == KIND_SECRET || (kind == KIND_LOGIN && take(scan, ":")))
@@ -122,18 +209,36 @@ static bool take_separator(struct scan *scan, bool is_flag)
     return (is_field || (is_listed && is_flag)) && take(scan, "\"");
 }
 
+/* Masks a secret in a header, in YAML or in an INI file. A sentence such as "no token: connection refused" looks the same,
+ * so only one word is masked, unless the value is quoted or has a scheme. */
+static void take_loose_value(struct scan *scan)
+{
+    (void)take(scan, "'");
+    skip_spaces(scan);
+    if (!take(scan, ":") && !take(scan, "=")) return;
+    skip_spaces(scan);
+    if (take(scan, "Bearer ") || take(scan, "Basic ") || take(scan, "Token ")) skip_spaces(scan);
+    const char *stops = take(scan, "'") ? "'\n" : take(scan, "\"") ? "\"\n" : "'\" \r\n";
+    mask(scan, scan->at, find_any(scan, stops));
+}
+
 static void run(struct scan *scan)
 {
     while (scan->at < scan->text.size) {
         size_t start = scan->at;
         while (is_of_name(peek(scan))) scan->at++;
-        size_t end = scan->at;
+        const struct bytes name = bytes_of(scan->text.data + start, scan->at - start);
+        bool is_in_query = start > 0 && (name.data[-1] == '?' || name.data[-1] == '&');
         if (take(scan, "://")) {
             take_login_of_url(scan);
-        } else if (end == start) {
+        } else if (name.size == 0) {
             scan->at++;
-        } else if (take_separator(scan, scan->text.data[start] == '-')) {
-            take_value(scan, kind_of(bytes_of(scan->text.data + start, end - start)));
+        } else if (is_in_query && kind_of(name) == KIND_SECRET && take(scan, "=")) {
+            mask(scan, scan->at, find_any(scan, "&\\\" \n"));
+        } else if (take_separator(scan, name.data[0] == '-')) {
+            take_value(scan, kind_of(name));
+        } else if (scan->is_foreign && kind_of(name) == KIND_SECRET) {
+            take_loose_value(scan);
         }
     }
     if (scan->copied < scan->text.size) buf_append_bytes(scan->out, bytes_skip(scan->text, scan->copied));
@@ -153,14 +258,58 @@ bool secret_is_in(struct bytes text)
     return scan.copied > 0;
 }
 
-const char *secret_mask_word(struct arena *arena, const char *before, const char *word)
+static const char *scan_word(struct arena *arena, const char *before, const char *word, bool remembers)
 {
     struct buf masked = {0};
-    struct scan scan = {.text = bytes_from_string(word), .is_word = true, .out = &masked};
+    struct scan scan = {.text = bytes_from_string(word),
+                        .is_word = true,
+                        .is_foreign = remembers,
+                        .remembers = remembers,
+                        .out = &masked};
     size_t size = 0;
     while (is_of_name((uint8_t)before[size])) size++;
     if (before[size] == 0) take_value(&scan, kind_of(bytes_of(before, size)));
     if (scan.copied == 0) scan.at = 0;
     run(&scan);
     return arena_take_text(arena, &masked);
+}
+
+const char *secret_mask_word(struct arena *arena, const char *before, const char *word)
+{
+    return scan_word(arena, before, word, false);
+}
+
+void secret_remember(char *const *words)
+{
+    struct arena *arena = arena_new();
+    for (size_t i = 0; words[i] != NULL; i++)
+        scan_word(arena, i > 0 && words[i - 1][0] == '-' ? words[i - 1] : "", words[i], true);
+    for (char **entry = environ; *entry != NULL; entry++)
+        if (strncmp(*entry, "PWD=", strlen("PWD=")) != 0) scan_word(arena, "", *entry, true);
+    arena_free(arena);
+}
+
+char *secret_mask_foreign(struct arena *arena, const char *text)
+{
+    struct buf rest = {0}, masked = {0};
+    for (const char *at = text; *at != '\0';) {
+        size_t size = known_size(at, at == text || !isalnum((uint8_t)at[-1]));
+        buf_append_bytes(&rest, size > 0 ? BYTES_LITERAL(SECRET_MASK) : bytes_of(at, 1));
+        at += size > 0 ? size : 1;
+    }
+
+    run(&(struct scan){.text = buf_bytes(&rest), .is_foreign = true, .out = &masked});
+    buf_deinit(&rest);
+    return arena_take_text(arena, &masked);
+}
+
+struct error *secret_mask_error(struct error *error)
+{
+    if (error == NULL) return NULL;
+    struct arena *arena = arena_new();
+    char *text = error->text;
+    error->text = mem_strdup(secret_mask_foreign(arena, text));
+    free(text);
+    arena_free(arena);
+    return error;
 }

@@ -3,12 +3,15 @@
  *
  * A secret is the login in a URL, what follows the colon in --user or -u, and the value of a flag, variable or field whose
  * name says so: it has "passw" or "passphrase" in it, or a word such as PASS, PW, SECRET, TOKEN or CREDENTIALS, or is a
- * variable that ends in _KEY. Names of files, and etcd's own options that only sound so, are excepted. It becomes "***". */
+ * variable that ends in _KEY. Names of files, and etcd's own options that only sound so, are excepted. It becomes "***".
+ *
+ * Foreign text is what another program or host has written. Mask it where it enters the process, before it is cut. */
 #ifndef BASE_SECRET_H
 #define BASE_SECRET_H
 
 #include "base/arena.h"
 #include "base/buf.h"
+#include "base/error.h"
 
 #define SECRET_MASK "***"
 
@@ -17,7 +20,16 @@
 void secret_mask_text(struct buf *out, struct bytes text);
 bool secret_is_in(struct bytes text);
 /* Masks one argument, environment entry or value. `before` is the flag or name that precedes it, or "". Returns a
- * string in the arena. */
+ * string in the arena. Of a ship or fetch command, only the program is left: any argument may be a secret. */
 const char *secret_mask_word(struct arena *arena, const char *before, const char *word);
+
+/* Remembers the secrets in the environment and in these arguments, which end with NULL. Call it while no other thread
+ * masks foreign text. */
+void secret_remember(char *const *words);
+/* Returns foreign text without its secrets, in the arena. This also masks "name: value", and the remembered secrets
+ * wherever they stand. */
+char *secret_mask_foreign(struct arena *arena, const char *text);
+/* Does so with an error that may quote foreign text, and returns it. Accepts NULL. */
+struct error *secret_mask_error(struct error *error);
 
 #endif

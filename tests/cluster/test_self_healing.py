@@ -173,6 +173,9 @@ def test_clients_that_log_in_move_on_from_an_unfit_member(sandbox):
     leader.ctl("auth", "enable")
     for release in (OURS, ETCD35) * 5:
         run(release.etcdctl, f"--endpoints={victim.endpoint},{leader.endpoint}", "--user=root:secret", "put", "k", "v")
+    is_limited = 39
+    wait_for("it stops taking everybody for an administrator", lambda: is_limited in victim.client.report())
+    assert refusal(victim.client.raw, "/cetcdpb.Flight/FlightRead", b"").code() == grpc.StatusCode.UNAVAILABLE
 
 
 def test_a_member_heals_from_a_leader_that_has_joined_in_its_absence(sandbox):

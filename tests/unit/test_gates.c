@@ -130,12 +130,47 @@ static void test_what_is_no_secret_stays(void **state)
     arena_free(arena);
 }
 
+static void test_foreign_text_loses_its_secrets_and_keeps_its_cause(void **state)
+{
+    static const char *const lines[] = {"PUT https://me:Zq@host/a:",
+                                        "s3://id:Zq/Zq+Zq@bucket/a",
+                                        "https://host/a?sv=1&sig=Zq%2F&x=1",
+                                        "https://host/?X-Amz-Signature=Zq",
+                                        "> Authorization: Bearer Zq",
+                                        "X-Auth-Token: Zq",
+                                        "secret_access_key = Zq",
+                                        "{'password': 'Zq Zq'}",
+                                        "{\"SecretAccessKey\": \"Zq\"}",
+                                        "a=b;AccountKey=Zq\n",
+                                        "refused Zq one/Zq",
+                                        "refused Zq%20one%2fZq",
+                                        "bad login Zq@two",
+                                        "bad Zq-three"};
+    char url[] = "ftp://me:Zq%40two@host", header[] = "Authorization: Bearer Zq-three",
+         user[] = "ssh://kept@host";
+    struct arena *arena = arena_new();
+    struct rng rng;
+    (void)state;
+    setenv("STORE_PASSWORD", "Zq one/Zq", 1);
+    setenv("PWD", "kept", 1);
+    secret_remember((char *[]){url, header, user, NULL});
+    rng_init(&rng, 1);
+    for (int draw = 0; draw < DRAWS; draw++) {
+        const char *text = secret_mask_foreign(arena, arena_printf(arena, "%s %s kept", PICK(&rng, lines),
+                                                                   PICK(&rng, lines)));
+        if (strstr(text, "Zq") != NULL || strstr(text, "kept") == NULL) fail_msg("%s", text);
+    }
+    assert_string_equal(secret_mask_word(arena, "--backup-ship-command", "sshpass -p Zq scp"), "sshpass ***");
+    arena_free(arena);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_any_bytes_become_text),
         cmocka_unit_test(test_a_secret_is_masked_however_it_is_named_and_written),
         cmocka_unit_test(test_what_is_no_secret_stays),
+        cmocka_unit_test(test_foreign_text_loses_its_secrets_and_keeps_its_cause),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

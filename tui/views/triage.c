@@ -56,6 +56,8 @@ static void write_host(struct page *page, const struct model *model)
     struct buf line = {0};
     report_own_delay(model, &line);
     if (line.size > 0) page_note(page, STYLE_DIM, "%s", buf_string(&line));
+    const char *withheld = report_withheld(model);
+    if (withheld != NULL) page_note(page, STYLE_DIM, "%s", withheld);
 
     for (size_t i = 0; model->host != NULL && i < model->host->certificate_count; i++) {
         const struct model_certificate *row = &model->host->certificates[i];

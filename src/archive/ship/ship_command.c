@@ -7,6 +7,7 @@
 #include "base/crc32c.h"
 #include "base/duration.h"
 #include "base/memory.h"
+#include "base/secret.h"
 #include "base/text.h"
 
 #include <assert.h>
@@ -27,7 +28,13 @@
 
 /* A request is one packet: a serial byte and a name. The answer is that byte and '+', or '-' and what went wrong. A request
  * stays in the socket until it is answered, so the successor of a killed process runs it again. */
-enum { OUTPUT_KEPT = 600, ANSWER_MAX = 2048, LOOK_MILLISECONDS = 20, STATUS_NOT_STARTED = 127 };
+enum {
+    OUTPUT_KEPT = 1 << 16,
+    OUTPUT_SHOWN = 600,
+    ANSWER_MAX = 2048,
+    LOOK_MILLISECONDS = 20,
+    STATUS_NOT_STARTED = 127
+};
 
 struct ship_command {
     int socket;
@@ -173,15 +180,26 @@ static struct error *spawn(char *const *words, int output, pid_t *process)
     _exit(STATUS_NOT_STARTED);
 }
 
-/* Reads the command's output, and keeps the last part as one line. Returns false once the pipe is closed. */
+/* Reads the command's output, and keeps the last part. Returns false once the pipe is closed. */
 static bool read_output(int pipe, struct buf *output)
 {
     uint8_t part[1 << 16];
     ssize_t size = read(pipe, part, sizeof(part));
-    for (ssize_t i = 0; i < size; i++)
-        buf_append_byte(output, part[i] < ' ' || part[i] > '~' ? ' ' : part[i]);
+    for (ssize_t i = 0; i < size; i++) buf_append_byte(output, part[i] == '\0' ? ' ' : part[i]);
     if (output->size > OUTPUT_KEPT) buf_consume(output, output->size - OUTPUT_KEPT);
     return size != 0;
+}
+
+/* Returns the end of the output as one line. It is masked before it is cut, which could part a secret from its name. */
+static const char *shown_output(struct buf *output, struct arena *arena)
+{
+    char *text = secret_mask_foreign(arena, buf_string(output)), *end = text;
+    for (char *at = text; *at != '\0'; at++) {
+        if (*at < ' ' || *at > '~') *at = ' ';
+        if (*at != ' ') end = at + 1;
+    }
+    *end = '\0';
+    return end - text > OUTPUT_SHOWN ? end - OUTPUT_SHOWN : text;
 }
 
 static struct error *await(const struct runner *runner, pid_t process, int pipe, struct buf *output)
@@ -238,16 +256,20 @@ static void serve(int socket, void *context)
 {
     struct runner *runner = context;
     char request[PATH_MAX];
+    struct arena *words = arena_new();
+    secret_remember(expand_all(runner, "", words));
+    arena_free(words);
+
     runner->socket = socket;
     for (ssize_t size; (size = recv(runner->socket, request, sizeof(request) - 1, MSG_PEEK)) > 0;) {
         struct arena *arena = arena_new();
         struct buf output = {0};
         request[size] = '\0';
-        struct error *error = run(runner, request + 1, arena, &output);
-        while (output.size > 0 && output.data[output.size - 1] == ' ') output.size--;
-        const char *answer = error == NULL ? "+"
-                                           : arena_printf(arena, "-%s%s%s", error->text,
-                                                          output.size > 0 ? ": " : "", buf_string(&output));
+        struct error *error = secret_mask_error(run(runner, request + 1, arena, &output));
+        const char *shown = error == NULL ? "" : shown_output(&output, arena);
+        const char *answer =
+            error == NULL ? "+"
+                          : arena_printf(arena, "-%s%s%s", error->text, *shown != '\0' ? ": " : "", shown);
         send_packet(socket, (uint8_t)request[0], answer);
         recv(socket, request, sizeof(request), 0);
         error_free(error);

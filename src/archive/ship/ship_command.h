@@ -24,8 +24,8 @@ struct ship_command;
  * killed with its process group. */
 struct error *ship_command_start(const char *text, const char *directory, int64_t timeout,
                                  struct ship_command **command) __attribute__((warn_unused_result));
-/* Runs the command for one file and waits. If it fails, the error contains the end of its output. Only one
- * thread may call this at a time. */
+/* Runs the command for one file and waits. If it fails, the error contains the end of its output, with secrets
+ * masked. Only one thread may call this at a time. */
 struct error *ship_command_run(struct ship_command *command, const char *name)
     __attribute__((warn_unused_result));
 /* Returns a static warning if the command has arguments but no placeholder, otherwise NULL. */

@@ -82,6 +82,14 @@ static const char *text_of_any(const struct model *model, enum fact_kind kind)
     return members == 0 ? NULL : facts_own(model->facts, mask_first(members), kind)->text;
 }
 
+const char *report_withheld(const struct model *model)
+{
+    for (size_t i = 0; i < model->member_count; i++)
+        if (model->members[i]->last_report != NULL && model->members[i]->last_report->is_limited)
+            return "details of errors, hosts and other clients need the root role";
+    return NULL;
+}
+
 const char *report_limit(const struct model *model, size_t index)
 {
     bool has_original = false, has_hidden = false,
@@ -103,6 +111,7 @@ const char *report_limit(const struct model *model, size_t index)
         has_hidden ? "what clients experience at members that do not answer here" : NULL,
         text_of_any(model, F_HOST_UNVERIFIED),
         text_of_any(model, F_HOST_LOG_CUT),
+        report_withheld(model),
         model->past_limit,
     };
 
@@ -357,6 +366,8 @@ void report_brief(const struct model *model, const struct report_program *progra
 
     const char *unasked = text_of_any(model, F_HOST_UNVERIFIED);
     if (unasked != NULL) buf_printf(&text, "%s\n", unasked);
+    const char *withheld = report_withheld(model);
+    if (withheld != NULL) buf_printf(&text, "%s\n", withheld);
     report_own_delay(model, &text);
     if (model->own_delay > 0) buf_append_byte(&text, '\n');
 

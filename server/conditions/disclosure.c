@@ -1,0 +1,103 @@
+#include "server/conditions/disclosure.h"
+
+#include "api/message.h"
+#include "base/array.h"
+
+#include <errno.h>
+#include <strings.h>
+
+#define WITHHELD "(details need the root role)"
+
+/* The names of the fields that any user sees, and of the error texts that are replaced by WITHHELD. */
+static const struct policy {
+    const ProtobufCMessageDescriptor *message;
+    const char *shown, *errors;
+} policies[] = {
+    {&cetcdpb__report__descriptor,
+     "member_id name age started uptime runs conditions links settings stalls log_wait is_serving "
+     "is_stopping "
+     "refusals has_authentication slow_calls fitness never_heals heals advertise_client_urls "
+     "advertise_peer_urls "
+     "disk_available descriptors_used descriptors_limit", /* these three are in /metrics, too */
+     "last_words"},
+    {&cetcdpb__condition__descriptor, "message resource peer count recent is_effect kind", "detail"},
+    {&cetcdpb__link__descriptor, "peer silence unacknowledged round_trip_us packets packets_lost age",
+     "dial_error send_error"},
+    {&cetcdpb__run__descriptor, "started end", "error"},
+    {&cetcdpb__refusal__descriptor, "method code error weight span", ""},
+    {&cetcdpb__occurrence__descriptor, "age took span", ""},
+    {&cetcdpb__setting__descriptor, "name value", ""},
+};
+
+static bool is_listed(const char *names, const char *name)
+{
+    for (struct bytes rest = bytes_from_string(names); rest.size > 0;)
+        if (bytes_equal(bytes_split(&rest, ' '), bytes_from_string(name))) return true;
+    return false;
+}
+
+/* Keeps only a system error at the end, such as "connection refused": it gives the cause, but names nothing. */
+static const char *withhold(const char *error, struct arena *arena)
+{
+    const char *last = strrchr(error, ':');
+    /* Without the call, "permission denied" would be taken for that of a file. */
+    const char *call = strstr(error, "bind: ") != NULL      ? ": bind"
+                       : strstr(error, "connect: ") != NULL ? ": connect"
+                                                            : "";
+    for (int number = 1; last != NULL && last[1] == ' ' && number <= EDQUOT; number++) {
+        char text[128];
+        if (strcasecmp(last + 2, strerror_r(number, text, sizeof(text))) == 0)
+            return arena_printf(arena, WITHHELD "%s%s", call, last);
+    }
+    return *error == '\0' ? "" : WITHHELD;
+}
+
+static ProtobufCMessage *limit(const ProtobufCMessage *whole, struct arena *arena);
+
+/* Copies a field from one message's struct to another's, and limits the messages that it contains. */
+static void copy_field(const ProtobufCFieldDescriptor *field, const char *from, char *to, struct arena *arena)
+{
+    size_t count = 1, size = message_element_size(field->type);
+    void *values = to + field->offset;
+    const void *originals = from + field->offset;
+    if (field->label == PROTOBUF_C_LABEL_REPEATED) {
+        memcpy(&count, from + field->quantifier_offset, sizeof(count));
+        if (count == 0) return;
+        memcpy(to + field->quantifier_offset, &count, sizeof(count));
+        originals = *(void *const *)originals;
+        void **array = values;
+        values = *array = arena_alloc(arena, count * size);
+    }
+    memcpy(values, originals, count * size);
+    if (field->type != PROTOBUF_C_TYPE_MESSAGE) return;
+
+    ProtobufCMessage **inner = values;
+    for (size_t i = 0; i < count && inner[i] != NULL; i++) inner[i] = limit(inner[i], arena);
+}
+
+static ProtobufCMessage *limit(const ProtobufCMessage *whole, struct arena *arena)
+{
+    const ProtobufCMessageDescriptor *type = whole->descriptor;
+    struct policy policy = {type, "", ""};
+    for (size_t i = 0; i < ARRAY_COUNT(policies); i++)
+        if (policies[i].message == type) policy = policies[i];
+
+    ProtobufCMessage *limited = message_new(type, arena);
+    for (const ProtobufCFieldDescriptor *field = type->fields; field < type->fields + type->n_fields;
+         field++) {
+        bool is_error = is_listed(policy.errors, field->name);
+        if (is_error || is_listed(policy.shown, field->name))
+            copy_field(field, (const char *)whole, (char *)limited, arena);
+        if (!is_error) continue;
+        const char **text = (void *)((char *)limited + field->offset);
+        *text = withhold(*text, arena);
+    }
+    return limited;
+}
+
+Cetcdpb__Report *disclosure_limit(const Cetcdpb__Report *report, struct arena *arena)
+{
+    Cetcdpb__Report *limited = (Cetcdpb__Report *)limit(&report->base, arena);
+    limited->is_limited = true;
+    return limited;
+}

@@ -1,0 +1,15 @@
+/* disclosure: the part of a member's report that a user without the root role may see (doc/access.md).
+ *
+ * That is what kind of trouble the member has, but nothing about its host or about other clients. A field is left out
+ * unless disclosure.c lists it, so new fields, also those of later releases, are for administrators. Any thread. */
+#ifndef SERVER_CONDITIONS_DISCLOSURE_H
+#define SERVER_CONDITIONS_DISCLOSURE_H
+
+#include "base/arena.h"
+
+#include "conditions.pb-c.h"
+
+/* Returns the limited report, which is in `arena` and borrows strings from `report`. */
+Cetcdpb__Report *disclosure_limit(const Cetcdpb__Report *report, struct arena *arena);
+
+#endif
