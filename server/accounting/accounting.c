@@ -8,6 +8,7 @@
 #include "cluster/cluster.h"
 #include "lease/lessor.h"
 #include "mvcc/store.h"
+#include "node/guard.h"
 #include "server/engine/rpc.h"
 
 #include <stdlib.h>
@@ -558,6 +559,19 @@ static void audit_end(struct audit *audit, const struct accounting_end *end, con
                                             .is_unconfirmed = !is_refused && end->code != GRPC_OK});
 }
 
+/* A login counts for the user that it names, as it does for rules. That proves nothing about the connection. */
+static void count_login(struct accounting *accounting, struct node *node, const struct note *note,
+                        const struct common_cost *cost)
+{
+    struct connection *connection = note->connection;
+    struct bytes user = node_login_name(note->end.request);
+    /* An unknown name may be a password that was typed in the wrong place. */
+    if (node != NULL && node_has_user(node, user)) name_connection(accounting, connection, user, note->agent);
+    count(accounting, node, connection, &(struct kind){.method = note->end.method}, cost);
+    charge_admission(node, connection, note->ended - note->began, false);
+    name_connection(accounting, connection, BYTES_EMPTY, note->agent);
+}
+
 void accounting_take_note(struct accounting *accounting, struct node *node, const struct note *note)
 {
     struct connection *connection = note->connection;
@@ -574,7 +588,6 @@ void accounting_take_note(struct accounting *accounting, struct node *node, cons
         name_connection(accounting, connection, latest_user(connection), note->agent);
     if (connection->is_placeholder) return;
 
-    struct caller *caller = connection->caller;
     bool is_stream_closed = end->code == GRPC_CANCELED && api_method(end->method)->kind != GRPC_UNARY;
     const struct common_cost cost = {{
         [COST_CALLS] = 1,
@@ -582,9 +595,11 @@ void accounting_take_note(struct accounting *accounting, struct node *node, cons
         [COST_BYTES_OUT] = note->bytes_out,
         [COST_ERRORS] = end->code != GRPC_OK && !is_stream_closed && !is_of_rule(end->text),
     }};
-    count(accounting, node, connection, &(struct kind){.method = end->method}, &cost);
     if (end->method == API_METHOD_AUTHENTICATE)
-        charge_admission(node, connection, note->ended - note->began, false);
+        count_login(accounting, node, note, &cost);
+    else
+        count(accounting, node, connection, &(struct kind){.method = end->method}, &cost);
+    struct caller *caller = connection->caller;
 
     /* Keep calls without an identity out of the slow log: they were refused at once, or block by design, like
      * Lock. */

@@ -5,10 +5,7 @@
  * send, but that counts only for administrators, who could as well remove the rule. */
 #include "server/rules/rules_internal.h"
 
-#include "api/canonical.h"
 #include "watch/watch_inspect.h"
-
-enum { LOGIN_NAME_FIELD = 1 };
 
 static const Cetcdpb__Rule everything = CETCDPB__RULE__INIT;
 
@@ -55,8 +52,7 @@ static bool identify(struct attempt *attempt, const struct node_identity *identi
     const struct node_origin *origin = attempt->origin = &identity->origin;
     const struct caller_names *names = connection_names(origin->connection);
     bool logs_in = attempt->request != NULL && attempt->request->operation == NODE_AUTH_PASSWORD;
-    struct bytes user = logs_in ? canonical_field(attempt->request->raw, LOGIN_NAME_FIELD)
-                                : node_user(attempt->node, identity);
+    struct bytes user = logs_in ? node_login_name(attempt->request->raw) : node_user(attempt->node, identity);
     attempt->client = (struct rule_client){caller_cut(user), names->certificate, names->host};
     if (leaves_contest(attempt)) return false;
 

@@ -1,6 +1,7 @@
 /* Asks the guard about requests, and keeps those that it lets wait. */
 #include "node/guard.h"
 
+#include "api/canonical.h"
 #include "base/duration.h"
 #include "base/number.h"
 #include "node/node_internal.h"
@@ -60,6 +61,17 @@ int64_t node_key_size(struct node *node, struct bytes key, int64_t revision)
     /* The backend remembers damage, and the next run attends to it. */
     if (!call_succeeds(mvcc_read(node->store, &entry, &row)) || !mvcc_key_value_parse(row, &parsed)) return 0;
     return (int64_t)(key.size + parsed.value.size);
+}
+
+bool node_has_user(const struct node *node, struct bytes name)
+{
+    return auth_find_user(node->auth, name) != NULL;
+}
+
+struct bytes node_login_name(struct bytes request)
+{
+    enum { NAME_FIELD = 1 };
+    return canonical_field(request, NAME_FIELD);
 }
 
 bool node_is_administrator(const struct node *node, struct bytes user)

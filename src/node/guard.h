@@ -40,5 +40,8 @@ struct node_guard {
 int64_t node_key_size(struct node *node, struct bytes key, int64_t revision);
 /* Whether the user has the root role. Without authentication, everybody has. */
 bool node_is_administrator(const struct node *node, struct bytes user);
+bool node_has_user(const struct node *node, struct bytes name);
+/* The name in a canonical AuthenticateRequest. */
+struct bytes node_login_name(struct bytes request);
 
 #endif

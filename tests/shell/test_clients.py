@@ -119,7 +119,7 @@ def test_only_root_sees_and_kills_and_users_are_told_apart(sandbox):
         assert "needs the root role" in member.ctl("--user=alice:pw", *words, status=1).stderr
         member.ctl(*words, status=1)
     assert "user name is empty" in refusal(member.client.raw, "/cetcdpb.Clients/Authors", b"").details()
-    assert kinds_of(find(member, "--user=root:rootpw", user="alice", agent="grpc-python")) == {"Put /a/": 1}
+    assert kinds_of(find(member, "--user=root:rootpw", user="alice", agent="grpc-python")) == {"Authenticate": 1, "Put /a/": 1}
     assert kinds_of(details(member, find(member, "--user=root:rootpw", user="root", agent="grpc-python"), "--user=root:rootpw"))["Put /root/"] == 1
     line = next(line for line in member.records("request stats") if "/a/1" in line["request content"])
     assert line["user"] == "alice" and line["user agent"].startswith("grpc-python")

@@ -204,14 +204,22 @@ def test_a_flood_of_expensive_writes_is_throttled(member):
 
 
 @pytest.mark.timed
-def test_a_storm_of_logins_is_throttled(member):
+@pytest.mark.parametrize("password", ["word", "outdated"])
+def test_a_storm_of_logins_is_throttled_by_its_user(member, password):
     root = "--user=root:secret"
     users.enable(member, "secret")
     member.ctl(root, "user", "add", "app:word")
     for _ in range(8):
-        Outsider(member, RUDE).repeat(lambda client, _: client.call("auth/authenticate", name="app", password="word"))
-    member.ctl(root, *shlex.split(finding(member, "login-storm", "rule throttle", root)["next"]))
+        Outsider(member, RUDE).repeat(lambda client, _: client.call("auth/authenticate", name="app", password=password))
+    member.ctl(root, *shlex.split(finding(member, "login-storm", "rule throttle user:app ", root)["next"]))
     goes("login-storm", [member], root)
+
+
+@pytest.mark.timed
+def test_a_client_that_only_fails_gets_no_rule(member):
+    victim = Outsider(member, POLITE).repeat(lambda client, _: client.call("kv/put", key=encoded("/beat"), lease=1), 0.03)
+    wait_for("its rate has settled", lambda: victim.refused > 100)
+    assert not finding(member, "|".join(REFUSALS))["next"].startswith("rule")
 
 
 def test_members_that_do_not_enforce_a_rule_are_named(sandbox):

@@ -171,12 +171,14 @@ static const Cetcdpb__RequestKind *prefix_of(const Cetcdpb__Client *client, enum
 
 /* A name follows its client to another host, so the address is added only where others may have the name, too. */
 static void aim_at_client(Cetcdpb__Rule *rule, const Cetcdpb__ClientListResponse *list,
-                          const Cetcdpb__Caller *caller, struct arena *arena)
+                          const Cetcdpb__Client *client, struct arena *arena)
 {
+    const Cetcdpb__Caller *caller = client->caller;
+    size_t itself = client->connection_count > 0;
     rule->user = target_of(caller->user, arena);
     if (*rule->user == '\0') rule->certificate = target_of(caller->certificate, arena);
-    bool is_shared =
-        list->clients_left_out > 0 || strcmp(rule->user, "root") == 0 || suspect_count_under(list, rule) > 1;
+    bool is_shared = list->clients_left_out > 0 || strcmp(rule->user, "root") == 0 ||
+                     suspect_count_under(list, rule) > itself;
     if (is_shared || !rule_names_client(rule)) rule->address = target_of(caller->address, arena);
 }
 
@@ -205,7 +207,8 @@ static const struct remedy {
     {MEASURE_IN, RULE_THROTTLE, RULE_BYTES, MEASURE_IN, 1e4, 0.01, 1e5},
     {MEASURE_OUT, RULE_THROTTLE, RULE_BYTES, MEASURE_OUT, 5e5, 0.1, 1e6},
     {MEASURE_TIME, RULE_THROTTLE, RULE_REQUESTS, MEASURE_CALLS, 0.1, 0.1, 100},
-    {MEASURE_ERRORS, RULE_THROTTLE, RULE_REQUESTS, MEASURE_CALLS, 5, 0.1, 1},
+    /* A client that fails may be a victim, so only a loop without pauses is held back. */
+    {MEASURE_ERRORS, RULE_THROTTLE, RULE_REQUESTS, MEASURE_CALLS, 50, 0.1, 1},
     {MEASURE_WATCHERS, RULE_THROTTLE, RULE_REQUESTS, MEASURE_CALLS, 500, 0.1, 1},
     {MEASURE_ADMISSION, RULE_THROTTLE, RULE_REQUESTS, MEASURE_CALLS, 0.1, 0.1, 2},
     {MEASURE_CONNECTIONS, RULE_THROTTLE, RULE_REQUESTS, MEASURE_CALLS, 5, 0.1, 5},
@@ -244,7 +247,7 @@ static Cetcdpb__Rule *rule_of(const Cetcdpb__ClientListResponse *list, const Cet
     if (remedy->limit == RULE_CONNECTIONS)
         rule->address = target_of(client->caller->address, arena);
     else if (!is_api_server(client))
-        aim_at_client(rule, list, client->caller, arena);
+        aim_at_client(rule, list, client, arena);
     if (hits_whole_server(list, rule, prefix)) return NULL;
     return finish(rule, remedy, row != NULL ? row->load : client->load, arena);
 }

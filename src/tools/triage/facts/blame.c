@@ -125,7 +125,8 @@ static void offer_rule(const struct gathering *on, struct suspect suspect, enum 
     named->rule = suspect_rule_text(rule, on->arena);
     if (!rule_names_client(rule))
         named->caveat = "everybody who uses that prefix";
-    else if (suspect_count_under(clients->now, rule) > suspect.count)
+    else if (suspect_count_under(clients->now, rule) >
+             (suspect.client->connection_count > 0 ? suspect.count : 0))
         named->caveat = "other clients that it cannot tell apart";
 }
 
