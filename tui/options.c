@@ -1,5 +1,6 @@
 #include "api/release.h"
 #include "base/escape.h"
+#include "base/quantity.h"
 #include "base/shell_word.h"
 #include "config.h"
 
@@ -156,7 +157,7 @@ static void take_settings(struct options *options, const struct flag_set *flags)
     check_setting_names(settings);
     const char *interval = settings_get(settings, "interval"), *theme = settings_get(settings, "theme");
     int64_t kept;
-    bool is_good = interval != NULL && text_parse_go_duration(interval, &kept, NULL) &&
+    bool is_good = interval != NULL && call_succeeds(quantity_parse_duration(interval, 0, &kept)) &&
                    kept >= APP_INTERVAL_LEAST && kept <= APP_INTERVAL_MOST;
     if (interval != NULL && !is_good)
         settings_complain(settings, "the interval %s is not between 100ms and 1h", interval);

@@ -5,6 +5,7 @@
 #include "base/arena.h"
 #include "base/array.h"
 #include "base/memory.h"
+#include "base/quantity.h"
 #include "base/secret.h"
 #include "base/text.h"
 #include "cluster/url.h"
@@ -83,6 +84,24 @@ static bool read_text(const struct option *option, const char *text, struct buf 
     }
 }
 
+/* Reads a duration or size that Go cannot parse. etcd's options refuse it, so that a configuration stays valid for etcd,
+ * but say how to write it. */
+static bool read_quantity(const struct option *option, const char *text, union option_value *value,
+                          struct buf *reason)
+{
+    struct error *error = option->is_size ? quantity_parse_size(text, &value->unsigned_integer)
+                                          : quantity_parse_duration(text, 0, &value->integer);
+    if (option->is_ours && error != NULL) buf_append_string(reason, error->text);
+    if (!option->is_ours && error == NULL) {
+        buf_append_string(reason, "parse error: as in etcd, write ");
+        if (option->is_size)
+            buf_printf(reason, "%llu", (unsigned long long)value->unsigned_integer);
+        else
+            text_go_duration(reason, value->integer);
+    }
+    return call_succeeds(error) && option->is_ours;
+}
+
 bool option_read(const struct option *option, const char *text, union option_value *value, struct buf *reason)
 {
     bool ok, is_number = false;
@@ -108,6 +127,8 @@ bool option_read(const struct option *option, const char *text, union option_val
         ok = read_text(option, text, reason);
         break;
     }
+    if (!ok && (option->is_size || option->type == OPTION_DURATION))
+        ok = read_quantity(option, text, value, reason);
     /* These are the words of Go's flag package. */
     if (!ok && reason->size == 0) buf_append_string(reason, is_number ? "value out of range" : "parse error");
     return ok;

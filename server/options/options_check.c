@@ -4,6 +4,7 @@
 #include "api/version.h"
 #include "base/arena.h"
 #include "base/duration.h"
+#include "base/quantity.h"
 #include "base/roff.h"
 #include "base/text.h"
 #include "cluster/cluster.h"
@@ -106,6 +107,10 @@ static struct error *read_retention(struct options *options)
         else if (!by_revision)
             number *= 3600 * SECOND;
     } else if (!text_parse_go_duration(text, &number, &reason)) {
+        if (call_succeeds(quantity_parse_duration(text, 0, &number))) {
+            buf_append_string(&reason, ": as in etcd, write ");
+            text_go_duration(&reason, number);
+        }
         error = error_new(ERROR_INVALID, "error parsing CompactionRetention: %s", buf_string(&reason));
     }
     if (number > 0)

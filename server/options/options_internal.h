@@ -42,6 +42,7 @@ struct option {
     const char *choices; /* separated by "|", such as "new|existing" */
     const char *notice;  /* warning to log whenever the option is used; NULL: none */
     bool names_value;    /* the error repeats the invalid value, as in etcd */
+    bool is_size;        /* a number of bytes */
     bool is_ours;        /* not in etcd; the help says so */
 };
 

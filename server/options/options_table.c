@@ -18,6 +18,12 @@
         .name = (name_), .type = (type_), .use = OPTION_LIVE, .offset = offsetof(struct options, field_),    \
         .initial = (initial_), .help = (help_), .is_ours = true                                              \
     }
+enum { OF_ETCD, OF_OURS };
+#define SIZE(name_, type_, origin_, field_, initial_, help_)                                                 \
+    {                                                                                                        \
+        .name = (name_), .type = (type_), .use = OPTION_LIVE, .offset = offsetof(struct options, field_),    \
+        .initial = (initial_), .help = (help_), .is_size = true, .is_ours = (origin_)                        \
+    }
 #define FLAG_ONLY(name_, type_, field_, initial_, help_)                                                     \
     {                                                                                                        \
         .name = (name_), .type = (type_), .use = OPTION_LIVE, .offset = offsetof(struct options, field_),    \
@@ -103,12 +109,12 @@ const struct option option_table[] = {
          "Write the WAL with direct I/O, past the page cache, if the file system allows it."),
     OURS("wal-zero-fill", OPTION_BOOL, wal_zero_fill, "true",
          "Fill WAL files with zeros before they are used, where that makes syncs faster."),
-    OURS("scrub-rate", OPTION_UINT, scrub_rate, "4194304",
+    SIZE("scrub-rate", OPTION_UINT, OF_OURS, scrub_rate, "4194304",
          "Bytes per second at which the database and the WAL are read back from the disk to find damage; 0: "
          "off."),
     OURS("self-heal", OPTION_BOOL, self_heal, "true",
          "Replace damaged data with a copy from the other members."),
-    LIVE("quota-backend-bytes", OPTION_INT, quota_backend_bytes, "0",
+    SIZE("quota-backend-bytes", OPTION_INT, OF_ETCD, quota_backend_bytes, "0",
          "Database size in bytes at which the NOSPACE alarm is raised and the cluster rejects writes; 0: 2 "
          "GiB, negative: no limit."),
     {.name = "backend-bbolt-freelist-type",
@@ -122,7 +128,7 @@ const struct option option_table[] = {
     LIVE("backend-batch-limit", OPTION_INT, backend_batch_limit, "0",
          "Maximum number of operations in one commit of the database; 0: 10000."),
     LIVE("max-txn-ops", OPTION_UINT, max_txn_ops, "128", "Maximum number of operations in a transaction."),
-    LIVE("max-request-bytes", OPTION_UINT, max_request_bytes, "1572864",
+    SIZE("max-request-bytes", OPTION_UINT, OF_ETCD, max_request_bytes, "1572864",
          "Maximum size of a client request in bytes."),
     LIVE("max-concurrent-streams", OPTION_UINT32, max_concurrent_streams, "4294967295",
          "Maximum number of concurrent calls on one client connection."),
@@ -165,13 +171,13 @@ const struct option option_table[] = {
     OURS("max-range-keys", OPTION_UINT, max_range_keys, "0",
          "Maximum number of keys in the response to a range, transaction or delete request, and in a list of "
          "leases, users or roles; larger requests are refused. 0: no limit."),
-    OURS("max-inflight-bytes", OPTION_UINT, max_inflight_bytes, "0",
+    SIZE("max-inflight-bytes", OPTION_UINT, OF_OURS, max_inflight_bytes, "0",
          "Memory for the requests and responses that are under way; further ones wait. 0: a quarter of the "
          "host's or cgroup's memory, up to 384 MiB."),
-    OURS("max-range-bytes", OPTION_UINT, max_range_bytes, "0",
+    SIZE("max-range-bytes", OPTION_UINT, OF_OURS, max_range_bytes, "0",
          "Maximum number of bytes in the response to a range, transaction or delete request, and in a list "
          "of leases, users or roles; larger requests are refused. 0: no limit."),
-    OURS("max-client-bytes-per-second", OPTION_UINT, max_client_bytes_per_second, "0",
+    SIZE("max-client-bytes-per-second", OPTION_UINT, OF_OURS, max_client_bytes_per_second, "0",
          "Bytes of keys and values per second that this member reads and writes for one client, identified "
          "by user, certificate or address. Each request and each key examined counts as at least 1024 bytes. "
          "Once the budget is used up, requests are refused until it has recovered; snapshots and past events "
@@ -202,7 +208,7 @@ const struct option option_table[] = {
     OURS("auto-defrag-threshold", OPTION_UINT, auto_defrag_threshold, "0",
          "Defragment the database automatically when this percentage of it is free; 0: never. Members take "
          "turns, followers first, and only while all members are available. Set it on every member."),
-    OURS("auto-defrag-min-bytes", OPTION_UINT, auto_defrag_min_bytes, "104857600",
+    SIZE("auto-defrag-min-bytes", OPTION_UINT, OF_OURS, auto_defrag_min_bytes, "104857600",
          "Minimum free space in bytes for automatic defragmentation, in addition to the threshold."),
     OURS("auto-defrag-window", OPTION_STRING, auto_defrag_window, "",
          "Local time of day in which automatic defragmentation may run, such as 22:00-04:30; empty: any "
@@ -232,7 +238,7 @@ const struct option option_table[] = {
     OURS("archive-retention", OPTION_DURATION, archive_retention, "72h0m0s",
          "How far back point-in-time restore reaches. Every change in this period is kept in an archive in "
          "--backup-dir. 0: no archive."),
-    OURS("archive-max-bytes", OPTION_UINT, archive_max_bytes, "0",
+    SIZE("archive-max-bytes", OPTION_UINT, OF_OURS, archive_max_bytes, "0",
          "Maximum size of the archive; above it, the oldest files are deleted early. 0: four times the "
          "quota."),
 

@@ -103,6 +103,8 @@ static struct error *flag_text(struct file *file, const struct option *option, c
 
 static const char *expected(const struct option *option)
 {
+    if (option->is_ours && (option->is_size || option->type == OPTION_DURATION))
+        return NULL; /* the reason has it */
     return option->type == OPTION_BOOL       ? "expected true or false"
            : option->type == OPTION_DURATION ? "expected a duration such as 5s or 100ms"
            : option->type >= OPTION_UINT     ? "expected an integer"

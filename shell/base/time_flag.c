@@ -31,6 +31,19 @@ int time_flag_read(struct shell *shell, const struct invocation *line, const cha
     return SHELL_OK;
 }
 
+int time_flag_span(struct shell *shell, const struct invocation *line, const char *flag, int64_t *time,
+                   int64_t *end)
+{
+    struct moment moment;
+    const char *text = flag_string(&line->flags, flag);
+    if (*text == '\0' && !flag_changed(&line->flags, flag)) return SHELL_OK;
+
+    struct error *error = moment_parse_span(text, clock_wall(), &moment, end);
+    if (error != NULL) return fail(shell, flag, error);
+    *time = moment.time;
+    return SHELL_OK;
+}
+
 int time_flag_ask(struct shell *shell, const struct invocation *line, struct blocking_client *client,
                   const char *time_flag, int64_t *revision)
 {

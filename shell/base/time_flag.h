@@ -18,6 +18,11 @@ int time_flag_read(struct shell *shell, const struct invocation *line, const cha
                    const char *revision_flag, int64_t *time, int64_t *revision)
     __attribute__((warn_unused_result));
 
+/* Reads a flag such as --since, and leaves *time alone if it has neither a value nor a default. Unless `end` is NULL, the
+ * flag may be a span, whose end is then stored there. */
+int time_flag_span(struct shell *shell, const struct invocation *line, const char *flag, int64_t *time,
+                   int64_t *end) __attribute__((warn_unused_result));
+
 /* Asks the cluster of `client` which revision it had at the time given in `time_flag`. */
 int time_flag_ask(struct shell *shell, const struct invocation *line, struct blocking_client *client,
                   const char *time_flag, int64_t *revision) __attribute__((warn_unused_result));

@@ -1,11 +1,13 @@
 /* etcdctl backup follow: checks the options, and runs transfer/archive_follow.h. */
 #include "base/duration.h"
+#include "base/quantity.h"
+#include "base/text.h"
 #include "shell/commands/commands.h"
 #include "shell/transfer/archive_follow.h"
 
 static const struct flag follow_flags[] = {
     {"retention", 0, FLAG_DURATION, "72h0m0s", "how far back any point in time can be restored", NULL},
-    {"max-bytes", 0, FLAG_UINT, "8589934592",
+    {"max-bytes", 0, FLAG_STRING, "8GiB",
      "remove the oldest files early if the archive exceeds this size (0: no limit)", NULL},
     {"ship-command", 0, FLAG_STRING, "",
      "run this for each finished file, without a shell: {path} is its path, {name} its name, {dir} the "
@@ -26,8 +28,7 @@ static int run_follow(struct shell *shell, const struct invocation *line)
         return shell_fail(shell, SHELL_BAD_ARGUMENTS, "backup follow takes the directory for the archive");
     struct archive_follow_options options = {
         .directory = word_string(&line->words, 0),
-        .policy = {flag_int(flags, "retention"), flag_uint(flags, "max-bytes"),
-                   .awaits_shipping = *command != '\0'},
+        .policy = {flag_int(flags, "retention"), .awaits_shipping = *command != '\0'},
         .ship_interval = flag_int(flags, "ship-interval"),
         .metrics_address = flag_string(flags, "metrics-address"),
     };
@@ -36,11 +37,17 @@ static int run_follow(struct shell *shell, const struct invocation *line)
     if (options.ship_interval < SECOND || flag_int(flags, "ship-timeout") < SECOND)
         return shell_fail(shell, SHELL_BAD_ARGUMENTS,
                           "--ship-interval and --ship-timeout must be at least 1s");
-    if (options.policy.bytes_max == 0) options.policy.bytes_max = UINT64_MAX;
-    struct error *error = *command == '\0'
+
+    const char *size = flag_string(flags, "max-bytes");
+    struct error *error = text_parse_uint64(size, 0, &options.policy.bytes_max, NULL)
                               ? NULL
-                              : ship_command_start(command, options.directory,
-                                                   flag_int(flags, "ship-timeout"), &options.ship_command);
+                              : quantity_parse_size(size, &options.policy.bytes_max);
+    if (error != NULL) return shell_fail_error(shell, SHELL_BAD_ARGUMENTS, error_wrap(error, "--max-bytes"));
+    if (options.policy.bytes_max == 0) options.policy.bytes_max = UINT64_MAX;
+
+    error = *command == '\0' ? NULL
+                             : ship_command_start(command, options.directory, flag_int(flags, "ship-timeout"),
+                                                  &options.ship_command);
     if (error != NULL)
         return shell_fail_error(shell, SHELL_BAD_ARGUMENTS, error_wrap(error, "--ship-command"));
     if (options.ship_command != NULL && ship_command_warning(options.ship_command) != NULL)

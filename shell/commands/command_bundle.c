@@ -4,6 +4,7 @@
 #include "base/secret.h"
 #include "base/text.h"
 #include "shell/base/tar.h"
+#include "shell/base/time_flag.h"
 #include "shell/commands/commands.h"
 #include "shell/commands/inspection.h"
 #include "tools/host/member_log.h"
@@ -130,7 +131,7 @@ static int run_bundle(struct shell *shell, const struct invocation *line)
         return shell_fail(shell, SHELL_BAD_ARGUMENTS, "bundle takes one file name at most");
     const char *made = arena_printf(shell->arena, "etcd-bundle-%lld.tar.gz", (long long)bundle.now);
     const char *path = line->words.count == 1 ? word_string(&line->words, 0) : made;
-    int status = inspection_time(shell, line, "since", &bundle.since);
+    int status = time_flag_span(shell, line, "since", &bundle.since, NULL);
     if (status == SHELL_OK) status = inspection_open(&inspection, shell, line);
     if (status != SHELL_OK) return status;
 

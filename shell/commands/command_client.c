@@ -3,8 +3,10 @@
 #include "accounting/summary.h"
 #include "base/arena_text.h"
 #include "base/duration.h"
+#include "net/loop.h"
 #include "shell/base/broadcast.h"
 #include "shell/base/progress.h"
+#include "shell/base/time_flag.h"
 #include "shell/commands/client_tables.h"
 #include "shell/commands/commands.h"
 
@@ -509,13 +511,15 @@ static int run_revoke_leases(struct shell *shell, const struct invocation *line)
 static int run_slow_log(struct shell *shell, const struct invocation *line)
 {
     Cetcdpb__SlowLogRequest request = CETCDPB__SLOW_LOG_REQUEST__INIT;
-    int64_t since = flag_int(&line->flags, "since");
+    int64_t now = clock_wall(), begin = 0;
     struct broadcast broadcast;
-    if (since <= 0)
-        return shell_fail(shell, SHELL_BAD_ARGUMENTS, "--since must be greater than zero, such as 5m");
+    int status = time_flag_span(shell, line, "since", &begin, NULL);
+    if (status != SHELL_OK) return status;
+    int64_t since = now - begin;
+    if (since <= 0) return shell_fail(shell, SHELL_BAD_ARGUMENTS, "--since must lie in the past, such as 5m");
     request.limit = flag_uint(&line->flags, "limit");
     request.seconds = (uint64_t)((since - 1) / SECOND + 1);
-    int status = needs_words(shell, line, 0);
+    status = needs_words(shell, line, 0);
     if (status == SHELL_OK) status = ask(shell, line, CLIENT_SLOW_LOG, &request.base, &broadcast);
     if (status != SHELL_OK) return status;
     Cetcdpb__SlowLogResponse *sum =
@@ -551,7 +555,7 @@ static const struct flag revoke_flags[] = {
 static const struct flag client_flags[] = {CLUSTER_FLAG, {0}};
 static const struct flag slow_log_flags[] = {
     {"limit", 0, FLAG_UINT, "20", "maximum number of entries to list (0: all)", NULL},
-    {"since", 0, FLAG_DURATION, "15m0s", "how far to look back; members remember 15 minutes", NULL},
+    {"since", 0, FLAG_STRING, "15m", "how far to look back; members remember 15 minutes", NULL},
     CLUSTER_FLAG,
     {0},
 };

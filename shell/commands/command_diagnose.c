@@ -3,6 +3,7 @@
 #include "base/duration.h"
 #include "shell/base/environment.h"
 #include "shell/base/progress.h"
+#include "shell/base/time_flag.h"
 #include "shell/commands/commands.h"
 #include "shell/commands/inspection.h"
 #include "tools/logs/log_reader.h"
@@ -240,8 +241,10 @@ static int run_diagnose(struct shell *shell, const struct invocation *line)
     if (flag_changed(&line->flags, "explain")) return explain(shell, flag_string(&line->flags, "explain"));
     struct span wanted = {asks_for_past(line) ? 0 : clock_wall() - HOUR, INT64_MAX};
     int status = shell_take_format(shell, &line->flags);
-    if (status == SHELL_OK) status = inspection_time(shell, line, "since", &wanted.begin);
-    if (status == SHELL_OK) status = inspection_time(shell, line, "until", &wanted.end);
+    if (status == SHELL_OK)
+        status = time_flag_span(shell, line, "since", &wanted.begin,
+                                flag_changed(&line->flags, "until") ? NULL : &wanted.end);
+    if (status == SHELL_OK) status = time_flag_span(shell, line, "until", &wanted.end, NULL);
     if (status == SHELL_OK && wanted.begin > wanted.end)
         status = shell_fail(shell, SHELL_BAD_ARGUMENTS, "--since is later than --until");
     if (status != SHELL_OK) return status;
@@ -272,7 +275,8 @@ static const struct flag diagnose_flags[] = {
     {"explain", 0, FLAG_STRING, "", "describe the finding with this code, and ask no member; all lists them",
      NULL},
     {"facts", 0, FLAG_BOOL, "false", "print the facts that were judged, one on each line", NULL},
-    {"since", 0, FLAG_STRING, "", "tell what has happened since this time: 6h, 03:00, 2026-01-02", NULL},
+    {"since", 0, FLAG_STRING, "",
+     "tell what has happened since a time, or in a span: 6h, 03:00, 14:32..14:40", NULL},
     {"until", 0, FLAG_STRING, "", "and only up to this time", NULL},
     {"progress", 0, FLAG_BOOL, "true", "on a terminal, show progress", NULL},
     {0},

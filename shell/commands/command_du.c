@@ -60,9 +60,11 @@ static int read_request(struct shell *shell, const struct invocation *line, Cetc
 static int read_since(struct shell *shell, const struct invocation *line, Cetcdpb__UsageRequest *request)
 {
     char *end;
-    request->since = strtoll(flag_string(&line->flags, "since"), &end, 0);
-    int status =
-        *end == '\0' ? SHELL_OK : time_flag_ask(shell, line, shell->client, "since", &request->since);
+    const char *text = flag_string(&line->flags, "since");
+    request->since = strtoll(text, &end, 0);
+    int status = end > text && *end == '\0'
+                     ? SHELL_OK
+                     : time_flag_ask(shell, line, shell->client, "since", &request->since);
     if (status == SHELL_OK &&
         (request->since < 0 || (request->revision != 0 && request->since > request->revision)))
         return shell_fail(shell, SHELL_BAD_ARGUMENTS,

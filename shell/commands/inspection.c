@@ -3,7 +3,6 @@
 #include "base/arena_text.h"
 #include "base/array.h"
 #include "base/duration.h"
-#include "base/moment.h"
 #include "base/shell_word.h"
 #include "shell/base/environment.h"
 
@@ -77,16 +76,4 @@ void inspection_close(struct inspection *inspection)
 {
     host_deinit(&inspection->postmortem.host);
     examine_close(inspection->examination);
-}
-
-int inspection_time(struct shell *shell, const struct invocation *line, const char *flag, int64_t *time)
-{
-    struct moment moment;
-    const char *text = flag_string(&line->flags, flag);
-    if (text[0] == 0) return SHELL_OK;
-
-    struct error *error = moment_parse(text, clock_wall(), &moment);
-    if (error != NULL) return shell_status_of(shell, SHELL_BAD_ARGUMENTS, error_wrap(error, "--%s", flag));
-    *time = moment.time;
-    return SHELL_OK;
 }

@@ -22,7 +22,4 @@ int inspection_open(struct inspection *inspection, struct shell *shell, const st
 void inspection_observe(struct inspection *inspection);
 void inspection_close(struct inspection *inspection);
 
-/* Reads a flag such as --since, and leaves *time alone if it is empty. Returns a shell status. */
-int inspection_time(struct shell *shell, const struct invocation *line, const char *flag, int64_t *time);
-
 #endif

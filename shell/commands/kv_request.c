@@ -3,6 +3,7 @@
 #include "api/keys.h"
 #include "api/message.h"
 #include "base/duration.h"
+#include "base/quantity.h"
 #include "base/text.h"
 #include "shell/base/shell.h"
 #include "shell/base/time_flag.h"
@@ -92,12 +93,7 @@ bool kv_parse_ttl(const char *text, int64_t *seconds)
 {
     int64_t duration = 0;
     if (text_parse_int64(text, 10, seconds, NULL)) return true;
-    size_t digits = strspn(text, "0123456789");
-    if (digits > 0 && digits < 6 && strcmp(text + digits, "d") == 0) {
-        *seconds = strtoll(text, NULL, 10) * 24 * (HOUR / SECOND);
-        return true;
-    }
-    bool good = text_parse_go_duration(text, &duration, NULL) && duration >= SECOND;
+    bool good = call_succeeds(quantity_parse_duration(text, 0, &duration)) && duration >= SECOND;
     *seconds = duration / SECOND;
     return good;
 }

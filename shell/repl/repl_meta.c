@@ -2,6 +2,7 @@
 #include "shell/repl/repl_internal.h"
 
 #include "base/duration.h"
+#include "base/quantity.h"
 #include "base/text.h"
 #include "shell/base/advice.h"
 #include "shell/base/context.h"
@@ -262,10 +263,7 @@ static int watch(struct repl *repl, const struct words *words)
     enum { SECONDS_DEFAULT = 2 };
     int64_t every = SECONDS_DEFAULT * SECOND;
     const char *word = words->count > 1 ? word_string(words, 1) : "2";
-    struct buf spelled = {0};
-    buf_printf(&spelled, "%s%s", word, word[strspn(word, "0123456789.")] == 0 ? "s" : "");
-    bool good = text_parse_go_duration(buf_string(&spelled), &every, NULL) && every > 0;
-    buf_deinit(&spelled);
+    bool good = call_succeeds(quantity_parse_duration(word, SECOND, &every)) && every > 0;
     if (!good) return repl_fail(repl, "\\watch takes seconds, or a duration like 500ms");
     if (repl->repeats) return repl_fail(repl, "\\watch cannot repeat itself");
     if (repl->last_line.size == 0)

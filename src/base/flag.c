@@ -1,6 +1,7 @@
 #include "base/flag.h"
 
 #include "base/array.h"
+#include "base/quantity.h"
 #include "base/text.h"
 
 #include <assert.h>
@@ -191,6 +192,18 @@ static bool assign_int32(struct flag_value *value, const char *text, struct buf 
     return false;
 }
 
+static bool assign_duration(struct flag_value *value, const char *text, struct buf *reason)
+{
+    struct error *error = quantity_parse_duration(text, 0, &value->integer);
+    if (error == NULL) return true;
+    if (value->inherited) /* the global flags are etcd's, and so are their errors */
+        text_parse_go_duration(text, &value->integer, reason);
+    else if (reason != NULL)
+        buf_append_string(reason, error->text);
+    error_free(error);
+    return false;
+}
+
 bool flag_set_assign(struct flag_set *set, struct flag_value *value, const char *text, struct buf *reason)
 {
     bool good = true;
@@ -215,7 +228,7 @@ bool flag_set_assign(struct flag_set *set, struct flag_value *value, const char 
         good = text_parse_uint64(text, 0, &next.unsigned_integer, reason);
         break;
     case FLAG_DURATION:
-        good = text_parse_go_duration(text, &next.integer, reason);
+        good = assign_duration(&next, text, reason);
         break;
     }
     if (!good) return false;

@@ -1,8 +1,10 @@
 #include "base/moment.h"
 
+#include "base/array.h"
 #include "base/buf.h"
 #include "base/duration.h"
 #include "base/iso_time.h"
+#include "base/quantity.h"
 #include "base/text.h"
 
 #include <ctype.h>
@@ -12,13 +14,28 @@
 #include <time.h>
 
 /* A bare number counts as Unix time, and not as a revision, only if it lies after 2013, when etcd appeared. */
-enum { YEAR_MAX = 2200, TEXT_MAX = 100, SECONDS_DIGITS = 10, BARE_SECONDS_MIN = 1356998400 };
+enum { YEAR_MAX = 2200, TEXT_MAX = 160, SECONDS_DIGITS = 10, BARE_SECONDS_MIN = 1356998400 };
+
+#define DIGITS "0123456789"
+/* The longest span past midnight whose end needs no date. */
+#define OVERNIGHT_MAX (12 * HOUR)
 
 /* ---- reading: each function moves *at only if it returns true ---- */
 
-static void skip_blanks(const char **at)
+/* Removes surrounding quotes or brackets, and turns all white space into single blanks between words. */
+static void tidy(const char *text, struct buf *out)
 {
-    while (isspace((unsigned char)**at)) ++*at;
+    for (quantity_skip_blanks(&text); *text != '\0';) {
+        buf_append(out, text++, 1);
+        const char *blank = text;
+        quantity_skip_blanks(&text);
+        if (text > blank && *text != '\0') buf_append_byte(out, ' ');
+    }
+    if (out->size < 2 || strchr("\"'[", out->data[0]) == NULL ||
+        strchr("\"']", out->data[out->size - 1]) == NULL)
+        return;
+    out->size--;
+    buf_consume(out, 1);
 }
 
 static bool take(const char **at, const char *word)
@@ -26,6 +43,14 @@ static bool take(const char **at, const char *word)
     if (strncasecmp(*at, word, strlen(word)) != 0) return false;
     *at += strlen(word);
     return true;
+}
+
+/* Skips what may stand between a day and its time. */
+static void skip_to_clock(const char **at)
+{
+    take(at, ",");
+    take(at, " ");
+    if (!take(at, "at ")) take(at, "@ ");
 }
 
 static bool take_number(const char **at, int least_digits, int most_digits, int most, int *number)
@@ -54,6 +79,10 @@ struct reading {
     bool has_zone;
     int offset;        /* seconds east of UTC */
     char zone_name[8]; /* without has_zone: a name of the local zone, or "" */
+    bool has_clock;
+    bool is_complete; /* the whole text has the form of a date */
+    bool is_stamp;    /* it has seconds or a "T", as programs write times */
+    bool may_be_span; /* its offset could also be the end of a span, as in 03:00-05:00 */
 };
 
 /* Parses the English name of a month or weekday, or at least its first three letters. Returns its index, or -1. */
@@ -65,7 +94,7 @@ static int take_name(const char **at, const char *const *names)
         if (strncasecmp(*at, names[i], size) != 0) continue;
         *at += size;
         take(at, ",");
-        skip_blanks(at);
+        take(at, " ");
         return i;
     }
     return -1;
@@ -75,7 +104,7 @@ static bool take_year(const char **text, struct tm *parts)
 {
     const char *at = *text;
     int year;
-    skip_blanks(&at);
+    take(&at, " ");
     if (!take_number(&at, 4, 4, YEAR_MAX, &year) || year < 1970) return false;
     parts->tm_year = year - 1900;
     *text = at;
@@ -92,7 +121,7 @@ static bool take_month_and_day(const char **text, struct tm *parts)
     int month = take_name(&at, months), day;
     if (!take_number(&at, 1, 2, 31, &day) || isdigit((unsigned char)*at)) return false;
     take(&at, ",");
-    skip_blanks(&at);
+    take(&at, " ");
     if (month < 0) month = take_name(&at, months);
     if (month < 0) return false;
     *parts = (struct tm){.tm_mon = month, .tm_mday = day};
@@ -121,22 +150,27 @@ static bool take_date(const char **text, struct tm *parts)
 static bool take_clock(const char **text, bool needs_colons, struct reading *reading)
 {
     const char *at = *text;
-    int hour, minute, second = 0;
+    int hour, minute = 0, second = 0;
     if (!take_number(&at, 1, 2, 23, &hour)) return false;
     bool has_colons = take(&at, ":");
-    if ((needs_colons && !has_colons) || !take_number(&at, 2, 2, 59, &minute)) return false;
+    const char *next = at + (*at == ' ');
+    bool is_full_hour = !has_colons && (take(&next, "AM") || take(&next, "PM"));
+    if (!is_full_hour && ((needs_colons && !has_colons) || !take_number(&at, 2, 2, 59, &minute)))
+        return false;
     if (has_colons ? take(&at, ":") : isdigit((unsigned char)*at) != 0) {
         if (!take_number(&at, 2, 2, 59, &second)) return false;
         reading->fraction = take_fraction(&at);
+        reading->is_stamp = true;
     }
 
-    skip_blanks(&at);
+    take(&at, " ");
     bool is_afternoon = take(&at, "PM");
     if (is_afternoon || take(&at, "AM")) {
         if (hour < 1 || hour > 12) return false;
         hour = hour % 12 + (is_afternoon ? 12 : 0);
     }
 
+    reading->has_clock = true;
     reading->parts.tm_hour = hour;
     reading->parts.tm_min = minute;
     reading->parts.tm_sec = second;
@@ -147,7 +181,7 @@ static bool take_clock(const char **text, bool needs_colons, struct reading *rea
 /* Parses an optional time zone. A name after an offset, as Go prints it, is skipped. */
 static void take_zone(const char **text, struct reading *reading)
 {
-    skip_blanks(text);
+    take(text, " ");
     reading->has_zone = take(text, "Z") || take(text, "UTC") || take(text, "GMT");
     for (size_t i = 0;
          !reading->has_zone && i + 1 < sizeof(reading->zone_name) && isupper((unsigned char)**text); i++)
@@ -157,9 +191,16 @@ static void take_zone(const char **text, struct reading *reading)
     int sign = take(&at, "+") ? 1 : take(&at, "-") ? -1 : 0, hours, minutes = 0;
     if (sign == 0 || !take_number(&at, 1, 2, 14, &hours)) return;
     if ((take(&at, ":") || isdigit((unsigned char)*at)) && !take_number(&at, 2, 2, 59, &minutes)) return;
+    int seconds = hours * 3600 + minutes * 60;
+    if (sign < 0 && (seconds > 12 * 3600 || minutes % 30 != 0)) return; /* no place has that offset */
+
+    int64_t length = (hours - reading->parts.tm_hour) * HOUR + (minutes - reading->parts.tm_min) * MINUTE;
+    bool is_compact = strspn(*text + 1, DIGITS) > 2;
+    reading->may_be_span = sign < 0 && reading->has_clock && !reading->is_stamp && !is_compact &&
+                           (*text)[-1] != ' ' && !reading->has_zone && (length + DAY) % DAY <= OVERNIGHT_MAX;
     reading->has_zone = true;
-    reading->offset = sign * (hours * 3600 + minutes * 60);
-    skip_blanks(&at);
+    reading->offset = sign * seconds;
+    take(&at, " ");
     while (isupper((unsigned char)*at)) at++;
     *text = at;
 }
@@ -234,12 +275,14 @@ static bool parse_date(const char *at, int64_t now, struct reading *reading, int
     if (!is_numeric && !take_month_and_day(&at, parts)) return false;
     bool has_year = is_numeric || take_year(&at, parts);
     bool is_joined = is_numeric && (take(&at, "-") || take(&at, "_")); /* so no zone can follow yet */
-    if (!is_joined && !take(&at, "T")) skip_blanks(&at);
+    reading->is_stamp = !is_joined && take(&at, "T");
+    if (!is_joined) skip_to_clock(&at);
     if (!take_clock(&at, !is_numeric, reading) && is_joined) return false;
     has_year = has_year || take_year(&at, parts);
     take_zone(&at, reading);
     if (!has_year && !take_year(&at, parts)) parts->tm_year = last_year_with(parts, now);
-    return *at == '\0' && (weekday < 0 || weekday == weekday_of(*parts)) && time_of(reading, time);
+    reading->is_complete = *at == '\0';
+    return reading->is_complete && (weekday < 0 || weekday == weekday_of(*parts)) && time_of(reading, time);
 }
 
 /* Parses the timestamp of Kubernetes' klog: "I0102 15:32:05", with a level, month and day. */
@@ -262,77 +305,51 @@ static bool parse_time_of_day(const char *at, int64_t now, struct reading *resul
 {
     struct reading reading = {0};
     bool is_yesterday = take(&at, "yesterday"), is_today = !is_yesterday && take(&at, "today");
-    skip_blanks(&at);
-    if (!take_clock(&at, true, &reading)) return false;
+    skip_to_clock(&at);
+    if (!take_clock(&at, true, &reading) && !is_yesterday && !is_today) return false;
     take_zone(&at, &reading);
-    if (*at != '\0' || !time_on_day(reading, now, is_yesterday, time)) return false;
     *result = reading;
+    if (*at != '\0' || !time_on_day(reading, now, is_yesterday, time)) return false;
     return is_today || *time <= now + HOUR || time_on_day(reading, now, 1, time);
 }
 
-/* Parses Unix time. To tell it from a revision, it needs an "@", a fraction as in the journal, or a plausible value. */
+/* Parses Unix time. To tell it from a revision, it needs an "@", a fraction as in the journal, or a plausible value.
+ * Grafana, the journal and Loki count in milli-, micro- and nanoseconds. */
 static bool parse_seconds(const char *at, int64_t now, int64_t *time)
 {
     char *end;
     bool is_marked = take(&at, "@");
     if (!isdigit((unsigned char)*at)) return false;
     long long seconds = strtoll(at, &end, 10);
+    int64_t fraction = 0;
+    ptrdiff_t digits = end - at;
+    for (; digits >= SECONDS_DIGITS + 3 && seconds < INT64_MAX && *end == '\0'; digits -= 3, seconds /= 1000)
+        fraction = fraction / 1000 + seconds % 1000 * MILLISECOND;
+
     bool is_likely = seconds >= BARE_SECONDS_MIN && seconds <= (now + DAY) / SECOND;
-    if (!is_marked && (end - at != SECONDS_DIGITS || (*end != '.' && !is_likely))) return false;
+    if (!is_marked && (digits != SECONDS_DIGITS || (*end != '.' && !is_likely))) return false;
     if (seconds <= 0 || seconds >= INT64_MAX / SECOND) return false;
     at = end;
-    *time = seconds * SECOND + take_fraction(&at);
+    *time = seconds * SECOND + fraction + take_fraction(&at);
     return *at == '\0';
 }
 
-static int64_t take_unit(const char **at)
+/* Parses "10m", "10 minutes ago" or "now-10m". */
+static struct error *parse_ago(const char *at, int64_t now, int64_t *time)
 {
-    static const struct {
-        const char *name;
-        int64_t size;
-    } units[] = {{"ms", MILLISECOND}, {"second", SECOND}, {"sec", SECOND}, {"s", SECOND},
-                 {"minute", MINUTE},  {"min", MINUTE},    {"m", MINUTE},   {"hour", HOUR},
-                 {"hr", HOUR},        {"h", HOUR},        {"day", DAY},    {"d", DAY},
-                 {"week", 7 * DAY},   {"w", 7 * DAY}};
-    for (size_t i = 0; i < sizeof(units) / sizeof(units[0]); i++) {
-        if (!take(at, units[i].name)) continue;
-        if (strlen(units[i].name) > 1) take(at, "s");
-        return units[i].size;
-    }
-    return 0;
-}
-
-static bool parse_ago(const char *at, int64_t now, int64_t *time)
-{
-    int count;
     *time = now;
-    if (strcasecmp(at, "now") == 0) return true;
+    if (strcasecmp(at, "now") == 0) return NULL;
+    (void)(take(&at, "now-") || take(&at, "now -") || take(&at, "-") || take(&at, "last "));
 
-    bool names_now = take(&at, "now");
-    skip_blanks(&at);
-    if (!take(&at, "-") && names_now) return false;
-    skip_blanks(&at);
-    if (!isdigit((unsigned char)*at)) return false;
-
-    while (take_number(&at, 1, 9, INT32_MAX, &count)) {
-        int64_t fraction = take_fraction(&at);
-        skip_blanks(&at);
-        int64_t unit = take_unit(&at);
-        if (unit == 0 || count + 1 >= *time / unit) return false;
-        *time -= count * unit + (int64_t)((double)fraction / SECOND * (double)unit);
-        skip_blanks(&at);
-    }
-    take(&at, "ago");
-    return *at == '\0';
-}
-
-static const char *hint_for(const char *text, const struct reading *date)
-{
-    if (*text != '\0' && text[strspn(text, "0123456789")] == '\0') return "; for a revision, use --rev";
-    if (date->zone_name[0] == '\0' || strcmp(date->zone_name, tzname[0]) == 0 ||
-        strcmp(date->zone_name, tzname[1]) == 0)
-        return "";
-    return "; for a zone other than the local one or UTC, write its offset, such as -05:00";
+    char duration[TEXT_MAX];
+    size_t size = strlen(at);
+    if (size > 3 && strcasecmp(at + size - 3, "ago") == 0) size -= 3;
+    /* With the blank in front, Go's signs and its "0" without a unit are refused. */
+    snprintf(duration, sizeof(duration), " %.*s", (int)size, at);
+    int64_t age;
+    TRY(quantity_parse_duration(duration, 0, &age));
+    *time = now - age;
+    return age < now ? NULL : error_new(ERROR_INVALID, "it lies before 1970; write a duration such as 7d");
 }
 
 static bool shows_same(int64_t a, int64_t b)
@@ -344,7 +361,7 @@ static bool shows_same(int64_t a, int64_t b)
 
 /* Rejects a local time that occurred twice because clocks went back, by up to two hours. If the second occurrence is
  * still in the future, chooses the first. */
-static struct error *require_one(const char *text, int64_t now, int64_t *time)
+static struct error *require_one(int64_t now, int64_t *time)
 {
     for (int64_t step = -2 * HOUR; step <= 2 * HOUR; step += HOUR / 2) {
         if (step == 0 || *time + step <= 0 || !shows_same(*time, *time + step)) continue;
@@ -352,36 +369,145 @@ static struct error *require_one(const char *text, int64_t now, int64_t *time)
         *time = first;
         if (first <= now && now < second) return NULL;
         return error_new(ERROR_INVALID,
-                         "the local time \"%s\" occurs twice, because the clocks go back: use %s or %s", text,
+                         "the local time occurs twice, because the clocks go back: use %s or %s",
                          moment_text(first).text, moment_text(second).text);
     }
     return NULL;
 }
 
+/* Says why `text` is no time. `date` is what could be read of it. */
+static struct error *explain(const char *text, const struct reading *date, int64_t now)
+{
+    int day_first = 0;
+    (void)sscanf(text, "%*2[0-9]%*1[./-]%*2[0-9]%*1[./-]%*[0-9]%n", &day_first);
+    const char *cause = "its form is unknown";
+    if (*text == '\0')
+        cause = "it is empty";
+    else if (text[strspn(text, DIGITS)] == '\0')
+        cause = "a number needs a unit (for a revision, use --rev)";
+    else if (day_first > 0)
+        cause = "the order of day and month is ambiguous";
+    else if (date->zone_name[0] != '\0' && strcmp(date->zone_name, tzname[0]) != 0 &&
+             strcmp(date->zone_name, tzname[1]) != 0)
+        cause = "names of zones are ambiguous: unless it is the local one or UTC, write its offset, such as "
+                "-05:00";
+    else if (date->is_complete)
+        cause = "the calendar has no such day, or the clocks did not show that time";
+    else if (date->parts.tm_year == 0 && strchr(text, ':') == NULL && strpbrk(text, DIGITS) != NULL)
+        return parse_ago(text, now, &(int64_t){0});
+    return error_new(ERROR_INVALID, "%s; write 10m, 14:32, \"2026-01-02 14:32:05\" or 2026-01-02T14:32:05Z",
+                     cause);
+}
+
+static bool names_zone(const struct reading *reading)
+{
+    return reading->has_zone || reading->zone_name[0] != '\0';
+}
+
+/* One time, or one end of a span. */
+struct point {
+    struct moment moment;
+    struct reading reading;
+    bool is_local; /* it was read from the local clock, which shows some times twice */
+};
+
+static bool parse_point(const char *text, int64_t now, struct point *point)
+{
+    *point = (struct point){0};
+    int64_t *time = &point->moment.time;
+    point->moment.is_relative = call_succeeds(parse_ago(text, now, time));
+    if (point->moment.is_relative || parse_seconds(text, now, time)) return true;
+    bool is_read = parse_klog(text, now, time) || parse_date(text, now, &point->reading, time) ||
+                   parse_time_of_day(text, now, &point->reading, time);
+    point->is_local = !names_zone(&point->reading);
+    return is_read;
+}
+
+/* ---- spans ---- */
+
+/* Parses both ends of a span. A last end without a date follows the first, and a zone or "PM" after it counts for both. */
+static bool parse_ends(struct bytes first, const char *last, int64_t now, struct point ends[2])
+{
+    char text[2 * TEXT_MAX];
+    struct reading clock = {0};
+    const char *at = last;
+    bool is_clock = take_clock(&at, true, &clock);
+    snprintf(text, sizeof(text), "%.*s%s", (int)first.size, (const char *)first.data,
+             is_clock ? last + strspn(last, DIGITS ":.,") : "");
+    if (!parse_point(text, now, &ends[0])) text[first.size] = '\0';
+    if (!parse_point(text, now, &ends[0])) return false;
+    if (!is_clock) return parse_point(last, now, &ends[1]);
+
+    take_zone(&at, &clock);
+    struct reading end = names_zone(&clock) ? clock : ends[0].reading;
+    end.parts = clock.parts;
+    end.fraction = clock.fraction;
+    ends[1] = (struct point){.reading = end, .is_local = !names_zone(&end)};
+
+    int64_t begin = ends[0].moment.time, *time = &ends[1].moment.time, next_day;
+    if (*at != '\0' || !time_on_day(end, begin, 0, time)) return false;
+    if (*time < begin && time_on_day(end, begin, -1, &next_day) && next_day - begin <= OVERNIGHT_MAX)
+        *time = next_day;
+    return true;
+}
+
+static bool parse_span(const char *text, int64_t now, struct point ends[2])
+{
+    static const char *const signs[] = {"..", " to ", " until ", "\u2013", "\u2014", "/", "-"};
+    for (size_t i = 0; i < ARRAY_COUNT(signs); i++)
+        for (const char *sign = text; *sign != '\0' && (sign = strcasestr(sign + 1, signs[i])) != NULL;) {
+            const char *last = sign + strlen(signs[i]);
+            take(&last, " ");
+            if (parse_ends(bytes_of(text, (size_t)(sign - text) - (sign[-1] == ' ')), last, now, ends))
+                return true;
+        }
+    return false;
+}
+
+static struct error *parse_tidy(const char *text, int64_t now, struct moment *begin, int64_t *end)
+{
+    struct point ends[2];
+    bool is_span = !parse_point(text, now, &ends[0]);
+    const struct reading whole = ends[0].reading;
+    if (is_span && (whole.is_complete || !parse_span(text, now, ends))) return explain(text, &whole, now);
+    if (ends[0].reading.may_be_span)
+        return error_new(ERROR_INVALID,
+                         "the \"-\" may begin a time zone or the end of a span; write a zone like "
+                         "\"03:00 -0500\", and a span like 03:00..05:00");
+    if (is_span && end == NULL)
+        return error_new(ERROR_INVALID, "it is a span; write one time, such as 14:32");
+
+    for (size_t i = 0; i <= is_span; i++)
+        if (ends[i].is_local) TRY(require_one(now, &ends[i].moment.time));
+    *begin = ends[0].moment;
+    if (!is_span) return NULL;
+
+    if (ends[0].reading.has_clock && ends[1].reading.has_clock && ends[0].is_local != ends[1].is_local)
+        return error_new(ERROR_INVALID,
+                         "only one end of the span has a zone; write one, such as UTC, after both");
+    if (ends[1].moment.time <= begin->time)
+        return error_new(ERROR_INVALID, "the span does not end after it begins; write it like 14:32..14:40");
+    *end = ends[1].moment.time;
+    return NULL;
+}
+
+struct error *moment_parse_span(const char *text, int64_t now, struct moment *begin, int64_t *end)
+{
+    struct buf bare = {0}, quoted = {0};
+    tzset();
+    tidy(text, &bare);
+    struct error *error = bare.size < TEXT_MAX - 1 ? parse_tidy(buf_string(&bare), now, begin, end)
+                                                   : error_new(ERROR_INVALID, "it is too long");
+    text_go_quote(&quoted, bytes_of(text, strnlen(text, TEXT_MAX)));
+    if (error != NULL) error = error_wrap(error, "%s is not a time", buf_string(&quoted));
+    buf_deinit(&quoted);
+    buf_deinit(&bare);
+    return error;
+}
+
 struct error *moment_parse(const char *text, int64_t now, struct moment *moment)
 {
-    char bare[TEXT_MAX] = "";
-    struct reading date = {0};
-    tzset();
-    skip_blanks(&text);
-    size_t size = strlen(text);
-    while (size > 0 && isspace((unsigned char)text[size - 1])) size--;
-    if (size < sizeof(bare)) snprintf(bare, sizeof(bare), "%.*s", (int)size, text);
-
-    moment->is_relative = parse_ago(bare, now, &moment->time);
-    if (moment->is_relative || parse_seconds(bare, now, &moment->time)) return NULL;
-    if (parse_klog(bare, now, &moment->time)) return require_one(bare, now, &moment->time);
-    if (parse_date(bare, now, &date, &moment->time) || parse_time_of_day(bare, now, &date, &moment->time))
-        return date.has_zone || date.zone_name[0] != '\0' ? NULL : require_one(bare, now, &moment->time);
-
-    struct buf quoted = {0};
-    text_go_quote(&quoted, bytes_of(text, size < TEXT_MAX ? size : TEXT_MAX));
-    struct error *error =
-        error_new(ERROR_INVALID,
-                  "%s is not a time: write 10m, 14:32, \"2026-01-02 14:32:05\" or 2026-01-02T14:32:05Z%s",
-                  buf_string(&quoted), hint_for(bare, &date));
-    buf_deinit(&quoted);
-    return error;
+    return moment_parse_span(text, now, moment, NULL);
 }
 
 /* ---- showing ---- */

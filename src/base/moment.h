@@ -1,14 +1,5 @@
-/* moment: a point in time as people type it after --at, and as it is shown to them.
- *
- *     10m   1h30m   2d   90s ago   now-3m       before now
- *     14:32   14:32:05.25   yesterday 14:32     the last time that the local clock showed this
- *     2026-01-02   2026-01-02 14:32:05          local time
- *     2026-01-02T14:32:05Z   ...+01:00   ... UTC   20260102T143205Z   @1767364325   1767364325
- *     Fri Jan  2 15:32:05 CET 2026   Jan 02 15:32:05   Fri 2026-01-02 15:32:05 CET    from `date` and the journal
- *     I0102 15:32:05.123456                     from klog, in local time
- *
- * Times are nanoseconds since 1970.
- */
+/* moment: points and spans of time as people type them after --at or --since, and as they are shown to them.
+ * doc/spellings.md lists the forms. Times are nanoseconds since 1970. */
 #ifndef BASE_MOMENT_H
 #define BASE_MOMENT_H
 
@@ -21,9 +12,11 @@ struct moment {
     bool is_relative; /* it was given as a time before now, so another machine should use its own clock */
 };
 
-/* Parses any of the forms above; the result may lie in the future. The error is ERROR_INVALID, and lists the accepted
- * forms, or both choices for an ambiguous local time. */
+/* Parses a time, which may lie in the future. The error is ERROR_INVALID, and gives the cause and an example. */
 struct error *moment_parse(const char *text, int64_t now, struct moment *moment)
+    __attribute__((warn_unused_result));
+/* Also accepts a span such as "14:32..14:40", unless `end` is NULL. A single time leaves *end alone. */
+struct error *moment_parse_span(const char *text, int64_t now, struct moment *begin, int64_t *end)
     __attribute__((warn_unused_result));
 
 /* A string returned by value. Use it within one expression: printf("%s", moment_text(time).text). */

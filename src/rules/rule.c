@@ -5,12 +5,12 @@
 #include "base/arena_text.h"
 #include "base/array.h"
 #include "base/crc32c.h"
+#include "base/quantity.h"
 #include "base/text.h"
 
 #include <arpa/inet.h>
 #include <inttypes.h>
 #include <stdlib.h>
-#include <strings.h>
 
 #define DIGITS       "0123456789"
 #define NAME_LETTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ-_." DIGITS
@@ -32,14 +32,6 @@ static const struct action {
 };
 
 /* The largest first. The final B may be left out. */
-static const struct unit {
-    const char *name;
-    uint64_t bytes;
-} units[] = {
-    {"TiB", UINT64_C(1) << 40}, {"TB", 1000000000000}, {"GiB", 1 << 30},
-    {"GB", 1000000000},         {"MiB", 1 << 20},      {"MB", 1000000},
-    {"KiB", 1 << 10},           {"kB", 1000},          {"B", 1},
-};
 
 const char *rule_action_name(Cetcdpb__Rule__Action action)
 {
@@ -142,41 +134,17 @@ struct error *rule_parse_target(Cetcdpb__Rule *rule, struct bytes word, struct a
     return NULL;
 }
 
-/* Returns 0 for an unknown unit. */
-static uint64_t parse_unit(const char *text)
-{
-    size_t size = strlen(text);
-    for (const struct unit *unit = units; unit < units + ARRAY_COUNT(units); unit++)
-        if (size + 1 >= strlen(unit->name) && strncasecmp(text, unit->name, size) == 0) return unit->bytes;
-    return 0;
-}
-
-static bool parse_size(const char *text, uint64_t *size)
-{
-    size_t digits = strspn(text, DIGITS);
-    const char *at = text + digits;
-    double fraction = 0, weight = 1;
-    if (*at == '.')
-        for (at++; *at >= '0' && *at <= '9'; at++) {
-            weight /= 10;
-            fraction += (*at - '0') * weight;
-        }
-
-    uint64_t whole = strtoull(text, NULL, 10), unit = parse_unit(at + (*at == ' '));
-    if (digits == 0 || unit == 0 || whole > RULE_UNLIMITED / unit) return false;
-    *size = whole * unit + ((uint64_t)(2 * fraction * (double)unit) + 1) / 2;
-    return unit > 1 || text[digits] != '.'; /* some people write a thousand as 1.000 */
-}
-
 struct error *rule_parse_limit(Cetcdpb__Rule *rule, enum rule_measure measure, const char *text,
                                struct arena *arena)
 {
     uint64_t amount;
-    bool is_size = measure == RULE_BYTES;
-    if (!(is_size ? parse_size(text, &amount) : text_parse_uint64(text, 10, &amount, NULL)))
-        return error_new(ERROR_INVALID, "--%s: \"%s\" is not %s", rule_measure_name(measure),
-                         arena_escape_line(arena, text),
-                         is_size ? "a size such as 4096, 1.5GB or 64MiB" : "a whole number such as 100");
+    struct error *error = NULL;
+    if (measure == RULE_BYTES)
+        error = quantity_parse_size(text, &amount);
+    else if (!text_parse_uint64(text, 10, &amount, NULL))
+        error = error_new(ERROR_INVALID, "it is not a whole number such as 100");
+    if (error != NULL)
+        return error_wrap(error, "--%s: \"%s\"", rule_measure_name(measure), arena_escape_line(arena, text));
     rule_add_amount(&rule->limits, &rule->n_limits, measure, amount, arena);
     return NULL;
 }
@@ -295,11 +263,11 @@ static void write_target(struct buf *out, const char *kind, struct bytes value)
 
 static void write_limit(struct buf *out, enum rule_measure measure, uint64_t amount)
 {
-    const struct unit *unit = units;
-    while (amount % unit->bytes != 0) unit++;
-    bool has_unit = measure == RULE_BYTES && amount > 0 && unit->bytes > 1;
-    buf_printf(out, " --%s=%" PRIu64 "%s", rule_measure_name(measure),
-               has_unit ? amount / unit->bytes : amount, has_unit ? unit->name : "");
+    buf_printf(out, " --%s=", rule_measure_name(measure));
+    if (measure == RULE_BYTES)
+        quantity_write_size(out, amount);
+    else
+        buf_printf(out, "%" PRIu64, amount);
 }
 
 void rule_write(struct buf *out, const Cetcdpb__Rule *rule)

@@ -100,7 +100,7 @@ def test_a_pause_holds_the_picture(etcdtop, server):
 
 
 def test_the_interval_and_the_theme_are_checked_and_kept(top, sandbox):
-    top.send("i", CLEAR, "soon", ENTER).wait('invalid duration "soon"')
+    top.send("i", CLEAR, "soon", ENTER).wait("write a duration")
     top.send(":theme pink", ENTER).wait("there is no theme pink; choose from auto dark light mono colour-blind")
     assert b"38;5;28" not in top.raw
     top.send(":theme light", ENTER).wait("theme light: for a light background")

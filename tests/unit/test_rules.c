@@ -33,7 +33,7 @@ static void sizes_are_read_as_people_and_we_write_them(void **state)
                 {"64Mi", 64 << 20}, {"20 kB", 20000},
                 {"2m", 2000000},    {"", -1},
                 {"-1", -1},         {"1.000", -1},
-                {"1,5MB", -1},      {"1e3", -1},
+                {"1,500MB", -1},    {"1e3", -1},
                 {"MB", -1},         {"5MBit", -1},
                 {"99999999TB", -1}};
     for (size_t i = 0; i < ARRAY_COUNT(rows); i++) assert_int_equal(size_of(rows[i].text), rows[i].size);

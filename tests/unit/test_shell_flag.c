@@ -155,7 +155,8 @@ static void mistakes_are_reported_with_etcdctls_texts(void **state)
          "invalid argument \"maybe\" for \"-p, --prefix\" flag: strconv.ParseBool: parsing \"maybe\": "
          "invalid syntax"},
         {{"x", "--wait=5"},
-         "invalid argument \"5\" for \"--wait\" flag: time: missing unit in duration \"5\""},
+         "invalid argument \"5\" for \"--wait\" flag: a unit is missing; write a duration such as 90s, 1h30m "
+         "or 7d"},
         {{"x", "--count=-1"},
          "invalid argument \"-1\" for \"--count\" flag: strconv.ParseUint: parsing \"-1\": invalid syntax"},
         {{"x", "--small=3000000000"},

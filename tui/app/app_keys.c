@@ -3,6 +3,7 @@
 
 #include "base/duration.h"
 #include "base/memory.h"
+#include "base/quantity.h"
 #include "base/text.h"
 #include "base/wrap.h"
 
@@ -162,12 +163,10 @@ static void run_leap_on(struct view *view, struct app *app)
 
 static void take_interval(struct view *view, struct app *app, const char *const *answers)
 {
-    struct buf reason = {0};
     int64_t interval;
     (void)view;
-    if (!text_parse_go_duration(answers[0], &interval, &reason))
-        app_message(app, MODEL_WARNING, "%s", buf_string(&reason));
-    else if (interval < APP_INTERVAL_LEAST || interval > APP_INTERVAL_MOST)
+    if (!app_succeeds(app, MODEL_WARNING, quantity_parse_duration(answers[0], 0, &interval))) return;
+    if (interval < APP_INTERVAL_LEAST || interval > APP_INTERVAL_MOST)
         app_message(app, MODEL_WARNING, "the interval must be between 100ms and 1h");
     else if (app_is_past(app)) {
         app->past_step = interval < SECOND ? SECOND : interval / SECOND * SECOND;
@@ -176,7 +175,6 @@ static void take_interval(struct view *view, struct app *app, const char *const 
         app->edges.set_interval(app->edges.context, interval);
         app_remember(app, "interval", answers[0]);
     }
-    buf_deinit(&reason);
 }
 
 static void run_interval(struct view *view, struct app *app)

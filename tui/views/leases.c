@@ -3,6 +3,7 @@
 #include "base/duration.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "shell/commands/kv_request.h"
 #include "tools/triage/units.h"
 #include "tui/app/sheet.h"
 #include "tui/data/fetch_status.h"
@@ -428,8 +429,7 @@ static int64_t seconds_of(struct bytes answer)
     int64_t number;
     if (answer.size >= sizeof(text)) return 0;
     snprintf(text, sizeof(text), "%.*s", (int)answer.size, (const char *)answer.data);
-    if (text_parse_int64(text, 10, &number, NULL)) return number;
-    return text_parse_go_duration(text, &number, NULL) ? number / SECOND : 0;
+    return kv_parse_ttl(text, &number) ? number : 0;
 }
 
 static const char *check_time(struct bytes answer)
