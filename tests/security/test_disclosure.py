@@ -5,7 +5,6 @@ import types
 import pytest
 from harness.programs import OURS, SOURCE, run
 from harness.users import DENIED, OK, USER_EMPTY, User, as_user, enable
-from harness.waiting import wait_for
 from harness.wire import fields_of, message
 
 SECRET, OTHER_CLIENT = "Zq-secret", "127.0.0.77"
@@ -100,7 +99,7 @@ def test_each_page_answers_those_that_the_manual_names(scene):
     assert "/debug/pprof/cmdline" in profiles
 
     for caller, status in (User(scene.member), 400), (scene.guest, 403), (scene.root, 200):
-        login = {"Authorization": token for _, token in caller.metadata}
+        login = {"Authorization": caller.metadata[0][1]} if caller.metadata else {}
         for path in pages + profiles:
             page = scene.member.http(f"{path}?verbose", headers=login)
             assert page.status < 400 and not re.search(f"{SECRET}|{OTHER_CLIENT}|guest|store.example", page.text), path
