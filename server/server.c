@@ -247,6 +247,7 @@ static void make_io(struct server *server)
         .intercept = service_intercept,
         .observe = service_observe,
         .pace = refusal_pace,
+        .answer_time = SERVER_ANSWER_TIME,
         .receive_limit = receive_limit(options),
         .max_concurrent_streams =
             options->max_concurrent_streams >= UINT32_MAX ? 0 : (uint32_t)options->max_concurrent_streams,

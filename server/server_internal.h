@@ -52,6 +52,9 @@ struct bound {
     enum protection protection;
 };
 
+/* How long a stopping member waits for the requests that it has accepted. Docker kills it after ten seconds. */
+#define SERVER_ANSWER_TIME (5 * SECOND)
+
 /* The servers of one I/O loop. */
 struct io {
     struct server *server;
@@ -143,8 +146,7 @@ struct server {
     bool is_stopping; /* control loop: a signal has arrived, or the member was removed */
     bool is_housekeeping;
     atomic_bool was_told_removed;
-    atomic_int still_closing;  /* number of servers on I/O loops that still have connections */
-    atomic_uint needing_peers; /* I/O loops that have not begun to close, and contests that are leaving */
+    atomic_int still_closing; /* number of servers on I/O loops that still have connections */
 };
 
 /* Drains all connections, commits the last writes and closes everything. */

@@ -1,5 +1,5 @@
-/* Shuts down a member: transfers the leadership, drains connections, commits the last writes and closes
- * everything. */
+/* Shuts down a member without failing a request. It transfers the leadership, sends its clients away, and finishes what
+ * it has accepted. Only then does it leave its peers, commit the last writes and close everything. */
 #include "base/duration.h"
 #include "base/error_combine.h"
 #include "server/http/gateway_websocket.h"
@@ -30,9 +30,8 @@ static void close_io(struct loop *loop, struct loop_task *task)
     accounting_close_loop(io->server->accounting, loop);
     gateway_websockets_close(&io->endpoints);
     grpc_server_close(io->grpc, DRAIN_TIME, part_closed, io->server);
-    http1_server_close(io->http, DRAIN_TIME, part_closed, io->server);
-    contests_leave(loop, &io->server->needing_peers);
-    atomic_fetch_sub(&io->server->needing_peers, 1);
+    http1_server_close(io->http, SERVER_ANSWER_TIME, part_closed, io->server);
+    contests_leave(loop);
 }
 
 static void close_peers(struct loop *loop, struct loop_task *task)
@@ -47,30 +46,34 @@ static void close_peers(struct loop *loop, struct loop_task *task)
     http1_server_close(io->http, DRAIN_TIME, part_closed, server);
 }
 
-/* The last writes of the clients need the other members. These are not kept for the whole drain, or a leader that
- * stops next might choose this member as its successor. */
-static void wait_for_last_writes(struct server *server)
+static void close_listeners(struct server *server, bool of_peers)
 {
-    metric_gauge *pending = &engine_node_metrics(server->engine)->proposals_pending;
-    int64_t limit = clock_monotonic() + DRAIN_TIME;
-    while ((atomic_load(&server->needing_peers) > 0 || metric_gauge_read(pending) > 0) &&
-           clock_monotonic() < limit)
-        loop_run_once(server->control, MILLISECOND);
+    for (size_t i = 0; i < server->bound_count; i++)
+        if ((server->bound[i].traffic == TRAFFIC_PEER) == of_peers) listener_close(server->bound[i].listener);
+    loop_run_once(server->control, 0);
 }
 
-static void drain_connections(struct server *server)
+static void drain_clients(struct server *server)
 {
-    ports_log(server, TRAFFIC_PEER, "stopping serving peer traffic");
-    for (size_t i = 0; i < server->bound_count; i++) listener_close(server->bound[i].listener);
-    loop_run_once(server->control, 0);
-    atomic_store(&server->still_closing, (int)server->io_count * 2 + 2);
-    atomic_store(&server->needing_peers, (unsigned)server->io_count);
+    close_listeners(server, false);
+    atomic_store(&server->still_closing, (int)server->io_count * 2);
     for (size_t i = 0; i < server->io_count; i++) {
         server->io[i].close.run = close_io;
         loop_post(server->io[i].loop, &server->io[i].close);
     }
     backend_stop_defragmenting(server->member.backend);
-    wait_for_last_writes(server);
+
+    /* A call that waits for a peer may end only when the peers are closed. */
+    int64_t limit = clock_monotonic() + SERVER_ANSWER_TIME;
+    while (atomic_load(&server->still_closing) > 0 && clock_monotonic() < limit)
+        loop_run_once(server->control, MILLISECOND);
+}
+
+static void leave_peers(struct server *server)
+{
+    ports_log(server, TRAFFIC_PEER, "stopping serving peer traffic");
+    close_listeners(server, true);
+    atomic_fetch_add(&server->still_closing, 2);
     server->peer.close.run = close_peers;
     loop_post(server->peer.loop, &server->peer.close);
     while (atomic_load(&server->still_closing) > 0 || atomic_load(&server->services.defragments) > 0)
@@ -184,10 +187,15 @@ static void hand_over_leadership(struct server *server)
 struct error *server_stop(struct server *server)
 {
     startup_log_end(server->options, server->logger, "closing etcd server");
+    metric_gauge *is_leader = &engine_node_metrics(server->engine)->is_leader;
     hand_over_leadership(server);
+    bool has_followed = metric_gauge_read(is_leader) == 0;
     compactor_stop(server->compactor);
     vitals_tell_stop(server); /* first, since calls that wait for a hanging disk hold up the drain */
-    drain_connections(server);
+    drain_clients(server);
+    /* A leader that stops at the same time may have chosen this member. */
+    if (has_followed && metric_gauge_read(is_leader) != 0) hand_over_leadership(server);
+    leave_peers(server);
     sampler_stop(server->sampler);
     scrubber_stop(server->scrubber);
     housekeeping_stop(server);

@@ -15,7 +15,7 @@ enum { DEFAULT_TTL = 60 };
 /* Of one loop. */
 struct contests {
     LIST_HEAD(, contest) all;
-    atomic_uint *leaving; /* NULL: the member is not stopping */
+    bool is_stopping;
 };
 
 static struct contests *contests_of(struct loop *loop)
@@ -72,7 +72,6 @@ void contest_on_close(struct grpc_call *call)
     contest->call = NULL;
     contest_stop(contest);
     LIST_REMOVE(contest, of_loop);
-    if (contest->leaving != NULL) atomic_fetch_sub(contest->leaving, 1);
     buf_deinit(&contest->answer);
     grpc_call_set_context(call, NULL);
     free(contest);
@@ -281,22 +280,20 @@ static void has_left(struct contest *contest, const void *response)
     service_refuse(contest->call, API_ERROR_STOPPED);
 }
 
-static void leave(struct contest *contest, atomic_uint *leaving)
+static void leave(struct contest *contest)
 {
     contest_stop(contest);
     contest->lost = NULL;
-    contest->leaving = leaving;
-    atomic_fetch_add(leaving, 1);
     contest_delete_own(contest, has_left);
 }
 
-void contests_leave(struct loop *loop, atomic_uint *leaving)
+void contests_leave(struct loop *loop)
 {
     struct contests *contests = contests_of(loop);
-    contests->leaving = leaving;
+    contests->is_stopping = true;
     for (struct contest *contest = LIST_FIRST(&contests->all), *next; contest != NULL; contest = next) {
         next = LIST_NEXT(contest, of_loop);
-        if (contest->lost != NULL && grpc_call_is_live(contest->call)) leave(contest, leaving);
+        if (contest->lost != NULL && grpc_call_is_live(contest->call)) leave(contest);
     }
 }
 
@@ -368,13 +365,12 @@ static void watched(struct contest *contest, const void *response)
 static void on_older_found(struct contest *contest, const void *response)
 {
     const Etcdserverpb__RangeResponse *range = response;
-    atomic_uint *leaving = contests_of(grpc_call_loop(contest->call))->leaving;
     if (range->n_kvs == 0) {
         Etcdserverpb__RangeRequest own = ETCDSERVERPB__RANGE_REQUEST__INIT;
         own.key = message_binary(contest->key);
         contest_range(contest, &own, contest->won);
-    } else if (leaving != NULL) {
-        leave(contest, leaving);
+    } else if (contests_of(grpc_call_loop(contest->call))->is_stopping) {
+        leave(contest);
     } else {
         contest_watch(contest, message_bytes(range->kvs[0]->key), BYTES_EMPTY, range->header->revision,
                       watched);

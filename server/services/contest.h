@@ -53,7 +53,6 @@ struct contest {
     struct buf answer;
     bool is_watch;
     LIST_ENTRY(contest) of_loop;
-    atomic_uint *leaving; /* counts it until its call is closed; NULL: the member is not stopping */
 };
 
 /* Creates the contest of a call for a name and a lease. contest_on_close frees it. */
@@ -88,8 +87,8 @@ void contest_delete_own(struct contest *contest, contest_next *next);
  * may take long, so then the key is spared if it has become the oldest. */
 void contest_delete_behind(struct contest *contest);
 /* For a member that stops: the contests that wait on this loop, now or later, delete their keys and only then
- * tell their clients. *leaving counts those that have not finished. */
-void contests_leave(struct loop *loop, atomic_uint *leaving);
+ * tell their clients. */
+void contests_leave(struct loop *loop);
 
 /* End the client's call. */
 void contest_fail(struct contest *contest, struct bytes text);

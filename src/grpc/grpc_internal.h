@@ -75,6 +75,7 @@ struct grpc_server {
     /* Shutdown. */
     bool closing;
     struct loop_timer drain;
+    int64_t cut_at;
     struct loop_deferred closed;
     void (*done)(void *context);
     void *done_context;
@@ -159,6 +160,8 @@ void connection_close(struct grpc_connection *connection, struct error *error);
 /* Sends GOAWAY with this code and debug data, then closes the connection. */
 void connection_reject(struct grpc_connection *connection, uint32_t code, const char *debug);
 void connection_shut_down(struct grpc_connection *connection);
+/* Refuses further calls, and closes the connection unless it is owed an answer. */
+void connection_dismiss(struct grpc_connection *connection);
 void connection_stream_gone(struct grpc_connection *connection);
 /* The stream of a call is gone, but the call is still being processed; connection_forget reports the end of
  * that. */

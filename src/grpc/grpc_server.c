@@ -108,23 +108,42 @@ static void on_closed(struct loop *loop, struct loop_deferred *deferred)
     done(server->done_context);
 }
 
+static void cancel_local_call(struct grpc_call *call)
+{
+    grpc_local_call_continue(call);
+    call_cancel(call, GRPC_UNAVAILABLE, BYTES_LITERAL("transport is closing"));
+}
+
 static void cut_connections(struct grpc_server *server)
 {
     struct grpc_connection *connection;
     LIST_FOREACH (connection, &server->connections, link) {
         connection_close(connection, error_new(ERROR_CANCELED, "server is stopped"));
     }
+    while (!LIST_EMPTY(&server->local_calls)) cancel_local_call(LIST_FIRST(&server->local_calls));
+}
+
+static struct grpc_call *first_endless_local_call(const struct grpc_server *server)
+{
     struct grpc_call *call;
-    while ((call = LIST_FIRST(&server->local_calls)) != NULL) {
-        grpc_local_call_continue(call);
-        call_cancel(call, GRPC_UNAVAILABLE, BYTES_LITERAL("transport is closing"));
-    }
+    LIST_FOREACH (call, &server->local_calls, link)
+        if (call->method != NULL && call->method->is_endless) break;
+    return call;
 }
 
 static void on_drain_over(struct loop *loop, struct loop_timer *timer)
 {
-    (void)loop;
-    cut_connections(CONTAINER(timer, struct grpc_server, drain));
+    struct grpc_server *server = CONTAINER(timer, struct grpc_server, drain);
+    if (clock_monotonic() >= server->cut_at) {
+        cut_connections(server);
+        return;
+    }
+
+    struct grpc_connection *connection;
+    struct grpc_call *call;
+    loop_timer_set(loop, timer, clock_monotonic() + 20 * MILLISECOND);
+    LIST_FOREACH (connection, &server->connections, link) connection_dismiss(connection);
+    while ((call = first_endless_local_call(server)) != NULL) cancel_local_call(call);
 }
 
 struct grpc_server *grpc_server_new(struct loop *loop, const struct grpc_server_config *config)
@@ -203,6 +222,7 @@ void grpc_server_close(struct grpc_server *server, int64_t drain, void (*done)(v
 {
     assert(!server->closing);
     server->closing = true;
+    server->cut_at = clock_monotonic() + server->config.answer_time;
     server->done = done;
     server->done_context = context;
     struct grpc_connection *connection;

@@ -54,6 +54,7 @@ struct grpc_method {
     const char *name;    /* such as "Put" */
     enum grpc_kind kind;
     bool waits_for_others; /* like a lock. Its memory is not counted, or it could keep those others out */
+    bool is_endless;       /* like a watch. A server that closes does not wait for its end */
     void (*on_open)(struct grpc_call *call);
     void (*on_message)(struct grpc_call *call, struct bytes message); /* the message is borrowed */
     void (*on_half_close)(struct grpc_call *call);
@@ -97,8 +98,9 @@ struct grpc_server_config {
     size_t receive_limit;            /* 0: GRPC_DEFAULT_RECEIVE_LIMIT */
     size_t send_limit;               /* 0: GRPC_DEFAULT_SEND_LIMIT */
     uint32_t max_concurrent_streams; /* per connection; 0: no limit */
-    int64_t preface_timeout;         /* ns to wait for the client's first SETTINGS; 0: 2 minutes */
-    int64_t keepalive_min_time;      /* minimum ns between a client's pings; 0: 5 minutes */
+    int64_t answer_time;        /* ns for which a server that closes waits for calls that are not endless */
+    int64_t preface_timeout;    /* ns to wait for the client's first SETTINGS; 0: 2 minutes */
+    int64_t keepalive_min_time; /* minimum ns between a client's pings; 0: 5 minutes */
     bool keepalive_permit_without_stream;
     int64_t keepalive_interval;  /* ns without input before we ping; 0: 2 hours */
     int64_t keepalive_timeout;   /* ns to wait for the answer to our ping; 0: 20 seconds */
@@ -117,8 +119,9 @@ void grpc_server_accept(struct grpc_server *server, struct transport *transport,
                         const struct http_router *router);
 
 /* Shuts down gracefully. Each connection gets two GOAWAY frames, a warning and a final one, and closes when
- * its calls have ended. After `drain` nanoseconds the rest is closed by force; 0: at once. `done` runs once
- * on the loop when no connection and no reference to a call is left. New transports are closed. */
+ * its calls have ended. After `drain` nanoseconds, only those stay that are owed an answer, and after
+ * config.answer_time the rest is closed by force. `done` runs once on the loop when no connection and no reference to a
+ * call is left. New transports are closed. */
 void grpc_server_close(struct grpc_server *server, int64_t drain, void (*done)(void *context), void *context);
 
 /* Any thread. */

@@ -379,6 +379,18 @@ void connection_shut_down(struct grpc_connection *connection)
     connection_flush_later(connection);
 }
 
+void connection_dismiss(struct grpc_connection *connection)
+{
+    const struct grpc_call *call;
+    if (connection->closing) return;
+    final_goaway(connection);
+    if (!LIST_EMPTY(&connection->exchanges)) return;
+    LIST_FOREACH (call, &connection->calls, link)
+        if (call->method == NULL || !call->method->is_endless) return;
+    connection_reject(connection, NGHTTP2_NO_ERROR,
+                      ""); /* a reset could destroy the last answers on their way */
+}
+
 void connection_stream_gone(struct grpc_connection *connection)
 {
     assert(connection->stream_count > 0);

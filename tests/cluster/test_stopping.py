@@ -1,11 +1,46 @@
-"""A member that has to stop does so, and does not wait for work that nobody needs any more."""
+"""A member that has to stop finishes what it has accepted, and does not wait for work that nobody needs any more."""
 import os
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from harness.client import refusal, rpc
 from harness.ports import free_port
+from harness.raw_http2 import DATA, END_HEADERS, END_STREAM, GOAWAY, HEADERS, Raw, frame, grpc_message, request_headers
 from harness.waiting import wait_for
 from harness.wire import message
+
+
+@pytest.mark.timed
+@pytest.mark.parametrize("role", ["leader", "follower"])
+def test_a_write_that_arrives_after_the_last_goaway_is_finished(cluster, role):
+    member = cluster.leader() if role == "leader" else cluster.followers()[0]
+    with Raw(member) as raw:
+        raw.send(frame(HEADERS, END_HEADERS, 1, request_headers(b"/etcdserverpb.KV/Put")))
+        wait_for("the call has begun", lambda: member.metric("grpc_server_started_total", grpc_method="Put"))
+        member.process.terminate()
+        assert any(kind == GOAWAY and payload[:4] == b"\0\0\0\1" for kind, _, _, payload in raw.frames())
+        raw.send(frame(DATA, END_STREAM, 1, grpc_message(message({1: b"late"}))))
+        assert any(kind == DATA for kind, *_ in raw.frames())
+    member.stopped()
+    assert cluster.leader().client.get(b"late").kvs
+
+
+@pytest.mark.timed
+def test_requests_that_wait_for_a_slow_quorum_outlast_the_watches(sandbox):
+    cluster = sandbox.cluster(1, "--election-timeout=20000", "--raft-read-timeout=1h").start()
+    leader, member = cluster[0], cluster.join()
+    client = member.connect()
+    with Raw(member) as watcher, ThreadPoolExecutor() as pool:
+        watcher.send(frame(HEADERS, END_HEADERS, 1, request_headers(b"/etcdserverpb.Watch/Watch")))
+        leader.freeze()
+        put, get = pool.submit(client.put, b"key"), pool.submit(client.get, b"key")
+        json_put = pool.submit(member.http, "/v3/kv/put", body='{"key": "YQ=="}', method="POST")
+        wait_for("they wait", lambda: member.metric("etcd_server_proposals_pending") == 2)
+        member.process.terminate()
+        watcher.expect_closed("the watch")
+        leader.thaw()
+        assert put.result().header.revision and get.result().header.revision and json_put.result().status == 200
+    member.stopped()
 
 
 def test_a_member_that_learns_of_its_removal_during_the_initial_check_ends(sandbox):
