@@ -11,7 +11,7 @@ umask 022
 KUBERNETES=1.34
 PACKAGES="systemd-sysv udev dbus kmod linux-image-amd64 qemu-guest-agent iproute2 procps curl openssl ca-certificates
     containerd containernetworking-plugins docker.io apparmor iptables conntrack sudo
-    libjansson4 libjemalloc2 libncursesw6 libnghttp2-14 libprotobuf-c1 libreadline8 libuv1 libyaml-0-2"
+    libarchive13 libjansson4 libjemalloc2 libncursesw6 libnghttp2-14 libprotobuf-c1 libreadline8 libsodium23 libuv1 libyaml-0-2"
 
 recipe=$(sha256sum <"$0")
 mkdir -p "$1"

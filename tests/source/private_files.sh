@@ -3,7 +3,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 if grep -rnE --include='*.c' --exclude-dir=lab 'O_CREAT|\bcreat\(|\bfopen\([^"]*"[wa]|\bgzopen\(|OUTPUT_FILE_PUBLIC|FS_UMASK_MODE' \
-    shell tui src/{client,host,source,triage,value}; then
+    shell tui src/{client,tools}; then
     echo "these may make a file that others can read: use output_file_open or output_file_open_growing"
     exit 1
 fi
