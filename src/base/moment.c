@@ -339,13 +339,16 @@ static struct error *parse_ago(const char *at, int64_t now, int64_t *time)
 {
     *time = now;
     if (strcasecmp(at, "now") == 0) return NULL;
-    (void)(take(&at, "now-") || take(&at, "now -") || take(&at, "-") || take(&at, "last "));
+    bool is_of_grafana = take(&at, "now-") || take(&at, "now -"); /* where M is a month, not a minute */
+    (void)(is_of_grafana || take(&at, "-") || take(&at, "last "));
 
     char duration[TEXT_MAX];
     size_t size = strlen(at);
     if (size > 3 && strcasecmp(at + size - 3, "ago") == 0) size -= 3;
     /* With the blank in front, Go's signs and its "0" without a unit are refused. */
     snprintf(duration, sizeof(duration), " %.*s", (int)size, at);
+    for (char *letter = duration; *letter != '\0' && !is_of_grafana; letter++)
+        *letter = (char)tolower((unsigned char)*letter);
     int64_t age;
     TRY(quantity_parse_duration(duration, 0, &age));
     *time = now - age;
@@ -435,7 +438,7 @@ static bool parse_ends(struct bytes first, const char *last, int64_t now, struct
     snprintf(text, sizeof(text), "%.*s%s", (int)first.size, (const char *)first.data,
              is_clock ? last + strspn(last, DIGITS ":.,") : "");
     if (!parse_point(text, now, &ends[0])) text[first.size] = '\0';
-    if (!parse_point(text, now, &ends[0])) return false;
+    if (!parse_point(text, now, &ends[0]) || strcasecmp(text, "now") == 0) return false; /* as in now-1M */
     if (!is_clock) return parse_point(last, now, &ends[1]);
 
     take_zone(&at, &clock);
@@ -464,13 +467,20 @@ static bool parse_span(const char *text, int64_t now, struct point ends[2])
     return false;
 }
 
+static bool has_local_offset(const struct point *point)
+{
+    struct tm local;
+    const time_t seconds = (time_t)(point->moment.time / SECOND);
+    return localtime_r(&seconds, &local) != NULL && local.tm_gmtoff == point->reading.offset;
+}
+
 static struct error *parse_tidy(const char *text, int64_t now, struct moment *begin, int64_t *end)
 {
     struct point ends[2];
     bool is_span = !parse_point(text, now, &ends[0]);
     const struct reading whole = ends[0].reading;
     if (is_span && (whole.is_complete || !parse_span(text, now, ends))) return explain(text, &whole, now);
-    if (ends[0].reading.may_be_span)
+    if (ends[0].reading.may_be_span && (end != NULL || !has_local_offset(&ends[0])))
         return error_new(ERROR_INVALID,
                          "the \"-\" may begin a time zone or the end of a span; write a zone like "
                          "\"03:00 -0500\", and a span like 03:00..05:00");

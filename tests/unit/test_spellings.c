@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#define ZONE             "CET-1CEST,M3.5.0,M10.5.0/3"
 #define NOW              (INT64_C(1767364325) * SECOND) /* 2026-01-02 15:32:05 in the zone of main */
 #define MIDNIGHT         (NOW - 15 * HOUR - 32 * MINUTE - 5 * SECOND)
 #define AT(hour, minute) (MIDNIGHT + HOUR * (hour) + MINUTE * (minute))
@@ -35,6 +36,7 @@ static void times_and_spans_are_read(void **unused)
         {"3pm", AT(15, 0), 0},
         {"[Jan 2, 2026 at 3:32 pm]", AT(15, 32), 0},
         {"last 2 days", NOW - 2 * DAY, 0},
+        {"10M", NOW - 10 * MINUTE, 0},
         {"1H30M", NOW - 90 * MINUTE, 0},
         {"1767364325250", NOW + 250 * MILLISECOND, 0},
         {"1767364325001002003", NOW + 1002003, 0},
@@ -46,6 +48,12 @@ static void times_and_spans_are_read(void **unused)
         must(moment_parse_span(rows[i].text, NOW, &begin, &end));
         if (begin.time != rows[i].begin || end != rows[i].end) fail_msg("%s", rows[i].text);
     }
+
+    struct moment only; /* where no span is taken, the local offset is a zone */
+    assert_int_equal(setenv("TZ", "EST5", 1), 0);
+    must(moment_parse("2026-01-02 03:00-05:00", NOW, &only));
+    assert_int_equal(setenv("TZ", ZONE, 1), 0);
+    assert_int_equal(only.time, AT(9, 0));
 }
 
 static void a_refusal_names_its_cause(void **unused)
@@ -130,6 +138,6 @@ int main(void)
         cmocka_unit_test(a_span_is_never_taken_for_a_zone),
         cmocka_unit_test(a_quantity_is_its_number_times_its_unit),
     };
-    setenv("TZ", "CET-1CEST,M3.5.0,M10.5.0/3", 1);
+    setenv("TZ", ZONE, 1);
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
