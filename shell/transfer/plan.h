@@ -39,6 +39,8 @@ struct plan_change {
     const struct record *after;  /* NULL: delete the key. Same pointer as `before`: only compare */
     bool with_next;              /* belongs in one transaction with the next change */
     bool loses_lease;            /* the lease of `after` has ended, so the key is put without one */
+    bool yields;   /* whatever somebody else writes to the key meanwhile counts as this change */
+    int64_t pause; /* nanoseconds to wait between the earlier changes and this one */
     enum plan_state state;
     int64_t revision; /* once it is applied: the key's mod_revision, or 0 if it was deleted */
 };

@@ -30,7 +30,7 @@ struct run {
     struct blocking_client *own_client; /* a client without a send limit, opened on demand */
     struct arena *arena;                /* reset for each attempt */
     size_t operations_max, bytes_max;
-    bool splits_groups; /* ignore with_next: the server refuses even two changes together */
+    bool splits_groups; /* ignore with_next in the first group, which the server refuses as a whole */
     uint64_t cluster;
 
     size_t at; /* no change before this one is pending */
@@ -109,6 +109,7 @@ static void choose_batch(struct run *run)
     size_t count = 0, bytes = 0;
     for (size_t i = run->at; i < plan->count; i++) {
         struct plan_change *change = &plan->changes[i];
+        if (run->count > 0 && change->pause > 0) return;
         if (change->state == PLAN_PENDING) {
             run->batch[count++] = change;
             bytes += size_of(change);
@@ -117,6 +118,7 @@ static void choose_batch(struct run *run)
         if (change->with_next && !run->splits_groups) continue;
         run->count = count;
         run->bytes = bytes;
+        if (run->splits_groups && !change->with_next) return;
     }
 }
 
@@ -134,6 +136,7 @@ static void note_applied(struct run *run, const Etcdserverpb__ResponseHeader *he
     }
     if (header != NULL) run->cluster = header->cluster_id;
     run->plan->transactions++;
+    if (!run->batch[run->count - 1]->with_next) run->splits_groups = false; /* the next group may fit */
     run->attempts = 0;
     run->is_uncertain = false;
 }
@@ -178,6 +181,8 @@ static void resolve_conflict(void *context, size_t index, const struct record *n
     if (is_as_wanted && (run->is_uncertain || conflicts != PLAN_STOP)) {
         change->state = run->is_uncertain ? PLAN_APPLIED : PLAN_ALREADY_DONE;
         change->revision = revision_of(now);
+    } else if (change->yields) {
+        change->state = PLAN_ALREADY_DONE;
     } else if (conflicts == PLAN_OVERWRITE && change->after != NULL) {
         change->before = record_copy(now, run->plan->shell->arena);
     } else {
@@ -303,6 +308,9 @@ static struct error *apply_all(struct run *run)
         use_usual_batches(run);
     }
     for (choose_batch(run); run->count > 0 && !run->stops; choose_batch(run)) {
+        int64_t pause = run->batch[0]->pause;
+        run->batch[0]->pause = 0; /* a second attempt need not wait */
+        if (pause > 0) bulk_pause(run->bulk, pause);
         if (plan->shell->interrupted) return error_new(ERROR_CANCELED, "context canceled");
         progress_set(&plan->progress, run->at, plan->count);
         arena_reset(run->arena);
