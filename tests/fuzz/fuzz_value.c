@@ -4,6 +4,7 @@
 #include "base/wire.h"
 #include "tests/fuzz/fuzz.h"
 #include "tools/value/keyring.h"
+#include "tools/value/object.h"
 #include "tools/value/value.h"
 
 static const char configuration[] =
@@ -23,6 +24,16 @@ static void check_json(const struct value *value)
     buf_deinit(&json);
 }
 
+/* Reserving addresses a second time changes nothing. */
+static void check_object(struct bytes input, const struct keyring *keyring, struct arena *arena)
+{
+    struct words addresses = object_read(BYTES_LITERAL("/registry/a/b/c"), input, keyring, arena).addresses;
+    words_add(&addresses, arena, BYTES_LITERAL(":30080"));
+    words_add(&addresses, arena, BYTES_LITERAL("10.0.1.7"));
+    struct bytes reserved = object_reserve(input, &addresses, arena);
+    FUZZ_CHECK(bytes_equal(reserved, object_reserve(reserved, &addresses, arena)));
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct bytes input = bytes_of(data, size);
@@ -37,6 +48,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     FUZZ_CHECK(text.size > 0 && memchr(text.data, '\n', text.size) == NULL);
     value_write(value, 80, &text);
     check_json(value);
+    check_object(input, options.keyring, arena);
     if (value_is_plain(BYTES_LITERAL("/key"), input)) FUZZ_CHECK(!value_is_masked(value));
     for (size_t number = 0; number < 3; number++) {
         buf_clear(&seed);
@@ -80,6 +92,8 @@ bool fuzz_seed(size_t number, struct buf *out)
         BYTES_LITERAL("k8s:enc:aesgcm:v1:k:0123456789abcdef0123456789abcdef"),
         BYTES_LITERAL("k8s:enc:secretbox:v1:k:0123456789abcdef0123456789abcdef0123456789"),
         BYTES_LITERAL(METADATA),
+        BYTES_LITERAL("k8s\0\x12\x10\x12\01330000-32767\x1a\x01\x05"),
+        BYTES_LITERAL("k8s\0\x12\x10\x12\01310.0.0.0/16\x1a\x01\x05"),
         bytes_from_string(configuration),
     };
     if (number == 0) wrap(out, "Secret", BYTES_LITERAL(METADATA "\x12\x06\x0a\x01k\x12\x01v"));

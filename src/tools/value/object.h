@@ -1,0 +1,51 @@
+/* object: what a stored Kubernetes object says about itself and its ties to other objects, in any encoding.
+ *
+ * Any input is safe. The texts are the user's, so escape them before printing. */
+#ifndef TOOLS_VALUE_OBJECT_H
+#define TOOLS_VALUE_OBJECT_H
+
+#include "base/flag.h"
+
+struct keyring;
+
+/* The kinds that Kubernetes ties together by more than ownerReferences. */
+enum object_kind {
+    OBJECT_NONE, /* the value is not a Kubernetes object */
+    OBJECT_OTHER,
+    OBJECT_NAMESPACE,
+    OBJECT_SERVICE,
+    OBJECT_ENDPOINT_SLICE,
+    OBJECT_IP_ADDRESS,
+    OBJECT_RANGE_ALLOCATION, /* the bitmap of the node ports, or cluster IPs, that are in use */
+    OBJECT_VOLUME,
+    OBJECT_DEFINITION, /* of a custom resource */
+};
+
+struct object {
+    enum object_kind kind;
+    bool is_unreadable;  /* encrypted or damaged: only what its key tells is known */
+    bool is_terminating; /* its deletion has begun */
+    bool is_retained;    /* a volume whose storage outlives its claim */
+    struct bytes space;  /* its namespace; empty if it is cluster-wide */
+    struct bytes uid;
+    struct bytes type; /* "Kind.group" */
+    /* How others refer to it without a UID: a Namespace's name, a Service's "namespace/name", or the type that a
+     * definition defines. */
+    struct bytes alias;
+    struct bytes holder; /* the alias of an IPAddress's Service, or the UID of a volume's claim */
+    /* The UIDs or aliases of the objects without which Kubernetes deletes or releases this one: its ownerReferences,
+     * its holder, and a token's ServiceAccount. */
+    struct words owners;
+    struct words addresses; /* a Service's cluster IPs and node ports, such as "10.96.0.7" and ":30080" */
+};
+
+/* Describes the value that is stored under `key`. The result is in `arena`, and borrows the key. `keyring` may be
+ * NULL. */
+struct object object_read(struct bytes key, struct bytes stored, const struct keyring *keyring,
+                          struct arena *arena);
+
+/* Returns a stored RangeAllocation in which those `addresses` that lie in its range are marked as used. Returns
+ * `stored` itself if they already are, or if it is not plain protobuf. */
+struct bytes object_reserve(struct bytes stored, const struct words *addresses, struct arena *arena);
+
+#endif
