@@ -1,5 +1,5 @@
 /* revert: restores keys to an earlier state, read from the cluster's history or from a backup. It builds and
- * applies a plan (transfer/plan.h). */
+ * applies a plan (transfer/plan.h), which transfer/revival.h adapts to Kubernetes. */
 #include "api/keys.h"
 #include "api/message.h"
 #include "base/duration.h"
@@ -8,6 +8,7 @@
 #include "shell/commands/commands.h"
 #include "shell/transfer/dry_run.h"
 #include "shell/transfer/key_reader.h"
+#include "shell/transfer/revival.h"
 #include "tools/source/source.h"
 
 #include "rpc.pb-c.h"
@@ -16,12 +17,17 @@ enum { SAMPLES_MAX = 16 };
 
 static const struct flag revert_flags[] = {
     {"prefix", 0, FLAG_BOOL, "false", "all keys with the given prefix", NULL},
+    {"namespace", 'n', FLAG_STRING, "", "restore this Kubernetes namespace as it was before its deletion",
+     NULL},
     AT_FLAG("at", "restore the keys as they were at this time"),
     {"rev", 0, FLAG_INT, "0", "restore the keys as they were at this revision", NULL},
     {"from", 0, FLAG_STRING, "", "read the keys from this backup, archive or stopped member's directory",
      NULL},
     {"overwrite", 0, FLAG_BOOL, "false", "also restore keys that now have a different value", NULL},
     {"prune", 0, FLAG_BOOL, "false", "also delete keys that did not exist then", NULL},
+    {"force", 0, FLAG_BOOL, "false", "restore a namespace in spite of warnings", NULL},
+    {"settle", 0, FLAG_DURATION, "5s",
+     "how long to wait before checking that Kubernetes has kept its objects", NULL},
     {"yes", 'y', FLAG_BOOL, "false", "do not ask for confirmation", NULL},
     DRY_RUN_FLAG,
     {0},
@@ -29,6 +35,7 @@ static const struct flag revert_flags[] = {
 
 struct revert {
     struct plan plan;
+    struct revival revival;
     const struct invocation *line;
     struct bytes key, range_end;
     int64_t revision; /* the revision to restore; 0: the newest one in --from */
@@ -108,8 +115,12 @@ static struct error *read_old_keys(struct revert *revert, struct bulk_client bul
     }
     if (error != NULL) return error;
 
-    error = keys_read_range(bulk, revert->key, revert->range_end, revert->revision, SIZE_MAX, shell->arena,
-                            &revert->old);
+    if (revert->revival.space.size > 0)
+        error = revival_find_revision(&revert->revival, bulk, &revert->revision);
+    if (error == NULL)
+        error = keys_read_range(bulk, revert->key, revert->range_end, revert->revision, SIZE_MAX,
+                                shell->arena, &revert->old);
+    if (error == NULL) revival_read_past(&revert->revival, bulk, &revert->old);
     if (error == NULL) return asks_cluster ? check_history(revert, bulk) : NULL;
 
     if (bulk.client != shell->client &&
@@ -192,7 +203,22 @@ static struct error *make_plan(struct revert *revert)
 
     TRY(plan_check_leases(plan));
     filter_lease_changes(revert, overwrites);
+    revival_plan(&revert->revival, &now);
     return NULL;
+}
+
+static struct error *plan_namespace(struct revert *revert)
+{
+    struct shell *shell = revert->plan.shell;
+    const struct flag_set *flags = &revert->line->flags;
+    struct records now;
+    TRY(plan_read(shell, revert->key, revert->range_end, &now));
+    shell_print(shell, "The namespace as it was at revision %lld:\n", (long long)revert->revision);
+    revival_plan(&revert->revival, &now);
+    revert->changed = revert->revival.kept;
+    if (!revert->revival.is_unsafe || flag_bool(flags, "force") || flag_bool(flags, "dry-run")) return NULL;
+    return error_new(ERROR_OTHER,
+                     "nothing was changed. Do what the warnings say; if one remains after that, add --force");
 }
 
 static int confirm_and_apply(struct revert *revert)
@@ -203,18 +229,33 @@ static int confirm_and_apply(struct revert *revert)
     if (flag_bool(&revert->line->flags, "yes")) shell->streams.confirm = NULL;
     int status = plan_confirm_and_apply(&revert->plan, "Restore these keys?");
     shell->streams = streams;
-    return status;
+    struct error *error = revival_look_again(&revert->revival);
+    return error != NULL ? shell_fail_error(shell, SHELL_FAILED, error) : status;
 }
 
 static const char *check_revert(const struct invocation *line)
 {
     bool has_time = flag_string(&line->flags, "at")[0] != 0, has_revision = flag_changed(&line->flags, "rev");
-    if (line->words.count != 1) return "revert takes one key, or one prefix with --prefix";
-    if (line->words.items[0].size == 0 && !flag_bool(&line->flags, "prefix")) return "a key cannot be empty";
     if (has_time && has_revision) return "give either --at or --rev";
     if (has_revision && flag_int(&line->flags, "rev") <= 0) return "--rev takes a revision above 0";
+    if (flag_int(&line->flags, "settle") < 0) return "--settle cannot be negative";
+    if (flag_changed(&line->flags, "namespace")) {
+        if (flag_string(&line->flags, "namespace")[0] == 0) return "--namespace needs a name";
+        return flag_bool(&line->flags, "prune") ? "--namespace deletes nothing: leave out --prune" : NULL;
+    }
+
+    if (line->words.count != 1) return "revert takes one key, or one prefix with --prefix";
+    if (line->words.items[0].size == 0 && !flag_bool(&line->flags, "prefix")) return "a key cannot be empty";
     if (has_time || has_revision || flag_string(&line->flags, "from")[0] != 0) return NULL;
     return "revert needs a point in time: --at=10m, --rev=N, or --from=BACKUP";
+}
+
+/* Returns the API server's --etcd-prefix, between slashes as in its keys. */
+static struct bytes kubernetes_prefix(const struct invocation *line, struct arena *arena)
+{
+    struct bytes name =
+        line->words.count > 0 ? bytes_trim(line->words.items[0], "/") : BYTES_LITERAL("registry");
+    return bytes_from_string(name.size == 0 ? "/" : arena_printf(arena, "/%s/", arena_string(arena, name)));
 }
 
 static int run_revert(struct shell *shell, const struct invocation *line)
@@ -222,14 +263,22 @@ static int run_revert(struct shell *shell, const struct invocation *line)
     int status = shell_open(shell, line);
     if (status != SHELL_OK) return status;
 
-    struct revert revert = {.plan = plan_of(shell), .line = line, .key = line->words.items[0]};
-    if (flag_bool(&line->flags, "prefix")) revert.range_end = key_prefix_end(revert.key, shell->arena);
+    struct bytes space = bytes_from_string(flag_string(&line->flags, "namespace"));
+    struct revert revert = {.plan = plan_of(shell), .line = line};
+    revert.key = space.size > 0 ? kubernetes_prefix(line, shell->arena) : line->words.items[0];
+    if (space.size > 0 || flag_bool(&line->flags, "prefix"))
+        revert.range_end = key_prefix_end(revert.key, shell->arena);
+    revert.revival = (struct revival){.plan = &revert.plan,
+                                      .prefix = revert.key,
+                                      .space = space,
+                                      .overwrites = flag_bool(&line->flags, "overwrite"),
+                                      .settle = flag_int(&line->flags, "settle")};
     revert.plan.conflicts = PLAN_SKIP;
     revert.plan.extent = PLAN_ATOMIC_IF_IT_FITS;
     const char *from = flag_string(&line->flags, "from");
     struct error *error =
         from[0] != 0 ? read_stored(&revert, from) : read_old_keys(&revert, plan_client(shell));
-    if (error == NULL) error = make_plan(&revert);
+    if (error == NULL) error = space.size > 0 ? plan_namespace(&revert) : make_plan(&revert);
     if (error != NULL) return shell_fail_error(shell, SHELL_FAILED, error);
 
     if (revert.changed > 0)
@@ -267,7 +316,10 @@ const struct command command_revert = {
         "Reads them from the cluster's history or, after a compaction, from --from. Shows the differences\n"
         "first, and asks for confirmation on a terminal. By default it restores only missing keys. A key "
         "that\n"
-        "someone changes after it was shown is left alone. An expired or revoked lease is not restored.",
+        "someone changes after it was shown is left alone. An expired or revoked lease is not restored.\n"
+        "Kubernetes objects return after their owners, and it fails if they do not survive. --namespace "
+        "needs no time\n"
+        "and no key; a key is then the API server's --etcd-prefix, by default /registry.",
     .flags = revert_flags,
     .check = check_revert,
     .run = run_revert,

@@ -15,6 +15,7 @@
     flight        reads what a flight recorder has kept
     guides        runs the commands of the manual, and compares the outputs that it shows
     certificates  authorities, certificates and TLS settings
+    control_plane a real API server of Kubernetes
     prometheus    a real Prometheus, and queries to it
     waiting       wait_for(), the way to wait
     options       the sizes and seeds of `check` and of `soak`

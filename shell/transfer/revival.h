@@ -1,0 +1,75 @@
+/* revival: all that `revert` knows about Kubernetes, whose controllers act on each object as soon as it is back.
+ *
+ *     revival_find_revision    for a namespace: when was it last whole?          revival_history.c
+ *     revival_read_past        the objects as they were
+ *     revival_plan             what returns, what is unsafe, and in which order   revival_order.c
+ *     plan_apply
+ *     revival_look_again       what has survived
+ *
+ * With a namespace, it fills the plan itself. Without one, it only reorders the caller's plan, and warns. A plan
+ * without Kubernetes objects stays as it is. All memory is in the shell's arena. */
+#ifndef SHELL_TRANSFER_REVIVAL_H
+#define SHELL_TRANSFER_REVIVAL_H
+
+#include "shell/transfer/plan.h"
+#include "tools/value/object.h"
+
+/* A Kubernetes object of the past or the present. */
+struct revival_item {
+    struct record record; /* must be first, for compare_keys */
+    struct object object;
+
+    /* Only for objects of the past: */
+    const struct revival_item *present; /* what its key holds now, or NULL */
+    bool belongs;                       /* to the namespace that was asked for */
+    bool is_written;
+    bool returns;     /* it is written, and is now missing, replaced or terminating */
+    unsigned hazards; /* a set of bits, see revival.c */
+};
+
+struct revival_items {
+    struct revival_item *items; /* in the order of their keys */
+    size_t count;
+    struct revival_name *names; /* the index for revival_find */
+    size_t name_count;
+};
+
+struct revival {
+    /* Set by the caller: */
+    struct plan *plan;
+    struct bytes prefix, space; /* such as "/registry/" and "shop"; `space` may be empty */
+    bool overwrites;
+    int64_t settle; /* nanoseconds that the controllers get to react */
+
+    struct revival_items past, present;
+    size_t kept;    /* objects of the namespace that now have another value, and keep it */
+    bool is_unsafe; /* revival_plan has printed why */
+};
+
+/* Sets *revision to the last one in `source` before the namespace's deletion began. If it is not 0, the search starts
+ * there. */
+struct error *revival_find_revision(const struct revival *revival, struct bulk_client source,
+                                    int64_t *revision) __attribute__((warn_unused_result));
+/* Takes the keys that were read from `source`, which must still be open. */
+void revival_read_past(struct revival *revival, struct bulk_client source, const struct records *old);
+/* Completes and orders the plan, given the same range of keys as it is now. Prints what is unsafe. */
+void revival_plan(struct revival *revival, const struct records *now);
+/* Waits for the controllers, and then names the restored objects that they have removed. That is an error. */
+struct error *revival_look_again(const struct revival *revival) __attribute__((warn_unused_result));
+
+/* ---- For the files of this module ---- */
+
+/* Decodes a record, which it borrows. */
+struct revival_item revival_item_of(const struct revival *revival, const struct record *record);
+/* Find an object by its key, or by its UID, alias or address; NULL if there is none. */
+struct revival_item *revival_at(const struct revival_items *set, struct bytes key);
+struct revival_item *revival_find(const struct revival_items *set, struct bytes name);
+/* Whether the object's Namespace returns, too. Until then, an API server creates and updates nothing in it. */
+bool revival_is_shielded(const struct revival *revival, const struct revival_item *item);
+/* Replaces a terminating object by its last version that was not, and sets *revision to the last that had it. */
+struct error *revival_rewind(const struct revival *revival, struct bulk_client source,
+                             struct revival_item *item, int64_t *revision)
+    __attribute__((warn_unused_result));
+void revival_order(const struct revival *revival);
+
+#endif

@@ -1,0 +1,142 @@
+/* Finds the revision before a deletion began. Kubernetes first marks an object as terminating, then deletes what
+ * depends on it, and removes its key last. */
+#include "shell/transfer/revival.h"
+
+#include "api/message.h"
+#include "base/number.h"
+#include "shell/present/value_text.h"
+
+/* Reads a key at *revision; 0 means the newest, and is replaced by its number. A missing key is OBJECT_NONE. */
+static struct error *read_item(const struct revival *revival, struct bulk_client source, struct bytes key,
+                               int64_t *revision, struct revival_item *item)
+{
+    Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
+    Etcdserverpb__RangeResponse *response = NULL;
+    request.key = message_binary(key);
+    request.revision = *revision;
+    TRY(bulk_error(bulk_range(source, &request, revival->plan->shell->arena, &response)));
+    if (*revision == 0) *revision = response->header->revision;
+    const struct record record =
+        response->n_kvs > 0 ? record_of(response->kvs[0]) : (struct record){.key = key};
+    *item = revival_item_of(revival, &record);
+    return NULL;
+}
+
+struct error *revival_rewind(const struct revival *revival, struct bulk_client source,
+                             struct revival_item *item, int64_t *revision)
+{
+    while (item->object.is_terminating && item->record.version > 1) {
+        *revision = item->record.mod_revision - 1;
+        TRY(read_item(revival, source, item->record.key, revision, item));
+    }
+    return NULL;
+}
+
+/* Replays a key's events from revision `from`, or from the last compaction. Sets *deleted to its last deletion. */
+static struct error *replay(struct bulk_client source, struct bytes key, int64_t from, int64_t *deleted)
+{
+    const struct client_watch_options options = {.key = key,
+                                                 .start_revision = from,
+                                                 .reports_catch_up = true};
+    struct blocking_inbox *inbox = blocking_inbox_new(source.client);
+    struct client_error *error = NULL;
+    int64_t compacted = 0;
+    blocking_watch(inbox, &options, NULL);
+
+    for (bool more = true; more;) {
+        struct blocking_event event;
+        if (blocking_next(inbox, 0, &event) != BLOCKING_EVENT) {
+            error = client_error_canceled();
+            break;
+        }
+        const Etcdserverpb__WatchResponse *response = (const Etcdserverpb__WatchResponse *)event.response;
+        more = event.kind == CLIENT_EVENT_MESSAGE && (response->n_events > 0 || response->canceled);
+        if (more) compacted = response->compact_revision;
+        for (size_t i = 0; more && i < response->n_events; i++)
+            if (response->events[i]->type == MVCCPB__EVENT__EVENT_TYPE__DELETE)
+                *deleted = response->events[i]->kv->mod_revision;
+        error = event.error;
+        event.error = NULL;
+        blocking_event_deinit(&event);
+    }
+
+    blocking_inbox_free(inbox);
+    if (compacted <= from) return bulk_error(error);
+    client_error_free(error);
+    return replay(source, key, compacted, deleted);
+}
+
+/* An archive can be read at revisions that no watch reaches. Searches backwards from `absent` for the last revision
+ * with the key, and returns 0 if it finds none. The steps grow slowly, so that millions of revisions take some
+ * thousand reads. After a step too far, it goes on by halves. */
+static int64_t search(const struct revival *revival, struct bulk_client source, struct bytes key,
+                      int64_t absent)
+{
+    enum { DISTANCE_PER_STEP = 2000 };
+    int64_t low = 0, found = 0;
+    for (const int64_t start = absent; absent - low > 1;) {
+        int64_t step = 1 + (start - absent) / DISTANCE_PER_STEP;
+        struct revival_item item;
+        int64_t revision = absent - min_int64(step, (absent - low) / 2);
+        bool is_read = call_succeeds(read_item(revival, source, key, &revision, &item));
+        if (is_read && item.object.kind == OBJECT_NONE) {
+            absent = revision;
+        } else {
+            low = revision;
+            if (is_read) found = revision;
+        }
+    }
+    return found;
+}
+
+/* Sets *revision to the last one at which the deleted Namespace had its key; 0 if there is none. */
+static struct error *find_last(const struct revival *revival, struct bulk_client source, struct bytes key,
+                               int64_t *revision)
+{
+    struct revival_item live, newest;
+    int64_t deleted = 0;
+    TRY(read_item(revival, plan_client(revival->plan->shell), key, &(int64_t){0}, &live));
+    TRY(read_item(revival, source, key, revision, &newest));
+    bool exists = newest.object.kind != OBJECT_NONE;
+    bool lives_on =
+        newest.record.create_revision == live.record.create_revision && !live.object.is_terminating;
+    if (exists && !lives_on) return NULL;
+
+    TRY(replay(source, key, 1, &deleted));
+    if (deleted == 0 && source.client != revival->plan->shell->client)
+        *revision = search(revival, source, key, exists ? newest.record.create_revision : *revision);
+    else
+        *revision = max_int64(deleted - 1, 0);
+    return NULL;
+}
+
+struct error *revival_find_revision(const struct revival *revival, struct bulk_client source,
+                                    int64_t *revision)
+{
+    struct arena *arena = revival->plan->shell->arena;
+    struct bytes key =
+        bytes_from_string(arena_printf(arena, "%snamespaces/%s", arena_string(arena, revival->prefix),
+                                       arena_string(arena, revival->space)));
+    const char *shown = value_line_text(key, arena);
+    bool is_given = *revision != 0;
+    if (!is_given) TRY(find_last(revival, source, key, revision));
+    if (*revision == 0)
+        return error_new(
+            ERROR_NOT_FOUND,
+            "found no deletion of %s. Check the name, and add the API server's --etcd-prefix as an "
+            "argument if it differs. After a compaction, use --from with a backup from before the "
+            "deletion. If only objects in it were deleted, or an archive has gaps, give --at or --rev",
+            shown);
+
+    struct revival_item item;
+    TRY(read_item(revival, source, key, revision, &item));
+    if (item.object.kind != OBJECT_NAMESPACE)
+        return error_new(ERROR_NOT_FOUND, "there was no Namespace %s at revision %lld", shown,
+                         (long long)*revision);
+    if (item.object.is_unreadable && !is_given)
+        return error_new(ERROR_INVALID,
+                         "%s is encrypted or damaged, which hides when its deletion began: give "
+                         "--encryption-config, --at or --rev",
+                         shown);
+    return revival_rewind(revival, source, &item, revision);
+}
