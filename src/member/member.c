@@ -236,6 +236,29 @@ static struct error *take_metadata(struct member *member, struct bytes bytes)
     return error;
 }
 
+/* Whether the log has all entries from the snapshot up to `index`. */
+static bool log_leads_to(const struct member *member, const struct raft_snapshot *snapshot, uint64_t index)
+{
+    struct wal_content log = {.thinning = {.up_to = UINT64_MAX, .is_needed = cluster_replays_entry}};
+    error_free(wal_read(&member->wal_options, member->directory.wal, snapshot->index, snapshot->term, &log));
+    bool leads = snapshot->index + log.entries.count >= index;
+    wal_content_deinit(&log);
+    return leads;
+}
+
+/* etcd 3.7 reads no .snap files, and starts from the log's record of the last snapshot. An older file is still
+ * preferred if the log continues from it, because it has the members (membership.h). */
+static void fall_back_on_record(const struct member *member, const struct wal_snapshot *record,
+                                struct raft_snapshot *snapshot)
+{
+    if (record->index <= snapshot->index || !record->has_conf_state) return;
+    if (log_leads_to(member, snapshot, record->index)) return;
+
+    raft_snapshot_deinit(snapshot);
+    *snapshot = (struct raft_snapshot){.index = record->index, .term = record->term};
+    raft_conf_state_copy(&snapshot->conf_state, &record->conf_state);
+}
+
 /* Loads the newest snapshot that the log mentions from index `since` on. */
 static struct error *find_snapshot(const struct member *member, const struct snap_options *snap,
                                    uint64_t since, struct raft_snapshot *snapshot, bool *found)
@@ -243,6 +266,9 @@ static struct error *find_snapshot(const struct member *member, const struct sna
     struct wal_snapshots valid = {0};
     TRY(wal_valid_snapshots(&member->wal_options, member->directory.wal, since, &valid));
     struct error *error = snap_load_newest(snap, member->directory.snap, &valid, snapshot, found);
+    if (error == NULL && valid.count > 0 && (*found || since == 0))
+        fall_back_on_record(member, &valid.items[valid.count - 1], snapshot);
+    *found = snapshot->index > 0;
     wal_snapshots_deinit(&valid);
     return error;
 }
@@ -481,6 +507,9 @@ static struct error *load_log(const struct member_options *options, struct membe
     if (!options->force_new_cluster) TRY(marker_load_marks(member));
     TRY(check_log_is_whole(member, snapshot, content));
     TRY(membership_check_v2_keys(&sources, content->hard_state.commit, options->pass_over_v2_keys));
+    if (options->database_damage != NULL && snapshot->index > 0 && snapshot->data == NULL)
+        return error_new(ERROR_CORRUPT, "the database is damaged, and no .snap file in %s has the members",
+                         member->directory.snap);
     member->fault = MEMBER_FAULT_DATABASE;
     TRY(options->database_damage != NULL
             ? fill_placeholder(options, member, &sources, content->hard_state.commit)
@@ -578,6 +607,23 @@ struct error *member_open(const struct member_options *options, struct member *m
     return error;
 }
 
+/* Sets damaged .snap files aside. If the member starts from the log's record alone, saves that as a file, which the
+ * scrub expects. */
+static struct error *settle_snap_files(const struct member *member, const struct snap_options *snap)
+{
+    struct raft_snapshot snapshot = {0};
+    uint64_t index = member->recovery.snapshot_index, newest = 0;
+    bool found = false;
+    TRY(snap_set_broken_aside(snap, member->directory.snap, index > 0 ? index - 1 : 0));
+    TRY(snap_newest_index(snap, member->directory.snap, &newest));
+    if (newest >= index) return NULL;
+
+    struct error *error = member_find_snapshot(member, &snapshot, &found);
+    if (error == NULL) error = snap_save(snap, member->directory.snap, &snapshot);
+    raft_snapshot_deinit(&snapshot);
+    return error;
+}
+
 /* Leftovers go first, because the disk may be full. The database's lock ensures that nobody uses them. */
 struct error *member_begin(struct member *member)
 {
@@ -588,7 +634,7 @@ struct error *member_begin(struct member *member)
     TRY(datadir_remove_leftovers(&member->directory, options->fs, options->logger));
     TRY(wal_resume(member->wal));
     TRY(release_databases(member, UINT64_MAX));
-    TRY(snap_set_broken_aside(&snap, member->directory.snap, member->recovery.snapshot_index));
+    TRY(settle_snap_files(member, &snap));
     TRY(backend_commit_active(member->backend)); /* the corrected members */
     TRY(wal_save(member->wal, &member->unsaved.hard_state, entries->items, entries->count, &must_sync));
     TRY(wal_sync(member->wal));

@@ -127,6 +127,10 @@ struct error *membership_correct(struct backend *backend, const struct membershi
         log_promoted(rows, logged, sources->logger);
         error = replay(sources, backend_consistent_index(backend), rows, logged);
         if (error == NULL) error = store(backend, rows, logged, sources->logger);
+    } else if (error == NULL) {
+        error = cluster_load(logged, backend);
+        cluster_set_votes(logged, &sources->snapshot->conf_state.voters, true);
+        if (error == NULL) error = store(backend, rows, logged, sources->logger);
     }
     cluster_free(rows);
     cluster_free(logged);

@@ -34,7 +34,7 @@ struct membership_sources {
 };
 
 /* If the members differ, the correct ones are put into the active batch, which the caller commits. If the
- * snapshot does not contain the members, nothing is changed. */
+ * snapshot does not contain the members, only its voters get their votes back. */
 struct error *membership_correct(struct backend *backend, const struct membership_sources *sources)
     __attribute__((warn_unused_result));
 

@@ -7,7 +7,7 @@
 #include "base/wire.h"
 #include "cluster/cluster.h"
 #include "member/datadir.h"
-#include "wal/snap.h"
+#include "member/member.h"
 #include "wal/wal.h"
 
 /* The fields of InternalRaftRequest that contain a version, in their field 1. etcd 3.5 already knows all
@@ -82,16 +82,13 @@ static void look_at_entry(struct version *version, struct bytes data)
 static struct error *read_log(const struct datadir *directory, struct fs *fs, const struct logger *logger,
                               struct wal_content *content)
 {
-    struct wal_options wal = {.fs = fs, .logger = logger};
-    struct snap_options snap = {.fs = fs, .logger = logger};
-    struct wal_snapshots valid = {0};
+    const struct member member = {.directory = *directory, .wal_options = {.fs = fs, .logger = logger}};
     struct raft_snapshot snapshot = {0};
     bool found;
-    TRY(wal_valid_snapshots(&wal, directory->wal, 0, &valid));
-    struct error *error = snap_load_newest(&snap, directory->snap, &valid, &snapshot, &found);
-    if (error == NULL) error = wal_read(&wal, directory->wal, snapshot.index, snapshot.term, content);
+    struct error *error = member_find_snapshot(&member, &snapshot, &found);
+    if (error == NULL)
+        error = wal_read(&member.wal_options, directory->wal, snapshot.index, snapshot.term, content);
     raft_snapshot_deinit(&snapshot);
-    wal_snapshots_deinit(&valid);
     return error;
 }
 

@@ -11,7 +11,7 @@ struct node_config member_offline_config(void)
         .snapshot_count = 1,
         .limits = node_limits_default(),
         .version = ETCD_VERSION,
-        .latest_version = ETCD_LATER_VERSION,
+        .latest_version = "3.8.0", /* it stores the same buckets and rows as 3.7 */
         .max_learners = CLUSTER_MEMBERS_MAX,
         .pass_over_v2_keys = true,
         .logger = &log_discard,
@@ -21,6 +21,7 @@ struct node_config member_offline_config(void)
 struct node_config member_replay_config(const struct node_config *member)
 {
     struct node_config config = member_offline_config();
+    config.latest_version = ETCD_LATER_VERSION;
     config.tick = member->tick;
     config.election_ticks = member->election_ticks;
     config.max_learners = member->max_learners;
