@@ -51,8 +51,8 @@ is_native=true
 GLIBC_PACKAGES="libc6 libc6-dev linux-libc-dev libgcc-10-dev gcc-10-base"
 # What the portable programs need of Debian 13 to be configured and compiled, but do not contain.
 PORTABLE_BUILD_PACKAGES="libc6 libc6-dev linux-libc-dev libcrypt-dev"
-# These hold the copyright files of libreadline-dev and libncurses-dev.
-LICENCE_PACKAGES="libreadline8t64 libtinfo6"
+# These hold the copyright files of libreadline-dev, libncurses-dev and libbz2-dev.
+LICENCE_PACKAGES="libreadline8t64 libtinfo6 libbz2-1.0"
 
 # need PROGRAM PACKAGE
 need() { command -v "$1" >/dev/null || { echo "release: $1 is missing: apt-get install $2" >&2 && exit 1; }; }
@@ -147,6 +147,7 @@ build() {
     export PKG_CONFIG_LIBDIR=$libraries/pkgconfig PKG_CONFIG_SYSROOT_DIR=$root
     "$source/configure" --quiet --with-wasm "${options[@]}" "${cross[@]}" CC="$compiler" PKG_CONFIG="pkg-config --static" \
         CFLAGS="-O2 -g -ffile-prefix-map=$work/= -ffile-prefix-map=$source/=" \
+        LIBARCHIVE_CFLAGS=" " LIBARCHIVE_LIBS="$(sed -n 's/^PORTABLE_LIBARCHIVE = //p' "$source/packaging/module.am") -lzstd -lz" \
         LDFLAGS="-Wl,-Map=$work/maps"
     make -s -j"$(nproc)" $goal
     check_names
@@ -169,7 +170,7 @@ copy_licences() {
     mkdir "$1"
     for package in $(noticed 4) libc6-dev; do cp "$root/usr/share/doc/$package/copyright" "$1/$package"; done
     cp /usr/share/doc/wasi-libc/copyright "$1/wasi-libc"
-    cp /usr/share/common-licenses/{Apache-2.0,GPL-3,LGPL-2.1} "$1"
+    cp /usr/share/common-licenses/{Apache-2.0,GPL-3,LGPL-2.1,LGPL-3} "$1"
     ! $is_portable || return 0
     cp "$root/usr/share/doc/libgcc-10-dev/copyright" "$1/libgcc-10-dev"
     # An archive without all sources is not passed on.

@@ -114,12 +114,12 @@ static void what_cannot_be_read_is_explained(void **state)
 {
     (void)state;
     scratch_run(MAKE_LOG
-                "gzip <log | head -c -4 >cut.gz; tar c log | head -c 9999 >cut.tar; printf '\\3757zXZ' >xz;"
+                "gzip <log | head -c -4 >cut.gz; tar c log | head -c 9999 >cut.tar; xz <log >xz;"
                 "printf LPKSHHRH >journal; echo mine >large; truncate -s 65M large;"
                 "for i in $(seq 9); do gzip log; mv log.gz log; done");
     assert_tells("cut.gz", "9000 it is cut off");
     assert_tells("cut.tar", "the archive is cut off");
-    assert_tells("xz", "xz -dk");
+    assert_tells("xz", "xz 9000\n");
     assert_tells("journal", "journalctl --file");
     assert_tells("large", "larger than 64 MB");
     assert_tells("log", "more than 8 times");

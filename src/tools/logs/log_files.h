@@ -1,11 +1,8 @@
 /* log_files: reads the logs in files, folders, pipes and archives.
  *
- * Files are known by their content, not their names: gzip, zstd, tar and zip, also within each other. Nothing is written
+ * Files are known by their content, not their names, and may be packed (unpack.h). Nothing is written
  * to disk. Each file ends in one call of the sink: on_file if it was claimed, or else on_end, whose `problem` says what
- * a file that is no log is instead, and how to convert it. An archive itself only gets on_end if it has a problem.
- *
- * libarchive is not used: it would bring half a dozen further libraries into the static programs, only to
- * parse the headers of tar and zip. */
+ * a file that is no log is instead, and how to convert it. An archive itself only gets on_end if it has a problem. */
 #ifndef TOOLS_LOGS_LOG_FILES_H
 #define TOOLS_LOGS_LOG_FILES_H
 

@@ -2,6 +2,8 @@
 
 #include "base/memory.h"
 
+#include <archive.h>
+#include <archive_entry.h>
 #include <errno.h>
 #include <poll.h>
 #include <stdlib.h>
@@ -12,6 +14,7 @@
 
 #define CUT_OFF "it is cut off; the part before that was read"
 #define DAMAGED "its compressed data are damaged; the part before that was read"
+#define BROKEN_ARCHIVE "the archive is cut off or damaged; the part before that was read"
 
 struct log_input {
     void (*fill)(struct log_input *input); /* makes some progress, or sets has_ended */
@@ -24,7 +27,7 @@ struct log_input {
     void *context;
 
     struct log_input *outer;
-    uint64_t left;
+    struct archive *archive;
     enum log_compression compression;
     z_stream zlib;
     ZSTD_DStream *zstd;
@@ -64,20 +67,13 @@ static void fill_from_file(struct log_input *input)
         end_with(input, "reading was stopped");
 }
 
-static void fill_from_part(struct log_input *input)
+static void fill_from_archive(struct log_input *input)
 {
-    input->has_ended = input->left == 0;
-    if (input->has_ended) return;
-
-    struct bytes bytes = log_input_peek(input->outer, 1);
-    if (bytes.size == 0) end_early(input);
-    if (bytes.size > input->left) bytes.size = (size_t)input->left;
-    if (bytes.size > LOG_INPUT_WINDOW - input->end) bytes.size = LOG_INPUT_WINDOW - input->end;
-
-    bytes_copy(input->window + input->end, bytes);
-    input->end += bytes.size;
-    input->left -= bytes.size;
-    input->outer->start += bytes.size;
+    ssize_t size = archive_read_data(input->archive, input->window + input->end, LOG_INPUT_WINDOW - input->end);
+    if (size > 0)
+        input->end += (size_t)size;
+    else
+        end_with(input, size == 0 ? NULL : BROKEN_ARCHIVE);
 }
 
 static void fill_from_zlib(struct log_input *input)
@@ -126,22 +122,80 @@ struct log_input *log_input_of_file(int file, bool (*on_read)(void *context, siz
         (struct log_input){.fill = fill_from_file, .file = file, .on_read = on_read, .context = context});
 }
 
-struct log_input *log_input_of_part(struct log_input *outer, uint64_t size)
+static ssize_t feed_archive(struct archive *archive, void *context, const void **data)
 {
-    return input_new((struct log_input){.fill = fill_from_part, .outer = outer, .left = size});
+    struct log_input *outer = context;
+    struct bytes bytes = log_input_peek(outer, 1);
+    (void)archive;
+    outer->start += bytes.size;
+    *data = bytes.data;
+    return (ssize_t)bytes.size;
+}
+
+static struct log_input *open_archive(struct log_input *outer, struct archive *archive)
+{
+    struct log_input *input = input_new((struct log_input){.fill = fill_from_archive, .outer = outer, .archive = archive});
+    if (archive_read_open(archive, outer, NULL, feed_archive, NULL) != ARCHIVE_OK) end_with(input, BROKEN_ARCHIVE);
+    return input;
+}
+
+struct log_input *log_input_of_archive(struct log_input *outer)
+{
+    enum { TAR_HEADER = 512, TAR_MAGIC_AT = 257 };
+    struct bytes head = log_input_peek(outer, TAR_HEADER);
+    bool is_tar = head.size >= TAR_HEADER && memcmp(head.data + TAR_MAGIC_AT, "ustar", 5) == 0 &&
+                  memchr(head.data, 0, TAR_HEADER) != NULL;
+    if (!is_tar && !bytes_starts_with(head, BYTES_LITERAL("PK\3\4"))) return NULL;
+
+    struct archive *archive = archive_read_new();
+    archive_read_support_format_tar(archive);
+    archive_read_support_format_zip_streamable(archive);
+    archive_read_set_format_option(archive, "tar", "read_concatenated_archives", "1");
+    return open_archive(outer, archive);
+}
+
+struct archive_entry *log_input_next_entry(struct log_input *input)
+{
+    struct archive_entry *entry = NULL;
+    if (input->problem != NULL) return NULL;
+    input->start = input->end = 0;
+    input->has_ended = false;
+
+    int status = archive_read_next_header(input->archive, &entry);
+    if (status == ARCHIVE_EOF)
+        end_with(input, input->outer->problem);
+    else if (status != ARCHIVE_OK && status != ARCHIVE_WARN)
+        end_with(input, BROKEN_ARCHIVE);
+    else if (archive_entry_is_encrypted(entry))
+        end_with(input, "this zip archive is encrypted: unpack it with `unzip FILE`");
+    return input->has_ended ? NULL : entry;
+}
+
+/* libarchive presents compressed data as an archive with one entry. */
+static struct log_input *unpack_other(struct log_input *outer)
+{
+    struct archive *archive = archive_read_new();
+    archive_read_support_filter_xz(archive);
+    archive_read_support_filter_bzip2(archive);
+    archive_read_support_filter_lz4(archive);
+    archive_read_support_format_raw(archive);
+    archive_read_support_format_empty(archive);
+    struct log_input *input = open_archive(outer, archive);
+    (void)log_input_next_entry(input);
+    return input;
 }
 
 struct log_input *log_input_unpack(struct log_input *outer, enum log_compression compression)
 {
     enum { WITH_GZIP_HEADER = 16 };
+    if (compression == LOG_OTHER_COMPRESSION) return unpack_other(outer);
     bool is_zstd = compression == LOG_ZSTD;
     struct log_input *input = input_new((struct log_input){.fill = is_zstd ? fill_from_zstd : fill_from_zlib,
                                                            .outer = outer,
                                                            .compression = compression});
 
     if (is_zstd) input->zstd = ZSTD_createDStream();
-    int bits = compression == LOG_GZIP ? MAX_WBITS + WITH_GZIP_HEADER : -MAX_WBITS;
-    if (is_zstd ? input->zstd == NULL : inflateInit2(&input->zlib, bits) != Z_OK)
+    if (is_zstd ? input->zstd == NULL : inflateInit2(&input->zlib, MAX_WBITS + WITH_GZIP_HEADER) != Z_OK)
         end_with(input, strerror(ENOMEM));
     return input;
 }
@@ -150,6 +204,7 @@ void log_input_free(struct log_input *input)
 {
     if (input->fill == fill_from_zlib) inflateEnd(&input->zlib);
     ZSTD_freeDStream(input->zstd);
+    archive_read_free(input->archive);
     free(input);
 }
 
@@ -179,8 +234,11 @@ bool log_input_skip(struct log_input *input, uint64_t size)
 
 enum log_compression log_input_compression(struct log_input *input)
 {
-    struct bytes head = log_input_peek(input, 4);
+    struct bytes head = log_input_peek(input, 10);
     if (bytes_starts_with(head, BYTES_LITERAL("\x1f\x8b"))) return LOG_GZIP;
+    bool is_bzip2 = head.size >= 10 && memcmp(head.data, "BZh", 3) == 0 && memcmp(head.data + 4, "1AY&SY", 6) == 0;
+    if (is_bzip2 || bytes_starts_with(head, BYTES_LITERAL("\3757zXZ")) || bytes_starts_with(head, BYTES_LITERAL("\x04\x22\x4d\x18")))
+        return LOG_OTHER_COMPRESSION;
 
     /* pzstd begins with a frame that is to be skipped. */
     bool is_zstd = bytes_starts_with(head, BYTES_LITERAL("\x28\xb5\x2f\xfd")) ||

@@ -1,5 +1,8 @@
-/* log_input: a byte stream with lookahead. It reads a file, reads a part of another stream, or decompresses another
- * stream. It never seeks, so pipes and nested archives work like files. */
+/* log_input: a byte stream with lookahead. It reads a file, decompresses another stream, or reads the files of
+ * an archive in it. It never seeks, so pipes and nested archives work like files.
+ *
+ * libarchive reads all formats but gzip and zstd. For those it would drop what follows the compressed data and the last
+ * block before damage, and it ignores gzip's checksum. */
 #ifndef TOOLS_LOGS_LOG_INPUT_H
 #define TOOLS_LOGS_LOG_INPUT_H
 
@@ -11,16 +14,19 @@ enum log_compression {
     LOG_UNCOMPRESSED,
     LOG_GZIP,
     LOG_ZSTD,
-    LOG_DEFLATE, /* without a header, as in zip */
+    LOG_OTHER_COMPRESSION, /* xz, bzip2 or lz4 */
 };
 
+struct archive_entry;
 struct log_input;
 
 /* Reads from the descriptor's position, and does not close it. `on_read` may be NULL; it returns false to stop. */
 struct log_input *log_input_of_file(int file, bool (*on_read)(void *context, size_t size), void *context);
-/* Reads the next `size` bytes of `outer`, which it borrows. */
-struct log_input *log_input_of_part(struct log_input *outer, uint64_t size);
-/* Decompresses `outer`, which it borrows. Bytes after the compressed data stay in `outer`. */
+/* Reads the tar or zip archive in `outer`, which it borrows. Returns NULL if `outer` begins like neither. */
+struct log_input *log_input_of_archive(struct log_input *outer);
+/* Moves on to the archive's next entry, whose content the stream then has. Returns NULL at the end, or after a problem. */
+struct archive_entry *log_input_next_entry(struct log_input *input);
+/* Decompresses `outer`, which it borrows. Bytes after gzip or zstd data stay in `outer`. */
 struct log_input *log_input_unpack(struct log_input *outer, enum log_compression compression);
 void log_input_free(struct log_input *input);
 

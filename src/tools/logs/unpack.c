@@ -1,0 +1,65 @@
+#include "tools/logs/unpack.h"
+
+#include "base/cstring.h"
+#include "base/duration.h"
+#include "base/memory.h"
+
+#include <archive_entry.h>
+#include <stdlib.h>
+
+enum { NESTING_MAX = 8 };
+
+int64_t unpack_time(int64_t seconds)
+{
+    return seconds > 0 && seconds <= UINT32_MAX ? seconds * SECOND : 0;
+}
+
+/* Frees `input`. Returns what went wrong, or NULL. */
+static const char *visit_archive(const struct unpack_visitor *visitor, struct unpack_item archive, struct log_input *input)
+{
+    for (struct archive_entry *entry; (entry = log_input_next_entry(input)) != NULL;) {
+        const char *path = archive_entry_pathname(entry) != NULL ? archive_entry_pathname(entry) : "?";
+        char *name = mem_printf("%s%c%s", archive.name, visitor->separator, string_starts_with(path, "./") ? path + 2 : path);
+        const struct unpack_item item = {name, unpack_time(archive_entry_mtime(entry)), archive.nesting + 1};
+
+        if (archive_entry_filetype(entry) == AE_IFREG && archive_entry_hardlink(entry) == NULL)
+            unpack_visit(visitor, item, input);
+        else if (archive_entry_filetype(entry) != AE_IFDIR && visitor->on_special != NULL)
+            visitor->on_special(visitor->context, name);
+        free(name);
+    }
+    const char *problem = log_input_problem(input);
+    log_input_free(input);
+    return problem;
+}
+
+static void visit_compressed(const struct unpack_visitor *visitor, struct unpack_item item, struct log_input *input)
+{
+    struct log_input *unpacked = log_input_unpack(input, log_input_compression(input));
+    item.nesting++;
+    unpack_visit(visitor, item, unpacked);
+
+    /* Plain text may follow the compressed data, as after `cat etcd.log.1.gz etcd.log`. */
+    bool has_ended = log_input_peek(unpacked, 1).size == 0 && log_input_problem(unpacked) == NULL;
+    log_input_free(unpacked);
+    struct bytes rest = has_ended ? log_input_peek(input, 1) : BYTES_EMPTY;
+    if (rest.size > 0 && rest.data[0] != 0) unpack_visit(visitor, item, input);
+}
+
+void unpack_visit(const struct unpack_visitor *visitor, struct unpack_item item, struct log_input *input)
+{
+    bool stays_packed = visitor->packed_suffix != NULL && string_ends_with(item.name, visitor->packed_suffix);
+    const char *problem = NULL;
+    struct log_input *archive;
+
+    if (item.nesting > NESTING_MAX)
+        problem = "it is packed more than 8 times over: unpack it first";
+    else if (!stays_packed && log_input_compression(input) != LOG_UNCOMPRESSED)
+        visit_compressed(visitor, item, input);
+    else if ((archive = log_input_of_archive(input)) != NULL)
+        problem = visit_archive(visitor, item, archive);
+    else
+        problem = visitor->on_file(visitor->context, item, input);
+
+    if (problem != NULL) visitor->on_problem(visitor->context, item.name, problem);
+}
