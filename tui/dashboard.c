@@ -68,7 +68,7 @@ static struct error *core_open(struct core *core, const struct options *options,
                                const struct collect_handler *handler, const struct requester_handler *answers)
 {
     if (options->client.dial_file != NULL)
-        TRY(source_open(endpoint_file(options->client.endpoints[0]), &core->source));
+        TRY(source_open(endpoint_file(options->client.endpoints[0]), "", &core->source));
     struct error *error = client_new(core->loop, &options->client, &core->client);
     if (error != NULL) {
         source_close(core->source);

@@ -23,6 +23,7 @@
 static const char *const connection_flags[] = {
     "endpoints",
     "from",
+    "wal-dir",
     "context",
     "local",
     "dial-timeout",
@@ -272,9 +273,9 @@ static const char *stored_path(struct shell *shell, const struct flag_set *flags
 struct error *shell_open_stored(struct shell *shell, const char *path, struct source **source,
                                 struct client_options *options)
 {
-    TRY(source_open(path, source));
+    TRY(source_open(path, shell->wal_directory != NULL ? shell->wal_directory : "", source));
     const char *remark = source_take_remark(*source);
-    if (remark != NULL) shell_print_error(shell, "Warning: %s: %s\n", path, remark);
+    if (remark[0] != '\0') shell_print_error(shell, "%s", remark);
     const char **endpoint = arena_alloc(shell->arena, sizeof(*endpoint));
     *endpoint = arena_printf(shell->arena, ENDPOINT_FILE "%s", path);
     *options = (struct client_options){.endpoints = endpoint,
@@ -317,6 +318,7 @@ static int prepare(struct shell *shell, const struct invocation *line)
     if (value_options_prepare(shell, flags) != SHELL_OK) return SHELL_BAD_ARGUMENTS;
     int status = context_apply(shell, line);
     if (status != SHELL_OK) return status;
+    shell->wal_directory = flag_string(flags, "wal-dir");
     const char *stored = stored_path(shell, flags);
     if (stored != NULL) return prepare_stored(shell, flags, stored);
     *options = options_from_flags(shell, flags);

@@ -140,6 +140,7 @@ struct shell {
     struct shell_guess guess;
     struct blocking_client *client; /* opened when the command asks for it */
     struct source *source;          /* the stored data that it reads; NULL: a cluster */
+    const char *wal_directory;      /* --wal-dir, for shell_open_stored; may be NULL */
     bool client_is_own;             /* it is not the session's client */
     struct output_style style;
     bool is_of_etcd;     /* etcd has the command, too */

@@ -10,6 +10,7 @@
 #include "shell/present/difference.h"
 #include "shell/present/value_text.h"
 #include "shell/transfer/key_reader.h"
+#include "tools/source/opener.h"
 #include "tools/source/source.h"
 
 #include <errno.h>
@@ -24,6 +25,8 @@ static const struct flag diff_flags[] = {
     {"from-file", 0, FLAG_STRING, "", "look for the first prefix in this snapshot, directory or export",
      NULL},
     {"to-file", 0, FLAG_STRING, "", "look for the second prefix in this snapshot, directory or export", NULL},
+    {"to-wal-dir", 0, FLAG_STRING, "", "like --wal-dir, but for --to-file, if both sides are stored data",
+     NULL},
     {"keys-only", 0, FLAG_BOOL, "false", "list only the keys that differ, not the differences", NULL},
     {0},
 };
@@ -36,6 +39,7 @@ enum { DIFFERENCES = 1, TROUBLE = 2 };
 struct comparison {
     struct shell *shell;
     struct bytes prefixes[2];
+    const char *logs[2]; /* the separate log of each side, or "" */
     bool keys_only, is_json;
     uint64_t removed, added, changed;
 };
@@ -145,7 +149,7 @@ static struct error *open_stored(struct shell *shell, struct key_reader_origin *
     struct client_options options;
     struct client_error *no_login = NULL;
     int64_t oldest, newest, wanted = origin->revision;
-    if (origin->file == NULL || !source_is_at(origin->file)) return NULL;
+    if (origin->file == NULL || !opener_takes(origin->file)) return NULL;
     TRY(shell_open_stored(shell, origin->file, &side->source, &options));
     source_revisions(side->source, &oldest, &newest);
     if (wanted != 0 && (wanted < oldest || wanted > newest))
@@ -173,6 +177,7 @@ static struct error *compare_origins(struct comparison *comparison, struct key_r
     struct key_reader *sides[2] = {NULL, NULL};
     struct error *error = NULL;
     for (size_t i = 0; i < 2 && error == NULL; i++) {
+        comparison->shell->wal_directory = comparison->logs[i];
         error = open_stored(comparison->shell, &origins[i], &stored[i]);
         if (error == NULL && times[i][0] != 0) error = find_revision(&origins[i], times[i]);
         if (error == NULL) error = key_reader_open(&origins[i], &sides[i]);
@@ -234,6 +239,11 @@ static int run_diff(struct shell *shell, const struct invocation *line)
     if (status == SHELL_OK) status = open_other(shell, line, &other);
     if (status != SHELL_OK) return status;
 
+    bool is_first_stored = origins[0].file != NULL || shell->source != NULL;
+    comparison.logs[0] = flag_string(&line->flags, "wal-dir");
+    comparison.logs[1] =
+        flag_string(&line->flags,
+                    is_first_stored || flag_changed(&line->flags, "to-wal-dir") ? "to-wal-dir" : "wal-dir");
     origins[0].bulk = origins[1].bulk = (struct bulk_client){shell->client, shell->command_timeout};
     if (other != NULL) origins[1].bulk.client = other;
     struct error *error = compare_origins(&comparison, origins, times);

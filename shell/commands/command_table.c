@@ -13,6 +13,7 @@ const struct flag command_global_flags[] = {
     {"standby-members", 0, FLAG_STRING, "",
      "for diagnose and etcdtop: names of learners that are meant to stay learners", NULL},
     {"from", 0, FLAG_STRING, "", "read this snapshot, data directory or archive instead of a cluster", NULL},
+    {"wal-dir", 0, FLAG_STRING, "", "for --from: the member's separate directory for its log", NULL},
     {"write-out", 'w', FLAG_STRING, "simple", "how to print results: simple, table, fields, json or protobuf",
      "simple fields json protobuf table"},
     {"hex", 0, FLAG_BOOL, "false", "show keys and values in hexadecimal", NULL},

@@ -15,12 +15,10 @@
 #include "shell/base/time_flag.h"
 #include "shell/offline/etcdutl.h"
 #include "shell/offline/remote_copy.h"
-#include "shell/offline/snapshot_input.h"
 
 #include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
-#include <sys/stat.h>
 
 /* The longest that a live archive should lag. A member archives a change within a second or two. */
 #define CATCH_UP_MAX (5 * SECOND)
@@ -29,25 +27,7 @@ enum { EXIT_TOO_OLD = 2 };
 
 /* The doubts that do not fail a snapshot command. The keys are still exactly the intended ones, so scripts
  * expect success. */
-enum { ACCEPTED_FOR_SCRIPTS = ARCHIVE_DOUBT_REST | ARCHIVE_DOUBT_GIVEN_UP };
-
-static bool is_directory(const char *path)
-{
-    struct stat status;
-    return stat(path, &status) == 0 && S_ISDIR(status.st_mode);
-}
-
-/* A data directory does not count as an archive. It is treated as a snapshot, whose error message has the right advice. */
-bool etcdutl_names_archive(const struct invocation *line)
-{
-    if (flag_changed(&line->flags, "from")) return true;
-    if (line->words.count == 0) return false;
-    const char *path = word_string(&line->words, 0);
-    char *member = mem_printf("%s/member", path);
-    bool is_archive = is_directory(path) && !is_directory(member);
-    free(member);
-    return is_archive;
-}
+enum { ACCEPTED_FOR_SCRIPTS = ARCHIVE_DOUBT_REST | ARCHIVE_DOUBT_GIVEN_UP | ARCHIVE_DOUBT_STRAY };
 
 /* The flag parser has split --from at every comma. The parts are joined again, since a directory's name may have commas. */
 struct archive_place etcdutl_place(struct shell *shell, const struct invocation *line, size_t first_word)
@@ -62,6 +42,14 @@ struct archive_place etcdutl_place(struct shell *shell, const struct invocation 
         directories[place.count++] = word_string(&line->words, i);
     place.directories = directories;
     return place;
+}
+
+int etcdutl_open(struct stored_input *input, const struct invocation *line, const char *wal)
+{
+    const struct archive_place names = etcdutl_place(input->shell, line, 0);
+    if (names.count == 0) return shell_fail(input->shell, SHELL_BAD_ARGUMENTS, "--from needs a directory");
+    struct error *error = stored_input_open(input, names.directories, names.count, wal);
+    return error == NULL ? SHELL_OK : etcdutl_fail(input->shell, SHELL_FAILED, error);
 }
 
 /* ---- progress ---- */
@@ -109,6 +97,9 @@ struct restoring {
     unsigned accepted; /* the kinds of archive_doubt that do not stop the restore */
     int64_t began;     /* the wall time at which the restore began */
     char *scratch;     /* a temporary folder, or NULL */
+    /* These two are set only for `snapshot restore`. */
+    struct stored_input *input;
+    struct restore_options *options;
 };
 
 /* Also turns progress on, unless --progress was given. etcd lacks these commands, so no script expects its output
@@ -124,16 +115,15 @@ static void restoring_init(struct restoring *restoring, struct shell *shell, con
                                     .accepted = accepted};
 }
 
-int etcdutl_read_target(struct shell *shell, const struct invocation *line, struct archive_target *target)
+int etcdutl_read_target(struct shell *shell, const struct invocation *line, const struct opened *opened,
+                        struct archive_target *target)
 {
     const char *point = flag_string(&line->flags, "point");
     bool names_state = flag_changed(&line->flags, "at") || flag_changed(&line->flags, "rev") ||
                        flag_changed(&line->flags, "point");
-    if (names_state && !etcdutl_names_archive(line)) {
-        struct error *missing = line->words.count > 0 && strcmp(word_string(&line->words, 0), "-") != 0
-                                    ? etcdutl_stat(word_string(&line->words, 0))
-                                    : NULL;
-        if (missing != NULL) return etcdutl_fail(shell, SHELL_BAD_ARGUMENTS, missing);
+    if (names_state && opened != NULL && opened->kind != OPENED_BACKUPS) {
+        if (unpacked_fs_stat(opened->fs, opened->path, &(struct stat){0}) != 0)
+            return etcdutl_fail(shell, SHELL_BAD_ARGUMENTS, etcdutl_stat(opened->path));
         return shell_fail(shell, SHELL_BAD_ARGUMENTS,
                           "a snapshot holds only one point in time: --at, --rev and --point need an archive, "
                           "as in --from DIRECTORY");
@@ -148,46 +138,35 @@ int etcdutl_read_target(struct shell *shell, const struct invocation *line, stru
     return SHELL_OK;
 }
 
-static int begin_restoring(struct shell *shell, const struct invocation *line, size_t first_word,
-                           struct restoring *restoring)
-{
-    restoring_init(restoring, shell, line, etcdutl_place(shell, line, first_word), ACCEPTED_FOR_SCRIPTS);
-    if (restoring->restore.place.count == 0)
-        return shell_fail(shell, SHELL_BAD_ARGUMENTS, "--from needs a directory");
-    return flag_find(&line->flags, "point") == NULL
-               ? SHELL_OK
-               : etcdutl_read_target(shell, line, &restoring->restore.target);
-}
-
 static struct error *make_database(struct restoring *restoring, const char *path)
 {
     const struct flag_value *skip = flag_find(&restoring->steps.line->flags, "skip-hash-check");
     if (skip != NULL && skip->boolean) restoring->accepted |= ARCHIVE_DOUBT_HASH;
+    restoring->restore.target.takes_unhashed = skip != NULL && skip->boolean;
     restoring->restore.output = path;
     struct error *error = archive_restore_checked(&restoring->restore, restoring->accepted,
                                                   restoring->steps.shell->arena, &restoring->restored);
     end_steps(&restoring->steps);
+    if (restoring->restored.passed != NULL)
+        shell_print_error(restoring->steps.shell, "%s", restoring->restored.passed);
     return error;
 }
 
-static struct error *copy_snapshot(struct restoring *restoring, const char *path)
+static struct error *copy_snapshot(struct restoring *restoring, const struct stored_input *input,
+                                   const char *path)
 {
     struct shell *shell = restoring->steps.shell;
     const struct invocation *line = restoring->steps.line;
     const struct archive_point *wanted = &restoring->restore.target.point;
-    struct snapshot_input input;
     show_step(&restoring->steps, ARCHIVE_COPYING, 0, 0);
-    struct error *error = snapshot_input_open(&input, shell, word_string(&line->words, 0));
-    if (error == NULL)
-        error = snapshot_input_to_database(&input, path, flag_bool(&line->flags, "skip-hash-check"));
-    snapshot_input_close(&input);
+    struct error *error = stored_input_to_database(input, path, flag_bool(&line->flags, "skip-hash-check"));
 
     show_step(&restoring->steps, ARCHIVE_COMPACTING, 0, 0);
     if (error == NULL) error = archive_adopt(fs_real(), path, shell->arena, &restoring->restored);
     end_steps(&restoring->steps);
     if (error_is(error, ERROR_CORRUPT))
         return error_wrap(error, "%s is no intact snapshot (`etcdutl doctor` shows what can be recovered)",
-                          input.name);
+                          input->opened.path);
     if (error != NULL || !wanted->has_check) return error;
 
     if (wanted->check == restoring->restored.point.check &&
@@ -196,19 +175,19 @@ static struct error *copy_snapshot(struct restoring *restoring, const char *path
     return error_new(
         ERROR_INVALID,
         "%s does not have the state that the first host has restored: copy that host's backup here",
-        input.name);
+        input->opened.path);
 }
 
-struct error *etcdutl_make_database(struct shell *shell, const struct invocation *line,
+struct error *etcdutl_make_database(const struct stored_input *input, const struct invocation *line,
                                     struct archive_target target, const char *path,
                                     struct archive_restored *restored)
 {
     struct restoring restoring;
-    restoring_init(&restoring, shell, line, etcdutl_place(shell, line, 0), 0);
+    restoring_init(&restoring, input->shell, line, input->opened.place, 0);
     restoring.restore.target = target;
 
-    struct error *error =
-        etcdutl_names_archive(line) ? make_database(&restoring, path) : copy_snapshot(&restoring, path);
+    struct error *error = input->opened.kind == OPENED_BACKUPS ? make_database(&restoring, path)
+                                                               : copy_snapshot(&restoring, input, path);
     *restored = restoring.restored;
     return error;
 }
@@ -246,6 +225,10 @@ static void tell_restored(struct shell *shell, const char *verb, const struct ar
 static int try_restore(struct shell *shell, struct restoring *restoring)
 {
     const struct archive_restored *restored = &restoring->restored;
+    if (restoring->restore.place.count + restoring->restore.place.loose_count == 0)
+        return shell_fail(shell, SHELL_BAD_ARGUMENTS,
+                          "--dry-run needs an archive; `etcdutl snapshot verify` checks a snapshot file and "
+                          "shows what it holds");
     struct error *error = restore_into_scratch(restoring, ARCHIVE_FOR_TRIAL);
     remove_scratch(restoring);
     if (error != NULL) return etcdutl_fail(shell, SHELL_FAILED, error);
@@ -277,28 +260,67 @@ static struct error *check_bump_is_enough(const struct restoring *restoring)
                      restored->extent.revision, lead + bump);
 }
 
+/* Opens the input, unless that was done. By now the new directory is marked as unfinished, so no member starts there
+ * while a slow pipe is read. */
 static struct error *make_members_database(void *context, const char *path)
 {
     struct restoring *restoring = context;
+    struct stored_input *input = restoring->input;
+    struct restore_options *options = restoring->options;
+    const struct invocation *line = restoring->steps.line;
+    if (input->opened.path == NULL) TRY(stored_input_open(input, &options->snapshot, 1, ""));
+    options->is_alone_by_default =
+        input->opened.kind != OPENED_SNAPSHOT && !flag_changed(&line->flags, "initial-cluster");
+    if (input->opened.kind != OPENED_BACKUPS)
+        return stored_input_to_database(input, path, options->skip_hash_check);
+
+    restoring->restore.place = input->opened.place;
     restoring->began = clock_wall();
     TRY(make_database(restoring, path));
     return check_bump_is_enough(restoring);
 }
 
-int etcdutl_restore_archive(struct shell *shell, const struct invocation *line,
-                            struct restore_options *options)
+/* Whether the command is as in etcd: it names one file or pipe, and no state in it. */
+static bool is_plain_restore(const struct invocation *line)
 {
+    static const char *const ours[] = {"from", "at", "rev", "point", "dry-run"};
+    struct stat status;
+    for (size_t i = 0; i < sizeof(ours) / sizeof(ours[0]); i++)
+        if (flag_changed(&line->flags, ours[i])) return false;
+    return stat(word_string(&line->words, 0), &status) != 0 || !S_ISDIR(status.st_mode);
+}
+
+int etcdutl_restore_input(struct stored_input *input, const struct invocation *line,
+                          struct restore_options *options)
+{
+    struct shell *shell = input->shell;
     struct restoring restoring;
-    int status = begin_restoring(shell, line, 0, &restoring);
+    struct progress progress;
+    bool is_plain = is_plain_restore(line);
+    int status = is_plain ? SHELL_OK : etcdutl_open(input, line, "");
+    if (status != SHELL_OK) return status;
+    options->snapshot = is_plain ? word_string(&line->words, 0) : input->opened.path;
+    if (is_plain)
+        progress_begin(&progress, shell, line, arena_printf(shell->arena, "restoring %s", options->snapshot),
+                       PROGRESS_BYTES);
+
+    restoring_init(&restoring, shell, line, input->opened.place, ACCEPTED_FOR_SCRIPTS);
+    status =
+        is_plain ? SHELL_OK : etcdutl_read_target(shell, line, &input->opened, &restoring.restore.target);
     if (status != SHELL_OK) return status;
     if (flag_bool(&line->flags, "dry-run")) return try_restore(shell, &restoring);
-    options->snapshot = restoring.restore.place.directories[0];
+
+    if (is_plain) restoring.restore.progress.goes_on = NULL;
+    restoring.input = input;
+    restoring.options = options;
     options->make_database = make_members_database;
     options->context = &restoring;
-    options->is_alone_by_default = !flag_changed(&line->flags, "initial-cluster");
     struct error *error = member_restore(options);
     options->context = NULL;
-    if (error != NULL) return etcdutl_fail(shell, SHELL_FAILED, error);
+    if (is_plain) progress_end(&progress);
+    if (error != NULL) return stored_input_fail(input, error);
+    if (input->opened.kind != OPENED_BACKUPS) return SHELL_OK;
+
     tell_restored(shell, "Restored", &restoring.restored);
     /* Print the exact point, because "10m" or "the last state" would select another state a moment later. */
     shell_print(shell, "%s --point %s\n",
@@ -327,7 +349,10 @@ static int run_keep(struct shell *shell, const struct invocation *line)
     struct restoring restoring;
     if (line->words.count != 1)
         return shell_fail(shell, SHELL_BAD_ARGUMENTS, "snapshot keep takes one name, and --from DIRECTORY");
-    int status = begin_restoring(shell, line, 1, &restoring);
+    restoring_init(&restoring, shell, line, etcdutl_place(shell, line, 1), ACCEPTED_FOR_SCRIPTS);
+    if (restoring.restore.place.count == 0)
+        return shell_fail(shell, SHELL_BAD_ARGUMENTS, "--from needs a directory");
+    int status = etcdutl_read_target(shell, line, NULL, &restoring.restore.target);
     if (status != SHELL_OK) return status;
     restoring.accepted |= ARCHIVE_DOUBT_RIVAL; /* keeping one state loses no other */
 
@@ -478,6 +503,9 @@ static void report_simple(struct print_target *target, const void *response, con
                    moment_text(span->last_time).text, span->folder);
     }
 
+    for (size_t i = 0; i < report->loose_count; i++)
+        buf_printf(target->out, "snapshot %s: revision %" PRId64 "\n", report->loose[i].file.path,
+                   report->loose[i].file.position.revision);
     for (size_t i = 0; i < report->named_count; i++)
         buf_printf(target->out, "named point %s: revision %" PRId64 ", the state at %s\n",
                    report->named[i].name, report->named[i].revision, moment_text(report->named[i].time).text);
@@ -521,6 +549,15 @@ static void report_json(struct print_target *target, const void *response, const
         json_add_string(out, "name", report->named[i].name);
         json_add_int(out, "revision", report->named[i].revision);
         json_add_string(out, "time", moment_text(report->named[i].time).text);
+        json_close(out, '}');
+    }
+    json_close(out, ']');
+
+    json_open(out, "snapshots", '[');
+    for (size_t i = 0; i < report->loose_count; i++) {
+        json_open(out, NULL, '{');
+        json_add_go_string(out, "path", report->loose[i].file.path);
+        json_add_int(out, "revision", report->loose[i].file.position.revision);
         json_close(out, '}');
     }
     json_close(out, ']');
@@ -612,19 +649,18 @@ static int verify_place(struct shell *shell, const struct invocation *line, cons
     return status != SHELL_OK ? status : report.problem_count > 0 ? SHELL_FAILED : verdict.status;
 }
 
-int etcdutl_verify_archive(struct shell *shell, const struct invocation *line)
+int etcdutl_verify_archive(struct shell *shell, const struct invocation *line,
+                           const struct archive_place *place)
 {
     if (flag_changed(&line->flags, "max-age") && flag_int(&line->flags, "max-age") <= 0)
         return shell_fail(shell, SHELL_BAD_ARGUMENTS, "--max-age takes a duration above 0, such as 1h");
     int status = etcdutl_take_format(shell, line);
     if (status != SHELL_OK) return status;
 
-    const struct archive_place place = etcdutl_place(shell, line, 0);
     if (flag_changed(&line->flags, "fetch-command"))
-        return remote_copy_verify(shell, line, &place, verify_place);
-    if (place.count == 0) return shell_fail(shell, SHELL_BAD_ARGUMENTS, "--from needs a directory");
+        return remote_copy_verify(shell, line, place, verify_place);
 
-    status = verify_place(shell, line, &place);
-    remote_copy_tell(shell, &place);
+    status = verify_place(shell, line, place);
+    remote_copy_tell(shell, place);
     return status;
 }

@@ -4,7 +4,7 @@
 
 #include "archive/restore/restore.h"
 #include "member/restore.h"
-#include "shell/base/shell.h"
+#include "shell/offline/stored_input.h"
 
 #define ETCDUTL_ARCHIVE_FLAG                                                                                 \
     {                                                                                                        \
@@ -20,24 +20,25 @@
 
 extern const struct command etcdutl_snapshot_keep, etcdutl_snapshot_release;
 
-/* Whether the command names archive directories, with --from or as arguments. */
-bool etcdutl_names_archive(const struct invocation *line);
-
 /* Returns the directories given with --from, and as arguments from `first_word` on. */
 struct archive_place etcdutl_place(struct shell *shell, const struct invocation *line, size_t first_word);
-/* Reads --at, --rev and --point. Returns SHELL_OK, or the exit code after the error was printed. */
-int etcdutl_read_target(struct shell *shell, const struct invocation *line, struct archive_target *target);
-/* Makes a durable database from the directories or the one snapshot that the command names, and shows its progress. */
-struct error *etcdutl_make_database(struct shell *shell, const struct invocation *line,
+/* Opens all of them. Returns SHELL_OK, or the exit code after the error was printed. */
+int etcdutl_open(struct stored_input *input, const struct invocation *line, const char *wal);
+/* Reads --at, --rev and --point, which need backups; `opened` may be NULL. Returns SHELL_OK, or the exit code after the error was printed. */
+int etcdutl_read_target(struct shell *shell, const struct invocation *line, const struct opened *opened,
+                        struct archive_target *target);
+/* Makes a durable database from the input, and shows its progress. */
+struct error *etcdutl_make_database(const struct stored_input *input, const struct invocation *line,
                                     struct archive_target target, const char *path,
                                     struct archive_restored *restored) __attribute__((warn_unused_result));
 
-/* Restores from an archive, which it sets as the source in `options`. Prints the result or error, and returns
+/* Opens and restores what the command names, which it sets as the source in `options`. Prints the result or error, and returns
  * the exit code. */
-int etcdutl_restore_archive(struct shell *shell, const struct invocation *line,
-                            struct restore_options *options);
+int etcdutl_restore_input(struct stored_input *input, const struct invocation *line,
+                          struct restore_options *options);
 
 /* Verifies an archive. Prints the result or error, and returns the exit code. */
-int etcdutl_verify_archive(struct shell *shell, const struct invocation *line);
+int etcdutl_verify_archive(struct shell *shell, const struct invocation *line,
+                           const struct archive_place *place);
 
 #endif

@@ -11,6 +11,7 @@
 #include "net/loop.h"
 #include "shell/base/time_flag.h"
 #include "shell/offline/etcdutl.h"
+#include "shell/offline/stored_input.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -22,11 +23,11 @@ static uint64_t now_nanoseconds(void *context)
     return (uint64_t)client_now();
 }
 
-static struct error *open_patiently(struct etcdutl_patience *patience, const struct backend_options *options,
-                                    struct backend **backend)
+static struct error *open_patiently(struct fs *fs, struct etcdutl_patience *patience,
+                                    const struct backend_options *options, struct backend **backend)
 {
     struct error *error;
-    do error = backend_open(fs_real(), patience->path, options, backend);
+    do error = backend_open(fs, patience->path, options, backend);
     while (etcdutl_wait_for_lock(patience, &error));
     return error;
 }
@@ -46,7 +47,7 @@ static struct error *defragment(struct shell *shell, const struct invocation *li
     bool is_fatal;
     patience.advice = " To defrag a running etcd instance, use `etcdctl defrag` instead.";
     TRY(etcdutl_stat(path));
-    TRY(open_patiently(&patience, &options, &backend));
+    TRY(open_patiently(fs_real(), &patience, &options, &backend));
     struct error *error = backend_defragment(backend, &is_fatal);
     return error_first(error, backend_close(backend));
 }
@@ -85,7 +86,8 @@ const struct command etcdutl_defrag = {
 
 static const struct flag hashkv_flags[] = {
     {"rev", 0, FLAG_INT, "0", "Highest revision to include (0: the latest)", NULL},
-    AT_FLAG("at", "Like --rev, but as a time; for the database in a data directory"),
+    AT_FLAG("at", "Like --rev, but as a time; for a data directory or an archive"),
+    STORED_INPUT_WAL_FLAG,
     {0},
 };
 
@@ -167,34 +169,43 @@ static struct error *hash_store(struct mvcc_store *store, int64_t revision, stru
     return error;
 }
 
-/* The times lie beside the folder of the database. */
-static struct error *find_revision(struct shell *shell, const char *database, int64_t time, int64_t *revision)
+static struct error *find_revision(struct shell *shell, const struct opened *opened, int64_t time,
+                                   int64_t *revision)
 {
     Cetcdpb__RevisionTimesRequest request = CETCDPB__REVISION_TIMES_REQUEST__INIT;
     struct revision_times times = {0};
-    char *snap = fs_parent(database);
-    const char *path = arena_printf(shell->arena, "%s/../" REVISION_TIMES_FILE, snap);
-    free(snap);
-    revision_times_load(&times, 0, fs_real(), path);
+    struct datadir directory = {0};
+    char *folder = fs_parent(opened->path);
+    if (datadir_find(&directory, opened->fs, opened->member != NULL ? opened->member : folder, NULL))
+        revision_times_load(&times, 0, opened->fs,
+                            arena_printf(shell->arena, "%s/" REVISION_TIMES_FILE, directory.member));
+    datadir_deinit(&directory);
+    free(folder);
     request.time = time;
     *revision =
         times_revision_in_response(revision_times_answer(&times, &request, clock_wall(), shell->arena));
     revision_times_deinit(&times);
     return *revision != 0
                ? NULL
-               : error_new(ERROR_NOT_FOUND, "%s has no record of the revision at that time: use --rev", path);
+               : error_new(ERROR_NOT_FOUND, "%s has no record of the revision at that time: use --rev",
+                           opened->path);
 }
 
-static struct error *hash_file(struct shell *shell, const struct invocation *line, int64_t revision,
-                               struct mvcc_hash *hash)
+static struct error *hash_input(struct stored_input *input, const struct invocation *line, int64_t time,
+                                int64_t revision, struct mvcc_hash *hash)
 {
-    const char *path = word_string(&line->words, 0);
+    struct shell *shell = input->shell;
+    const char *path;
+    TRY(stored_input_open_word(input, line));
+    if (time != 0 && input->opened.kind != OPENED_BACKUPS)
+        TRY(find_revision(shell, &input->opened, time, &revision));
+    TRY(stored_input_as_file(input, (struct archive_target){.time = time}, &path));
+
     struct etcdutl_patience patience = etcdutl_patience_of(shell, line, path);
     const struct backend_options options = {.read_only = true, .logger = etcdutl_logger(shell)};
     struct backend *backend;
     struct mvcc_store *store = NULL;
-    TRY(etcdutl_stat(path));
-    TRY(open_patiently(&patience, &options, &backend));
+    TRY(open_patiently(input->opened.fs, &patience, &options, &backend));
     struct error *error = mvcc_open(backend, &(const struct mvcc_options){.logger = NULL}, &store);
     if (error == NULL) error = hash_store(store, revision, hash);
     mvcc_close(store);
@@ -210,9 +221,10 @@ static int run_hashkv(struct shell *shell, const struct invocation *line)
     int64_t time = 0, revision = 0;
     if (status == SHELL_OK) status = time_flag_read(shell, line, "at", "rev", &time, &revision);
     if (status != SHELL_OK) return status;
-    struct error *error =
-        time == 0 ? NULL : find_revision(shell, word_string(&line->words, 0), time, &revision);
-    if (error == NULL) error = hash_file(shell, line, revision, &hash);
+    struct stored_input input;
+    stored_input_init(&input, shell, NULL);
+    struct error *error = hash_input(&input, line, time, revision, &hash);
+    stored_input_deinit(&input);
     if (error != NULL) return etcdutl_fail(shell, SHELL_FAILED, error);
     return shell_show(shell, &present_hash, &hash, NULL);
 }

@@ -5,9 +5,11 @@
 #include "base/json_writer.h"
 #include "base/text.h"
 #include "cluster/cluster.h"
+#include "member/datadir.h"
 #include "raft/codec.h"
 #include "rescue/salvaged_log.h"
 #include "shell/offline/etcdutl.h"
+#include "shell/offline/stored_input.h"
 
 #include "raft_internal.pb-c.h"
 
@@ -17,6 +19,7 @@ static const struct flag log_flags[] = {
     {"from", 0, FLAG_UINT, "0", "Index of the first entry to print", NULL},
     {"to", 0, FLAG_UINT, "0", "Index of the last entry to print (0: the newest)", NULL},
     {"values", 0, FLAG_BOOL, "false", "Print values, not only their sizes", NULL},
+    STORED_INPUT_WAL_FLAG,
     {0},
 };
 
@@ -198,13 +201,19 @@ static struct error *print_entries(struct shell *shell, const struct flag_set *f
     return error;
 }
 
-static struct error *read_log(struct shell *shell, const char *path, struct salvaged_log *log)
+static struct error *read_log(struct stored_input *input, const struct invocation *line,
+                              struct salvaged_log *log)
 {
-    static const char *const places[] = {"/member/wal", "/wal", ""};
-    TRY(etcdutl_stat(path));
-    for (size_t i = 0; i < sizeof(places) / sizeof(places[0]) && !log->has_segments; i++)
-        TRY(salvaged_log_read(fs_real(), arena_printf(shell->arena, "%s%s", path, places[i]), shell->arena,
-                              log));
+    TRY(stored_input_open_word(input, line));
+    const struct opened *opened = &input->opened;
+    const char *path = opened->path, *wal = opened->wal;
+    struct datadir directory = {0};
+    if (unpacked_fs_stat(opened->fs, path, &(struct stat){0}) != 0) return etcdutl_stat(path);
+    if (opened->member != NULL && datadir_find(&directory, opened->fs, opened->member, wal))
+        wal = arena_strdup(input->shell->arena, directory.wal);
+    datadir_deinit(&directory);
+
+    if (wal[0] != '\0') TRY(salvaged_log_read(opened->fs, wal, input->shell->arena, log));
     if (log->has_segments) return NULL;
     return error_new(ERROR_NOT_FOUND,
                      "there is no log in %s: name a data directory, or the member's --wal-dir", path);
@@ -217,11 +226,14 @@ static int run_log(struct shell *shell, const struct invocation *line)
         return etcdutl_misuse(shell, line, "accepts 1 arg(s), received %zu", line->words.count);
     int status = etcdutl_take_text_format(shell, line);
     if (status != SHELL_OK) return status;
-    struct error *error = read_log(shell, word_string(&line->words, 0), &log);
+    struct stored_input input;
+    stored_input_init(&input, shell, NULL);
+    struct error *error = read_log(&input, line, &log);
     if (error == NULL) error = print_entries(shell, &line->flags, &log.entries);
     if (error == NULL && log.fault != NULL)
         shell_print_error(shell, "the log is incomplete: %s\n", log.fault);
     salvaged_log_deinit(&log);
+    stored_input_deinit(&input);
     return error == NULL ? SHELL_OK : etcdutl_fail(shell, SHELL_FAILED, error);
 }
 

@@ -5,12 +5,11 @@
 #include "base/shell_word.h"
 #include "base/temporary.h"
 #include "fs/output_file.h"
-#include "member/marker_files.h"
 #include "member/restore.h"
 #include "shell/base/progress.h"
 #include "shell/offline/etcdutl.h"
 #include "shell/offline/rescue_report.h"
-#include "shell/offline/snapshot_input.h"
+#include "shell/offline/stored_input.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -43,7 +42,8 @@ struct sources {
     struct shell *shell;
     const struct invocation *line;
     struct rescue_source **items;
-    struct snapshot_input *inputs;
+    struct stored_input input;
+    bool has_separate_log; /* the first source has one */
     size_t count;
     char *folder;        /* a temporary folder; NULL if it could not be made, which rarely matters */
     const char *scratch; /* the path of a database in that folder */
@@ -57,24 +57,25 @@ static const char *wal_of(const struct sources *sources, size_t position)
 
 static struct error *open_source(struct sources *sources, size_t position)
 {
-    const char *word = word_string(&sources->line->words, position), *path = word;
-    struct snapshot_input *input = &sources->inputs[position];
-    struct rescue_source **source = &sources->items[position];
+    const char *word = word_string(&sources->line->words, position);
+    const struct opened *opened = &sources->input.opened;
+    struct rescue_source **source = &sources->items[sources->count++];
+    TRY(stored_input_open(&sources->input, &word, 1, wal_of(sources, position)));
+    if (position == 0) sources->has_separate_log = opened->wal[0] != 0;
+
+    const struct rescue_backups backups = {opened->place, sources->scratch};
     struct etcdutl_patience patience = etcdutl_patience_of(sources->shell, sources->line, word);
     struct error *error;
-    struct stat status;
-    *input = (struct snapshot_input){.descriptor = -1, .spool = -1};
-    sources->count++;
-    if (stat(word, &status) != 0 || !S_ISDIR(status.st_mode)) {
-        TRY(snapshot_input_open(input, sources->shell, word));
-        TRY(snapshot_input_spool(input));
-        path = input->path;
-    }
     patience.advice = " For a running member, use `etcdctl diagnose` instead.";
-    do error = rescue_source_open(fs_real(), path, wal_of(sources, position), sources->scratch, source);
+    do
+        error = rescue_source_open(opened->fs, opened->path, opened->wal,
+                                   opened->kind == OPENED_BACKUPS ? &backups : NULL, source);
     while (etcdutl_wait_for_lock(&patience, &error));
-    if (error == NULL && path != word) (*source)->path = (*source)->parts.items[0].path = word;
-    return error;
+    if (error != NULL) return error;
+
+    (*source)->path = word; /* advice repeats it, and must find the same files */
+    shell_print_error(sources->shell, "%s", buf_string(&(*source)->passed));
+    return NULL;
 }
 
 /* Call close_sources after an error, too. */
@@ -83,8 +84,8 @@ static struct error *open_sources(struct sources *sources, struct shell *shell, 
     size_t count = line->words.count;
     *sources = (struct sources){.shell = shell,
                                 .line = line,
-                                .items = arena_zalloc(shell->arena, count * sizeof(struct rescue_source *)),
-                                .inputs = arena_alloc(shell->arena, count * sizeof(struct snapshot_input))};
+                                .items = arena_zalloc(shell->arena, count * sizeof(struct rescue_source *))};
+    stored_input_init(&sources->input, shell, NULL);
     char *folder = arena_printf(shell->arena, "%s/etcdutl-XXXXXX", temporary_folder());
     sources->folder = mkdtemp(folder);
     sources->scratch = arena_printf(shell->arena, "%s/db", folder);
@@ -96,10 +97,8 @@ static struct error *open_sources(struct sources *sources, struct shell *shell, 
 
 static void close_sources(struct sources *sources)
 {
-    for (size_t i = 0; i < sources->count; i++) {
-        rescue_source_free(sources->items[i]);
-        snapshot_input_close(&sources->inputs[i]);
-    }
+    for (size_t i = 0; i < sources->count; i++) rescue_source_free(sources->items[i]);
+    stored_input_deinit(&sources->input);
     if (sources->folder != NULL) error_free(fs_remove_tree(fs_real(), sources->folder));
 }
 
@@ -166,7 +165,9 @@ static struct error *try_rescue(const struct examination *examination, struct re
                                 size_t count, struct finding *finding)
 {
     struct arena *arena = examination->sources.shell->arena;
-    const struct rescue_options options = {.fs = fs_real(), .node = etcdutl_node_config(), .is_trial = true};
+    const struct rescue_options options = {.fs = examination->sources.input.opened.fs,
+                                           .node = etcdutl_node_config(),
+                                           .is_trial = true};
     struct error *error =
         rescue_build(&options, sources, count, examination->sources.scratch, &finding->outcome);
     if (error != NULL && error->system != 0)
@@ -215,21 +216,12 @@ static bool has_other_voters(const struct rescue_source *source)
     return source->voters > 1 || (source->voters == 1 && source->voter_ids[0] != source->log.member_id);
 }
 
-static bool has_diverged(const struct rescue_source *source)
-{
-    struct member member = {.wal_options.fs = fs_real()};
-    datadir_init(&member.directory, source->root, "");
-    error_free(marker_load_marks(&member));
-    datadir_deinit(&member.directory);
-    return member.recovery.marks[NODE_MARK_DIVERGED];
-}
-
 /* Whether the member would start unfit, and ask its leader for a database (member/repair.h). */
 static bool asks_for_database(const struct rescue_source *source)
 {
     if (!source->is_directory || !has_other_voters(source)) return false;
     if (source->log_refusal != NULL || source->fence != NULL || source->lacks_volume) return false;
-    return has_diverged(source) || (!source->has_usable_database && !source->hides_damage);
+    return source->has_diverged || (!source->has_usable_database && !source->hides_damage);
 }
 
 /* Whether some voter of the cluster of `source` has sound files, or was not examined. */
@@ -299,7 +291,7 @@ static void say_verdict(struct buf *out, const struct rescue_source *source, con
         [RESCUE_NEEDED] = "The member cannot continue with these files.",
         [RESCUE_FENCED] = "The files are usable, but the member must not rejoin its cluster.",
     };
-    if (source->is_directory && has_diverged(source))
+    if (source->is_directory && source->has_diverged)
         rescue_report_paragraph(out, "  ", "Its data has diverged from that of a majority of the members.");
     if (finding->needs_donor)
         rescue_report_paragraph(out, "  ",
@@ -311,6 +303,8 @@ static void say_verdict(struct buf *out, const struct rescue_source *source, con
     else if (finding->verdict == RESCUE_USABLE)
         rescue_report_paragraph(out, "  ", "It can be restored.");
     if (finding->verdict != RESCUE_NEEDED) say_other_owner(out, source);
+    if (source->is_directory && access(source->member_folder, X_OK) != 0)
+        rescue_report_paragraph(out, "  ", "To start the member, unpack these files first.");
     if (source->is_renamed && finding->verdict != RESCUE_NEEDED)
         rescue_report_paragraph(
             out, "  ",
@@ -680,7 +674,8 @@ static struct error *make_database(void *context, const char *path)
 {
     struct rescuing *rescuing = context;
     const struct flag_set *flags = &rescuing->sources.line->flags;
-    const struct rescue_options options = {.fs = fs_real(), .node = etcdutl_node_config()};
+    const struct rescue_options options = {.fs = rescuing->sources.input.opened.fs,
+                                           .node = etcdutl_node_config()};
     TRY(rescue_build(&options, rescuing->sources.items, rescuing->sources.count, path, &rescuing->outcome));
     if (rescuing->outcome.needs_consent && !flag_bool(flags, "accept-doubts"))
         return refuse_doubts(&rescuing->outcome, rescuing->sources.shell->arena);
@@ -757,7 +752,7 @@ static void say_next_steps(struct buf *out, const struct rescuing *rescuing)
 
     struct arena *arena = rescuing->sources.shell->arena;
     const char *wal = restore->wal_directory;
-    if (wal[0] == 0 && wal_of(&rescuing->sources, 0)[0] != 0) /* the usual options name the old log */
+    if (wal[0] == 0 && rescuing->sources.has_separate_log) /* the usual options name the old log */
         wal = arena_printf(arena, "%s/member/wal", restore->data_directory);
     buf_printf(out, "    --data-dir %s", arena_shell_word(arena, restore->data_directory));
     if (wal[0] != 0) buf_printf(out, " --wal-dir %s", arena_shell_word(arena, wal));

@@ -43,6 +43,7 @@ struct job {
     const struct invocation *line;
     bool is_dry_run, is_first;
     struct restore_site site;
+    struct stored_input input;
     struct archive_target target;
     const char *database;
     struct archive_restored state;
@@ -58,6 +59,11 @@ struct job {
 static const char *option(const struct job *job, const char *name)
 {
     return flag_string(&job->line->flags, name);
+}
+
+static bool has_backups(const struct job *job)
+{
+    return job->input.opened.kind == OPENED_BACKUPS;
 }
 
 static const char *urls_of(const struct job *job, const struct cluster_initial_member *member)
@@ -101,15 +107,15 @@ static int64_t highest_in(const char *directory)
 {
     return directory[0] == '\0'
                ? 0
-               : archive_measure(&(const struct archive_place){fs_real(), &directory, 1}).revision;
+               : archive_measure(&(const struct archive_place){fs_real(), &directory, .count = 1}).revision;
 }
 
 /* Returns the highest revision in the source archive. For a snapshot file, it searches the file's directory,
  * which may hold newer backups. */
 static int64_t highest_beside_source(const struct job *job)
 {
-    if (etcdutl_names_archive(job->line)) return job->state.extent.revision;
-    char *parent = fs_parent(word_string(&job->line->words, 0));
+    if (has_backups(job)) return job->state.extent.revision;
+    char *parent = fs_parent(job->input.opened.path);
     int64_t revision = highest_in(parent);
     free(parent);
     return revision;
@@ -150,9 +156,7 @@ static struct error *check_plan(const struct job *job)
                      "Unless the restored cluster already works, stop all members, and begin again "
                      "on this host, without --plan%s",
                      site->data, site->revision,
-                     etcdutl_names_archive(job->line)
-                         ? TEXT(" and with --point %s", point_text(job->plan.point).text)
-                         : "");
+                     has_backups(job) ? TEXT(" and with --point %s", point_text(job->plan.point).text) : "");
 }
 
 /* Whether `revision` is newer than the restored state. Only the first host counts revisions that followed a restore:
@@ -171,7 +175,7 @@ static struct error *check_is_newest(const struct job *job)
     struct archive_restored own = {0};
     if (!job->plan.is_newest || job->answering[0] != '\0') return NULL;
     if (highest_in(site->backups) > job->state.revision)
-        error_free(archive_locate(&(const struct archive_place){fs_real(), &site->backups, 1},
+        error_free(archive_locate(&(const struct archive_place){fs_real(), &site->backups, .count = 1},
                                   (struct archive_target){0}, job->shell->arena, &own));
 
     bool is_archived = is_later(job, own.revision);
@@ -254,6 +258,7 @@ static void show_plan(const struct job *job)
                 "State     revision %" PRId64 "%s: %" PRIu64 " keys, %" PRIu64 " leases, %" PRIu64 " users\n",
                 state->revision, state->time != 0 ? TEXT(" of %s", moment_text(state->time).text) : "",
                 state->keys, state->leases, state->users);
+    if (state->series == NULL && state->base != NULL) shell_print(shell, "          from %s\n", state->base);
     if (state->agreed != 0)
         shell_print(shell, "          at revision %" PRId64 ", its hash is the cluster's\n", state->agreed);
     for (size_t i = 0; i < state->notes.count; i++)
@@ -353,7 +358,7 @@ static void show_next_steps(const struct job *job)
 static struct error *decide(struct job *job, const char *folder)
 {
     job->database = TEXT("%s/db", folder);
-    TRY(etcdutl_make_database(job->shell, job->line, job->target, job->database, &job->state));
+    TRY(etcdutl_make_database(&job->input, job->line, job->target, job->database, &job->state));
     TRY(choose_members(job));
     TRY(find_own_member(job));
     TRY(job->is_first ? make_plan(job) : check_plan(job));
@@ -376,7 +381,7 @@ static struct error *dry_run(struct job *job)
         shell_print(job->shell, "\nStop all members first%s%s\n%s", job->site.stop[0] != '\0' ? ": " : ".",
                     job->site.stop, job->answering);
     shell_print(job->shell, "\nNothing was changed.%s\n",
-                etcdutl_names_archive(job->line)
+                has_backups(job)
                     ? TEXT(" For exactly this state, use --point %s", point_text(job->plan.point).text)
                     : "");
     return NULL;
@@ -449,12 +454,9 @@ static int read_line(struct job *job)
     const struct flag_set *flags = &job->line->flags;
     bool names_state =
         flag_changed(flags, "at") || flag_changed(flags, "rev") || flag_changed(flags, "point");
-    bool is_archive = etcdutl_names_archive(job->line);
-    if (!is_archive && job->line->words.count != 1)
-        return etcdutl_misuse(job->shell, job->line, "name a snapshot file, or directories of backups");
-    job->plan.is_newest = is_archive && !names_state;
+    job->plan.is_newest = has_backups(job) && !names_state;
     job->target.doubts_history = true;
-    if (job->is_first) return etcdutl_read_target(job->shell, job->line, &job->target);
+    if (job->is_first) return etcdutl_read_target(job->shell, job->line, &job->input.opened, &job->target);
 
     if (names_state || flag_changed(flags, "above"))
         return shell_fail(job->shell, SHELL_BAD_ARGUMENTS,
@@ -470,8 +472,8 @@ static int run_restore(struct shell *shell, const struct invocation *line)
 {
     struct job job = {shell, line, flag_bool(&line->flags, "dry-run"),
                       .is_first = !flag_changed(&line->flags, "plan")};
-    int status = read_line(&job);
-    if (status != SHELL_OK) return status;
+    if (line->words.count == 0 && !flag_changed(&line->flags, "from"))
+        return etcdutl_misuse(shell, line, "name a snapshot file, or directories of backups");
     if (job.is_first && !flag_bool(&line->flags, "yes")) shell_confirm_on_terminal(shell);
 
     struct error *error = restore_site_find(&job.site, option(&job, "name"), option(&job, "data-dir"),
@@ -480,11 +482,18 @@ static int run_restore(struct shell *shell, const struct invocation *line)
         error_free(error);
         error = NULL;
     }
-    if (error == NULL) error = job.is_dry_run ? dry_run(&job) : advise(&job, restore(&job));
+    stored_input_init(&job.input, shell, job.is_dry_run || error != NULL ? NULL : job.site.data);
+    int status = etcdutl_open(&job.input, line, "");
+    if (status == SHELL_OK) status = read_line(&job);
+    if (status == SHELL_OK && error == NULL)
+        error = job.is_dry_run ? dry_run(&job) : advise(&job, restore(&job));
 
     restore_site_clean(&job.site);
     cluster_initial_deinit(&job.members);
-    return error == NULL ? SHELL_OK : etcdutl_fail(shell, SHELL_FAILED, error);
+    stored_input_deinit(&job.input);
+    if (status == SHELL_OK && error != NULL) return etcdutl_fail(shell, SHELL_FAILED, error);
+    error_free(error);
+    return status;
 }
 
 static const struct flag flags[] = {

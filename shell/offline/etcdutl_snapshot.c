@@ -7,7 +7,7 @@
 #include "shell/base/time_flag.h"
 #include "shell/offline/etcdutl.h"
 #include "shell/offline/etcdutl_archive.h"
-#include "shell/offline/snapshot_input.h"
+#include "shell/offline/stored_input.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -83,33 +83,32 @@ static const struct presentation present_status = {.by_format = {
                                                        [OUTPUT_TABLE] = status_table,
                                                    }};
 
-static struct error *open_as_file(struct snapshot_input *input, struct shell *shell, const char *word)
-{
-    TRY(snapshot_input_open(input, shell, word));
-    TRY(snapshot_input_spool(input));
-    return etcdutl_stat(input->path);
-}
-
 static int run_status(struct shell *shell, const struct invocation *line)
 {
     if (line->words.count != 1)
         return shell_fail(shell, SHELL_BAD_ARGUMENTS, "snapshot status requires exactly one argument");
     int result = etcdutl_take_format(shell, line);
     if (result != SHELL_OK) return result;
-    struct snapshot_input input;
+    struct stored_input input;
     struct snapshot_status status;
-    struct error *error = open_as_file(&input, shell, word_string(&line->words, 0));
-    if (error == NULL) error = snapshot_file_status(fs_real(), input.path, &status);
-    snapshot_input_close(&input);
+    const char *path;
+    stored_input_init(&input, shell, NULL);
+    struct error *error = stored_input_open_word(&input, line);
+    if (error == NULL) error = stored_input_as_file(&input, (struct archive_target){0}, &path);
+    if (error == NULL) error = snapshot_file_status(input.opened.fs, path, &status);
+    stored_input_deinit(&input);
     if (error != NULL) return etcdutl_fail(shell, SHELL_FAILED, error);
     return shell_show(shell, &present_status, &status, NULL);
 }
+
+static const struct flag status_flags[] = {STORED_INPUT_WAL_FLAG, {0}};
 
 const struct command etcdutl_snapshot_status = {
     .name = "status",
     .usage = "<filename>",
     .surplus = SURPLUS_LEFT_TO_RUN,
     .summary = "Shows the hash, revision, number of keys and size of a snapshot",
+    .flags = status_flags,
     .run = run_status,
 };
 
@@ -132,38 +131,54 @@ static const struct presentation present_verified = {.by_format = {
                                                          [OUTPUT_TABLE] = status_table,
                                                      }};
 
-/* The first line is etcd's. */
-static int fail_on_snapshot(struct shell *shell, const struct snapshot_input *input, struct error *error)
+/* As in etcd, a file comes alone. */
+static bool has_wrong_count(const struct invocation *line)
 {
-    bool is_damaged = error_is(error, ERROR_CORRUPT) && input->path == input->name;
-    etcdutl_fail(shell, SHELL_FAILED, error);
-    if (is_damaged)
-        shell_print_error(shell,
-                          "`etcdutl doctor %s` shows what is in this file and what can be recovered.\n",
-                          input->name);
-    return SHELL_FAILED;
+    struct stat status;
+    if (line->words.count == 1 || flag_changed(&line->flags, "from")) return false;
+    return line->words.count == 0 || stat(word_string(&line->words, 0), &status) != 0 ||
+           !S_ISDIR(status.st_mode);
+}
+
+static int verify_input(struct stored_input *input, const struct invocation *line)
+{
+    struct shell *shell = input->shell;
+    const struct opened *opened = &input->opened;
+    if (opened->kind == OPENED_BACKUPS) return etcdutl_verify_archive(shell, line, &opened->place);
+    if (flag_changed(&line->flags, "max-age"))
+        return shell_fail(shell, SHELL_FAILED, "--max-age needs a directory of backups, and %s is not one",
+                          opened->path);
+
+    struct snapshot_status status;
+    const char *path;
+    struct error *error = stored_input_as_file(input, (struct archive_target){0}, &path);
+    bool skip_digest = path != opened->path || flag_bool(&line->flags, "skip-hash-check");
+    if (error == NULL && input->is_uncertain)
+        error = error_new(ERROR_INVALID, "%s cannot be restored as it is: `etcdutl doctor` shows the way",
+                          opened->path);
+    if (error == NULL) error = member_verify_snapshot(opened->fs, path, skip_digest);
+    if (error == NULL) error = snapshot_file_status(opened->fs, path, &status);
+    if (error != NULL) return stored_input_fail(input, error);
+    return shell_show(shell, &present_verified, &status,
+                      strcmp(opened->path, "-") == 0 ? "standard input" : opened->path);
 }
 
 static int run_verify(struct shell *shell, const struct invocation *line)
 {
-    if (etcdutl_names_archive(line) || flag_changed(&line->flags, "fetch-command"))
-        return etcdutl_verify_archive(shell, line);
-    if (flag_changed(&line->flags, "max-age") && line->words.count == 1)
-        return shell_fail(shell, SHELL_FAILED, "--max-age needs a directory of backups, and %s is not one",
-                          word_string(&line->words, 0));
-    if (line->words.count != 1)
+    if (flag_changed(&line->flags, "fetch-command")) {
+        const struct archive_place originals = etcdutl_place(shell, line, 0);
+        return etcdutl_verify_archive(shell, line, &originals);
+    }
+    if (has_wrong_count(line))
         return shell_fail(shell, SHELL_BAD_ARGUMENTS, "snapshot verify requires exactly one argument");
-    int result = etcdutl_take_format(shell, line);
-    if (result != SHELL_OK) return result;
-    struct snapshot_input input;
-    struct snapshot_status status;
-    struct error *error = open_as_file(&input, shell, word_string(&line->words, 0));
-    if (error == NULL)
-        error = member_verify_snapshot(fs_real(), input.path, flag_bool(&line->flags, "skip-hash-check"));
-    if (error == NULL) error = snapshot_file_status(fs_real(), input.path, &status);
-    snapshot_input_close(&input);
-    if (error != NULL) return fail_on_snapshot(shell, &input, error);
-    return shell_show(shell, &present_verified, &status, input.name);
+
+    struct stored_input input;
+    stored_input_init(&input, shell, NULL);
+    int status = etcdutl_take_format(shell, line);
+    if (status == SHELL_OK) status = etcdutl_open(&input, line, flag_string(&line->flags, "wal-dir"));
+    if (status == SHELL_OK) status = verify_input(&input, line);
+    stored_input_deinit(&input);
+    return status;
 }
 
 static const struct flag verify_flags[] = {
@@ -178,6 +193,7 @@ static const struct flag verify_flags[] = {
     PROGRESS_FLAG,
     {"skip-hash-check", 0, FLAG_BOOL, "false",
      "Do not check the file's SHA-256; a db file copied from a data directory has none", NULL},
+    STORED_INPUT_WAL_FLAG,
     {0},
 };
 
@@ -234,25 +250,6 @@ static int check_bump(struct shell *shell, uint64_t amount, bool mark)
     return SHELL_OK;
 }
 
-struct unpacking {
-    struct snapshot_input *input;
-    bool skip_digest;
-};
-
-static struct error *unpack_database(void *context, const char *path)
-{
-    const struct unpacking *unpacking = context;
-    return snapshot_input_to_database(unpacking->input, path, unpacking->skip_digest);
-}
-
-static struct error *restore_input(struct snapshot_input *input, struct restore_options options)
-{
-    struct unpacking unpacking = {.input = input, .skip_digest = options.skip_hash_check};
-    options.make_database = unpack_database;
-    options.context = &unpacking;
-    return member_restore(&options);
-}
-
 /* An empty volume has been prepared for the user that the member runs as. */
 static struct error *give_to_volume_owners(const struct restore_options *options)
 {
@@ -262,33 +259,28 @@ static struct error *give_to_volume_owners(const struct restore_options *options
     return etcdutl_give_to_owner(options->wal_directory, options->data_directory);
 }
 
-static int restore_archive(struct shell *shell, const struct invocation *line,
-                           struct restore_options *options)
+static int restore_input(struct shell *shell, const struct invocation *line, struct restore_options *options)
 {
-    int status = etcdutl_restore_archive(shell, line, options);
-    struct error *error =
-        status == SHELL_OK && !flag_bool(&line->flags, "dry-run") ? give_to_volume_owners(options) : NULL;
+    bool is_dry_run = flag_bool(&line->flags, "dry-run");
+    struct stored_input input;
+    stored_input_init(&input, shell, is_dry_run ? NULL : options->data_directory);
+    int status = etcdutl_restore_input(&input, line, options);
+    stored_input_deinit(&input);
+
+    struct error *error = status == SHELL_OK && !is_dry_run ? give_to_volume_owners(options) : NULL;
     return error == NULL ? status : etcdutl_fail(shell, SHELL_FAILED, error);
 }
 
 static int run_restore(struct shell *shell, const struct invocation *line)
 {
     const struct flag_set *flags = &line->flags;
-    bool is_archive = etcdutl_names_archive(line);
-    int refusal = is_archive ? SHELL_OK : etcdutl_read_target(shell, line, &(struct archive_target){0});
-    if (refusal != SHELL_OK) return refusal;
-    if (!is_archive && flag_bool(flags, "dry-run"))
-        return shell_fail(shell, SHELL_BAD_ARGUMENTS,
-                          "--dry-run needs an archive; `etcdutl snapshot verify` checks a snapshot file and "
-                          "shows what it holds");
-    if (!is_archive && line->words.count != 1)
+    if (has_wrong_count(line))
         return shell_fail(shell, SHELL_BAD_ARGUMENTS, "snapshot restore requires exactly one argument");
     uint64_t amount = flag_find(flags, "bump-revision")->unsigned_integer;
     int result = check_bump(shell, amount, flag_bool(flags, "mark-compacted"));
     if (result != SHELL_OK) return result;
     const char *data = flag_string(flags, "data-dir"), *name = flag_string(flags, "name");
     struct restore_options options = {
-        .snapshot = is_archive ? NULL : word_string(&line->words, 0),
         .name = name,
         .data_directory = data[0] != 0 ? data : arena_printf(shell->arena, "%s.etcd", name),
         .wal_directory = flag_string(flags, "wal-dir"),
@@ -302,17 +294,7 @@ static int run_restore(struct shell *shell, const struct invocation *line)
         .logger = etcdutl_logger(shell),
         .sha1 = etcdutl_sha1,
     };
-    if (is_archive) return restore_archive(shell, line, &options);
-    struct progress progress;
-    progress_begin(&progress, shell, line, arena_printf(shell->arena, "restoring %s", options.snapshot),
-                   PROGRESS_BYTES);
-    struct snapshot_input input;
-    struct error *error = snapshot_input_open(&input, shell, options.snapshot);
-    if (error == NULL) error = restore_input(&input, options);
-    if (error == NULL) error = give_to_volume_owners(&options);
-    snapshot_input_close(&input);
-    progress_end(&progress);
-    return error == NULL ? SHELL_OK : fail_on_snapshot(shell, &input, error);
+    return restore_input(shell, line, &options);
 }
 
 const struct command etcdutl_snapshot_restore = {
@@ -320,9 +302,10 @@ const struct command etcdutl_snapshot_restore = {
     .usage = "<filename> [options]",
     .surplus = SURPLUS_LEFT_TO_RUN,
     .summary = "Creates the data directory for one member of a new cluster from a snapshot",
-    .description = "The snapshot may be compressed with gzip and may come from a pipe; - is standard input.\n"
-                   "With --from, any point in a continuous archive can be restored: --at, --rev, --point, or "
-                   "else the latest.\nFor a whole cluster, `etcdutl restore` needs none of these options.",
+    .description =
+        "The snapshot may be packed or in a directory, and may come from a pipe; - is standard input.\n"
+        "With --from, any point in a continuous archive can be restored: --at, --rev, --point, or "
+        "else the latest.\nFor a whole cluster, `etcdutl restore` needs none of these options.",
     .flags = etcdutl_restore_flags,
     .run = run_restore,
 };

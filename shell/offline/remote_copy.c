@@ -228,10 +228,10 @@ int remote_copy_verify(struct shell *shell, const struct invocation *line,
     struct copy copy = {.arena = shell->arena};
     error = fs_make_directory(fs_real(), target);
     if (error == NULL) error = fetch(&copy, words, target, originals);
-    int status =
-        error != NULL
-            ? etcdutl_fail(shell, SHELL_FAILED, error_wrap(error, "the remote copy failed its test"))
-            : check(shell, line, &(const struct archive_place){fs_real(), copy.directories, copy.count});
+    int status = error != NULL
+                     ? etcdutl_fail(shell, SHELL_FAILED, error_wrap(error, "the remote copy failed its test"))
+                     : check(shell, line,
+                             &(const struct archive_place){fs_real(), copy.directories, .count = copy.count});
     error_free(fs_remove_tree(fs_real(), folder));
 
     for (size_t i = 0; i < originals->count && !shell->interrupted; i++) {

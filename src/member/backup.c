@@ -145,6 +145,17 @@ bool backup_has_member(struct fs *fs, const char *path, uint64_t id)
     return is_listed;
 }
 
+bool backup_shares_member(struct fs *fs, const char *path, const char *other_path)
+{
+    struct backup_origin one = {0}, other = {0};
+    error_free(buckets_read_file(fs, path, read_origin, &one));
+    error_free(buckets_read_file(fs, other_path, read_origin, &other));
+    bool shares = have_common_member(&one.members, &other.members);
+    backup_origin_deinit(&one);
+    backup_origin_deinit(&other);
+    return shares;
+}
+
 /* Adds the member in the backup's .heir file to its members, so that the restored cluster treats it as its own. */
 static void add_heir(struct fs *fs, const char *backup, struct backup_origin *origin)
 {

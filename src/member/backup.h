@@ -67,6 +67,8 @@ struct error *backup_make(const struct backup_place *place, const struct snapsho
 size_t backup_remove_staying(const struct backup_place *place, uint64_t bytes);
 /* Whether the cluster of the snapshot at `path` has or had this member. */
 bool backup_has_member(struct fs *fs, const char *path, uint64_t id);
+/* Whether the clusters of two snapshots have or had a member in common. */
+bool backup_shares_member(struct fs *fs, const char *path, const char *other_path);
 /* Removes one backup, and the small files beside it. */
 void backup_remove(struct fs *fs, const char *path);
 /* From now on, the backups of the cluster of `member` expire as if the cluster of `heir` had made them. */

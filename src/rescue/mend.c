@@ -5,6 +5,7 @@
 #include "base/list.h"
 #include "bolt/salvage.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 /* Limits the repairs that are tried, because each may match the 32-bit checksum by chance. */
@@ -352,5 +353,6 @@ void mend_state(const struct mending *mending, struct state *mended)
     mended->proof = prove(mending, mended) ? STATE_PROVEN : STATE_DISPROVEN;
     int64_t last = rows->count == 0 ? 0 : revision_of(&rows->items[rows->count - 1]).main;
     if (last > mended->revision) mended->revision = last;
+    assert(mended->index == damaged->index && mended->revision >= damaged->revision);
     if (mended->proof != STATE_PROVEN) account_for(mending, is_located, mended);
 }

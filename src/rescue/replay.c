@@ -10,6 +10,7 @@
 
 #include "raft_internal.pb-c.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 enum {
@@ -187,6 +188,8 @@ static void waive_guard(struct raft_entry *entry)
 static struct error *apply(struct run *run, const struct salvaged_entry *entry)
 {
     struct replay *replay = run->replay;
+    assert(entry->index <= replay->until);
+    assert(replay->applied == 0 || entry->index > replay->index); /* in order, and each entry once */
     struct raft_entry copy = salvaged_raft_entry(entry);
     int64_t before = mvcc_revision(node_store(run->node));
     size_t count = replay->tracker == NULL ? 0 : find_writes(run, entry->index);
@@ -205,6 +208,7 @@ static struct error *apply(struct run *run, const struct salvaged_entry *entry)
     if (count > 0)
         TRY(loss_tracker_follow_entry(replay->tracker, node_store(run->node), before, writes, count,
                                       entry->is_sure));
+    assert(mvcc_revision(node_store(run->node)) >= before);
     replay->index = entry->index;
     replay->applied++;
     if (entry->index == replay->noted_index) replay->noted_revision = mvcc_revision(node_store(run->node));
@@ -242,6 +246,8 @@ static struct error *run_on(struct run *run)
 {
     struct replay *replay = run->replay;
     struct lease_ids attached = {0};
+    assert(replay->tracker == NULL || replay->writes != NULL);
+    assert(!replay->is_read_only || replay->writes == NULL);
     replay->index = backend_consistent_index(run->backend);
     if (replay->writes != NULL) TRY(prepare(run));
     TRY(node_replay_new(&replay->options->node, run->backend, &run->node));

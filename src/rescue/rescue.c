@@ -7,6 +7,7 @@
 #include "rescue/replay.h"
 #include "rescue/selection.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -87,6 +88,7 @@ static const struct state *choose_base(const struct rebuild *rebuild, const bool
 static struct error *replay_exactly(struct rebuild *rebuild, const struct state *base, struct replay *replay)
 {
     const struct selection *selection = &rebuild->selection;
+    assert(state_is_whole(base) || base->proof == STATE_PROVEN);
     *replay = replay_of(rebuild, reach_of(rebuild, base));
     replay->noted_index = rebuild->newest == NULL ? 0 : rebuild->newest->index;
     replay->is_read_only = rebuild->options->is_trial && base == rebuild->newest &&
@@ -422,6 +424,7 @@ static struct error *take_unplaced(struct rebuild *rebuild, size_t notes)
     const struct state *state = rebuild->selection.unplaced;
     struct rescue_outcome *outcome = rebuild->outcome;
     struct replay replay = replay_of(rebuild, 0);
+    assert(state->is_unplaced && notes <= outcome->notes.count);
     outcome->losses.count = outcome->keys.count = outcome->replayed = 0;
     outcome->notes.count = notes;
     outcome->base = state->path;
@@ -445,6 +448,7 @@ static struct error *build(struct rebuild *rebuild)
     if (selection->unplaced != NULL && selection->unplaced->revision >= outcome->revision + outcome->is_exact)
         TRY(take_unplaced(rebuild, notes));
     if (options->is_trial) return NULL;
+    assert(outcome->is_exact || !options->is_repair); /* a member never goes on with guessed data */
     if (!options->is_repair) TRY(replay_drop_alarms(options, rebuild->path, &alarms));
     if (alarms > 0) loss_tracker_note(&rebuild->tracker, "The alarms of the former members were dropped.");
     return fs_sync_file(options->fs, rebuild->path);
@@ -453,6 +457,11 @@ static struct error *build(struct rebuild *rebuild)
 struct error *rescue_build(const struct rescue_options *options, struct rescue_source *const *sources,
                            size_t count, const char *path, struct rescue_outcome *outcome)
 {
+    assert(count > 0);
+    for (size_t i = 0; i < count; i++) /* `path` is overwritten, and a source must never be */
+        for (size_t k = 0; k < sources[i]->files.count; k++)
+            assert(strcmp(sources[i]->files.items[k]->path, path) != 0);
+
     struct rebuild rebuild = {.options = options,
                               .path = path,
                               .outcome = outcome,

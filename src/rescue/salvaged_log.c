@@ -8,6 +8,7 @@
 #include "wal/names.h"
 #include "wal/wal_salvage.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -258,6 +259,8 @@ bool salvaged_merge(struct salvaged_entries *entries, const struct salvaged_entr
     }
 
     for (; own < entries->count; own++) ARRAY_ADD(merged.items, merged.count, entries->items[own]);
+    assert(merged.count >= entries->count);
+    for (size_t i = 1; i < merged.count; i++) assert(merged.items[i - 1].index < merged.items[i].index);
     if (other->commit > merged.commit) merged.commit = other->commit;
     if (other->snapshot_index > merged.snapshot_index) merged.snapshot_index = other->snapshot_index;
     if (merged.restored_index == 0) merged.restored_index = other->restored_index;

@@ -294,6 +294,8 @@ struct error *selection_init(struct selection *selection, struct rescue_source *
     for (size_t i = 0; i < count; i++)
         if (sources[i] != leading && !has_parted[i]) add_files(selection, sources[i], tracker);
 
+    for (size_t i = 0; i < count; i++)
+        if (sources[i]->passed_doubt != NULL) loss_tracker_note(tracker, "%s.", sources[i]->passed_doubt);
     if (leading->has_rivals)
         loss_tracker_note(
             tracker,

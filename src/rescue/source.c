@@ -1,19 +1,15 @@
 #include "rescue/source.h"
 
-#include "archive/format/series.h"
-#include "archive/restore/restore.h"
+#include "archive/restore/inventory.h"
 #include "base/arena_text.h"
 #include "base/array.h"
-#include "base/cstring.h"
 #include "base/duration.h"
 #include "fs/files.h"
-#include "member/backup.h"
 #include "member/marker_files.h"
 #include "member/member.h"
 #include "member/membership.h"
 #include "wal/snap.h"
 
-#include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -23,7 +19,7 @@ enum { BACKUPS_WANTED = 2 };
 struct examination {
     struct rescue_source *source;
     struct fs *fs;
-    const char *scratch;
+    const struct rescue_backups *backups;
     struct member member;    /* not opened: only the directory, ids and file system are set */
     uint64_t received_index; /* the index of an intact database from the leader; 0: none */
     struct error *mismatch;  /* database and log do not belong together, so nothing may be built from both */
@@ -83,7 +79,7 @@ static struct error *read_restored(struct examination *examination, const struct
                                    struct rescue_part *part)
 {
     struct state_file *file;
-    TRY(read_file(examination, examination->scratch, &file));
+    TRY(read_file(examination, examination->backups->scratch, &file));
     file->path = file->states[0].path = part->path;
     file->states[0].is_current = false;
     /* The archive's checksums have verified the state. */
@@ -102,20 +98,16 @@ static struct error *read_restored(struct examination *examination, const struct
     return NULL;
 }
 
-/* Restores the last state of the folder's archive, if it has one, and sets *time to that state's time. */
+/* Restores the last state of the folder's archive, and sets *time to that state's time. */
 static struct error *read_archive(struct examination *examination, int64_t *time)
 {
     struct rescue_source *source = examination->source;
-    const struct archive_restore restore = {.place = {examination->fs, &source->path, 1},
+    const struct archive_place *place = &examination->backups->place;
+    const struct archive_restore restore = {.place = {place->fs, place->directories, .count = place->count},
                                             .target = {.stops_at_damage = true, .leaves_out_backups = true},
-                                            .output = examination->scratch};
+                                            .output = examination->backups->scratch};
     struct rescue_part part = {.kind = RESCUE_ARCHIVE, .condition = RESCUE_DAMAGED, .path = source->path};
     struct archive_restored restored;
-    struct archive_series *series;
-    size_t count = 0;
-    if (examination->scratch != NULL)
-        TRY(series_list(examination->fs, source->path, source->arena, &series, &count));
-    if (count == 0) return NULL;
 
     struct error *error = archive_restore(&restore, source->arena, &restored);
     if (error != NULL && error->system != 0)
@@ -125,47 +117,61 @@ static struct error *read_archive(struct examination *examination, int64_t *time
 
     part.detail = keep_text(source, error);
     error = part.detail == NULL ? read_restored(examination, &restored, &part) : NULL;
-    error_free(fs_remove_tree(examination->fs, examination->scratch));
+    error_free(fs_remove_tree(examination->fs, examination->backups->scratch));
     ARRAY_ADD_IN(source->arena, source->parts.items, source->parts.count, part);
     *time = restored.time;
     return error;
 }
 
-/* Tells the user that a compressed backup is read only if it is named on the command line. */
-static struct error *mention_packed(struct rescue_source *source, const char *name)
+/* Reads the loose snapshots with the highest revisions, and all damaged ones, whose revisions are unknown. */
+static struct error *read_loose(struct examination *examination, const struct inventory *inventory)
 {
-    const char *advice =
-        arena_printf(source->arena, "compressed backups in a directory are not read: specify %s/%s directly",
-                     source->path, name);
-    if (source->parts.count == 0) return error_new(ERROR_NOT_FOUND, "%s", advice);
-    const char **detail = &source->parts.items[0].detail;
-    *detail = *detail == NULL ? advice : arena_printf(source->arena, "%s; %s", *detail, advice);
+    struct rescue_source *source = examination->source;
+    struct archive_restored newest;
+    error_free(archive_locate(&examination->backups->place, (struct archive_target){.stops_at_damage = true},
+                              source->arena, &newest));
+    source->passed_doubt = archive_find_note(&newest.notes, ARCHIVE_DOUBT_PASSED_OVER);
+
+    for (size_t i = 0, intact = 0; i < inventory->loose_count; i++) {
+        const struct archive_loose *loose = &inventory->loose[i].found;
+        bool is_wanted = intact < BACKUPS_WANTED || loose->path == newest.base ||
+                         inventory->loose[i].file.position.revision == 0;
+        struct state_file *file;
+        if (loose->member != NULL) {
+            archive_describe_passed(&source->passed, loose->member,
+                                    "it is a data directory; name it to have it read");
+        } else if (loose->problem != NULL || !is_wanted) {
+            archive_describe_passed(&source->passed, loose->path,
+                                    loose->problem != NULL
+                                        ? loose->problem
+                                        : "two snapshots with higher revisions are intact");
+            if (source->passed_doubt == NULL) source->passed_doubt = loose->problem;
+        } else {
+            TRY(read_snapshot(examination, loose->path, &file));
+            intact += file->fault == NULL;
+        }
+    }
     return NULL;
 }
 
-/* Reads the archive and the newest backups of a folder. The newest of them comes first in source->files. */
+/* Reads the archive and the newest backups. The newest that a member has made comes first in source->files. */
 static struct error *read_backups(struct examination *examination)
 {
     struct rescue_source *source = examination->source;
     int64_t archived = 0;
-    const char *packed = NULL; /* the newest compressed backup, unless an intact one is newer */
-    struct fs_listing files;
-    TRY(fs_list_in(examination->fs, source->path, source->arena, &files));
-    TRY(read_archive(examination, &archived));
+    struct inventory inventory;
+    TRY(inventory_read(&examination->backups->place, source->arena, &inventory));
+    if (inventory.count > 0) TRY(read_archive(examination, &archived));
 
-    for (size_t i = files.count, intact = 0; i > 0 && intact < BACKUPS_WANTED; i--) {
+    for (size_t i = inventory.backup_count, intact = 0; i > 0 && intact < BACKUPS_WANTED; i--) {
         struct state_file *file;
-        if (packed == NULL && intact == 0 && string_ends_with(files.names[i - 1], ".db.gz"))
-            packed = files.names[i - 1];
-        if (!string_ends_with(files.names[i - 1], ".db")) continue;
-        TRY(read_snapshot(examination, files.paths[i - 1], &file));
+        TRY(read_snapshot(examination, inventory.backups[i - 1].path, &file));
         intact += file->fault == NULL;
-        if (archived == 0 || source->files.count != 2 || backup_time(files.names[i - 1]) <= archived / SECOND)
-            continue;
+        if (archived == 0 || source->files.count != 2 || inventory.backups[i - 1].time <= archived) continue;
         source->files.items[1] = source->files.items[0];
         source->files.items[0] = file;
     }
-    return packed == NULL ? NULL : mention_packed(source, packed);
+    return inventory.loose_count > 0 ? read_loose(examination, &inventory) : NULL;
 }
 
 static struct error *read_database(struct examination *examination)
@@ -446,6 +452,8 @@ static void judge_start(struct examination *examination)
     member->cluster_id = source->log.cluster_id;
     source->fence = keep_text(source, marker_load_fence(member, salvaged_last_term(&source->log.entries)));
     source->must_heal = member->recovery.is_fenced;
+    error_free(marker_load_marks(member));
+    source->has_diverged = member->recovery.marks[NODE_MARK_DIVERGED];
     find_members_in_log(source, &snapshot);
     raft_snapshot_deinit(&snapshot);
     add_log_part(examination);
@@ -491,13 +499,15 @@ static struct error *read_source(struct examination *examination, const char *wa
     struct rescue_source *source = examination->source;
     struct state_file *file;
     bool found = false;
+    if (examination->backups != NULL) return read_backups(examination);
     TRY(fs_exists(examination->fs, source->path, &found));
     if (!found) return error_new(ERROR_NOT_FOUND, "%s does not exist", source->path);
     if (datadir_find(&examination->member.directory, examination->fs, source->path, wal))
         return read_directory(examination);
-    struct error *error = read_backups(examination);
-    if (error == NULL || error->system != ENOTDIR) return error;
-    error_free(error);
+    if (call_succeeds(fs_list_in(examination->fs, source->path, source->arena, &(struct fs_listing){0})))
+        return error_new(ERROR_NOT_FOUND,
+                         "%s has no database: name the member's data directory, and a log as its --wal-dir",
+                         source->path);
     return read_snapshot(examination, source->path, &file);
 }
 
@@ -509,10 +519,10 @@ static bool holds_anything(const struct rescue_source *source)
 }
 
 struct error *rescue_source_open(struct fs *fs, const char *path, const char *wal_directory,
-                                 const char *scratch, struct rescue_source **result)
+                                 const struct rescue_backups *backups, struct rescue_source **result)
 {
     struct rescue_source *source = mem_zalloc(1, sizeof(*source));
-    struct examination examination = {.source = source, .fs = fs, .scratch = scratch};
+    struct examination examination = {.source = source, .fs = fs, .backups = backups};
     source->arena = arena_new();
     source->path = arena_strdup(source->arena, path);
     struct error *error = read_source(&examination, wal_directory);
@@ -532,7 +542,7 @@ struct error *rescue_source_open(struct fs *fs, const char *path, const char *wa
                           source->parts.items[0].detail);
     else if (error == NULL && !holds_anything(source))
         error = error_new(ERROR_NOT_FOUND,
-                          "%s contains no etcd data: it is not a snapshot, and has no backups (*.db) and no "
+                          "%s contains no etcd data: it is not a snapshot, and has no backups and no "
                           "database or log in a \"member\" directory",
                           path);
 
@@ -550,6 +560,7 @@ void rescue_source_free(struct rescue_source *source)
     if (source == NULL) return;
     for (size_t i = 0; i < source->files.count; i++) state_file_deinit(source->files.items[i]);
     salvaged_log_deinit(&source->log);
+    buf_deinit(&source->passed);
     arena_free(source->arena);
     free(source);
 }

@@ -6,6 +6,7 @@
 #ifndef RESCUE_SOURCE_H
 #define RESCUE_SOURCE_H
 
+#include "archive/restore/restore.h"
 #include "rescue/salvaged_log.h"
 #include "rescue/state.h"
 
@@ -46,6 +47,9 @@ struct rescue_source {
     bool hides_damage;        /* the database is damaged, but a member would start on it */
     bool has_old_database;    /* the database is intact, but older than the log's snapshot */
     struct salvaged_log log;
+    bool has_diverged;        /* the member has found that its data differs from the majority's */
+    struct buf passed;        /* a line for each loose snapshot that was not read */
+    const char *passed_doubt; /* why one of those may be what the operator means, or NULL */
 
     /* The rest is for src/rescue. */
     const char *member_folder;
@@ -63,11 +67,16 @@ struct rescue_source {
     uint64_t snap_index; /* the index of the newest .snap file */
 };
 
-/* Opens and examines a source; damage is not an error. `wal_directory` is the member's --wal-dir, or "". `scratch` is a
- * temporary path for an archive's last state; if it is NULL, archives are skipped. ERROR_LOCKED: a member is running on
- * the source. ERROR_NOT_FOUND: it has no etcd data. ERROR_INVALID: its database and log do not belong together. */
+struct rescue_backups {
+    struct archive_place place;
+    const char *scratch; /* a temporary path for the archive's last state */
+};
+
+/* Opens and examines a source; damage is not an error. `wal_directory` is the member's --wal-dir, or "". `backups` is what
+ * a folder of backups at `path` holds, and otherwise NULL. ERROR_LOCKED: a member is running on the source.
+ * ERROR_NOT_FOUND: it has no etcd data. ERROR_INVALID: its database and log do not belong together. */
 struct error *rescue_source_open(struct fs *fs, const char *path, const char *wal_directory,
-                                 const char *scratch, struct rescue_source **source)
+                                 const struct rescue_backups *backups, struct rescue_source **source)
     __attribute__((warn_unused_result));
 /* Accepts NULL. */
 void rescue_source_free(struct rescue_source *source);

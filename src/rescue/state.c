@@ -6,6 +6,7 @@
 #include "bolt/salvage.h"
 #include "member/snapshot_file.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -403,6 +404,8 @@ static struct error *write_rows(const struct state *state, struct backend *backe
     for (enum backend_bucket bucket = 0; bucket < BUCKET_COUNT; bucket++) {
         for (size_t i = 0; i < state->buckets[bucket].count; i++) {
             const struct state_row *row = &state->buckets[bucket].items[i];
+            assert(state->proof != STATE_PROVEN || i == 0 ||
+                   bytes_compare(state_row_key(row - 1), state_row_key(row)) <= 0);
             backend_put(backend, bucket, state_row_key(row), state_row_value(row));
             if (backend_pending_bytes(backend) >= BATCH_BYTES) TRY(backend_commit_active(backend));
         }

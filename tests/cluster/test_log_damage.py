@@ -94,7 +94,7 @@ def test_it_heals_from_etcd_and_etcd_opens_the_result(sandbox):
     assert victim.start().client.get(b"key9").count == 1
 
 
-def test_it_heals_again_when_the_snapshot_that_it_received_is_damaged(sandbox):
+def test_it_heals_again_when_the_snapshot_and_the_database_that_it_received_are_damaged(sandbox):
     cluster = sandbox.cluster(3, "--snapshot-catchup-entries=1", *SNAPSHOTS).start()
     victim = write_and_stop(cluster)
     change_value(victim)
@@ -103,6 +103,7 @@ def test_it_heals_again_when_the_snapshot_that_it_received_is_damaged(sandbox):
     snapshots = list(victim.db.parent.glob("*.snap"))
     for path in snapshots:
         overwrite(path, 20, b"damage")
+    victim.db.write_bytes(b"damage")
     check_heals(cluster, victim, times=2)
     assert {path.name for path in victim.db.parent.glob("db.abandoned/snap/*.snap")} == {path.name for path in snapshots}
 

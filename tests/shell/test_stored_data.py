@@ -100,7 +100,8 @@ def test_damaged_data_are_named_and_not_served(sandbox, member):
         path.write_bytes(path.read_bytes().replace(b"a value to be", b"A value to be"))
         done = stored(path, "get", "key", status=2)
         assert done.stdout == "" and "etcdutl doctor" in done.stderr
-    assert "not a data directory" in stored(sandbox.path(""), "get", "key", status=2).stderr
+    sandbox.path("empty").mkdir()
+    assert "not a data directory" in stored(sandbox.path("empty"), "get", "key", status=2).stderr
 
 
 def test_a_directory_without_its_log_shows_the_database_and_says_so(member):

@@ -62,8 +62,8 @@ server                   base api fs wal backend cluster member rescue password 
                          server/engine server/login server/services server/peer server/maintenance server/http server/forwarder server/proxy
                          server/tracing server/process server/accounting server/conditions server/recorder flight server/rules accounting
 src/tools/value          base api
-src/tools/source         base api raft fs wal backend watch cluster node member archive/format archive/restore net grpc
 src/tools/logs           base
+src/tools/source         base api raft fs wal backend watch cluster node member archive/format archive/restore net grpc logs
 src/tools/triage         base api accounting rules
 src/tools/triage/collect base api net tls http client accounting triage
 src/tools/triage/facts   base accounting rules triage triage/collect
@@ -78,7 +78,7 @@ shell/base               base api value host fs net client source shell/present
 shell/transfer           base api value fs mvcc lease member archive/ship archive/retain archive/write net http client shell/present
                          shell/base
 shell/offline            base api raft fs backend mvcc cluster net client member archive/format archive/restore archive/ship rescue
-                         password host shell/base
+                         password host source shell/base
 shell/commands           base api value host accounting fs net tls http client source triage shell/present shell/base triage/judge
                          triage/report logs playback incident shell/transfer shell/offline rules
 shell/script             base api mvcc shell/present shell/base shell/commands

@@ -153,13 +153,6 @@ def test_an_interrupted_restore_is_not_taken_for_a_new_member(sandbox, member):
     assert values(restore(backup, new).start()) == {b"key": b"value"}
 
 
-def test_a_file_in_the_wrong_form_is_named(sandbox, member):
-    member.ctl("snapshot", "save", backup := sandbox.path("backup.db"))
-    assert "without --from" in utl("snapshot", "restore", "--from", backup, "--data-dir", sandbox.path("new"), status=1).stderr
-    run("gzip", backup)
-    assert "decompress it first" in member.ctl("revert", "key", f"--from={backup}.gz", status=1).stderr
-
-
 def test_the_log_is_printed_without_secrets(copy):
     text = utl("log", copy.data).stdout
     assert re.search(r'put {"key":"balance","value":"\(11 bytes\)"} by "root"', text)
@@ -291,18 +284,14 @@ def test_a_key_that_a_lost_transaction_may_have_deleted_is_listed(restored):
     assert [doubts[f"new/00{number}"] for number in (1, 2, 3)] == ["missing", "outdated", "unverified"]
 
 
-def test_a_packed_backup_in_a_folder_is_not_passed_over_in_silence(sandbox, member):
+def test_a_packed_backup_in_a_folder_is_used(sandbox, member):
     (folder := sandbox.path("backups")).mkdir()
     for name in "1.db", "2.db":
         member.client.put(b"key", name.encode())
         member.ctl("snapshot", "save", folder / name)
     run("gzip", folder / "2.db")
     member.stop()
-    advice = f"specify {folder}/2.db.gz directly"
-    assert advice in " ".join(utl("rescue", folder, "--output", sandbox.path("older")).stdout.split())
-    (folder / "1.db").unlink()
-    assert advice in utl("doctor", folder, status=1).stderr
-    rescue(member, folder / "2.db.gz")
+    rescue(member, folder)
     assert values(member.start()) == {b"key": b"2.db"}
 
 
@@ -592,7 +581,8 @@ def test_offline_commands_refuse_what_would_do_harm(member, sandbox):
     assert "reset-password" in utl("auth", "disable", "--data-dir", member.data, status=1).stderr
     assert "no member is called x" in utl("member", "update", "--data-dir", member.data, "x=http://a:1", status=1).stderr
     assert "not empty" in utl("rescue", member.data, "--output", member.data, status=1).stderr
-    assert "contains no etcd data" in utl("doctor", sandbox.folder, status=1).stderr
+    sandbox.path("empty").mkdir()
+    assert "contains no etcd data" in utl("doctor", sandbox.path("empty"), status=1).stderr
     change_in(member.db, b"amount=1000", b"amount=9000")
     before = member.db.read_bytes()
     for command in "defrag", "auth disable", "member update m1=http://a:1", "migrate --target-version=3.5":

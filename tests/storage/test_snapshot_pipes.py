@@ -1,10 +1,8 @@
 """Snapshots go into pipes, and come back from pipes and from gzip, onto volumes as they come."""
 import bz2
 import gzip
-import io
 import lzma
 import os
-import tarfile
 
 import pytest
 from harness.programs import OURS, need_root, run
@@ -44,17 +42,9 @@ def test_a_restore_reads_pipes_and_gzip(sandbox, source, snapshot, name, pack):
     assert member.start().client.everything().kvs == source.client.everything().kvs
 
 
-def as_tar(data):
-    packed, entry = io.BytesIO(), tarfile.TarInfo("backup.db")
-    entry.size = len(data)
-    with tarfile.open(fileobj=packed, mode="w:gz") as archive:
-        archive.addfile(entry, io.BytesIO(data))
-    return packed.getvalue()
-
-
 @pytest.mark.parametrize(("spoil", "cause"), [
-    (lambda data: lzma.compress(data[:9999]), "compressed with xz"), (lambda data: bz2.compress(data[:9999]), "bzip2 -dc"),
-    (as_tar, "a tar archive"), (lambda data: gzip.compress(data)[:-999], "is truncated"), (lambda data: b"", "is empty"),
+    (lambda data: lzma.compress(data, preset=0)[:-99], "is cut off"), (lambda data: bz2.compress(data)[:-99], "is cut off"),
+    (lambda data: gzip.compress(data)[:-999], "is cut off"), (lambda data: b"", "is empty"),
     (lambda data: data[:9000] + bytes([data[9000] ^ 1]) + data[9001:], "expected sha256")])
 def test_what_cannot_be_restored_from_a_pipe_is_named(sandbox, snapshot, spoil, cause):
     member = sandbox.member()
@@ -62,8 +52,8 @@ def test_what_cannot_be_restored_from_a_pipe_is_named(sandbox, snapshot, spoil, 
     assert not member.data.exists()
 
 
-def test_a_directory_is_named(sandbox, source):
-    assert "is a directory" in run(*restore_words(source.data, sandbox.member()), status=1).stderr
+def test_the_directory_of_a_running_member_is_refused(sandbox, source):
+    assert "running member" in run(*restore_words(source.data, sandbox.member()), status=1).stderr
 
 
 def test_commands_say_what_they_wait_for(sandbox, snapshot):

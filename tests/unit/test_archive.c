@@ -31,7 +31,7 @@ static struct error *restore_newest(struct archive_world *world, struct archive_
 static struct archive_report verify(struct archive_world *world, struct arena *arena)
 {
     struct archive_report report;
-    must(archive_verify(&(const struct archive_place){world->fs, &directory, 1},
+    must(archive_verify(&(const struct archive_place){world->fs, &directory, .count = 1},
                         &(const struct archive_progress){NULL, NULL}, arena, &report));
     return report;
 }

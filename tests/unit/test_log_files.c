@@ -113,10 +113,9 @@ static void zstd_may_have_several_frames(void **state)
 static void what_cannot_be_read_is_explained(void **state)
 {
     (void)state;
-    scratch_run(MAKE_LOG
-                "gzip <log | head -c -4 >cut.gz; tar c log | head -c 9999 >cut.tar; xz <log >xz;"
-                "printf LPKSHHRH >journal; echo mine >large; truncate -s 65M large;"
-                "for i in $(seq 9); do gzip log; mv log.gz log; done");
+    scratch_run(MAKE_LOG "gzip <log | head -c -4 >cut.gz; tar c log | head -c 9999 >cut.tar; xz <log >xz;"
+                         "printf LPKSHHRH >journal; echo mine >large; truncate -s 65M large;"
+                         "for i in $(seq 9); do gzip log; mv log.gz log; done");
     assert_tells("cut.gz", "9000 it is cut off");
     assert_tells("cut.tar", "the archive is cut off");
     assert_tells("xz", "xz 9000\n");

@@ -19,7 +19,7 @@
 #define FROM_API    "-api"
 #define BASE        ".db"
 #define OPEN        ".changes"
-#define FINISHED    ".changes.zst"
+#define FINISHED    SERIES_FINISHED_SUFFIX
 #define LINK        "after-"
 #define OTHER       "-other"
 #define POSITION    "%012" PRId64 "-%012" PRIu64

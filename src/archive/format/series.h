@@ -38,8 +38,9 @@
 #include "base/arena.h"
 #include "fs/fs.h"
 
-#define SERIES_FOLDER "archive"
-#define SERIES_PART   ".part"
+#define SERIES_FOLDER          "archive"
+#define SERIES_FINISHED_SUFFIX ".changes.zst"
+#define SERIES_PART            ".part"
 
 #define SERIES_NO_LIMIT ((struct changes_position){INT64_MAX, UINT64_MAX})
 

@@ -104,6 +104,24 @@ static int compare_times(const void *first, const void *second)
                               : changes_compare(a->position, b->position);
 }
 
+static int compare_loose(const void *first, const void *second)
+{
+    const struct inventory_loose *a = first, *b = second;
+    int order = changes_compare(b->file.position, a->file.position);
+    return order != 0 ? order : strcmp(b->file.path, a->file.path);
+}
+
+static void add_loose(struct inventory *inventory, const struct archive_place *place)
+{
+    inventory->loose = arena_alloc(inventory->arena, (place->loose_count + 1) * sizeof(*inventory->loose));
+    for (size_t i = 0; i < place->loose_count; i++) {
+        const struct archive_loose *found = &place->loose[i];
+        inventory->loose[inventory->loose_count++] =
+            (struct inventory_loose){snapshot_of(inventory, found->path, found->time), .found = *found};
+    }
+    qsort(inventory->loose, inventory->loose_count, sizeof(*inventory->loose), compare_loose);
+}
+
 struct error *inventory_read(const struct archive_place *place, struct arena *arena,
                              struct inventory *inventory)
 {
@@ -113,7 +131,8 @@ struct error *inventory_read(const struct archive_place *place, struct arena *ar
         TRY(add_named_point(inventory, place->directories[i]));
         TRY(add_series(inventory, place->directories[i]));
     }
-    if (inventory->count + inventory->backup_count + inventory->named_count == 0)
+    add_loose(inventory, place);
+    if (inventory->count + inventory->backup_count + inventory->named_count + inventory->loose_count == 0)
         return error_new(ERROR_NOT_FOUND,
                          "%s has no archive: specify the --backup-dir of a member, or the directory of "
                          "\"etcdctl backup follow\"",
@@ -140,6 +159,9 @@ static size_t drop_from(struct series_file *files, size_t *count, const struct s
 
 void inventory_drop(struct inventory *inventory, const struct series_file *file)
 {
+    for (size_t i = 0; i < inventory->loose_count; i++)
+        if (&inventory->loose[i].file == file) inventory->loose[i].is_dropped = true;
+
     /* A full backup that stands in for a base shares its path with it. */
     size_t backup = 0;
     while (backup < inventory->backup_count && inventory->backups[backup].path != file->path) backup++;

@@ -10,6 +10,12 @@
 #include "archive/format/series.h"
 #include "archive/restore/restore.h"
 
+struct inventory_loose {
+    struct series_file file; /* revision 0: it cannot be read */
+    struct archive_loose found;
+    bool is_dropped;
+};
+
 /* All arrays and texts are allocated in `arena`. */
 struct inventory {
     struct fs *fs;
@@ -24,6 +30,8 @@ struct inventory {
     struct series_file *named_files;
     struct named_point *named; /* the name and time of each of named_files */
     size_t named_count;
+    struct inventory_loose *loose; /* the highest revision first */
+    size_t loose_count;
 };
 
 /* Returns ERROR_NOT_FOUND if the directories have no series, backup or named point. */

@@ -62,7 +62,7 @@ static struct error *read_digest(const struct backend_reader *reader, void *job)
     return rows_read_digest(reader, wanted->position.revision, &wanted->digest);
 }
 
-static uint32_t digest_in_backup(struct fs *fs, const char *path, int64_t revision)
+uint32_t other_histories_digest_in(struct fs *fs, const char *path, int64_t revision)
 {
     struct changes_mark wanted = {.position.revision = revision};
     error_free(buckets_read_file(fs, path, read_digest, &wanted));
@@ -81,7 +81,7 @@ static enum relation relation_of(const struct inventory *inventory, const struct
     uint32_t digest = later->end.digest;
     if (later->end.position.revision > revision)
         digest = later->series != NULL ? restore_plan_digest_at(inventory, later->series, revision)
-                                       : digest_in_backup(inventory->fs, later->path, revision);
+                                       : other_histories_digest_in(inventory->fs, later->path, revision);
     if (digest != 0 && earlier->end.digest != 0)
         return digest == earlier->end.digest ? CONTINUES : CONTRADICTS;
 

@@ -14,5 +14,7 @@
 /* Adds each rival history to the plan, with a note. Without `is_newest`, it adds only histories that were
  * lost before the planned history began. */
 void other_histories_find(const struct inventory *inventory, struct restore_plan *plan, bool is_newest);
+/* Returns the digest of a revision in a snapshot file; 0 if it is compacted or cannot be read. */
+uint32_t other_histories_digest_in(struct fs *fs, const char *path, int64_t revision);
 
 #endif

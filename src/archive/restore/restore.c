@@ -4,6 +4,7 @@
 #include "archive/format/series_replay.h"
 #include "archive/restore/restore_plan.h"
 #include "base/error_combine.h"
+#include "base/escape.h"
 #include "base/number.h"
 #include "fs/files.h"
 #include "lease/lessor.h"
@@ -281,7 +282,10 @@ static struct error *open_base(struct restoring *restoring)
     struct changes_mark mark;
     TRY(archive_report_progress(&restoring->restore->progress, ARCHIVE_COPYING, 0, 0));
     error_free(fs_remove(restore->place.fs, restore->output));
-    if (base->path != NULL) TRY(snapshot_file_copy(restore->place.fs, base->path, restore->output, false));
+    bool skips_digest = restoring->plan.is_loose && restore->target.takes_unhashed &&
+                        !snapshot_file_has_digest(fs_size_or_zero(restore->place.fs, base->path));
+    if (base->path != NULL)
+        TRY(snapshot_file_copy(restore->place.fs, base->path, restore->output, skips_digest));
     TRY(backend_open(restore->place.fs, restore->output, &output_options, &restoring->backend));
     TRY(rows_read_file_mark(restore->place.fs, restore->output, &mark));
     if (mark.position.revision == base->position.revision) return NULL;
@@ -309,6 +313,7 @@ static void describe(const struct restore_plan *plan, struct archive_restored *r
         .base = plan->base->path,
         .notes = plan->notes,
         .rivals = plan->rivals,
+        .passed = plan->passed,
     };
 }
 
@@ -399,6 +404,8 @@ static struct archive_extent extent_of(const struct inventory *inventory)
 
     for (size_t i = 0; i < inventory->backup_count; i++)
         extent.revision = max_int64(extent.revision, inventory->backups[i].position.revision);
+    for (size_t i = 0; i < inventory->loose_count; i++)
+        extent.revision = max_int64(extent.revision, inventory->loose[i].file.position.revision);
     for (size_t i = 0; i < inventory->named_count; i++)
         extent.revision = max_int64(extent.revision, inventory->named[i].revision);
     return extent;
@@ -472,16 +479,14 @@ struct archive_place archive_place_of(struct fs *fs, const char *list, struct ar
         if (size > 0) directories[count++] = arena_string(arena, bytes_of(list, size));
         list += size + (list[size] == ',');
     }
-    return (struct archive_place){fs, directories, count};
+    return (struct archive_place){fs, directories, .count = count};
 }
 
-bool archive_is_directory(struct fs *fs, const char *path)
+void archive_describe_passed(struct buf *out, const char *path, const char *reason)
 {
-    struct arena *arena = arena_new();
-    struct inventory inventory;
-    struct error *error = inventory_read(&(const struct archive_place){fs, &path, 1}, arena, &inventory);
-    bool is_archive = error == NULL || inventory.count > 0;
-    error_free(error);
-    arena_free(arena);
-    return is_archive;
+    buf_append_string(out, "Passed over ");
+    escape_line(out, bytes_from_string(path));
+    buf_append_string(out, ": ");
+    escape_line(out, bytes_from_string(reason));
+    buf_append_byte(out, '\n');
 }

@@ -20,6 +20,16 @@ struct archive_target {
     bool stops_at_damage;    /* accept the last state before a damaged file */
     bool leaves_out_backups; /* never prefer a full backup to a series */
     bool doubts_history;     /* report other histories for a time or a revision, too */
+    bool takes_unhashed;     /* accept a loose snapshot that has no SHA-256 */
+};
+
+/* A snapshot that no member has filed in its archive (loose_snapshots.h). */
+struct archive_loose {
+    const char *path;
+    int64_t time;            /* when the file was modified; it is shown, but decides nothing */
+    const char *problem;     /* why it cannot be read, or NULL */
+    const char *member;      /* the data directory whose database it is, or NULL */
+    int64_t member_revision; /* how far that member's log leads; 0: unknown */
 };
 
 /* The backup directories that a restore reads as one, such as those of several members. */
@@ -27,6 +37,8 @@ struct archive_place {
     struct fs *fs;
     const char *const *directories;
     size_t count;
+    const struct archive_loose *loose;
+    size_t loose_count;
 };
 
 /* Splits a comma-separated list of directories. A comma in the name of an existing directory does not
@@ -72,8 +84,10 @@ enum archive_doubt {
     ARCHIVE_DOUBT_CHOICE = 16, /* the operator may have meant another state */
     ARCHIVE_DOUBT_HASH = 32,
     /* These give the reason for ARCHIVE_DOUBT_CHOICE. */
-    ARCHIVE_DOUBT_RIVAL = 64,     /* another history has ended, perhaps by accident */
-    ARCHIVE_DOUBT_GIVEN_UP = 128, /* a restore has ended the other history */
+    ARCHIVE_DOUBT_RIVAL = 64,        /* another history has ended, perhaps by accident */
+    ARCHIVE_DOUBT_GIVEN_UP = 128,    /* a restore has ended the other history */
+    ARCHIVE_DOUBT_PASSED_OVER = 256, /* a loose snapshot or a data directory is, or may be, newer */
+    ARCHIVE_DOUBT_STRAY = 512, /* a loose snapshot beside an archive is damaged, or from an earlier history */
 };
 
 struct archive_notes {
@@ -114,10 +128,11 @@ struct archive_restored {
     struct archive_notes notes;
     struct archive_rivals rivals; /* also set after an error, if there are points to choose from */
     struct archive_extent extent;
+    const char *passed; /* a line for each loose snapshot that was not used; may be NULL */
 };
 
-/* Whether the directory has series, full backups or named points. */
-bool archive_is_directory(struct fs *fs, const char *path);
+/* Appends the line that tells the user of a file that was not used. */
+void archive_describe_passed(struct buf *out, const char *path, const char *reason);
 
 /* Finds how far the directories reach. The revision is 0 if nothing can be read. */
 struct archive_extent archive_measure(const struct archive_place *place);

@@ -9,6 +9,7 @@ static void list_state(struct buf *text, const struct archive_restored *state)
     buf_printf(text, "\n  --point %s  %" PRIu64 " key%s, revision %" PRId64 ", as of %s",
                point_text(state->point).text, state->keys, state->keys == 1 ? "" : "s", state->revision,
                moment_text(state->time).text);
+    if (state->series == NULL) buf_printf(text, ", in %s", state->base);
 }
 
 static void list_rivals(struct buf *text, const struct archive_restore *restore,
@@ -17,7 +18,8 @@ static void list_rivals(struct buf *text, const struct archive_restore *restore,
     for (size_t i = 0; i < rivals->count; i++) {
         struct archive_restore trial = *restore;
         struct archive_restored state;
-        trial.target = (struct archive_target){.point = rivals->points[i]};
+        trial.target = (struct archive_target){.point = rivals->points[i],
+                                               .takes_unhashed = restore->target.takes_unhashed};
         trial.purpose = ARCHIVE_FOR_TRIAL;
 
         struct error *error = archive_restore(&trial, arena, &state);
@@ -87,4 +89,16 @@ struct error *archive_restore_checked(const struct archive_restore *restore, uns
 
     if (error != NULL) error_free(fs_remove(restore->place.fs, restore->output));
     return error;
+}
+
+struct error *archive_restore_to_read(struct archive_restore restore, struct arena *arena,
+                                      struct archive_restored *restored)
+{
+    restore.target.stops_at_damage = restore.target.takes_unhashed = true;
+    TRY(archive_restore(&restore, arena, restored));
+    const char *doubt = archive_find_note(&restored->notes, ARCHIVE_DOUBT_PASSED_OVER);
+    if (doubt == NULL) return NULL;
+    return error_new(ERROR_INVALID,
+                     "this may not be the state that you mean:\n  %s\nFor revision %" PRId64 ", name %s",
+                     doubt, restored->revision, restored->series != NULL ? restored->series : restored->base);
 }

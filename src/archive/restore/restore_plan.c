@@ -1,6 +1,7 @@
 #include "archive/restore/restore_plan.h"
 
 #include "archive/format/series_replay.h"
+#include "archive/restore/loose_snapshots.h"
 #include "archive/restore/other_histories.h"
 #include "archive/restore/timeline.h"
 #include "base/duration.h"
@@ -619,6 +620,7 @@ static struct error *refuse_target(const struct inventory *inventory, struct arc
     else
         buf_append_string(&text, "the archive has no base snapshot to start from");
     describe_inventory(&text, inventory, target);
+    loose_snapshots_list(inventory, &text);
     return error_new(ERROR_NOT_FOUND, "%s", arena_take_text(inventory->arena, &text));
 }
 
@@ -627,13 +629,19 @@ struct error *restore_plan_choose(const struct inventory *inventory, struct arch
 {
     *plan = (struct restore_plan){0};
     if (target.name != NULL) return find_named_point(inventory, target.name, plan);
-    TRY(choose_series(inventory, target, plan));
+    struct error *error = choose_series(inventory, target, plan);
+    if (error != NULL) {
+        loose_snapshots_offer(inventory, plan);
+        return error;
+    }
     find_snapshot(inventory->backups, inventory->backup_count, target, plan);
     if (has_point(target)) find_snapshot(inventory->named_files, inventory->named_count, target, plan);
     if (is_newest(target) && inventory->backup_count > 0) weigh_backups(inventory, target, plan);
+    if (plan->base == NULL && target.time == 0) loose_snapshots_find(inventory, target, plan);
     if (plan->base == NULL) return refuse_target(inventory, target);
     if (target.revision != 0 && plan->series == NULL) TRY(check_rival_backups(inventory, plan->base));
     if (is_newest(target) || (target.doubts_history && !has_point(target)))
         other_histories_find(inventory, plan, is_newest(target));
+    loose_snapshots_weigh(inventory, target, is_newest(target), plan);
     return NULL;
 }

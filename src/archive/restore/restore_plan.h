@@ -23,6 +23,8 @@ struct restore_plan {
     uint64_t made_by;   /* the raft index that made the last revision; 0: unknown */
     bool is_beyond_end; /* the time lies just after the end of the series */
     bool is_in_doubt;   /* the next change was recorded late, and may predate the target time */
+    bool is_loose;      /* the base is a loose snapshot */
+    const char *passed; /* see archive_restored */
     struct archive_notes notes;
     struct archive_rivals rivals;
 };

@@ -50,7 +50,7 @@ static struct error *prove(struct trial_restore *trial)
 {
     const struct trial_restore_config *config = &trial->config;
     const struct archive_restore restore = {
-        .place = {config->fs, &config->series, 1},
+        .place = {config->fs, &config->series, .count = 1},
         .output = config->scratch,
         .purpose = ARCHIVE_FOR_TRIAL,
         .progress = {goes_on, trial},

@@ -5,7 +5,9 @@
 #include "archive/restore/inventory.h"
 #include "base/array.h"
 #include "bolt/bolt.h"
+#include "fs/files.h"
 #include "member/restore.h"
+#include "member/snapshot_file.h"
 #include "mvcc/store.h"
 
 #include <inttypes.h>
@@ -88,6 +90,15 @@ static struct error *read_files(struct verification *verification, struct archiv
             check(verification, series_check_file(fs, series, &series->changes[i]));
     }
     return NULL;
+}
+
+/* A loose snapshot may be a copy of a member's database, which has no SHA-256. */
+static struct error *read_loose(struct fs *fs, const struct archive_loose *loose)
+{
+    if (loose->problem != NULL) return error_new(ERROR_CORRUPT, "%s", loose->problem);
+    struct error *error =
+        member_verify_snapshot(fs, loose->path, !snapshot_file_has_digest(fs_size_or_zero(fs, loose->path)));
+    return error == NULL ? NULL : error_wrap(error, "%s", loose->path);
 }
 
 /* ---- series ---- */
@@ -203,6 +214,15 @@ struct error *archive_verify(const struct archive_place *place, const struct arc
     for (size_t i = 0; i < inventory->backup_count; i++) {
         TRY(count_file(&verification, &inventory->backups[i], &report->backups));
         check(&verification, read_snapshot(inventory->fs, inventory->backups[i].path, &mark));
+    }
+    report->loose = inventory->loose;
+    for (size_t i = 0; i < inventory->loose_count; i++) {
+        const struct inventory_loose loose = inventory->loose[i];
+        if (loose.found.member != NULL) continue;
+        verification.total += series_size_of(inventory->fs, &loose.file, 1);
+        TRY(count_file(&verification, &loose.file, &report->backups));
+        if (check(&verification, read_loose(inventory->fs, &loose.found)))
+            inventory->loose[report->loose_count++] = loose;
     }
     report->named = inventory->named;
     report->named_count = inventory->named_count;

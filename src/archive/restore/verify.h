@@ -3,7 +3,7 @@
 #define ARCHIVE_RESTORE_VERIFY_H
 
 #include "archive/format/named_point.h"
-#include "archive/restore/restore.h"
+#include "archive/restore/inventory.h"
 
 /* A period in which every moment can be restored. */
 struct archive_span {
@@ -19,6 +19,8 @@ struct archive_report {
     size_t span_count;
     const struct named_point *named;
     size_t named_count;
+    const struct inventory_loose *loose; /* the intact ones, the highest revision first */
+    size_t loose_count;
     const char **problems; /* damaged and missing files */
     size_t problem_count;
     size_t backups, bases, change_files; /* how many files of each kind were read */

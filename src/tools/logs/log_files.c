@@ -2,8 +2,8 @@
 
 #include "base/array.h"
 #include "base/memory.h"
-#include "tools/logs/unpack.h"
 #include "tools/logs/log_reader.h"
+#include "tools/logs/unpack.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -122,7 +122,7 @@ static void read_file(struct reading *reading, const struct found_file *found)
 {
     bool is_standard = strcmp(found->path, "-") == 0, is_regular = S_ISREG(found->status.st_mode);
     struct unpack_item item = {.name = is_standard ? "standard input" : found->path,
-                        .modified = is_regular ? unpack_time(found->status.st_mtime) : 0};
+                               .modified = is_regular ? unpack_time(found->status.st_mtime) : 0};
     uint64_t end = reading->done + (is_regular ? (uint64_t)found->status.st_size : 0);
 
     int file = is_standard
@@ -132,7 +132,8 @@ static void read_file(struct reading *reading, const struct found_file *found)
         report(reading, item.name, strerror(errno));
     } else {
         struct log_input *input = log_input_of_file(file, on_read, reading);
-        unpack_visit(&(const struct unpack_visitor){reading, ':', .on_file = read_item, .on_problem = report}, item, input);
+        unpack_visit(&(const struct unpack_visitor){reading, ':', .on_file = read_item, .on_problem = report},
+                     item, input);
         log_input_free(input);
         if (!is_standard) close(file);
     }

@@ -12,8 +12,8 @@
 #include <zlib.h>
 #include <zstd.h>
 
-#define CUT_OFF "it is cut off; the part before that was read"
-#define DAMAGED "its compressed data are damaged; the part before that was read"
+#define CUT_OFF        "it is cut off; the part before that was read"
+#define DAMAGED        "its compressed data are damaged; the part before that was read"
 #define BROKEN_ARCHIVE "the archive is cut off or damaged; the part before that was read"
 
 struct log_input {
@@ -69,7 +69,8 @@ static void fill_from_file(struct log_input *input)
 
 static void fill_from_archive(struct log_input *input)
 {
-    ssize_t size = archive_read_data(input->archive, input->window + input->end, LOG_INPUT_WINDOW - input->end);
+    ssize_t size =
+        archive_read_data(input->archive, input->window + input->end, LOG_INPUT_WINDOW - input->end);
     if (size > 0)
         input->end += (size_t)size;
     else
@@ -134,19 +135,30 @@ static ssize_t feed_archive(struct archive *archive, void *context, const void *
 
 static struct log_input *open_archive(struct log_input *outer, struct archive *archive)
 {
-    struct log_input *input = input_new((struct log_input){.fill = fill_from_archive, .outer = outer, .archive = archive});
-    if (archive_read_open(archive, outer, NULL, feed_archive, NULL) != ARCHIVE_OK) end_with(input, BROKEN_ARCHIVE);
+    struct log_input *input =
+        input_new((struct log_input){.fill = fill_from_archive, .outer = outer, .archive = archive});
+    if (archive_read_open(archive, outer, NULL, feed_archive, NULL) != ARCHIVE_OK)
+        end_with(input, BROKEN_ARCHIVE);
     return input;
+}
+
+static bool is_archive(struct log_input *input)
+{
+    enum { TAR_HEADER = 512, TAR_MAGIC_AT = 257 };
+    struct bytes head = log_input_peek(input, TAR_HEADER);
+    bool is_tar = head.size >= TAR_HEADER && memcmp(head.data + TAR_MAGIC_AT, "ustar", 5) == 0 &&
+                  memchr(head.data, 0, TAR_HEADER) != NULL;
+    return is_tar || bytes_starts_with(head, BYTES_LITERAL("PK\3\4"));
+}
+
+bool log_input_is_packed(struct log_input *input)
+{
+    return log_input_compression(input) != LOG_UNCOMPRESSED || is_archive(input);
 }
 
 struct log_input *log_input_of_archive(struct log_input *outer)
 {
-    enum { TAR_HEADER = 512, TAR_MAGIC_AT = 257 };
-    struct bytes head = log_input_peek(outer, TAR_HEADER);
-    bool is_tar = head.size >= TAR_HEADER && memcmp(head.data + TAR_MAGIC_AT, "ustar", 5) == 0 &&
-                  memchr(head.data, 0, TAR_HEADER) != NULL;
-    if (!is_tar && !bytes_starts_with(head, BYTES_LITERAL("PK\3\4"))) return NULL;
-
+    if (!is_archive(outer)) return NULL;
     struct archive *archive = archive_read_new();
     archive_read_support_format_tar(archive);
     archive_read_support_format_zip_streamable(archive);
@@ -236,8 +248,10 @@ enum log_compression log_input_compression(struct log_input *input)
 {
     struct bytes head = log_input_peek(input, 10);
     if (bytes_starts_with(head, BYTES_LITERAL("\x1f\x8b"))) return LOG_GZIP;
-    bool is_bzip2 = head.size >= 10 && memcmp(head.data, "BZh", 3) == 0 && memcmp(head.data + 4, "1AY&SY", 6) == 0;
-    if (is_bzip2 || bytes_starts_with(head, BYTES_LITERAL("\3757zXZ")) || bytes_starts_with(head, BYTES_LITERAL("\x04\x22\x4d\x18")))
+    bool is_bzip2 =
+        head.size >= 10 && memcmp(head.data, "BZh", 3) == 0 && memcmp(head.data + 4, "1AY&SY", 6) == 0;
+    if (is_bzip2 || bytes_starts_with(head, BYTES_LITERAL("\3757zXZ")) ||
+        bytes_starts_with(head, BYTES_LITERAL("\x04\x22\x4d\x18")))
         return LOG_OTHER_COMPRESSION;
 
     /* pzstd begins with a frame that is to be skipped. */

@@ -37,6 +37,8 @@ struct bytes log_input_peek(struct log_input *input, size_t least);
 bool log_input_skip(struct log_input *input, uint64_t size);
 /* Detects the compression format from the next bytes. */
 enum log_compression log_input_compression(struct log_input *input);
+/* Whether the next bytes are compressed, or begin an archive. */
+bool log_input_is_packed(struct log_input *input);
 /* Why the stream has ended early; or NULL. */
 const char *log_input_problem(const struct log_input *input);
 

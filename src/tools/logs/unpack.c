@@ -15,11 +15,13 @@ int64_t unpack_time(int64_t seconds)
 }
 
 /* Frees `input`. Returns what went wrong, or NULL. */
-static const char *visit_archive(const struct unpack_visitor *visitor, struct unpack_item archive, struct log_input *input)
+static const char *visit_archive(const struct unpack_visitor *visitor, struct unpack_item archive,
+                                 struct log_input *input)
 {
     for (struct archive_entry *entry; (entry = log_input_next_entry(input)) != NULL;) {
         const char *path = archive_entry_pathname(entry) != NULL ? archive_entry_pathname(entry) : "?";
-        char *name = mem_printf("%s%c%s", archive.name, visitor->separator, string_starts_with(path, "./") ? path + 2 : path);
+        char *name = mem_printf("%s%c%s", archive.name, visitor->separator,
+                                string_starts_with(path, "./") ? path + 2 : path);
         const struct unpack_item item = {name, unpack_time(archive_entry_mtime(entry)), archive.nesting + 1};
 
         if (archive_entry_filetype(entry) == AE_IFREG && archive_entry_hardlink(entry) == NULL)
@@ -33,7 +35,8 @@ static const char *visit_archive(const struct unpack_visitor *visitor, struct un
     return problem;
 }
 
-static void visit_compressed(const struct unpack_visitor *visitor, struct unpack_item item, struct log_input *input)
+static void visit_compressed(const struct unpack_visitor *visitor, struct unpack_item item,
+                             struct log_input *input)
 {
     struct log_input *unpacked = log_input_unpack(input, log_input_compression(input));
     item.nesting++;

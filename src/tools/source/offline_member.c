@@ -2,9 +2,9 @@
 
 #include "api/message.h"
 #include "backend/backend.h"
-#include "base/cstring.h"
 #include "base/memory.h"
-#include "member/datadir.h"
+#include "fs/files.h"
+#include "member/member.h"
 #include "member/membership.h"
 #include "member/offline.h"
 #include "member/preload.h"
@@ -12,20 +12,18 @@
 #include "raft/memory_storage.h"
 #include "wal/snap.h"
 
-#include <errno.h>
+#include <assert.h>
 #include <inttypes.h>
-#include <limits.h>
-#include <stdio.h>
 #include <stdlib.h>
-#include <sys/stat.h>
-#include <unistd.h>
 
 #include "etcdserver.pb-c.h"
 
-enum { UNKNOWN_MEMBER = 1, SECTOR = 512, READ_SLICE = 20000 };
+enum { UNKNOWN_MEMBER = 1, READ_SLICE = 20000 };
 
 /* The files of a snapshot or data directory, and what was read from them. */
 struct data_files {
+    const struct opened *opened;
+    const char *copy;         /* where to apply the log; NULL: in memory */
     struct datadir directory; /* all NULL for a snapshot file */
     char *database;
     struct raft_snapshot snapshot;
@@ -36,67 +34,32 @@ struct data_files {
 
 /* ---- the files ---- */
 
-/* Finds the data directory that `path` belongs to. The path may also name the database, member/snap/db. */
-static void find_directory(const char *path, struct datadir *directory)
+static struct error *find_files(struct data_files *found)
 {
-    char real[PATH_MAX];
-    struct stat status;
-    if (realpath(path, real) == NULL) return;
-    if (string_ends_with(real, "/snap/db")) *strrchr(real, '/') = 0;
-    if (datadir_find(directory, fs_real(), real, NULL) && lstat(directory->database, &status) != 0)
-        datadir_deinit(directory);
-}
-
-bool offline_member_is_directory(const char *path)
-{
-    struct datadir directory = {0};
-    find_directory(path, &directory);
-    bool is_one = directory.root != NULL;
-    datadir_deinit(&directory);
-    return is_one;
-}
-
-static bool is_gzipped(const char *path)
-{
-    FILE *file = fopen(path, "re");
-    bool has_magic = file != NULL && getc(file) == 0x1f && getc(file) == 0x8b;
-    if (file != NULL) fclose(file);
-    return has_magic;
-}
-
-static struct error *find_files(const char *path, struct data_files *found)
-{
-    struct stat status;
-    if (stat(path, &status) != 0 || access(path, R_OK) != 0) return error_system(errno, "open %s", path);
-
-    find_directory(path, &found->directory);
-    if (found->directory.root == NULL && S_ISDIR(status.st_mode))
-        return error_new(ERROR_NOT_FOUND,
-                         "%s is a directory, but not a data directory or an archive: it has neither "
-                         "member/snap/db nor backups",
-                         path);
-    if (found->directory.root == NULL && !S_ISREG(status.st_mode))
-        return error_new(ERROR_INVALID, "%s is not a regular file: save the snapshot to one first", path);
-    if (found->directory.root == NULL && is_gzipped(path))
-        return error_new(ERROR_INVALID,
-                         "%s is compressed with gzip: decompress it first, for example with `gunzip -k`",
-                         path);
-
-    found->database = mem_strdup(found->directory.root != NULL ? found->directory.database : path);
+    const struct opened *opened = found->opened;
+    assert(opened->kind != OPENED_BACKUPS);
+    if (opened->kind == OPENED_LOG)
+        return error_new(
+            ERROR_NOT_FOUND,
+            "%s is a log without a database: name the member's data directory, and this as its --wal-dir",
+            opened->path);
+    bool is_member =
+        opened->member != NULL && datadir_find(&found->directory, opened->fs, opened->member, opened->wal);
+    found->database =
+        mem_strdup(opened->kind == OPENED_MEMBER && is_member ? found->directory.database : opened->path);
     return NULL;
 }
 
-static struct error *check_digest(const char *path)
+static struct error *check_digest(struct fs *fs, const char *path)
 {
-    struct stat status;
-    if (stat(path, &status) != 0 || status.st_size % SECTOR != SNAPSHOT_DIGEST_SIZE) return NULL;
-    return snapshot_file_verify(fs_real(), path, false);
+    return snapshot_file_has_digest(fs_size_or_zero(fs, path)) ? snapshot_file_verify(fs, path, false) : NULL;
 }
 
-static struct error *open_database(const char *path, struct backend **backend)
+static struct error *open_database(const struct data_files *found, struct backend **backend)
 {
     const struct backend_options options = {.read_only = true, .logger = &log_discard};
-    struct error *error = backend_open(fs_real(), path, &options, backend);
+    const char *path = found->database;
+    struct error *error = backend_open(found->opened->fs, path, &options, backend);
     if (!error_is(error, ERROR_LOCKED)) return error;
     error_free(error);
     return error_new(ERROR_LOCKED, "%s is in use by a running member: ask that member, with --endpoints",
@@ -123,17 +86,15 @@ static struct error *read_ids(struct data_files *found)
 static struct error *read_log(struct data_files *found, uint64_t applied)
 {
     const struct wal_options *options = &found->log_options;
-    const struct snap_options snap = {.fs = options->fs, .logger = options->logger};
-    struct wal_snapshots valid = {0};
+    const struct member member = {.directory = found->directory, .wal_options = *options};
     bool exists = false;
     TRY(wal_exists(options->fs, found->directory.wal, &exists));
-    if (!exists) return error_new(ERROR_NOT_FOUND, "%s has no segments", found->directory.wal);
+    if (!exists)
+        return error_new(ERROR_NOT_FOUND,
+                         "%s has no segments; if the member has a --wal-dir, give it here too",
+                         found->directory.wal);
 
-    TRY(wal_valid_snapshots(options, found->directory.wal, 0, &valid));
-    struct error *error = snap_load_newest(&snap, found->directory.snap, &valid, &found->snapshot, &exists);
-    wal_snapshots_deinit(&valid);
-    if (error != NULL) return error;
-
+    TRY(member_find_snapshot(&member, &found->snapshot, &exists));
     found->log.thinning =
         (struct wal_thinning){.up_to = applied, .bytes = 1, .is_needed = cluster_replays_entry};
     TRY(wal_read(options, found->directory.wal, found->snapshot.index, found->snapshot.term, &found->log));
@@ -148,6 +109,7 @@ static struct error *open_directory(struct data_files *found, struct offline_mem
 {
     stored->member_folder = mem_strdup(found->directory.member);
     struct error *error = read_log(found, backend_consistent_index(stored->backend));
+    if (error_is(error, ERROR_NOT_FOUND) && found->opened->wal[0] != '\0') return error;
     if (error != NULL) {
         buf_printf(
             &stored->warning,
@@ -165,7 +127,7 @@ static struct error *open_directory(struct data_files *found, struct offline_mem
     struct backend *received = NULL;
     free(found->database);
     found->database = snap_database_path(found->directory.snap, found->snapshot.index);
-    TRY(open_database(found->database, &received));
+    TRY(open_database(found, &received));
     error_free(backend_close(stored->backend));
     stored->backend = received;
     return NULL;
@@ -238,10 +200,22 @@ static struct raft_memory_storage *log_after_database(const struct data_files *f
 
 /* ---- the node ---- */
 
+/* etcd 3.4 logs passwords in the clear, and only a server or a rescue can hash them. */
+static _Thread_local bool has_met_password;
+
+static void note_password(struct bytes password, const uint8_t salt[16], struct buf *hash)
+{
+    (void)password;
+    (void)salt;
+    buf_append_string(hash, "*"); /* it matches no password */
+    has_met_password = true;
+}
+
 static struct node_config offline_config(const struct data_files *found)
 {
     struct node_config config = member_offline_config();
     config.is_offline = true;
+    if (found->copy != NULL) config.hash_password = note_password;
     config.member_id = found->member_id != 0 ? found->member_id : UNKNOWN_MEMBER;
     config.cluster_id = found->cluster_id;
     config.limits.quota_bytes = 0;
@@ -269,7 +243,7 @@ static struct error *start_node(const struct data_files *found, struct offline_m
 {
     struct preload preload = {0};
     preload_begin(&preload, stored->backend);
-    struct error *error = check_digest(found->database);
+    struct error *error = check_digest(found->opened->fs, found->database);
     if (error == NULL) error = backend_verify(stored->backend);
     struct node_recovery recovery = {.backend = stored->backend, .keys = preload_end(&preload)};
     if (error == NULL) error = correct_members(found, stored->backend);
@@ -285,24 +259,36 @@ static struct error *start_node(const struct data_files *found, struct offline_m
     return NULL;
 }
 
-static struct error *open_found(const char *path, struct data_files *found, struct offline_member *stored)
+static struct error *switch_to_copy(const struct data_files *found, struct offline_member *stored)
 {
-    TRY(find_files(path, found));
-    TRY(open_database(found->database, &stored->backend));
+    const struct backend_options options = {.initial_map_size = 1 << 15, .logger = &log_discard};
+    struct backend *copy = NULL;
+    TRY(snapshot_file_copy(found->opened->fs, found->database, found->copy, true));
+    TRY(backend_open(fs_real(), found->copy, &options, &copy));
+    error_free(backend_close(stored->backend));
+    stored->backend = copy;
+    return NULL;
+}
+
+static struct error *open_found(struct data_files *found, struct offline_member *stored)
+{
+    TRY(find_files(found));
+    TRY(open_database(found, &stored->backend));
     if (found->directory.root != NULL) TRY(open_directory(found, stored));
+    if (found->copy != NULL) TRY(switch_to_copy(found, stored));
     return start_node(found, stored);
 }
 
-struct error *offline_member_open(const char *path, struct offline_member *stored)
+static struct error *open_member(const struct opened *opened, const char *copy, struct offline_member *stored)
 {
-    struct data_files found = {.log_options = {.fs = fs_real(), .logger = &log_discard}};
+    struct data_files found = {opened, copy, .log_options = {.fs = opened->fs, .logger = &log_discard}};
     *stored = (struct offline_member){0};
-    struct error *error = open_found(path, &found, stored);
+    struct error *error = open_found(&found, stored);
     if (error_is(error, ERROR_CORRUPT)) {
         struct error *fault = error;
         error =
             error_new(ERROR_CORRUPT, "%s cannot be read: %s. `etcdutl doctor` shows what can be recovered",
-                      path, fault->text);
+                      opened->path, fault->text);
         error_free(fault);
     }
     if (error != NULL) offline_member_close(stored);
@@ -311,6 +297,24 @@ struct error *offline_member_open(const char *path, struct offline_member *store
     free(found.database);
     raft_snapshot_deinit(&found.snapshot);
     wal_content_deinit(&found.log);
+    return error;
+}
+
+struct error *offline_member_open(const struct opened *opened, struct offline_member *stored)
+{
+    return open_member(opened, NULL, stored);
+}
+
+struct error *offline_member_save(const struct opened *opened, const char *path, struct buf *warning)
+{
+    struct offline_member stored;
+    has_met_password = false;
+    TRY(open_member(opened, path, &stored));
+    struct error *error = backend_commit_active(stored.backend);
+    buf_append_bytes(warning, buf_bytes(&stored.warning));
+    if (has_met_password && warning->size == 0)
+        buf_append_string(warning, "a password that is only in the log is left out");
+    offline_member_close(&stored);
     return error;
 }
 

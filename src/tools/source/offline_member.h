@@ -9,6 +9,7 @@
 
 #include "base/buf.h"
 #include "node/node.h"
+#include "tools/source/opener.h"
 
 struct offline_member {
     struct backend *backend;
@@ -17,11 +18,12 @@ struct offline_member {
     struct buf warning;  /* a warning for the user, such as a missing log; may be empty */
 };
 
-/* Whether the path is a data directory or a part of one. */
-bool offline_member_is_directory(const char *path);
-/* Opens a snapshot file, a data directory, or a folder or the database inside one. A member cannot start while its
- * directory is open here. */
-struct error *offline_member_open(const char *path, struct offline_member *stored)
+/* Opens anything but backups. A member cannot start while its directory is open here. */
+struct error *offline_member_open(const struct opened *opened, struct offline_member *stored)
+    __attribute__((warn_unused_result));
+/* Writes the state of a data directory, with its log applied, to a new database. Appends to `warning` why that may not be
+ * all that the cluster had. */
+struct error *offline_member_save(const struct opened *opened, const char *path, struct buf *warning)
     __attribute__((warn_unused_result));
 /* Runs the node once, and fetches what it needs from the disk. Call it again if ready->more is set. */
 struct error *offline_member_run(struct offline_member *stored, struct node_ready *ready)

@@ -31,14 +31,14 @@ static void run_soon(struct grpc_call *call)
 static void refuse_damaged(struct grpc_call *call)
 {
     const struct source_service *service = service_of(call);
-    grpc_call_fail(call, GRPC_DATA_LOSS, "%s cannot be read: %s", service->cache.path,
+    grpc_call_fail(call, GRPC_DATA_LOSS, "%s cannot be read: %s", service->cache.opened.path,
                    service->failure->text);
 }
 
 static void refuse_change(struct grpc_call *call)
 {
     grpc_call_fail(call, GRPC_FAILED_PRECONDITION, "%s is open read-only, and this needs a running cluster",
-                   service_of(call)->cache.path);
+                   service_of(call)->cache.opened.path);
 }
 
 /* Fails one call with `error`, and frees the error. */
@@ -287,7 +287,7 @@ static const struct grpc_method *methods[API_METHOD_COUNT];
 static void refuse_optional(struct grpc_call *call)
 {
     grpc_call_fail(call, GRPC_UNIMPLEMENTED, "%s does not support %s: this needs a running cluster",
-                   service_of(call)->cache.path, grpc_call_method(call)->name);
+                   service_of(call)->cache.opened.path, grpc_call_method(call)->name);
 }
 
 static void make_methods(void)

@@ -7,16 +7,14 @@
 
 #include <errno.h>
 #include <pthread.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <sys/socket.h>
-#include <sys/stat.h>
 
 struct source {
     LIST_ENTRY(source) link;
     unsigned users;
     bool has_warned;
-    char *path;
+    char *path, *wal;
     struct loop *loop;
     struct grpc_server *server;
     struct source_service service;
@@ -49,48 +47,44 @@ static void release(struct source *source)
     state_cache_close(&source->service.cache);
     error_free(source->service.failure);
     free(source->path);
+    free(source->wal);
     free(source);
 }
 
-static struct error *start(const char *path, struct source **result)
+static struct error *start(const char *path, const char *wal, struct source **result)
 {
     struct source *source = mem_zalloc(1, sizeof(*source));
     struct grpc_server_config config = {.receive_limit = GRPC_DEFAULT_SEND_LIMIT};
     source->path = mem_strdup(path);
+    source->wal = mem_strdup(wal);
     source_service_configure(&source->service, &config);
     source->loop = loop_new();
     source->server = grpc_server_new(source->loop, &config);
 
-    struct error *error = state_cache_open(&source->service.cache, source->path);
+    struct error *error = state_cache_open(&source->service.cache, source->path, source->wal);
     if (error == NULL) error = loop_start(source->loop, "source");
     if (error != NULL) {
         release(source);
         return error;
     }
+    struct state_cache *cache = &source->service.cache;
+    if (cache->states[0].stored.warning.size > 0)
+        buf_printf(&cache->passed, "Warning: %s: %s\n", path, buf_string(&cache->states[0].stored.warning));
     LIST_INSERT_HEAD(&sources, source, link);
     *result = source;
     return NULL;
 }
 
-/* The first page of a database has bolt's magic number after its header. */
-bool source_is_at(const char *path)
-{
-    static const uint8_t magic[] = {0xed, 0xda, 0x0c, 0xed};
-    uint8_t start[20] = {0};
-    struct stat status;
-    if (stat(path, &status) != 0) return false;
-    if (!S_ISREG(status.st_mode)) return S_ISDIR(status.st_mode);
-    FILE *file = fopen(path, "re");
-    size_t size = file == NULL ? 0 : fread(start, 1, sizeof(start), file);
-    if (file != NULL) fclose(file);
-    return size == sizeof(start) && memcmp(start + sizeof(start) - sizeof(magic), magic, sizeof(magic)) == 0;
-}
-
-struct error *source_open(const char *path, struct source **result)
+struct error *source_open(const char *path, const char *wal, struct source **result)
 {
     pthread_mutex_lock(&lock);
     struct source *source = find(path);
-    struct error *error = source == NULL ? start(path, &source) : NULL;
+    struct error *error = source == NULL ? start(path, wal, &source) : NULL;
+    if (source != NULL && wal[0] != '\0' && strcmp(wal, source->wal) != 0) {
+        error = error_new(ERROR_INVALID, "%s is already open with another log: give --wal-dir at the start",
+                          path);
+        source = NULL;
+    }
     if (source != NULL) source->users++;
     pthread_mutex_unlock(&lock);
     *result = source;
@@ -131,9 +125,8 @@ void source_revisions(const struct source *source, int64_t *oldest, int64_t *new
 
 const char *source_take_remark(struct source *source)
 {
-    struct buf *warning = &source->service.cache.states[0].stored.warning;
     pthread_mutex_lock(&lock);
-    const char *text = source->has_warned || warning->size == 0 ? NULL : buf_string(warning);
+    const char *text = source->has_warned ? "" : buf_string(&source->service.cache.passed);
     source->has_warned = true;
     pthread_mutex_unlock(&lock);
     return text;

@@ -18,17 +18,16 @@
 
 struct source;
 
-/* Whether the path is a folder, or a file that begins as a database does. Nothing is read from a pipe. */
-bool source_is_at(const char *path);
-
-struct error *source_open(const char *path, struct source **source) __attribute__((warn_unused_result));
+/* Opens what opener.h takes; `path` may list several, with commas. `wal` is the member's --wal-dir, or "". */
+struct error *source_open(const char *path, const char *wal, struct source **source)
+    __attribute__((warn_unused_result));
 /* Releases a reference to a source. The last release closes the connections and the files. Accepts NULL. */
 void source_close(struct source *source);
 
 /* Returns the first and the last readable revision. For an archive *oldest is 0, because older states are restored on
  * demand. */
 void source_revisions(const struct source *source, int64_t *oldest, int64_t *newest);
-/* Returns a one-line warning about the data, such as an unreadable log. Returns NULL if there is none, and on all
+/* Returns lines for the user about files that were passed over, and warnings such as an unreadable log. Returns "" on all
  * later calls. */
 const char *source_take_remark(struct source *source);
 

@@ -2,7 +2,7 @@
 
 #include "api/message.h"
 #include "archive/format/rows.h"
-#include "archive/restore/restore.h"
+#include "archive/restore/restore_checked.h"
 #include "base/arena_text.h"
 #include "base/moment.h"
 #include "base/temporary.h"
@@ -18,25 +18,25 @@ enum { TIMES_FILE_MAX = 64 << 20, LOCATED_MAX = 32 /* locating a revision takes 
 
 /* Restores the archive at `revision` into a temporary database, and opens that. The file is unlinked once it is
  * open, so nothing stays behind however the process ends. */
-static struct error *restore_state(const struct state_cache *cache, int64_t revision,
-                                   struct offline_member *stored)
+static struct error *restore_state(struct state_cache *cache, int64_t revision, struct offline_member *stored)
 {
     struct arena *arena = arena_new();
     char *folder = arena_printf(arena, "%s/etcd-archive-XXXXXX", temporary_folder());
     struct error *error = mkdtemp(folder) == NULL ? error_system(errno, "create %s", folder) : NULL;
-    const struct archive_restore restore = {.place = cache->place,
-                                            .target = {revision, .stops_at_damage = true,
-                                                       .leaves_out_backups = true},
+    const struct archive_restore restore = {.place = cache->opened.place,
+                                            .target = {.revision = revision},
                                             .output = arena_printf(arena, "%s/db", folder),
                                             .purpose = ARCHIVE_FOR_READING};
     struct archive_restored restored = {0};
 
     if (error == NULL) {
-        error = archive_restore(&restore, arena, &restored);
-        if (error == NULL) error = offline_member_open(restore.output, stored);
+        error = archive_restore_to_read(restore, arena, &restored);
+        const struct opened file = {fs_real(), OPENED_SNAPSHOT, .path = restore.output};
+        if (error == NULL) error = offline_member_open(&file, stored);
         error_free(fs_remove_tree(fs_real(), folder));
     }
 
+    if (revision == 0 && restored.passed != NULL) buf_append_string(&cache->passed, restored.passed);
     for (size_t i = 0; error == NULL && i < restored.notes.count; i++)
         buf_printf(&stored->warning, "%s%s", i == 0 ? "" : "; ", restored.notes.texts[i]);
     arena_free(arena);
@@ -45,29 +45,33 @@ static struct error *restore_state(const struct state_cache *cache, int64_t revi
                : error;
 }
 
-static struct error *open_state(const struct state_cache *cache, int64_t revision, struct cached_state *state)
+static struct error *open_state(struct state_cache *cache, int64_t revision, struct cached_state *state)
 {
     struct node_status status;
     TRY(cache->is_archive ? restore_state(cache, revision, &state->stored)
-                          : offline_member_open(cache->path, &state->stored));
+                          : offline_member_open(&cache->opened, &state->stored));
     node_status(state->stored.node, &status);
     state->oldest = status.compact_revision > 0 ? status.compact_revision : 1;
     state->newest = status.revision;
     return NULL;
 }
 
-struct error *state_cache_open(struct state_cache *cache, const char *path)
+struct error *state_cache_open(struct state_cache *cache, const char *path, const char *wal)
 {
-    *cache = (struct state_cache){.path = path, .arena = arena_new()};
-    cache->place = archive_place_of(fs_real(), path, cache->arena);
-    for (size_t i = 0; i < cache->place.count && !offline_member_is_directory(path); i++)
-        cache->is_archive = cache->is_archive || archive_is_directory(fs_real(), cache->place.directories[i]);
+    *cache = (struct state_cache){.arena = arena_new()};
+    const struct archive_place names =
+        archive_place_of(unpacked_fs_new((struct unpacked_options){0}), path, cache->arena);
+    TRY(opener_open(&names, wal, cache->arena, &cache->opened));
+    opener_describe_passed(&cache->opened, &cache->passed);
+    cache->is_archive = cache->opened.kind == OPENED_BACKUPS;
     return open_state(cache, 0, &cache->states[0]);
 }
 
 void state_cache_close(struct state_cache *cache)
 {
     for (size_t i = 0; i < STATE_CACHE_MAX; i++) offline_member_close(&cache->states[i].stored);
+    unpacked_fs_free(cache->opened.fs);
+    buf_deinit(&cache->passed);
     arena_free(cache->arena);
     cache->arena = NULL;
 }
@@ -102,7 +106,7 @@ static bool is_ambiguous(const struct state_cache *cache, int64_t revision)
     struct arena *arena = arena_new();
     struct archive_restored found;
     struct error *error =
-        archive_locate(&cache->place, (struct archive_target){.revision = revision}, arena, &found);
+        archive_locate(&cache->opened.place, (struct archive_target){.revision = revision}, arena, &found);
     bool has_one = error_is(error, ERROR_INVALID);
     error_free(error);
     arena_free(arena);
@@ -155,13 +159,13 @@ static struct error *times_of_archive(struct state_cache *cache, const Cetcdpb__
     struct archive_restored found;
     for (size_t i = 0; i < request->n_revisions && i < LOCATED_MAX; i++) {
         const struct archive_target target = {.revision = request->revisions[i]};
-        if (call_succeeds(archive_locate(&cache->place, target, arena, &found)))
+        if (call_succeeds(archive_locate(&cache->opened.place, target, arena, &found)))
             response->times[i]->earliest = response->times[i]->latest = found.time;
     }
     if (request->n_revisions > 0) return NULL;
 
     int64_t time = request->time != 0 ? request->time : response->now - request->ago;
-    TRY(archive_locate(&cache->place, (struct archive_target){.time = time}, arena, &found));
+    TRY(archive_locate(&cache->opened.place, (struct archive_target){.time = time}, arena, &found));
     const char *doubt = archive_find_note(&found.notes, ARCHIVE_DOUBT_CLOCK);
     if (doubt != NULL)
         return error_new(ERROR_INVALID, "that time is most likely revision %" PRId64 ", but %s. Use --rev",
@@ -180,7 +184,7 @@ static struct error *read_times(const struct state_cache *cache, struct arena *a
 
     struct buf file = {0};
     const char *path = arena_printf(arena, "%s/" REVISION_TIMES_FILE, member);
-    struct error *error = fs_read_file(fs_real(), path, TIMES_FILE_MAX, &file);
+    struct error *error = fs_read_file(cache->opened.fs, path, TIMES_FILE_MAX, &file);
     if (error == NULL) revision_times_read(times, 0, buf_bytes(&file));
     buf_deinit(&file);
     return error == NULL ? NULL

@@ -15,9 +15,9 @@
 enum { STATE_CACHE_MAX = 4 };
 
 struct state_cache {
-    const char *path; /* the path that was opened; borrowed */
+    struct opened opened;
     bool is_archive;
-    struct archive_place place; /* the directories of an archive, as `path` may list several */
+    struct buf passed; /* a line for each file that the latest state does not use */
     struct arena *arena;
     struct cached_state {
         struct offline_member stored; /* stored.node is NULL if this slot is free */
@@ -28,7 +28,7 @@ struct state_cache {
     uint64_t uses;
 };
 
-struct error *state_cache_open(struct state_cache *cache, const char *path)
+struct error *state_cache_open(struct state_cache *cache, const char *path, const char *wal)
     __attribute__((warn_unused_result));
 void state_cache_close(struct state_cache *cache);
 

@@ -1,0 +1,125 @@
+#include "shell/offline/stored_input.h"
+
+#include "archive/restore/restore_checked.h"
+#include "base/arena_text.h"
+#include "base/temporary.h"
+#include "member/snapshot_file.h"
+#include "shell/offline/etcdutl.h"
+#include "tools/source/offline_member.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+static bool goes_on(void *context, const char *awaited)
+{
+    struct shell *shell = context;
+    if (awaited != NULL) shell_print_error(shell, "waiting for the snapshot from %s\n", awaited);
+    return !shell->interrupted;
+}
+
+void stored_input_init(struct stored_input *input, struct shell *shell, const char *output)
+{
+    const struct unpacked_options options = {output, shell->streams.in.descriptor, goes_on, shell};
+    *input = (struct stored_input){shell, .opened.fs = unpacked_fs_new(options)};
+}
+
+void stored_input_deinit(struct stored_input *input)
+{
+    unpacked_fs_free(input->opened.fs);
+    if (input->scratch != NULL) error_free(fs_remove_tree(fs_real(), input->scratch));
+}
+
+struct error *stored_input_open(struct stored_input *input, const char *const *names, size_t count,
+                                const char *wal)
+{
+    const struct archive_place place = {input->opened.fs, names, .count = count};
+    struct error *error = opener_open(&place, wal, input->shell->arena, &input->opened);
+    struct buf passed = {0};
+    opener_describe_passed(&input->opened, &passed);
+    if (passed.size > 0) shell_print_error(input->shell, "%s", buf_string(&passed));
+    buf_deinit(&passed);
+    return error;
+}
+
+struct error *stored_input_open_word(struct stored_input *input, const struct invocation *line)
+{
+    const char *word = word_string(&line->words, 0);
+    return stored_input_open(input, &word, 1, flag_string(&line->flags, "wal-dir"));
+}
+
+/* Sets *warning to "" if the database has all that the cluster had. */
+static struct error *save_member(const struct stored_input *input, const char *path, const char **warning)
+{
+    struct buf text = {0};
+    struct error *error = offline_member_save(&input->opened, path, &text);
+    *warning = arena_take_text(input->shell->arena, &text);
+    return error;
+}
+
+struct error *stored_input_as_file(struct stored_input *input, struct archive_target target,
+                                   const char **path)
+{
+    const struct opened *opened = &input->opened;
+    struct shell *shell = input->shell;
+    *path = opened->path;
+    if (opened->kind == OPENED_SNAPSHOT && (opened->member == NULL || opened->wal[0] == '\0'))
+        return unpacked_fs_stat(opened->fs, *path, &(struct stat){0}) == 0 ? NULL : etcdutl_stat(*path);
+
+    char *folder = arena_printf(shell->arena, "%s/etcdutl-XXXXXX", temporary_folder());
+    input->scratch = mkdtemp(folder);
+    if (input->scratch == NULL)
+        return error_system(errno, "set TMPDIR to a directory with room for the database: create %s", folder);
+    *path = arena_printf(shell->arena, "%s/db", folder);
+
+    const char *warning;
+    if (opened->kind == OPENED_BACKUPS) {
+        const struct archive_restore restore = {opened->place, target, *path, .purpose = ARCHIVE_FOR_TRIAL};
+        struct archive_restored restored;
+        TRY(archive_restore_to_read(restore, shell->arena, &restored));
+        shell_print_error(shell, "%sUsing %s\n", restored.passed,
+                          restored.series != NULL ? restored.series : restored.base);
+        if (restored.series == NULL) *path = restored.base;
+        warning = arena_join(shell->arena, restored.notes.texts, restored.notes.count, "; ");
+    } else {
+        TRY(save_member(input, *path, &warning));
+    }
+    input->is_uncertain = warning[0] != '\0';
+    if (input->is_uncertain) shell_print_error(shell, "Warning: %s: %s\n", opened->path, warning);
+    return NULL;
+}
+
+struct error *stored_input_to_database(const struct stored_input *input, const char *to, bool skip_digest)
+{
+    const struct opened *opened = &input->opened;
+    if (opened->kind == OPENED_SNAPSHOT)
+        return unpacked_fs_link(opened->fs, opened->path, to)
+                   ? snapshot_file_to_database(fs_real(), to, skip_digest)
+                   : snapshot_file_copy(opened->fs, opened->path, to, skip_digest);
+    for (size_t i = 0; i < opened->passed_count; i++)
+        if (opened->passed[i].reason == OPENER_BESIDE_MEMBER)
+            return error_new(ERROR_INVALID,
+                             "%s may be newer than the member's data: name either that file, or the "
+                             "directory \"member\" beside it",
+                             opened->passed[i].path);
+
+    const char *warning;
+    TRY(save_member(input, to, &warning));
+    if (warning[0] == '\0') return NULL;
+    return error_new(
+        ERROR_INVALID,
+        "%s: %s.\nFor a restore, name a separate log directory after the data directory. `etcdutl rescue` "
+        "takes damaged directories, and those of several members",
+        opened->path, warning);
+}
+
+int stored_input_fail(const struct stored_input *input, struct error *error)
+{
+    const struct opened *opened = &input->opened;
+    bool is_damaged = error_is(error, ERROR_CORRUPT) && opened->kind == OPENED_SNAPSHOT;
+    etcdutl_fail(input->shell, SHELL_FAILED, error);
+    if (is_damaged)
+        shell_print_error(input->shell,
+                          "`etcdutl doctor %s` shows what is in this file and what can be recovered.\n",
+                          arena_shell_word(input->shell->arena, opened->path));
+    return SHELL_FAILED;
+}

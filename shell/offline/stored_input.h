@@ -1,0 +1,44 @@
+/* stored_input: opens what a command line names (tools/source/opener.h), and tells the user what was passed over. */
+#ifndef SHELL_OFFLINE_STORED_INPUT_H
+#define SHELL_OFFLINE_STORED_INPUT_H
+
+#include "shell/base/shell.h"
+#include "tools/source/opener.h"
+
+#define STORED_INPUT_WAL_FLAG                                                                                \
+    {                                                                                                        \
+        "wal-dir", 0, FLAG_STRING, "", "For a data directory: the member's separate directory for its log",  \
+            NULL                                                                                             \
+    }
+
+struct stored_input {
+    struct shell *shell;
+    struct opened opened;
+    const char *scratch; /* a temporary folder, or NULL */
+    bool is_uncertain;   /* stored_input_as_file has printed a warning */
+};
+
+/* `output` is where the command will write, or NULL. Packed files are unpacked on its volume, or else in $TMPDIR. */
+void stored_input_init(struct stored_input *input, struct shell *shell, const char *output);
+void stored_input_deinit(struct stored_input *input);
+
+/* Sets input->opened. It may be called again; what was opened before stays readable. */
+struct error *stored_input_open(struct stored_input *input, const char *const *names, size_t count,
+                                const char *wal) __attribute__((warn_unused_result));
+/* Opens the command's first word, with its --wal-dir. */
+struct error *stored_input_open_word(struct stored_input *input, const struct invocation *line)
+    __attribute__((warn_unused_result));
+
+/* Returns the path of a database to read through opened.fs: the snapshot itself, or a temporary file with the state of a
+ * data directory, or with `target` from backups. */
+struct error *stored_input_as_file(struct stored_input *input, struct archive_target target,
+                                   const char **path) __attribute__((warn_unused_result));
+/* Makes a durable database from anything but backups. Refuses a data directory whose last changes are uncertain. Call it
+ * at most once. */
+struct error *stored_input_to_database(const struct stored_input *input, const char *to, bool skip_digest)
+    __attribute__((warn_unused_result));
+
+/* Like etcdutl_fail, but points to the doctor if a snapshot is damaged. */
+int stored_input_fail(const struct stored_input *input, struct error *error);
+
+#endif

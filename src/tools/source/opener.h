@@ -1,0 +1,61 @@
+/* opener: finds the stored data in what a user names. Every command that reads snapshots, data directories or backups
+ * begins here.
+ *
+ * A name may be a file, a pipe ("-" is standard input) or a folder, and anything in it may be packed (unpacked_fs.h).
+ * Folders are searched with all below them. Snapshots are known by their content, whatever their names. Data directories
+ * and archives are known by their layout. Nothing is changed.
+ *
+ * The opener does not choose between states: for backups, that is up to archive/restore/loose_snapshots.h.
+ */
+#ifndef TOOLS_SOURCE_OPENER_H
+#define TOOLS_SOURCE_OPENER_H
+
+#include "archive/restore/restore.h"
+#include "base/buf.h"
+#include "tools/source/unpacked_fs.h"
+
+enum opened_kind {
+    OPENED_NOTHING, /* after an error */
+    OPENED_SNAPSHOT, /* one file. If it was named directly, it may be missing or anything else: its reader will say so */
+    OPENED_MEMBER,  /* a data directory */
+    OPENED_LOG,     /* a write-ahead log without a database */
+    OPENED_BACKUPS, /* archives and snapshots to choose from */
+};
+
+enum opener_reason {
+    OPENER_NO_DATA,
+    OPENER_SPECIAL,
+    OPENER_UNSEARCHED,
+    OPENER_UNFINISHED,
+    OPENER_LONE_LOG,
+    OPENER_BESIDE_MEMBER,
+    OPENER_OTHER_ARCHIVE
+};
+
+/* Read all its paths through `fs`. */
+struct opened {
+    struct fs *fs;
+    enum opened_kind kind;
+    const char *path;
+    const char *member;         /* the data directory that `path` is, or whose database it is; or NULL */
+    const char *wal;            /* the separate folder of the log, or "" */
+    struct archive_place place; /* for OPENED_BACKUPS */
+    struct opener_passed {
+        const char *path;
+        enum opener_reason reason;
+    } * passed;
+    size_t passed_count;
+};
+
+/* Opens `names` as one source. Their fs must come from unpacked_fs_new. `wal` is the member's --wal-dir, or "". The result
+ * is allocated in `arena`, and lists what was passed over after an error, too. */
+struct error *opener_open(const struct archive_place *names, const char *wal, struct arena *arena,
+                          struct opened *opened) __attribute__((warn_unused_result));
+
+/* Appends a line for each file that was passed over. */
+void opener_describe_passed(const struct opened *opened, struct buf *out);
+
+/* Whether the path is for the opener, rather than text. Nothing is read from a pipe, which counts as text. */
+bool opener_takes(const char *path);
+
+#endif
