@@ -104,8 +104,9 @@ static struct error *read_old_keys(struct revert *revert, struct bulk_client bul
     struct shell *shell = revert->plan.shell;
     const char *at = flag_string(&revert->line->flags, "at");
     revert->revision = flag_int(&revert->line->flags, "rev");
-    struct error *error =
-        at[0] != 0 ? times_revision_at(bulk.client, at, bulk.timeout, &revert->revision) : NULL;
+    struct error *error = flag_changed(&revert->line->flags, "at")
+                              ? times_revision_at(bulk.client, at, bulk.timeout, &revert->revision)
+                              : NULL;
     /* A snapshot does not record the times of revisions, so ask the live cluster, which may still know. */
     bool asks_cluster = error_is(error, ERROR_NOT_FOUND) && bulk.client != shell->client;
     if (asks_cluster) {
@@ -235,7 +236,7 @@ static int confirm_and_apply(struct revert *revert)
 
 static const char *check_revert(const struct invocation *line)
 {
-    bool has_time = flag_string(&line->flags, "at")[0] != 0, has_revision = flag_changed(&line->flags, "rev");
+    bool has_time = flag_changed(&line->flags, "at"), has_revision = flag_changed(&line->flags, "rev");
     if (has_time && has_revision) return "give either --at or --rev";
     if (has_revision && flag_int(&line->flags, "rev") <= 0) return "--rev takes a revision above 0";
     if (flag_int(&line->flags, "settle") < 0) return "--settle cannot be negative";

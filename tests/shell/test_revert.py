@@ -127,3 +127,9 @@ def test_the_examples_of_the_guide_run(server, sandbox):
     guide = (Path(__file__).parents[2] / "doc/shell.md").read_text()
     server.ctl(input="".join(re.findall(r"(?s)```etcdctl\n(.*?)```", guide)), cwd=sandbox.folder)
     assert contents(server) == {b"/service/lock": b"me", **{b"/service/" + name: b"running" for name in (b"state", b"state.old", b"copy")}}
+
+
+def test_revert_does_not_take_an_empty_time_for_the_newest_state(sandbox, member):
+    member.client.put(b"key")
+    member.ctl("snapshot", "save", sandbox.path("saved"))
+    assert "it is empty" in member.ctl("revert", "key", "--from", sandbox.path("saved"), "--at", "", status=1).stderr
