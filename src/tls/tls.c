@@ -238,7 +238,8 @@ static int on_verify(X509_STORE_CTX *verification, void *context)
     struct tls_handshake *handshake = handshake_of(connection);
     X509 *certificate = X509_STORE_CTX_get0_cert(verification);
     struct error *error = NULL;
-    int status = tls->skip_verify ? X509_V_OK : tls_chain_verify(verification, tls->role, &error);
+    int status =
+        tls->skip_verify ? X509_V_OK : tls_chain_verify(verification, tls->role, &handshake->signer, &error);
     if (status != X509_V_OK) {
         refuse(handshake, error);
         status = alert_for(tls, status);

@@ -13,7 +13,9 @@
 
 #include "base/buf.h"
 #include "base/memory.h"
+#include "tls/certificate.h"
 #include "tls/tls_names.h"
+#include "tls/trust.h"
 
 #include <openssl/err.h>
 #include <openssl/x509v3.h>
@@ -32,8 +34,9 @@ struct search {
     int checks;
     X509 *chain[CHAIN_MAX + 1]; /* starting with the certificate to verify; borrowed */
     size_t length;
-    int refusal; /* why the first complete chain was rejected; X509_V_OK: none found */
-    char *hint;  /* the first authority with a matching name, and why it was not accepted */
+    uint64_t signer; /* the id of the CA at the end of the accepted chain */
+    int refusal;     /* why the first complete chain was rejected; X509_V_OK: none found */
+    char *hint;      /* the first authority with a matching name, and why it was not accepted */
 };
 
 static bool is_current(const X509 *certificate)
@@ -50,13 +53,6 @@ static bool may_sign(X509 *authority)
     if ((flags & EXFLAG_INVALID) != 0) return false;
     if (is_limited ? (flags & EXFLAG_CA) == 0 : X509_get_version(authority) == VERSION_3) return false;
     return (X509_get_key_usage(authority) & KU_KEY_CERT_SIGN) != 0; /* a missing extension allows all */
-}
-
-static bool has_signed(X509 *authority, X509 *certificate)
-{
-    bool good = X509_verify(certificate, X509_get0_pubkey(authority)) == 1;
-    ERR_clear_error();
-    return good;
 }
 
 /* MD5 and SHA-1 signatures can be forged. */
@@ -89,7 +85,7 @@ static bool is_issuer(struct search *search, X509 *authority)
         why = "x509: invalid signature: parent certificate cannot sign this kind of certificate";
     else if (is_signed_weakly(last))
         why = "x509: cannot verify signature: insecure algorithm";
-    else if (!has_signed(authority, last))
+    else if (!certificate_is_signed_by(last, authority))
         why = "x509: the signature does not match its key";
     else if (!is_current(authority))
         why = "x509: certificate has expired or is not yet valid";
@@ -137,6 +133,7 @@ static bool take(struct search *search)
     for (size_t i = 0; i < search->length && status == X509_V_OK; i++) status = check_member(search, i);
     ERR_clear_error();
     if (status != X509_V_OK && search->refusal == X509_V_OK) search->refusal = status;
+    if (status == X509_V_OK) search->signer = trust_id(search->chain[search->length - 1]);
     return status == X509_V_OK;
 }
 
@@ -184,7 +181,7 @@ static bool extend(struct search *search)
     return false;
 }
 
-int tls_chain_verify(X509_STORE_CTX *verification, enum tls_role role, struct error **error)
+int tls_chain_verify(X509_STORE_CTX *verification, enum tls_role role, uint64_t *signer, struct error **error)
 {
     X509 *certificate = X509_STORE_CTX_get0_cert(verification);
     struct search search = {
@@ -210,6 +207,7 @@ int tls_chain_verify(X509_STORE_CTX *verification, enum tls_role role, struct er
         *error = error_new(ERROR_INVALID, "%s%s", plain->text, search.hint);
         error_free(plain);
     }
+    *signer = search.signer;
     free(search.hint);
     return status;
 }

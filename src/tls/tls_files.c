@@ -8,6 +8,7 @@
 #include "base/permission.h"
 #include "net/address.h"
 #include "net/loop.h"
+#include "tls/certificate.h"
 #include "tls/pem.h"
 #include "tls/tls_names.h"
 
@@ -179,11 +180,19 @@ static struct error *parse_certificates(const struct source *source, STACK_OF(X5
     return error;
 }
 
+struct error *tls_certificates_read(const char *path, STACK_OF(X509) * *certificates)
+{
+    struct source source = {.path = mem_strdup(path)};
+    struct error *error = source_refresh(&source);
+    if (error == NULL) error = parse_certificates(&source, certificates);
+    source_deinit(&source);
+    return error;
+}
+
 /* In seconds since 1970. */
 static int64_t expiry_of(const X509 *certificate)
 {
-    struct tm parts = {0};
-    return ASN1_TIME_to_tm(X509_get0_notAfter(certificate), &parts) == 1 ? timegm(&parts) : 0;
+    return certificate_seconds(X509_get0_notAfter(certificate));
 }
 
 /* The earliest expiry of all certificates. */
@@ -341,6 +350,16 @@ int64_t tls_identity_expiry(struct tls_identity_file *identity)
     return expiry;
 }
 
+STACK_OF(X509) * tls_identity_chain(struct tls_identity_file *identity)
+{
+    pthread_mutex_lock(&identity->lock);
+    error_free(refresh(identity));
+    STACK_OF(X509) *chain = X509_chain_up_ref(identity->chain);
+    X509_add_cert(chain, identity->certificate, X509_ADD_FLAG_UP_REF | X509_ADD_FLAG_PREPEND);
+    pthread_mutex_unlock(&identity->lock);
+    return chain;
+}
+
 char *tls_identity_common_name(struct tls_identity_file *identity)
 {
     pthread_mutex_lock(&identity->lock);
@@ -362,6 +381,7 @@ struct tls_authorities_file {
     const struct logger *logger;
     pthread_mutex_t lock;
     X509_STORE *store; /* NULL: not loaded yet */
+    STACK_OF(X509) * list;
     STACK_OF(X509_NAME) * names;
     int64_t expiry;
 };
@@ -386,7 +406,8 @@ static struct error *load_authorities(struct tls_authorities_file *authorities)
     authorities->store = store;
     authorities->names = names;
     authorities->file.is_loaded = true;
-    sk_X509_pop_free(list, X509_free);
+    sk_X509_pop_free(authorities->list, X509_free);
+    authorities->list = list;
     return NULL;
 }
 
@@ -430,6 +451,7 @@ void tls_authorities_free(struct tls_authorities_file *authorities)
     if (authorities == NULL) return;
     X509_STORE_free(authorities->store);
     sk_X509_NAME_pop_free(authorities->names, X509_NAME_free);
+    sk_X509_pop_free(authorities->list, X509_free);
     pthread_mutex_destroy(&authorities->lock);
     source_deinit(&authorities->file);
     free(authorities);
@@ -451,6 +473,15 @@ int64_t tls_authorities_expiry(struct tls_authorities_file *authorities)
     int64_t expiry = authorities->expiry;
     pthread_mutex_unlock(&authorities->lock);
     return expiry;
+}
+
+STACK_OF(X509) * tls_authorities_list(struct tls_authorities_file *authorities)
+{
+    pthread_mutex_lock(&authorities->lock);
+    (void)refresh_authorities(authorities);
+    STACK_OF(X509) *list = X509_chain_up_ref(authorities->list);
+    pthread_mutex_unlock(&authorities->lock);
+    return list;
 }
 
 const char *tls_authorities_path(const struct tls_authorities_file *authorities)

@@ -14,6 +14,10 @@
 
 #include <openssl/ssl.h>
 
+/* Reads a file with at least one certificate. Free this list, and those below, with sk_X509_pop_free. */
+struct error *tls_certificates_read(const char *path, STACK_OF(X509) * *certificates)
+    __attribute__((warn_unused_result));
+
 /* ---- a certificate with its intermediates and its key ---- */
 
 struct tls_identity_file;
@@ -34,6 +38,8 @@ struct error *tls_identity_use(struct tls_identity_file *identity, SSL *connecti
 
 /* When the current certificate expires, in seconds since 1970. Reloads a changed file first. */
 int64_t tls_identity_expiry(struct tls_identity_file *identity);
+/* The current certificate, and then its intermediates. */
+STACK_OF(X509) * tls_identity_chain(struct tls_identity_file *identity);
 /* NULL: it has none. The caller frees it. */
 char *tls_identity_common_name(struct tls_identity_file *identity);
 const char *tls_identity_path(const struct tls_identity_file *identity);
@@ -69,6 +75,8 @@ void tls_authorities_free(struct tls_authorities_file *authorities);
 void tls_authorities_use(struct tls_authorities_file *authorities, SSL *connection, bool tells_names);
 /* The earliest expiry of all authorities. */
 int64_t tls_authorities_expiry(struct tls_authorities_file *authorities);
+/* The current authorities, in the order of the file. */
+STACK_OF(X509) * tls_authorities_list(struct tls_authorities_file *authorities);
 const char *tls_authorities_path(const struct tls_authorities_file *authorities);
 
 #endif

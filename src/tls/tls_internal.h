@@ -46,6 +46,7 @@ struct tls_handshake {
     char *server_name;     /* client: server to reach; server: name the client asked for, or NULL */
     struct error *refusal; /* why we refuse the connection */
     X509 *certificate;     /* the other side's certificate, if its signatures were valid but we refused it */
+    uint64_t signer;       /* the trusted CA that has signed the other side's certificate (trust.h) */
     bool renegotiates;     /* the peer has tried to renegotiate */
 };
 
@@ -67,7 +68,8 @@ struct error *tls_error_verify(int status, const X509 *certificate) __attribute_
 
 /* Verifies that a certificate is trusted. `role` is our role. Returns X509_V_OK, or an error code with the
  * text in *error. */
-int tls_chain_verify(X509_STORE_CTX *verification, enum tls_role role, struct error **error);
+int tls_chain_verify(X509_STORE_CTX *verification, enum tls_role role, uint64_t *signer,
+                     struct error **error);
 
 /* ---- tls_address.c ---- */
 

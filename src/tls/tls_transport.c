@@ -15,6 +15,7 @@
 #include "base/memory.h"
 #include "net/seats.h"
 #include "tls/tls_names.h"
+#include "tls/trust.h"
 
 #include <assert.h>
 #include <openssl/err.h>
@@ -631,6 +632,11 @@ static const struct transport_operations operations = {
     .peer_common_name = secure_peer_common_name,
     .peer_certificate_end = secure_peer_certificate_end,
 };
+
+uint64_t trust_signer_of_peer(struct transport *transport)
+{
+    return transport->operations == &operations ? secure_of(transport)->handshake.signer : 0;
+}
 
 static struct transport *transport_new(struct tls *tls, enum tls_alpn alpn, struct transport *inner,
                                        const char *server_name)
