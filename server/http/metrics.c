@@ -11,8 +11,10 @@
 #include "server/options/options.h"
 #include "server/process/allocator.h"
 #include "server/process/descriptors.h"
+#include "tls/trust.h"
 
 #include <dirent.h>
+#include <inttypes.h>
 #include <math.h>
 #include <stddef.h>
 #include <stdio.h>
@@ -592,6 +594,8 @@ static void write_identity(struct metrics_writer *writer, struct metrics_sources
     int64_t cluster = metric_gauge_read(&sources->node->cluster_version);
     one_label(writer, "etcd_server_version", "Always 1; the label is the version that this member reports.",
               "server_version", sources->version);
+    one_label(writer, "etcd_server_release", "Always 1; the label is this member's release of cetcd.",
+              "release", PACKAGE_VERSION);
     one_label(writer, "etcd_server_go_version",
               "Always 1, with the version 'none': this server has no Go runtime.", "server_go_version",
               "none");
@@ -937,9 +941,29 @@ static void write_certificates(struct metrics_writer *writer, const struct metri
         if (sources->tls[i] != NULL) tls_visit_files(sources->tls[i], write_certificate_file, &files);
 }
 
+static void write_rotation(struct metrics_writer *writer, const struct metrics_sources *sources)
+{
+    const char *previous = ""; /* the client and metrics ports share their files */
+    metrics_begin(
+        writer, "etcd_server_ca_rotation_step", "gauge",
+        "0: one CA is trusted; 1: several are; 2: and the newest has signed this member's certificate.");
+    for (size_t i = 0; i < METRICS_TLS_MAX; i++) {
+        const struct trust trust = trust_of(sources->tls[i]);
+        if (trust.count == 0 || strcmp(trust.connections, previous) == 0) continue;
+        char labels[64];
+        uint64_t newest = 0;
+        enum trust_step step = trust_step(&trust, &newest);
+        snprintf(labels, sizeof(labels), "connections=\"%s\",newest=\"%016" PRIx64 "\"", trust.connections,
+                 newest);
+        metrics_sample(writer, labels, step);
+        previous = trust.connections;
+    }
+}
+
 static void write_maintenance(struct metrics_writer *writer, const struct metrics_sources *sources)
 {
     write_certificates(writer, sources);
+    write_rotation(writer, sources);
     if (sources->maintenance != NULL) auto_maintenance_write_metrics(sources->maintenance, writer);
     archiver_write_metrics(sources->archiver, auto_maintenance_backups(sources->maintenance), writer);
 }

@@ -7,7 +7,7 @@ import tarfile
 import pytest
 from diagnosis import MIB, comes, faults, first_is, goes, run_next
 from harness.client import rpc
-from harness.programs import ETCD35, OURS, built, installed, run
+from harness.programs import ETCD35, LAST_RELEASE, OURS, built, installed, run
 from harness.waiting import wait_for
 
 
@@ -128,7 +128,12 @@ def test_even_voters(sandbox, release):
 
 @pytest.mark.soak
 def test_mixed_versions(sandbox):
-    first_is("versions-mixed", sandbox.cluster([OURS, OURS, ETCD35]).start(), says="3.5")
+    first_is("versions-mixed", sandbox.cluster([OURS, OURS, ETCD35]).start(), says="2 of 3 done")
+
+
+@pytest.mark.soak
+def test_a_half_done_upgrade_from_our_last_release(sandbox):
+    first_is("versions-mixed", sandbox.cluster([OURS, LAST_RELEASE, LAST_RELEASE]).start(), says="1 of 3 done")
 
 
 @pytest.mark.soak

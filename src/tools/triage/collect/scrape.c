@@ -1,5 +1,7 @@
 #include "tools/triage/collect/scrape.h"
 
+#include "base/text.h"
+#include "tls/trust.h"
 #include "tools/triage/collect/metrics_text.h"
 
 #include <math.h>
@@ -211,6 +213,11 @@ static void take_version(struct scrape *scrape, const struct metrics_line *line)
     if (bytes_equal(line->name, BYTES_LITERAL("etcd_server_go_version")))
         scrape->is_written_in_go =
             bytes_starts_with(metrics_label(line, "server_go_version"), BYTES_LITERAL("go"));
+    if (bytes_equal(line->name, BYTES_LITERAL("etcd_server_release"))) {
+        struct bytes release = metrics_label(line, "release");
+        if (release.size < sizeof(scrape->release)) bytes_copy(scrape->release, release);
+        scrape->release[strspn(scrape->release, "0123456789.")] = 0;
+    }
     if (!bytes_equal(line->name, BYTES_LITERAL("etcd_cluster_version"))) return;
     struct bytes version = metrics_label(line, "cluster_version");
     if (version.size == 0 || version.size >= sizeof(text)) return;
@@ -231,6 +238,17 @@ static void take_certificate(struct scrape *scrape, const struct metrics_line *l
         scrape->expiring_file[i] = (char)(byte < ' ' || byte >= 0x7f ? '.' : byte);
     }
     scrape->expiring_file[size] = 0;
+}
+
+static void take_rotation(struct scrape *scrape, const struct metrics_line *line)
+{
+    static const char name[] = "etcd_server_ca_rotation_step";
+    bool is_client = fits(line, name, "connections", "client");
+    if (!is_client && !fits(line, name, "connections", "peer")) return;
+    struct scrape_rotation rotation = {.trusts_older = line->value != TRUST_ONE,
+                                       .is_reissued = line->value != TRUST_BOTH};
+    if (text_parse_hex(metrics_label(line, "newest"), &rotation.newest))
+        scrape->rotations[is_client] = rotation;
 }
 
 static void take_line(struct scrape *scrape, const struct metrics_line *line)
@@ -260,6 +278,7 @@ static void take_line(struct scrape *scrape, const struct metrics_line *line)
     take_peer_line(scrape, line);
     take_version(scrape, line);
     take_certificate(scrape, line);
+    take_rotation(scrape, line);
 }
 
 void scrape_read(struct scrape *scrape, struct bytes page, int64_t at)

@@ -99,7 +99,12 @@ struct scrape {
     double file_days;        /* whole days until the first of its certificate files expires */
     char expiring_file[96];  /* the end of that file's path */
     int cluster_version;     /* major * 1000 + minor; 0: not reported */
+    char release[16];        /* of cetcd; empty before 0.6.0 */
     bool is_written_in_go;   /* etcd itself, not this program */
+    struct scrape_rotation {
+        uint64_t newest; /* the newest CA that it trusts; 0: not reported */
+        bool trusts_older, is_reissued;
+    } rotations[2]; /* for peers, and for clients */
     struct scrape_peer peers[SCRAPE_PEERS_MAX];
     size_t peer_count;
     struct histogram fsync, commit, range;

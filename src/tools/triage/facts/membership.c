@@ -1,4 +1,5 @@
 /* Gathers facts on who the members are: roles, foreign members and duplicates, versions, clocks and certificates. */
+#include "base/array.h"
 #include "base/cstring.h"
 #include "base/duration.h"
 #include "tools/triage/collect/host_report.h"
@@ -142,10 +143,76 @@ static void gather_split(const struct gathering *on)
              .others = UINT64_MAX, .text = TEXT("one side is %s, and the other is %s", names[0], names[1]));
 }
 
+/* "1 of 3 done", for a change that is made on one member after the other. */
+static const char *progress_text(const struct gathering *on, size_t done)
+{
+    size_t all = 0;
+    EACH_MEMBER (each, on) all += each->member->listed || each->member->is_up;
+    return TEXT("%zu of %zu done", done, all);
+}
+
+static struct scrape_rotation rotation_of(const struct gathering *on, size_t side)
+{
+    return on->member->is_up && on->now != NULL ? on->now->rotations[side] : (struct scrape_rotation){0};
+}
+
+/* Reports the first step of a CA's replacement that only some members have taken. If all are alike, they may trust
+ * several CAs on purpose. */
+static bool gather_rotation(const struct gathering *on, size_t side)
+{
+    static const char *const steps[] = {"trust the new CA", "reissue the certificates", "drop the old CA"};
+    uint64_t target = 0, known = 0, waiting[ARRAY_COUNT(steps) + 1] = {0};
+    EACH_MEMBER (each, on)
+        if (rotation_of(each, side).trusts_older) target = rotation_of(each, side).newest;
+
+    EACH_MEMBER (each, on) {
+        const struct scrape_rotation rotation = rotation_of(each, side);
+        if (target == 0 || rotation.newest == 0) continue;
+        int taken = rotation.newest != target ? 0 : 1 + rotation.is_reissued + !rotation.trusts_older;
+        waiting[taken] |= facts_bit(each->subject);
+        known |= facts_bit(each->subject);
+    }
+
+    for (size_t i = 0; i < ARRAY_COUNT(steps); i++) {
+        if (waiting[i] == 0 || waiting[i] == known) continue;
+        ADD_FACT(on, CA_ROTATING, .others = waiting[i],
+                 .text =
+                     TEXT("%s, %s", steps[i], progress_text(on, (size_t)mask_count(known & ~waiting[i]))));
+        return true;
+    }
+    return false;
+}
+
 static int minor_of(const char *version)
 {
     int major, minor;
     return sscanf(version, "%4d.%3d", &major, &minor) == 2 ? major * 1000 + minor : 0;
+}
+
+/* NULL: it is unknown, or the member is etcd. */
+static const char *release_of(const struct gathering *on)
+{
+    return on->member->is_up && on->now != NULL && !on->now->is_written_in_go ? on->now->release : NULL;
+}
+
+/* All releases of cetcd report the same version of etcd, so an upgrade between them shows only in a metric. */
+static void gather_releases(const struct gathering *on)
+{
+    const char *newest = "";
+    uint64_t behind = 0;
+    size_t done = 0;
+    EACH_MEMBER (each, on)
+        if (release_of(each) != NULL && strverscmp(release_of(each), newest) > 0) newest = release_of(each);
+    EACH_MEMBER (each, on) {
+        if (release_of(each) == NULL) continue;
+        if (strcmp(release_of(each), newest) == 0)
+            done++;
+        else
+            behind |= facts_bit(each->subject);
+    }
+    if (behind != 0)
+        ADD_FACT(on, VERSIONS_MIXED,
+                 .text = TEXT("cetcd %s and earlier, %s", newest, progress_text(on, done)), .others = behind);
 }
 
 static void gather_versions(const struct gathering *on)
@@ -170,8 +237,15 @@ static void gather_versions(const struct gathering *on)
     EACH_MEMBER (each, on)
         if (each->member->is_up && strcmp(each->member->version, oldest) == 0)
             behind |= facts_bit(each->subject);
+    size_t done = 0;
+    EACH_MEMBER (each, on)
+        done +=
+            each->member->is_up && strcmp(each->member->version, HAS(on, DOWNGRADE) ? oldest : newest) == 0;
     if (strcmp(oldest, newest) != 0)
-        ADD_FACT(on, VERSIONS_MIXED, .text = TEXT("%s and %s", oldest, newest), .others = behind);
+        ADD_FACT(on, VERSIONS_MIXED, .text = TEXT("%s and %s, %s", oldest, newest, progress_text(on, done)),
+                 .others = behind);
+    else
+        gather_releases(on);
 
     /* cetcd keeps the cluster version after taking over from etcd, so that a return to etcd stays possible. */
     bool is_on_purpose = has_ours && (cluster == 3004 || cluster == 3005) && !HAS(on, DOWNGRADE);
@@ -218,5 +292,6 @@ void gather_membership(const struct gathering *on)
     gather_foreign_members(on);
     gather_split(on);
     gather_versions(on);
+    if (!gather_rotation(on, 0)) gather_rotation(on, 1);
     gather_clocks(on);
 }
