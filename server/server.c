@@ -9,6 +9,7 @@
 #include "member/start_over.h"
 #include "password/password.h"
 #include "rescue/startup_repair.h"
+#include "server/accounting/trust_report.h"
 #include "server/conditions/conditions.h"
 #include "server/confinement.h"
 #include "server/fatal_signals.h"
@@ -431,6 +432,8 @@ static struct error *make_engine(struct server *server)
         struct audit *audit = server->metrics.audit;
         if (audit != NULL) audit_set_member(audit, server->member.id, server->member.directory.member);
         server->accounting = accounting_new(server->member.id, audit);
+        trust_report_init(server->accounting, server->security.client, server->security.peer,
+                          server->security.dial);
         server->metrics.rules = rules_new(&(const struct rules_config){
             .loop = server->control,
             .accounting = server->accounting,

@@ -676,6 +676,8 @@ static void answer(void *context, struct node *node, const struct node_request *
     const Cetcdpb__ClientListRequest *list = request->message;
     if (origin->method == API_METHOD_CLIENT_LIST && list->n_leases > 0) {
         list_lease_states(node_lessor(node), list, now, arena, response);
+    } else if (origin->method == API_METHOD_CLIENT_LIST && list->trust) {
+        trust_report_write(accounting, arena, response);
     } else if (origin->method == API_METHOD_CLIENT_LIST) {
         ledger_list(accounting->ledger, request->message, left_out, arena, response);
         locks_list(&accounting->locks, now, arena, response);

@@ -7,6 +7,7 @@
 #include "accounting/locks.h"
 #include "accounting/slow_log.h"
 #include "server/accounting/accounting.h"
+#include "server/accounting/trust_report.h"
 #include "server/conditions/tcp_counters.h"
 
 #include <pthread.h>
@@ -46,6 +47,7 @@ struct connection {
     struct caller *names; /* address and certificate, but no user or agent */
     const void *identity;
     int64_t handshake_time;
+    uint64_t signer;     /* the CA of its certificate; 0: it has none */
     bool is_placeholder; /* it stands for a connection until the first call */
 };
 
@@ -77,6 +79,7 @@ struct accounting {
     atomic_uint_least64_t socket_count;
     pthread_mutex_t users;
     struct audit *audit; /* NULL: there is no audit log */
+    struct trust_report trust;
 
     /* Used only by the node's thread. */
     struct ledger *ledger;

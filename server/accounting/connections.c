@@ -205,6 +205,7 @@ static struct connection *connection_new(struct accounting *accounting, struct t
     connection->loop = find_loop(accounting, transport_loop(transport));
     connection->handshake_time = transport_handshake_time(transport);
     connection->names = names_of(accounting, transport);
+    connection->signer = trust_signer_of_peer(transport);
     connection->identity = transport->seat;
     connection->opened_at = loop_now(connection->loop->loop);
     pthread_mutex_lock(&accounting->users);
@@ -347,6 +348,7 @@ void accounting_begin_call(struct accounting *accounting, struct grpc_call *call
     connection->called_at = grpc_call_started(call);
     connection->method = (enum api_method_id)grpc_call_method_index(call);
     grpc_call_set_caller(call, &connection->shared);
+    if (connection->method == API_METHOD_CLIENT_LIST) trust_report_refresh(accounting);
 }
 
 struct node_origin accounting_origin(struct grpc_call *call, enum api_method_id method)

@@ -22,6 +22,8 @@ extern const struct command command_export, command_import, command_diff;
 extern const struct command command_du;
 /* command_client.c */
 extern const struct command command_client, command_slow_log;
+/* command_cert.c */
+extern const struct command command_cert;
 /* command_rule.c */
 extern const struct command command_rule;
 /* command_copy.c, command_revert.c */

@@ -28,13 +28,9 @@ static const struct flag global_flags[] = {
 };
 
 static const struct command *const root_children[] = {
-    &etcdutl_auth,    &completion_command,
-    &etcdutl_defrag,  &etcdutl_doctor,
-    &etcdutl_hashkv,  &help_command,
-    &etcdutl_log,     &etcdutl_member,
-    &etcdutl_migrate, &etcdutl_rescue,
-    &etcdutl_restore, &etcdutl_snapshot,
-    &version_command, NULL,
+    &etcdutl_auth,   &etcdutl_cert,    &completion_command, &etcdutl_defrag,  &etcdutl_doctor,
+    &etcdutl_hashkv, &help_command,    &etcdutl_log,        &etcdutl_member,  &etcdutl_migrate,
+    &etcdutl_rescue, &etcdutl_restore, &etcdutl_snapshot,   &version_command, NULL,
 };
 
 static const struct flag root_flags[] = {HELP_VERSION_FLAG, {0}};

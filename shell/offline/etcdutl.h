@@ -10,6 +10,8 @@ extern const struct command etcdutl_snapshot, etcdutl_snapshot_restore, etcdutl_
 extern const struct flag etcdutl_restore_flags[];
 /* etcdutl_restore.c */
 extern const struct command etcdutl_restore;
+/* etcdutl_cert.c */
+extern const struct command etcdutl_cert;
 /* etcdutl_backend.c */
 extern const struct command etcdutl_defrag, etcdutl_hashkv, etcdutl_migrate;
 /* etcdutl_rescue.c, etcdutl_edit.c, etcdutl_log.c */

@@ -23,7 +23,7 @@ def image_archive():
 def container_host(image_archive, guest):
     """A guest with our tools, and with the images in /share/images.tar."""
     os.link(image_archive, guest.share / "images.tar")
-    for tool in "etcdctl", "etcdtop":
+    for tool in "etcdctl", "etcdutl", "etcdtop":
         shutil.copy(container_images.RELEASE / tool, guest.share)
-    guest.run("install /share/etcdctl /share/etcdtop /usr/local/bin")
+    guest.run("install /share/etcdctl /share/etcdutl /share/etcdtop /usr/local/bin")
     return guest

@@ -1,4 +1,4 @@
-"""The compose file, the StatefulSet and the settings for hosts give a working cluster with the certificates of the guide.
+"""The compose file and the StatefulSet give a working cluster with the certificates of the guide.
 
 Each member gets the file's own command, variables and mounts, in network and mount namespaces. `make soak-hosts` runs the files
 under Docker and a kubelet."""
@@ -27,23 +27,13 @@ class Container:
     probes: list   # commands that succeed inside a healthy one
 
 
-def on_hosts(addresses):
-    tls = dict(line.split("=") for line in blocks_of(GUIDE, "ini")[0].commands.split())
-    example = re.search(r"^    (etcd .*?)\n\n", (SOURCE / "doc/deploy.md").read_text(), re.M | re.S)[1]
-    own, flag, members = example.replace("\\", "").replace("http:", "https:").partition("--initial-cluster")
-    for number in "123":
-        command = own.replace("m1", f"m{number}").replace("10.0.0.1", f"10.0.0.{number}") + flag + members
-        yield Container([f"m{number}.example.com"], with_addresses(command, addresses).split(), dict(tls),
-                        {"/var/lib/etcd": f"data-{number}", "/etc/etcd/tls": f"certificates/m{number}"}, [])
-
-
-def in_compose(_):
+def in_compose():
     for name, service in yaml.safe_load((SOURCE / "packaging/compose/compose.yaml").read_text())["services"].items():
         mounts = {path: source for source, path, *_ in (volume.split(":") for volume in service["volumes"])}
         yield Container([name], service["command"], service["environment"], mounts, [service["healthcheck"]["test"][1:]])
 
 
-def in_kubernetes(_):
+def in_kubernetes():
     objects = yaml.safe_load_all((SOURCE / "packaging/kubernetes/statefulset.yaml").read_text())
     [statefulset] = [one for one in objects if one["kind"] == "StatefulSet"]
     return [pod(statefulset["spec"], f"{statefulset['metadata']['name']}-{number}") for number in range(statefulset["spec"]["replicas"])]
@@ -75,10 +65,6 @@ def pod(spec, name):
     return Container([f"etcd-client.{NAMESPACE}.svc", host], list(map(expand, container["command"])), env, mounts, probes)
 
 
-def with_addresses(text, addresses):
-    return re.sub(r"10\.0\.0\.(\d)", lambda found: addresses[int(found[1]) - 1], text)
-
-
 class Deployment:
     """Three running members, set up by one section of the guide."""
 
@@ -87,7 +73,7 @@ class Deployment:
         network = sandbox.network()
         self.places = [network.place() for _ in range(3)]
         self.addresses = [place.address for place in self.places]
-        self.containers = list(read(self.addresses))
+        self.containers = list(read())
 
         self.etc = sandbox.path("etc")
         self.etc.mkdir()
@@ -95,7 +81,6 @@ class Deployment:
         (self.etc / "hosts").write_text("".join(f"{address} {' '.join(one.names)}\n" for address, one in zip(self.addresses, self.containers, strict=True)))
 
         self.reader = Reader(sandbox, NAMESPACE=NAMESPACE)
-        self.follow("The authority")
         self.follow(section)
         self.members = [self.start(number) for number in range(3)]
         for member in self.members:
@@ -104,7 +89,7 @@ class Deployment:
     def follow(self, section):
         blocks = [block for block in blocks_of(GUIDE) if block.section == section]
         assert blocks
-        self.reader.follow([dataclasses.replace(block, commands=with_addresses(block.commands, self.addresses)) for block in blocks])
+        self.reader.follow(blocks)
 
     def start(self, number, container=None):
         container = container or self.containers[number]
@@ -124,7 +109,11 @@ class Deployment:
 
     def as_client(self, number, *sections, then=""):
         commands = "".join(block.commands for block in blocks_of(GUIDE) if block.section in sections)
-        return self.inside(number, "env", "-u", "ETCDCTL_ENDPOINTS", "bash", "-ec", commands + then).stdout
+        return self.inside(number, "env", "-u", "ETCDCTL_ENDPOINTS", "-C", "..", "bash", "-ec", commands + then).stdout
+
+    def presented(self):
+        return self.inside(0, "openssl", "s_client", "-connect", f"{self.containers[0].names[0]}:2379",
+                           "-CAfile", "ca.crt", "-cert", "root/tls.crt", "-key", "root/tls.key").stdout
 
     def answers(self, port, owner):
         identity = ["--cert", f"{owner}/tls.crt", "--key", f"{owner}/tls.key"] if owner else []
@@ -141,11 +130,11 @@ def deploy(sandbox):
     need_root("mount")
     installed("openssl")
     installed("curl")
-    readers = {"Hosts": on_hosts, "Compose": in_compose, "Kubernetes": in_kubernetes}
+    readers = {"Compose": in_compose, "Kubernetes": in_kubernetes}
     return lambda section: Deployment(sandbox, section, readers[section])
 
 
-@pytest.mark.parametrize("section", ["Hosts", "Compose", "Kubernetes"])
+@pytest.mark.parametrize("section", ["Compose", "Kubernetes"])
 def test_a_cluster_admits_only_its_own_and_renews_without_a_restart(deploy, section):
     cluster = deploy(section)
     cluster.wait_for_probes()
@@ -153,12 +142,12 @@ def test_a_cluster_admits_only_its_own_and_renews_without_a_restart(deploy, sect
     assert cluster.answers(2379, "root") and not cluster.answers(2379, None)
     assert cluster.answers(2380, "/etc/etcd/tls") and not cluster.answers(2380, "root")
 
-    before = cluster.as_client(0, "Renew")
-    cluster.follow(section)
-    renewed = cluster.inside(0, "openssl", "x509", "-in", "/etc/etcd/tls/tls.crt", "-noout", "-serial", "-enddate").stdout
-    assert cluster.as_client(0, "Renew") == renewed != before
+    before = cluster.presented()
+    cluster.follow("Renew")
+    renewed = cluster.inside(0, "openssl", "x509", "-in", "/etc/etcd/tls/tls.crt").stdout
+    assert renewed in cluster.presented() and renewed not in before
 
-    cluster.as_client(0, "Connect", then="""export ETCDCTL_ENDPOINTS=$ENDPOINT
+    cluster.as_client(0, "Connect", then="""
         etcdctl user add root --no-password; etcdctl user grant-role root root; etcdctl auth enable; etcdctl put as root""")
     cluster.wait_for_probes()
     for member in cluster.members:
@@ -226,7 +215,7 @@ def test_the_statefulset_is_restored_by_the_manual(deploy):
 
 @pytest.mark.quick
 def test_the_tools_have_scratch_space_beside_a_read_only_root():
-    assert all(container.env["TMPDIR"] in container.mounts for container in (*in_compose(None), *in_kubernetes(None)))
+    assert all(container.env["TMPDIR"] in container.mounts for container in (*in_compose(), *in_kubernetes()))
 
 
 def test_a_pod_without_a_quorum_is_alive_but_not_ready_and_reports_its_certificates(deploy):

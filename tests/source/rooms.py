@@ -46,7 +46,7 @@ server/options           base api cluster tls
 server/engine            base fs wal backend watch node member net mvcc archive/format
 server/login             base auth node tls grpc
 server/tracing           base net tls grpc
-server/accounting        base api mvcc lease accounting rules cluster node net grpc server/log server/engine server/conditions
+server/accounting        base api mvcc lease accounting rules cluster node net tls grpc server/log server/engine server/conditions
 server/rules             base api fs mvcc watch accounting rules node grpc server/engine server/accounting
 server/services          base api password mvcc bolt backend node net grpc server/engine server/login server/tracing server/accounting
                          server/conditions server/recorder server/rules
@@ -78,7 +78,7 @@ shell/base               base api value host fs net client source shell/present
 shell/transfer           base api value fs mvcc lease member archive/ship archive/retain archive/write net http client shell/present
                          shell/base
 shell/offline            base api raft fs backend mvcc cluster net client member archive/format archive/restore archive/ship rescue
-                         password host source shell/base
+                         password tls host source shell/base
 shell/commands           base api value host accounting fs net tls http client source triage shell/present shell/base triage/judge
                          triage/report logs playback incident shell/transfer shell/offline rules
 shell/script             base api mvcc shell/present shell/base shell/commands

@@ -1,0 +1,28 @@
+/* trust_report: tells which CAs this member trusts, and which have signed its own and its clients' certificates. */
+#ifndef SERVER_ACCOUNTING_TRUST_REPORT_H
+#define SERVER_ACCOUNTING_TRUST_REPORT_H
+
+#include "tls/trust.h"
+
+#include "clients.pb-c.h"
+
+struct accounting;
+struct arena;
+
+enum { TRUST_OF_CLIENTS, TRUST_OF_PEERS, TRUST_OF_DIALING, TRUST_USES };
+
+struct trust_report {
+    const struct tls *tls[TRUST_USES];
+    struct trust trust[TRUST_USES]; /* guarded by accounting.users */
+};
+
+/* Call it before clients are served. The settings are borrowed, and may be NULL. */
+void trust_report_init(struct accounting *accounting, const struct tls *client, const struct tls *peer,
+                       const struct tls *dial);
+/* Looks at the files. The I/O loop does this when a call begins, because the node must not wait for a disk. */
+void trust_report_refresh(struct accounting *accounting);
+/* Node thread. */
+void trust_report_write(struct accounting *accounting, struct arena *arena,
+                        Cetcdpb__ClientListResponse *response);
+
+#endif

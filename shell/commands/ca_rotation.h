@@ -1,0 +1,40 @@
+/* ca_rotation: derives the next safe step in replacing a certificate authority (CA) from what the members report.
+ *
+ * The goal is that everybody uses only the newest CA. Clients and peers have a goal each, unless they share a CA. Pure. */
+#ifndef SHELL_COMMANDS_CA_ROTATION_H
+#define SHELL_COMMANDS_CA_ROTATION_H
+
+#include "clients.pb-c.h"
+
+#include <stdbool.h>
+
+/* In their order: the cluster's next step is the first that anybody needs. */
+enum ca_step { CA_UNKNOWN, CA_REPAIR, CA_TRUST, CA_REISSUE, CA_DROP, CA_NONE, CA_STEPS };
+enum ca_side { CA_CLIENT, CA_PEER, CA_SIDES };
+
+struct ca_member {
+    const char *name;
+    const Cetcdpb__Trust *sides[CA_SIDES];
+    enum ca_step needs[CA_SIDES]; /* a result */
+};
+
+struct ca_rotation {
+    struct ca_member *members; /* those that have reported */
+    size_t count;
+    bool lacks_members;
+    const char *kept; /* names of CAs that stay, separated by commas */
+
+    /* The results. */
+    const Cetcdpb__Authority *newest[CA_SIDES]; /* NULL: no CA is in use */
+    enum ca_step next;
+    size_t done; /* members that are past that step */
+};
+
+void ca_rotation_judge(struct ca_rotation *rotation);
+/* Whether this CA is to be dropped. It must be one of that side. */
+bool ca_rotation_is_old(const struct ca_rotation *rotation, enum ca_side side,
+                        const Cetcdpb__Authority *authority);
+/* NULL: this CA is not trusted. */
+const Cetcdpb__Authority *ca_rotation_find(const Cetcdpb__Trust *trust, uint64_t id);
+
+#endif

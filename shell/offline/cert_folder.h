@@ -1,0 +1,50 @@
+/* cert_folder: the folder in which `etcdutl cert` keeps a cluster's certificate authority (CA) and what it has issued.
+ *
+ *     ca.crt          all CAs that the cluster trusts
+ *     ca.key          the key of the one that signs
+ *     next-ca.key     during a rotation, that of the CA which will sign
+ *     old-ca.key      later in it, that of the CA which used to sign
+ *     retired-ID.*    the certificate and key of a CA that was dropped
+ *     NAME/           a holder, that is, a member or a client: tls.crt, tls.key, a copy of ca.crt, and cert_setup.h's files
+ *
+ * These files are the whole state. Each is replaced atomically, so an interrupted step can be repeated. */
+#ifndef SHELL_OFFLINE_CERT_FOLDER_H
+#define SHELL_OFFLINE_CERT_FOLDER_H
+
+#include "shell/offline/cert_setup.h"
+
+#include <openssl/x509.h>
+
+/* Set the first three fields, and zero the others. */
+struct cert_folder {
+    struct arena *arena;
+    const char *path;
+    int days; /* for which holders' new certificates are valid */
+
+    int lock;
+    STACK_OF(X509) * trusted;
+    struct cert_authority {
+        EVP_PKEY *key;     /* NULL: its file does not exist */
+        X509 *certificate; /* borrowed from `trusted`; NULL: it is not there */
+    } current, next, old;
+    const char **holders;
+    size_t holder_count;
+};
+
+/* Locks and reads the folder. `creates`: it must be new or empty, and gets a CA. Close it even after an error. */
+struct error *cert_folder_open(struct cert_folder *folder, bool creates) __attribute__((warn_unused_result));
+void cert_folder_close(struct cert_folder *folder);
+
+bool cert_folder_has(const struct cert_folder *folder, const char *holder);
+struct error *cert_folder_add(struct cert_folder *folder, const struct cert_holder *holder)
+    __attribute__((warn_unused_result));
+/* Issues a holder's certificate again. Without hosts, it keeps those that it has. */
+struct error *cert_folder_renew(struct cert_folder *folder, const struct cert_holder *holder,
+                                bool wants_new_key) __attribute__((warn_unused_result));
+
+/* The steps of a rotation. Each refuses to run out of turn. */
+struct error *cert_folder_trust(struct cert_folder *folder) __attribute__((warn_unused_result));
+struct error *cert_folder_reissue(struct cert_folder *folder) __attribute__((warn_unused_result));
+struct error *cert_folder_drop(struct cert_folder *folder) __attribute__((warn_unused_result));
+
+#endif

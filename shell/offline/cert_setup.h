@@ -1,0 +1,35 @@
+/* cert_setup: the members and clients that `etcdutl cert` is told about, and the files that set them up. These go into
+ * the holder's directory below `folder` (cert_folder.h). */
+#ifndef SHELL_OFFLINE_CERT_SETUP_H
+#define SHELL_OFFLINE_CERT_SETUP_H
+
+#include "base/arena.h"
+#include "base/error.h"
+
+/* The common name by which members know each other. */
+#define CERT_MEMBER_NAME "etcd-member"
+
+enum { CERT_FILE_MAX = 1 << 20 };
+
+struct cert_holder {
+    const char *name;
+    const char **hosts; /* the first is used in its URLs */
+    size_t host_count;  /* 0: it is a client */
+};
+
+/* Parses "USER" or "MEMBER=HOST,HOST...". A member also gets localhost and 127.0.0.1. */
+struct error *cert_holder_parse(const char *word, struct arena *arena, struct cert_holder *holder)
+    __attribute__((warn_unused_result));
+/* Adds a copy, unless the holder has this host. */
+void cert_holder_add_host(struct cert_holder *holder, const char *host, struct arena *arena);
+
+/* Writes a member's etcd.env for the systemd unit, or a client's etcdctl.env for a shell. `founders` are all holders of
+ * a new cluster; without any, the cluster exists. */
+struct error *cert_setup_environment(const char *folder, const struct cert_holder *holder,
+                                     const struct cert_holder *founders, size_t count, struct arena *arena)
+    __attribute__((warn_unused_result));
+/* Writes install.sh, which contains a member's other files and puts them in place on its host. */
+struct error *cert_setup_installer(const char *folder, const char *member, struct arena *arena)
+    __attribute__((warn_unused_result));
+
+#endif

@@ -1,0 +1,195 @@
+/* etcdutl cert: makes a cluster's certificates and each host's configuration, renews them, and replaces the CA. */
+#include "base/arena_text.h"
+#include "base/array.h"
+#include "shell/offline/cert_folder.h"
+#include "shell/offline/etcdutl.h"
+
+enum { DAYS_MAX = 3650, HOLDERS_MAX = 1000 };
+
+struct job {
+    struct shell *shell;
+    const struct invocation *line;
+    struct cert_folder folder;
+    struct cert_holder *holders;
+    size_t count;
+};
+
+static const struct command cert_init, cert_rotate;
+
+static struct error *take_holder(struct job *job, const char *word)
+{
+    struct cert_holder holder;
+    TRY(cert_holder_parse(word, job->shell->arena, &holder));
+    for (const struct cert_holder *other = job->holders; other != NULL && other < job->holders + job->count;
+         other++) {
+        bool is_same = strcmp(other->name, holder.name) == 0;
+        if (is_same && other->host_count + holder.host_count == 0) return NULL;
+        if (is_same) return error_new(ERROR_INVALID, "the name %s is used twice", holder.name);
+        if (other->host_count > 0 && holder.host_count > 0 &&
+            strcasecmp(other->hosts[0], holder.hosts[0]) == 0)
+            return error_new(ERROR_INVALID, "%s and %s are both at %s; begin each with a host of its own",
+                             other->name, holder.name, holder.hosts[0]);
+    }
+    ARRAY_ADD_IN(job->shell->arena, job->holders, job->count, holder);
+    return NULL;
+}
+
+static struct error *take_line(struct job *job)
+{
+    const struct command *command = job->line->command;
+    const struct words *words = &job->line->words;
+    uint64_t days = flag_uint(&job->line->flags, "days");
+    if (days == 0 || days > DAYS_MAX)
+        return error_new(ERROR_INVALID, "--days must be between 1 and %d", DAYS_MAX);
+    if (words->count > HOLDERS_MAX + 1)
+        return error_new(ERROR_LIMIT, "give at most %d names at a time", HOLDERS_MAX);
+    if (words->count < command_words_least(command) || words->items[0].size == 0)
+        return error_new(ERROR_INVALID, "%s takes %s", job->line->path, command->usage);
+
+    const char *path = word_string(words, 0);
+    if (command == &cert_init && path[strcspn(path, "/=")] == '=')
+        return error_new(ERROR_INVALID,
+                         "the directory comes before the members; if %s is one, put ./ in front", path);
+    job->folder = (struct cert_folder){.arena = job->shell->arena, .path = path, .days = (int)days};
+    for (size_t i = 1; i < words->count && command != &cert_rotate; i++)
+        TRY(take_holder(job, word_string(words, i)));
+    if (command != &cert_init) return NULL;
+
+    for (size_t i = 0; i < job->count; i++)
+        if (job->holders[i].host_count > 0) return take_holder(job, "root");
+    return error_new(ERROR_INVALID, "write each member as NAME=HOST, such as m1=10.0.0.1");
+}
+
+static int run(struct shell *shell, const struct invocation *line, struct error *(*work)(struct job *job))
+{
+    struct job job = {.shell = shell, .line = line};
+    struct error *error = take_line(&job);
+    if (error != NULL) return etcdutl_fail(shell, SHELL_BAD_ARGUMENTS, error);
+    error = cert_folder_open(&job.folder, line->command == &cert_init);
+    if (error == NULL) error = work(&job);
+    cert_folder_close(&job.folder);
+    return error == NULL ? SHELL_OK : etcdutl_fail(shell, SHELL_FAILED, error);
+}
+
+static const char *directory_of(const struct job *job, const struct cert_holder *holder)
+{
+    return arena_shell_word(job->shell->arena,
+                            arena_printf(job->shell->arena, "%s/%s", job->folder.path, holder->name));
+}
+
+static struct error *add(struct job *job)
+{
+    for (size_t i = 0; i < job->count; i++)
+        if (cert_folder_has(&job->folder, job->holders[i].name))
+            return error_new(ERROR_EXISTS, "%s has a certificate; `cert renew` replaces it",
+                             directory_of(job, &job->holders[i]));
+
+    size_t founders = job->line->command == &cert_init ? job->count : 0;
+    for (size_t i = 0; i < job->count; i++) {
+        const struct cert_holder *holder = &job->holders[i];
+        TRY(cert_setup_environment(job->folder.path, holder, job->holders, founders, job->shell->arena));
+        TRY(cert_folder_add(&job->folder, holder));
+        shell_print(job->shell, "Made %s: %s\n", directory_of(job, holder),
+                    holder->host_count > 0 ? "a member; install.sh sets up its host"
+                                           : "a client; etcdctl.env sets up a shell");
+    }
+    return NULL;
+}
+
+static struct error *renew(struct job *job)
+{
+    for (size_t i = 0; job->line->words.count == 1 && i < job->folder.holder_count; i++)
+        ARRAY_ADD_IN(job->shell->arena, job->holders, job->count,
+                     (struct cert_holder){.name = job->folder.holders[i]});
+    for (size_t i = 0; i < job->count; i++)
+        if (!cert_folder_has(&job->folder, job->holders[i].name))
+            return error_new(ERROR_NOT_FOUND, "%s has no certificate; `cert add` makes one",
+                             directory_of(job, &job->holders[i]));
+
+    for (size_t i = 0; i < job->count; i++) {
+        TRY(cert_folder_renew(&job->folder, &job->holders[i], flag_bool(&job->line->flags, "new-keys")));
+        shell_print(job->shell, "Renewed %s\n", directory_of(job, &job->holders[i]));
+    }
+    return NULL;
+}
+
+static struct error *rotate(struct job *job)
+{
+    static const struct {
+        const char *name, *result;
+        struct error *(*take)(struct cert_folder *folder);
+    } steps[] = {
+        {"trust", "Each ca.crt now has the old CA and a new one", cert_folder_trust},
+        {"reissue", "Each tls.crt is now signed by the new CA", cert_folder_reissue},
+        {"drop", "The old CA has left each ca.crt", cert_folder_drop},
+    };
+    for (size_t i = 0; i < ARRAY_COUNT(steps); i++) {
+        if (strcmp(steps[i].name, word_string(&job->line->words, 1)) != 0) continue;
+        TRY(steps[i].take(&job->folder));
+        shell_print(job->shell,
+                    "%s.\nHand out the files to all members and clients, then run `etcdctl cert status`.\n",
+                    steps[i].result);
+        return NULL;
+    }
+    return error_new(ERROR_INVALID, "the step must be trust, reissue or drop");
+}
+
+static int run_add(struct shell *shell, const struct invocation *line)
+{
+    return run(shell, line, add);
+}
+
+static int run_renew(struct shell *shell, const struct invocation *line)
+{
+    return run(shell, line, renew);
+}
+
+static int run_rotate(struct shell *shell, const struct invocation *line)
+{
+    return run(shell, line, rotate);
+}
+
+static const struct flag cert_flags[] = {
+    {"days", 0, FLAG_UINT, "365", "How long new certificates of members and clients are valid", NULL},
+    {0},
+};
+static const struct flag renew_flags[] = {
+    {"new-keys", 0, FLAG_BOOL, "false", "Replace the private keys, too", NULL},
+    {0},
+};
+
+static const struct command cert_init = {
+    .name = "init",
+    .usage = "<directory> <member=host,host | client>...",
+    .summary = "Makes a new cluster's CA, each member's certificate and settings, and the client root",
+    .takes = {WORD_FILE},
+    .run = run_add};
+static const struct command cert_add = {.name = "add",
+                                        .usage = "<directory> <member=host,host | client>...",
+                                        .summary = "Makes the files for more members or clients",
+                                        .takes = {WORD_FILE},
+                                        .run = run_add};
+static const struct command cert_renew = {.name = "renew",
+                                          .usage = "<directory> [name | member=host,host]...",
+                                          .summary =
+                                              "Renews some certificates or all, or changes a member's hosts",
+                                          .flags = renew_flags,
+                                          .takes = {WORD_FILE},
+                                          .run = run_renew};
+static const struct command cert_rotate = {
+    .name = "rotate",
+    .usage = "<directory> <trust | reissue | drop>",
+    .summary = "Takes one step of replacing the CA; `etcdctl cert status` says which is safe",
+    .takes = {WORD_FILE},
+    .run = run_rotate};
+
+static const struct command *const cert_children[] = {&cert_init, &cert_add, &cert_renew, &cert_rotate, NULL};
+
+const struct command etcdutl_cert = {
+    .name = "cert",
+    .usage = "<subcommand>",
+    .summary = "Makes and renews certificates",
+    .inherited = cert_flags,
+    .children = cert_children,
+    .properties = COMMAND_WHOLE_NAME,
+};

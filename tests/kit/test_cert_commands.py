@@ -1,0 +1,237 @@
+"""`etcdutl cert` and `etcdctl cert status`: a new cluster on three hosts, and the replacement of its CA, as the guide has them."""
+import concurrent.futures
+import contextlib
+import dataclasses
+import json
+import os
+import re
+import shutil
+import threading
+
+import pytest
+from harness.guides import Block, Reader, blocks_of, environment
+from harness.programs import installed, need_root, run
+from harness.waiting import wait_for
+
+ETCD_UID = 4711
+HOST = """mount --bind "$0" /etc; mount -t tmpfs none /var/lib; echo booted >&2
+read -r _ </etc/start; set -a; . /etc/default/etcd; exec etcd"""
+
+
+def section(name):
+    return [block for block in blocks_of("doc/certificates.md") if block.section == name]
+
+
+class Hosts:
+    """Three hosts, each with its own network and /etc. `ssh` enters one, and `systemctl` starts its member."""
+
+    def __init__(self, sandbox):
+        need_root("mount")
+        self.sandbox = sandbox
+        network = sandbox.network()
+        places = [network.place() for _ in range(3)]
+        self.addresses = [place.address for place in places]
+        self.members = [self.boot(sandbox.path(f"etc{number}"), place) for number, place in enumerate(places, 1)]
+
+        targets = " ".join(f"root@10.0.0.{number}) pid={member.pid};;" for number, member in enumerate(self.members, 1))
+        self.ssh = f"""ssh() {{ case $1 in {targets} *) return 255;; esac
+            nsenter --target=$pid --mount --net sh -c "systemctl() {{ echo >/etc/start; }}; $2"; }}\n"""
+        self.reader = Reader(sandbox)
+        self.reader.follow([Block("", self.ssh)])
+
+    def boot(self, etc, place):
+        etc.mkdir()
+        (etc / "passwd").write_text(f"root:x:0:0::/:\netcd:x:{ETCD_UID}:{ETCD_UID}::/:\n")
+        os.mkfifo(etc / "start")
+        host = self.sandbox.spawn(*place.command, "unshare", "--mount", "sh", "-ec", HOST, etc, env=environment())
+        host.wait_for_log("booted")
+        return host
+
+    def follow(self, name):
+        self.reader.follow([dataclasses.replace(block, commands=re.sub(
+            r"(?<==)10\.0\.0\.(\d)", lambda found: self.addresses[int(found[1]) - 1], block.commands)) for block in section(name)])
+
+    def type(self, commands, status=0):
+        return run("bash", "-ec", f"{self.ssh}. certificates/root/etcdctl.env\n{commands}", cwd=self.sandbox.folder, env=environment(), status=status)
+
+    def install(self, number):
+        self.type(f"ssh root@10.0.0.{number} sh <certificates/m{number}/install.sh")
+
+    def progress(self):
+        report = json.loads(self.type("etcdctl cert status -w json", status=None).stdout)
+        return report["next"], report["done"]
+
+    def check_new_peer_connections(self):
+        urls = " ".join(f"https://{address}:2380/version" for address in self.addresses)
+        self.type(f"""for n in 1 2 3; do ssh root@10.0.0.$n \
+            'cd /etc/etcd/tls; {installed("curl")} -sSf --fail-early --cacert ca.crt --cert tls.crt --key tls.key {urls}'; done""")
+
+
+class Application:
+    """The client `web`, with its own copy of its files. It keeps a watch open, and makes a new connection for each write."""
+
+    def __init__(self, hosts):
+        self.hosts, self.starts, self.writes, self.watch, self.writer = hosts, 0, 0, None, None
+        self.restart()
+
+    def command(self, number):
+        return ["etcdctl", f"--endpoints=https://{self.hosts.addresses[number % 3]}:2379", *self.flags]
+
+    def restart(self):
+        sandbox = self.hosts.sandbox
+        self.starts += 1
+        files = shutil.copytree(sandbox.path("certificates/web"), sandbox.path(f"web{self.starts}"))
+        self.flags = [f"--cacert={files}/ca.crt", f"--cert={files}/tls.crt", f"--key={files}/tls.key"]
+        if self.watch:
+            self.watch.kill()
+        self.watch = sandbox.spawn(*self.command(1), "watch", "/web/key", env=environment())
+
+    def wait_for_writes(self):
+        wanted = self.writes + 4
+        wait_for("a write at each member", lambda: self.writer.result() if self.writer.done() else self.writes >= wanted)
+        self.watch.wait_for_log("PUT")
+
+    @contextlib.contextmanager
+    def writing(self):
+        def write():
+            while not ended.wait(0.02):
+                run(*self.command(self.writes), "put", "/web/key", "value", env=environment(ETCDCTL_COMMAND_TIMEOUT="15s"))
+                self.writes += 1
+
+        ended = threading.Event()
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            self.writer = pool.submit(write)
+            try:
+                yield self
+            finally:
+                ended.set()
+                self.watch.kill()
+            self.writer.result()
+
+
+@pytest.fixture
+def hosts(sandbox):
+    made = Hosts(sandbox)
+    made.follow("Hosts")
+    for member in made.members:
+        member.wait_for_log("ready to serve client requests")
+    return made
+
+
+def test_a_new_cluster_takes_few_commands_and_admits_only_its_own(sandbox, hosts):
+    assert sum(block.commands.count("\n") for block in section("Hosts")) <= 8
+    assert "true" in hosts.type("etcdctl auth status").stdout
+    key = sandbox.path("etc1/etcd/tls/tls.key").stat()
+    assert (key.st_uid, key.st_mode & 0o777) == (ETCD_UID, 0o600)
+    assert not any(member.records("unrecognized environment variable") for member in hosts.members)
+
+    curl, root = f"curl -sf --cacert $ETCDCTL_CACERT https://{hosts.addresses[0]}", "--cert $ETCDCTL_CERT --key $ETCDCTL_KEY"
+    assert [hosts.type(curl + rest, status=None).returncode == 0
+            for rest in (f":2379/version {root}", ":2379/version", f":2380/version {root}")] == [True, False, False]
+    hosts.follow("More clients and members")
+    assert "permission denied" in hosts.type(". certificates/web/etcdctl.env; etcdctl cert status", status=1).stderr
+
+    settings = sandbox.path("etc1/default/etcd")
+    settings.write_text(edited := settings.read_text() + "ETCD_LOG_LEVEL=warn\n")
+    hosts.follow("Renew")
+    assert "this host is m1" in hosts.type("ssh root@10.0.0.1 sh <certificates/m2/install.sh", status=1).stderr
+    hosts.follow("Hand out the files")
+    assert settings.read_text() == edited
+    assert sandbox.path("etc1/etcd/tls/tls.crt").read_text() == sandbox.path("certificates/m1/tls.crt").read_text()
+
+
+def test_the_ca_is_replaced_while_a_client_writes_and_no_step_can_come_early(hosts):
+    hosts.follow("More clients and members")
+    commands = [block.commands for block in section("Replace the CA")]
+    with Application(hosts).writing() as web:
+        for number, step in enumerate(("trust", "reissue", "drop")):
+            hosts.type(commands[number])
+            for member in 1, 2, 3:
+                for later in commands[number + 1:]:
+                    hosts.type(later, status=1)
+                hosts.install(member)
+                web.wait_for_writes()
+                hosts.check_new_peer_connections()
+                if member == 1:
+                    wait_for("m1 is done", lambda step=step: hosts.progress() == (step, 1))
+                    assert re.search(f"{step} .*1 of 3 done", hosts.type("etcdctl diagnose", status=None).stdout)
+
+            if step == "reissue":
+                assert "Connected to m2 with a certificate of the old CA:\n  web at " in hosts.type(commands[2], status=1).stdout
+            web.restart()
+            web.wait_for_writes()
+    hosts.follow("See how far it has come")
+
+
+def test_a_skipped_step_needs_a_repair_and_a_silent_member_allows_no_step(sandbox, hosts):
+    hosts.type("etcdutl cert rotate certificates trust; cp certificates/root/tls.crt old.crt")
+    hosts.install(2)
+    hosts.type("etcdutl cert rotate certificates reissue; cp old.crt certificates/root/tls.crt")
+    hosts.install(1)
+    assert re.findall(r"^(m\d) +(\w+) .* repair", hosts.type("etcdctl cert status", status=1).stdout, re.M) == [("m3", "peer")]
+    assert "root has a certificate of another CA" in hosts.type("etcdutl cert rotate certificates drop", status=1).stderr
+
+    shutil.copy(sandbox.path("certificates/ca.crt"), sandbox.path("etc3/etcd/tls"))
+    hosts.check_new_peer_connections()
+    old = re.search(r"is (\S+) \(old\)", hosts.type("etcdctl cert status --next=reissue").stdout)[1]
+    hosts.type(f"etcdctl cert status --keep={old}")
+    hosts.members[2].kill()
+    assert hosts.progress()[0] == "unknown"
+
+
+def cert(folder, *words, status=0):
+    return run("etcdutl", "cert", *words, cwd=folder, env=environment(), status=status)
+
+
+def contents(folder):
+    return {path: path.read_bytes() for path in folder.rglob("*") if path.is_file()}
+
+
+@pytest.mark.quick
+def test_a_mistake_is_named_and_changes_nothing(tmp_path):
+    cert(tmp_path, "init", "pki", "m1=[fd00::1], one.example.com", "José O'Neil")
+    before = contents(tmp_path)
+    assert b"ETCD_INITIAL_CLUSTER=m1=https://[fd00::1]:2380\n" in before[tmp_path / "pki/m1/etcd.env"]
+    assert {path.stat().st_mode & 0o777 for path, text in before.items() if b"PRIVATE KEY" in text} == {0o600}
+    run("sh", "-ec", '. pki/Jos*/etcdctl.env; test -f "$ETCDCTL_KEY"', cwd=tmp_path)
+
+    for line, says in {
+        "init": "takes <directory>", "init pki m1=a": "not empty", "init m1=a m2=b": "directory comes before", "init new m1 m2": "NAME=HOST",
+        "init new m1=a m1=b": "twice", "init new m1=a m2=A": "both at", "init new m1=https://a:2380": "without a scheme",
+        "init new m1=10.0.0.256": "IP address", "init new m1=": "IP address", "init new m1=0.0.0.0": "others reach",
+        "init new m1=[[::1]]": "only names and addresses", "init new m1=a --days=0": "--days", "add pki web m1=a": "cert renew",
+        "add pki ../web": "slash", "add pki etcd-member": "no client", "add pki/m1 web": "cert init", "renew pki m1 m9": "cert add",
+        "renew pki root=a": "is a client", "rotate pki drop": "`trust` must", "rotate pki reissue": "`trust` must", "rotate pki next": "must be trust",
+    }.items():
+        done = cert(tmp_path, *line.split(), status=None)
+        assert done.returncode != 0 and says in done.stderr, line
+        assert contents(tmp_path) == before, line
+
+
+def test_a_folder_from_openssl_is_renewed_and_rotated_twice(tmp_path):
+    def openssl(line, **options):
+        return run(installed("openssl"), *line.split(), cwd=tmp_path, **options).stdout
+
+    def identity():
+        return set(re.split(r"[,\s]+", openssl("x509 -in m1/tls.crt -noout -subject -pubkey -ext subjectAltName,extendedKeyUsage")))
+
+    (tmp_path / "m1").mkdir()
+    (tmp_path / "extensions").write_text("extendedKeyUsage=serverAuth,clientAuth\nsubjectAltName=IP:10.0.0.1,DNS:*.example.com\n")
+    new = "req -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes"
+    openssl(f"{new} -x509 -subj /CN=etcd-ca -addext keyUsage=critical,keyCertSign,cRLSign -keyout ca.key -out ca.crt")
+    openssl("x509 -req -extfile extensions -CA ca.crt -CAkey ca.key -CAcreateserial -out m1/tls.crt",
+            input=openssl(f"{new} -subj /CN=etcd-member -keyout m1/tls.key"))
+    first = identity()
+
+    rotation = [("rotate . trust", 2), ("rotate . trust", 2), ("rotate . reissue", 2), ("rotate . reissue", 2), ("rotate . drop", 1)]
+    for line, authorities in [("renew .", 1), *rotation, *rotation]:
+        cert(tmp_path, *line.split())
+        openssl("verify -x509_strict -CAfile m1/ca.crt m1/tls.crt")
+        assert (tmp_path / "m1/ca.crt").read_text().count("BEGIN") == authorities
+    assert identity() == first
+    assert len(list(tmp_path.glob("retired-*.key"))) == 2
+
+    key = (tmp_path / "m1/tls.key").read_text()
+    cert(tmp_path, "renew", ".", "m1=10.0.0.9", "--new-keys")
+    openssl("verify -verify_ip 10.0.0.9 -CAfile ca.crt m1/tls.crt")
+    assert (tmp_path / "m1/tls.key").read_text() != key
