@@ -94,7 +94,8 @@ def test_the_metrics_reference_is_current(sandbox, certificates, pytestconfig):
     """The member has every feature that adds a metric."""
     member = sandbox.member(f"--backup-dir={sandbox.path('backups')}", "--backup-ship-command=true", f"--audit-log-path={sandbox.path('audit.log')}",
                             "--auto-defrag-threshold=40", "--auto-disarm-nospace", "--max-range-keys=1", f"--cert-file={certificates.server.certificate}",
-                            f"--key-file={certificates.server.key}", f"--listen-metrics-urls=https://127.0.0.1:{sandbox.port()}").start()
+                            f"--key-file={certificates.server.key}", f"--trusted-ca-file={certificates.authority.certificate}",
+                            f"--listen-metrics-urls=https://127.0.0.1:{sandbox.port()}").start()
     member.client.fill([(b"a", b""), (b"b", b"")])
     member.ctl("get", "--prefix", "", status=1)
 
