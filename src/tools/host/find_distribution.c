@@ -107,7 +107,7 @@ static const char *variable_of(const struct setup *setup, const char *name)
 {
     const char *start = setup->distribution->variables;
     if (start == NULL) return NULL;
-    return host_variable(&setup->service.variables, arena_printf(setup->arena, "%s_%s", start, name));
+    return command_line_variable(&setup->service.variables, arena_printf(setup->arena, "%s_%s", start, name));
 }
 
 /* Returns an option from the command line, else from the last configuration file that sets it, else NULL. */
@@ -145,7 +145,7 @@ static void set_variables(struct setup *setup)
 static const char *expanded(const struct setup *setup, const char *path)
 {
     struct words words = {0};
-    host_split_command(setup->arena, path, SYNTAX_SYSTEMD, &setup->variables, &words);
+    command_line_split(setup->arena, path, SYNTAX_SYSTEMD, &setup->variables, &words);
     return word_string(&words, 0);
 }
 
@@ -162,11 +162,11 @@ static bool describe(const struct setup *setup, struct launch *launch, struct ho
     }
 
     struct words command = {0};
-    host_split_command(arena, row->command, SYNTAX_SYSTEMD, &setup->variables, &command);
+    command_line_split(arena, row->command, SYNTAX_SYSTEMD, &setup->variables, &command);
     const char *file =
         row->flags == NULL ? marker : host_path(setup->host, arena, expanded(setup, row->flags));
     const char *flags = row->flags == NULL ? "" : host_read_text(arena, file);
-    host_split_command(arena, flags, SYNTAX_SYSTEMD, &setup->variables, &command);
+    command_line_split(arena, flags, SYNTAX_SYSTEMD, &setup->variables, &command);
 
     const char *log = row->embedded != NULL ? option_of(setup, "log") : NULL;
     if (log == NULL && member->unit[0] == 0 && exists(setup, row->log)) log = row->log;

@@ -19,7 +19,7 @@ static struct bytes expand(struct arena *arena, const char *text, const struct w
     while (*text != 0 && out.size < EXPANDED_MAX) {
         const char *end = string_starts_with(text, "$(") ? strchr(text, ')') : NULL;
         const char *name = end == NULL ? NULL : arena_string(arena, bytes_between(text + 2, end));
-        const char *value = name == NULL ? NULL : host_variable(variables, name);
+        const char *value = name == NULL ? NULL : command_line_variable(variables, name);
         size_t size = end == NULL ? 1 : (size_t)(end + 1 - text);
         buf_append_bytes(&out, value != NULL ? bytes_from_string(value) : bytes_of(text, size));
         text += size;

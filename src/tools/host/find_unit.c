@@ -80,7 +80,7 @@ static void take_assignment(struct unit *unit, const char *line)
     if (strcmp(key, "StandardError") == 0) unit->errors = value;
     if (strcmp(key, "Environment") == 0 && value[0] == 0) unit->variables = (struct words){0};
     if (strcmp(key, "Environment") == 0)
-        host_split_command(unit->arena, value, SYNTAX_WORDS, NULL, &unit->variables);
+        command_line_split(unit->arena, value, SYNTAX_WORDS, NULL, &unit->variables);
     if (strcmp(key, "EnvironmentFile") == 0 && value[0] == 0) unit->files = (struct words){0};
     if (strcmp(key, "EnvironmentFile") == 0 && value[0] != 0)
         words_add(&unit->files, unit->arena, bytes_from_string(value));
@@ -162,7 +162,7 @@ static const char *read_environment_files(struct unit *unit)
         if (access(named, R_OK) != 0 && errno == EACCES) denied = named;
         for (size_t k = 0; k < paths.count; k++) {
             const char *text = host_read_text(unit->arena, word_string(&paths, k));
-            host_read_variables(unit->arena, text, &unit->variables);
+            command_line_read_variables(unit->arena, text, &unit->variables);
         }
     }
     return denied;
@@ -222,7 +222,7 @@ void host_find_service(struct host *host, struct arena *arena, const char *start
             struct words command = {0};
             if (load(&unit, host, arena, path_base_name(word_string(&paths, k))) == NULL) continue;
             (void)read_environment_files(&unit);
-            host_split_command(arena, unit.command, SYNTAX_SYSTEMD, &unit.variables, &command);
+            command_line_split(arena, unit.command, SYNTAX_SYSTEMD, &unit.variables, &command);
             if (command.count == 0 || (role != NULL && !host_has_word(&command, role))) continue;
 
             *launch = (struct launch){.arguments = command, .variables = unit.variables};
@@ -245,7 +245,7 @@ bool host_read_unit(struct host *host, struct arena *arena, const char *name, st
 
     const char *denied = read_environment_files(&unit), *missing = find_missing_file(&unit);
     struct words command = {0};
-    host_split_command(arena, unit.command, SYNTAX_SYSTEMD, &unit.variables, &command);
+    command_line_split(arena, unit.command, SYNTAX_SYSTEMD, &unit.variables, &command);
 
     /* Parse the command twice: the files that it sources may define variables that its later words use. */
     *launch = (struct launch){.variables = unit.variables};
@@ -320,8 +320,8 @@ static void take_file(struct host *host, struct arena *arena, const char *path, 
             take_config_file(host, arena, path);
     } else {
         struct launch launch = {.directory = "/"};
-        host_read_variables(arena, (const char *)text.data, &launch.variables);
-        if (host_variable(&launch.variables, "ETCD_LISTEN_CLIENT_URLS") == NULL) return;
+        command_line_read_variables(arena, (const char *)text.data, &launch.variables);
+        if (command_line_variable(&launch.variables, "ETCD_LISTEN_CLIENT_URLS") == NULL) return;
         struct host_member member = launch_new_member(path);
         host_add(host, &launch, &member);
     }

@@ -7,7 +7,7 @@
 #ifndef TOOLS_HOST_HOST_INTERNAL_H
 #define TOOLS_HOST_HOST_INTERNAL_H
 
-#include "base/flag.h"
+#include "base/command_line.h"
 #include "base/yaml_document.h"
 #include "tools/host/host.h"
 #include "tools/triage/collect/host_report.h"
@@ -97,19 +97,7 @@ void host_restore_privileges(struct host_saved_user *saved);
 
 /* ---- command_line.c ---- */
 
-enum command_syntax {
-    SYNTAX_WORDS,   /* quotes and backslashes */
-    SYNTAX_SYSTEMD, /* also expands variables */
-    SYNTAX_SHELL,   /* also splits commands, and puts the word ";" between them */
-};
-
-/* Returns the last value of `name` in a list of "NAME=value" items, or NULL if it is not set. */
-const char *host_variable(const struct words *variables, const char *name);
-/* Splits a command line, and appends its words to `words`. */
-void host_split_command(struct arena *arena, const char *text, enum command_syntax syntax,
-                        const struct words *variables, struct words *words);
-/* Adds the assignments of an environment file. */
-void host_read_variables(struct arena *arena, const char *text, struct words *variables);
+#define host_variable command_line_variable
 
 /* The arguments, environment and file system view with which a program is started. */
 struct launch {

@@ -1,0 +1,178 @@
+#include "base/command_line.h"
+
+#include "base/cstring.h"
+
+#include <ctype.h>
+
+/* These limits stop variables that refer to each other from expanding without end. */
+enum { WORD_MAX = 64 * 1024, WORDS_MAX = 4096 };
+
+#define BLANKS " \t\r\n"
+
+static size_t name_size(const char *text)
+{
+    size_t size = 0;
+    while (isalnum((unsigned char)text[size]) || text[size] == '_') size++;
+    return size;
+}
+
+const char *command_line_variable(const struct words *variables, const char *name)
+{
+    for (size_t i = variables->count; i-- > 0;) {
+        const char *item = word_string(variables, i);
+        if (string_starts_with(item, name) && item[strlen(name)] == '=') return item + strlen(name) + 1;
+    }
+    return NULL;
+}
+
+struct splitter {
+    struct arena *arena;
+    enum command_syntax syntax;
+    const struct words *variables;
+    struct words *words;
+    struct buf word;
+    bool has_word;
+    char quote;
+};
+
+static void end_word(struct splitter *splitter)
+{
+    if (splitter->has_word && splitter->words->count < WORDS_MAX)
+        words_add(splitter->words, splitter->arena, buf_bytes(&splitter->word));
+    buf_clear(&splitter->word);
+    splitter->has_word = false;
+}
+
+static void add_text(struct splitter *splitter, struct bytes text)
+{
+    if (splitter->word.size + text.size <= WORD_MAX) buf_append_bytes(&splitter->word, text);
+    splitter->has_word = true;
+}
+
+/* Handles quotes, backslashes and blanks, which all syntaxes share. Returns the number of bytes consumed. */
+static size_t take_plain(struct splitter *splitter, const char *at)
+{
+    bool escapes =
+        at[0] == '\\' && at[1] != 0 && (splitter->quote != '\'' || splitter->syntax != SYNTAX_SHELL);
+    if (escapes) {
+        if (at[1] != '\n') add_text(splitter, bytes_of(at + 1, 1));
+        return 2;
+    }
+    if (at[0] == splitter->quote) {
+        splitter->quote = 0;
+    } else if (splitter->quote == 0 && (at[0] == '"' || at[0] == '\'')) {
+        splitter->quote = at[0];
+        splitter->has_word = true;
+    } else if (splitter->quote == 0 && strchr(BLANKS, at[0]) != NULL) {
+        end_word(splitter);
+    } else {
+        add_text(splitter, bytes_of(at, 1));
+    }
+    return 1;
+}
+
+/* Handles $NAME, ${NAME} and ${NAME:-DEFAULT}. Returns the number of bytes consumed, or 0 if the $ is literal. */
+static size_t take_variable(struct splitter *splitter, const char *at)
+{
+    bool is_shell = splitter->syntax == SYNTAX_SHELL, has_braces = at[1] == '{';
+    if (is_shell && at[1] == '(') return strcspn(at, ")") + (strchr(at, ')') != NULL);
+    struct bytes name = bytes_of(at + 1 + has_braces, name_size(at + 1 + has_braces));
+    size_t size = has_braces ? strcspn(at, "}") + 1 : name.size + 1;
+    if (name.size == 0 || at[size - 1] == 0) return 0;
+    /* systemd replaces a name without braces only if it is a whole word. */
+    if (!is_shell && !has_braces && (splitter->quote != 0 || splitter->has_word)) return 0;
+
+    const char *value = command_line_variable(splitter->variables, arena_string(splitter->arena, name));
+    const char *rest = (const char *)name.data + name.size;
+    if (has_braces && string_starts_with(rest, ":-") && !string_is_set(value))
+        value = arena_string(splitter->arena, bytes_of(rest + 2, strcspn(rest + 2, "}")));
+    if (value == NULL) return size;
+
+    if (splitter->quote != 0 || (has_braces && !is_shell)) {
+        add_text(splitter, bytes_from_string(value));
+        return size;
+    }
+    while (*value != 0 && splitter->words->count < WORDS_MAX) value += take_plain(splitter, value);
+    splitter->quote = 0;
+    return size;
+}
+
+static size_t take_next(struct splitter *splitter, const char *at)
+{
+    bool is_shell = splitter->syntax == SYNTAX_SHELL;
+    if (splitter->syntax == SYNTAX_SYSTEMD && string_starts_with(at, "$$"))
+        return 1 + take_plain(splitter, at);
+    if (at[0] == '$' && splitter->syntax != SYNTAX_WORDS && !(is_shell && splitter->quote == '\'')) {
+        size_t size = take_variable(splitter, at);
+        if (size > 0) return size;
+    }
+    if (!is_shell || splitter->quote != 0) return take_plain(splitter, at);
+    if (at[0] == '#' && !splitter->has_word) return strcspn(at, "\n");
+    if (strchr(";&|\n", at[0]) == NULL) return take_plain(splitter, at);
+    end_word(splitter);
+    add_text(splitter, BYTES_LITERAL(";"));
+    end_word(splitter);
+    return 1;
+}
+
+void command_line_split(struct arena *arena, const char *text, enum command_syntax syntax,
+                        const struct words *variables, struct words *words)
+{
+    struct splitter splitter = {.arena = arena, .syntax = syntax, .variables = variables, .words = words};
+    while (*text != 0) text += take_next(&splitter, text);
+    end_word(&splitter);
+    buf_deinit(&splitter.word);
+}
+
+/* ---- Environment files ---- */
+
+#define LINE_ENDS "\r\n"
+
+/* Appends a value, which may go on in the next line after a backslash or in quotes. Returns its end. */
+static const char *read_value(const char *at, struct buf *out)
+{
+    char quote = 0;
+    size_t start = out->size, kept = start; /* the size without blanks at the end */
+
+    for (at += strspn(at, " \t"); *at != 0 && (quote != 0 || strchr(LINE_ENDS, *at) == NULL); at++) {
+        if (*at == '\\' && quote != '\'' && at[1] != 0) {
+            at += string_starts_with(at + 1, "\r\n") ? 2 : 1;
+            if (strchr(LINE_ENDS, *at) == NULL) buf_append_byte(out, (uint8_t)*at);
+        } else if (*at == quote) {
+            quote = 0;
+        } else if (quote == 0 && out->size == start && (*at == '"' || *at == '\'')) {
+            quote = *at;
+        } else if (quote == 0 && *at == '#' && out->size > kept) {
+            at += strcspn(at, LINE_ENDS) - 1;
+            continue;
+        } else {
+            buf_append_byte(out, (uint8_t)*at);
+            if (quote == 0 && strchr(BLANKS, *at) != NULL) continue;
+        }
+        kept = out->size;
+    }
+
+    out->size = kept;
+    return at;
+}
+
+void command_line_read_variables(struct arena *arena, const char *text, struct words *variables)
+{
+    struct buf item = {0};
+    for (text += strspn(text, BLANKS); *text != 0 && variables->count < WORDS_MAX;
+         text += strspn(text, BLANKS)) {
+        if (string_starts_with(text, "export "))
+            text += strlen("export") + strspn(text + strlen("export"), " ");
+        size_t size = name_size(text);
+        const char *equals = text + size + strspn(text + size, " \t");
+        if (size == 0 || *equals != '=') {
+            text += strcspn(text, LINE_ENDS);
+            continue;
+        }
+        buf_clear(&item);
+        buf_printf(&item, "%.*s=", (int)size, text);
+        text = read_value(equals + 1, &item);
+        words_add(variables, arena, buf_bytes(&item));
+    }
+    buf_deinit(&item);
+}

@@ -1,0 +1,22 @@
+/* command_line: reads command lines and environment files as systemd and shells do, as far as they can be read without
+ * running anything. */
+#ifndef BASE_COMMAND_LINE_H
+#define BASE_COMMAND_LINE_H
+
+#include "base/flag.h"
+
+enum command_syntax {
+    SYNTAX_WORDS,   /* quotes and backslashes */
+    SYNTAX_SYSTEMD, /* also expands variables */
+    SYNTAX_SHELL,   /* also splits commands, and puts the word ";" between them */
+};
+
+/* Returns the last value of `name` in a list of "NAME=value" items, or NULL if it is not set. */
+const char *command_line_variable(const struct words *variables, const char *name);
+/* Splits a command line, and appends its words to `words`. */
+void command_line_split(struct arena *arena, const char *text, enum command_syntax syntax,
+                        const struct words *variables, struct words *words);
+/* Adds the assignments of an environment file. */
+void command_line_read_variables(struct arena *arena, const char *text, struct words *variables);
+
+#endif
