@@ -1,10 +1,13 @@
 /* Gathers facts about a member's process: missing resources, crashes and restarts, and settings. */
 #include "tools/triage/facts/gather_internal.h"
 
+#include <stdlib.h>
+
 /* Times are in seconds. */
-#define NEARLY_ALL      0.9 /* the share of the descriptor or memory limit that counts as full */
-#define STALLED_SHARE   0.25
-#define STALLED_SUSPECT 0.08 /* enough if clients suffer, and the other members stall much less */
+#define NEARLY_ALL       0.9 /* the share of the descriptor or memory limit that counts as full */
+#define STARTED_TOGETHER 1.0
+#define STALLED_SHARE    0.25
+#define STALLED_SUSPECT  0.08 /* enough if clients suffer, and the other members stall much less */
 enum {
     RESTARTS_WINDOW = 600,
     RESTARTS_RAPID = 120, /* the window for orderly stops, and for etcd, which reports no reasons */
@@ -245,6 +248,40 @@ static const char *usual_value(const struct gathering *on, const char *name)
     return usual;
 }
 
+/* In seconds. */
+static double uptime_of(const struct gathering *on)
+{
+    return model_uptime(on->model, on->member);
+}
+
+/* A setting is being rolled out if the members that were started last have one value, and no earlier one has it. */
+static void gather_rollout(const struct gathering *on, const char *name)
+{
+    const struct gathering *newest = on;
+    EACH_MEMBER (each, on)
+        if (gather_setting(each, name) != NULL && uptime_of(each) < uptime_of(newest)) newest = each;
+
+    const char *wanted = gather_setting(newest, name), *rest = NULL;
+    double oldest_done = 0, newest_left = INFINITY;
+    size_t done = 0;
+    EACH_MEMBER (each, on) {
+        const char *value = gather_setting(each, name);
+        if (value != NULL && strcmp(value, wanted) == 0) {
+            done++;
+            oldest_done = fmax(oldest_done, uptime_of(each));
+        } else if (value != NULL) {
+            /* A member that comes back with a smaller quota has more likely missed a raise. */
+            if (strcmp(name, "quota-backend-bytes") == 0 && strtod(wanted, NULL) < strtod(value, NULL))
+                return;
+            rest = gather_join(on, rest, ", ", TEXT("%s", model_member_label(each->member).text));
+            newest_left = fmin(newest_left, uptime_of(each));
+        }
+    }
+    if (rest == NULL || newest_left < oldest_done + STARTED_TOGETHER) return;
+    ADD_FACT(on, SETTING_ROLLOUT, .text = TEXT("%zu of %zu", done, on->model->member_count));
+    ADD_FACT(on, SETTING_TO_DO, .text = TEXT("--%s=%s at %s", name, wanted, rest));
+}
+
 void gather_settings(const struct gathering *on)
 {
     EACH_MEMBER (each, on) {
@@ -257,7 +294,10 @@ void gather_settings(const struct gathering *on)
                 continue;
             }
             if (strcmp(usual, setting->value) == 0) continue;
-            if (values == NULL) ADD_FACT(each, SETTING_DIFFERS, .text = setting->name);
+            if (values == NULL) {
+                ADD_FACT(each, SETTING_DIFFERS, .text = setting->name);
+                gather_rollout(each, setting->name);
+            }
             if (strcmp(setting->name, "election-timeout") == 0 ||
                 strcmp(setting->name, "heartbeat-interval") == 0)
                 ADD_FACT(each, TIMER_DIFFERS);
