@@ -146,17 +146,33 @@ static void due(struct loop *loop, struct loop_timer *timer)
     if (revision > 0) compact(compactor, revision);
 }
 
-struct compactor *compactor_new(const struct compactor_config *config)
+static void start_schedule(struct compactor *compactor)
 {
-    if (config->period == 0 && config->revisions == 0) return NULL;
-    struct compactor *compactor = mem_zalloc(1, sizeof(*compactor));
+    const struct compactor_config *config = &compactor->config;
     int64_t now = clock_monotonic();
-    compactor->config = *config;
+    if (config->period == 0 && config->revisions == 0) return;
     compactor_schedule_init(&compactor->schedule, config->period, config->revisions, now,
                             metric_gauge_read(&engine_node_metrics(config->engine)->revision));
-    compactor->timer.run = due;
     loop_timer_set(config->loop, &compactor->timer, now + compactor->schedule.step);
+}
+
+struct compactor *compactor_new(const struct compactor_config *config)
+{
+    struct compactor *compactor = mem_zalloc(1, sizeof(*compactor));
+    compactor->config = *config;
+    compactor->timer.run = due;
+    start_schedule(compactor);
     return compactor;
+}
+
+void compactor_set_retention(struct compactor *compactor, int64_t period, int64_t revisions)
+{
+    if (compactor == NULL || (compactor->config.period == period && compactor->config.revisions == revisions))
+        return;
+    compactor->config.period = period;
+    compactor->config.revisions = revisions;
+    compactor_stop(compactor);
+    start_schedule(compactor);
 }
 
 void compactor_stop(struct compactor *compactor)

@@ -28,8 +28,9 @@ struct compactor_config {
     const struct logger *logger;
 };
 
-/* Returns NULL if automatic compaction is off. */
 struct compactor *compactor_new(const struct compactor_config *config) __attribute__((warn_unused_result));
+/* Another retention starts the schedule again, as a restart would. NULL is allowed. */
+void compactor_set_retention(struct compactor *compactor, int64_t period, int64_t revisions);
 /* Prevents new compactions. Call it before the engine stops. NULL is allowed. */
 void compactor_stop(struct compactor *compactor);
 /* Call this after the engine has stopped, which ends a running compaction, and after its loop has run all

@@ -8,6 +8,7 @@
 #include "base/standard_streams.h"
 #include "config.h"
 #include "member/datadir.h"
+#include "server/config_check.h"
 #include "server/forwarder/forwarder.h"
 #include "server/log/logging.h"
 #include "server/maintenance/archiver.h"
@@ -242,6 +243,7 @@ int main(int argc, char **argv)
         logging_close();
         return status;
     }
+    if (config_check_is_asked(argc, argv)) return config_check_run(argc, argv, environ);
     struct options_parsed parsed;
     int signal_number = 0;
     int status = start(&parsed, argc, argv, &signal_number);

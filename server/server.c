@@ -21,6 +21,7 @@
 #include "server/rules/rules.h"
 #include "server/sampler.h"
 #include "server/services/refusal_pace.h"
+#include "server/settings/overrides.h"
 #include "server/startup.h"
 
 #include <assert.h>
@@ -426,6 +427,16 @@ static struct error *wait_for_member(struct server *server, const struct member_
     }
 }
 
+static void follow_overrides(void *context)
+{
+    struct server *server = context;
+    const struct options current = overrides_current(rules_overrides(server->metrics.rules));
+    server->metrics.quota_bytes = options_quota(&current);
+    if (!server->is_stopping)
+        compactor_set_retention(server->compactor, current.auto_compaction_period,
+                                current.auto_compaction_revisions);
+}
+
 static struct error *make_engine(struct server *server)
 {
     if (server->accounting == NULL) {
@@ -438,6 +449,9 @@ static struct error *make_engine(struct server *server)
             .loop = server->control,
             .accounting = server->accounting,
             .logger = server->logger,
+            .options = server->options,
+            .on_change = follow_overrides,
+            .context = server,
             .max_range_keys = server->options->max_range_keys,
             .max_range_bytes = server->options->max_range_bytes,
             .max_client_bytes_per_second = server->options->max_client_bytes_per_second,
@@ -692,7 +706,7 @@ static struct error *make_auto_maintenance(struct server *server)
         .backend = server->member.backend,
         .member_id = server->member.id,
         .cluster_id = server->member.cluster_id,
-        .options = server->options,
+        .overrides = rules_overrides(server->metrics.rules),
         .logger = server->logger,
         .member_directory = server->member.directory.member,
         .former_until = &server->former_until,
@@ -815,6 +829,7 @@ struct error *server_run(const struct options *options, const struct logger *log
         .revisions = options->auto_compaction_revisions,
         .logger = server->logger,
     });
+    follow_overrides(server);
     /* The initial check also runs the loop, and may have used up its loop_stop. */
     if (!server->is_stopping) loop_run(server->control);
     fatal_signals_release();

@@ -11,7 +11,9 @@
 #include "server/conditions/tcp_counters.h"
 #include "server/log/logging.h"
 #include "server/process/descriptors.h"
+#include "server/rules/rules.h"
 #include "server/server_internal.h"
+#include "server/settings/overrides.h"
 
 #include <dirent.h>
 #include <inttypes.h>
@@ -324,7 +326,8 @@ void vitals_measure(struct server *server)
     report.log_wait = conditions_milliseconds(metric_gauge_read(&server->metrics.node->log_waits));
 
     run_history_report(&vitals->runs, &report, arena);
-    report_settings(server->options, &report, arena);
+    const struct options current = overrides_current(rules_overrides(server->metrics.rules));
+    report_settings(&current, &report, arena);
     read_control_group(vitals, now);
     report.throttled_percent = vitals->throttled_percent;
     report_memory(vitals, &report, now);

@@ -40,6 +40,7 @@ enum list {
     LIST_RANGES,
     LIST_LEASES,
     LIST_PEER_URLS,
+    LIST_SETTINGS,
     LIST_FIELDS,
     LISTS
 };
@@ -357,6 +358,20 @@ static void list_rule(struct audit *audit, struct bytes encoded)
     arena_free(arena);
 }
 
+/* Only a change that was made is shown: a refused one may be of any size, and hold a secret. */
+static void list_setting(struct audit *audit, const struct audit_record *record, struct bytes encoded)
+{
+    struct arena *arena = arena_new();
+    const Cetcdpb__SettingChange *change =
+        (void *)message_unpack(&cetcdpb__setting_change__descriptor, encoded, arena, NULL);
+    if (change != NULL && record->error.size == 0) {
+        const char *text =
+            change->reset ? change->name : arena_printf(arena, "%s=%s", change->name, change->value);
+        write_bytes(&audit->lists[LIST_SETTINGS], NULL, bytes_from_string(text));
+    }
+    arena_free(arena);
+}
+
 /* Adds the keys and allowed fields of a message and its nested messages to the line. The recursion is bounded,
  * because the decoder has already limited the nesting depth. A transaction shows only its keys and leases. */
 static void list_request(struct audit *audit, const struct audit_record *record,
@@ -371,6 +386,8 @@ static void list_request(struct audit *audit, const struct audit_record *record,
         if (about == NULL || about->descriptor == &cetcdpb__registers__descriptor) continue;
         if (about->descriptor == &cetcdpb__rule__descriptor)
             list_rule(audit, field.bytes);
+        else if (about->descriptor == &cetcdpb__setting_change__descriptor)
+            list_setting(audit, record, field.bytes);
         else if (about->type == PROTOBUF_C_TYPE_MESSAGE)
             list_request(audit, record, about->descriptor, field.bytes);
         else if (strcmp(about->name, "key") == 0)
@@ -455,8 +472,8 @@ static void write_text(struct buf *out, const char *name, struct bytes text)
 
 static void write_lists(struct audit *audit)
 {
-    static const char *const names[LISTS] = {"keys",   "keys_base64", "deleted",   "deleted_base64",
-                                             "ranges", "leases",      "peer_urls", "request"};
+    static const char *const names[LISTS] = {"keys",   "keys_base64", "deleted",  "deleted_base64", "ranges",
+                                             "leases", "peer_urls",   "settings", "request"};
     for (size_t i = 0; i < LISTS; i++) {
         struct buf *list = &audit->lists[i];
         if (list->size == 0) continue;

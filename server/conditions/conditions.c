@@ -249,6 +249,7 @@ const struct logger *conditions_open(const struct logger *log)
     state.log = log;
     state.opened = clock_monotonic();
     state.logger = (struct logger){.level = log->level < LOG_INFO ? log->level : LOG_INFO,
+                                   .changing_level = log->changing_level,
                                    .name = log->name,
                                    .emit = emit};
     return &state.logger;

@@ -34,7 +34,7 @@ struct metrics_sources {
     size_t method_count;
     const char *version;
     uint64_t member_id;
-    uint64_t quota_bytes;
+    _Atomic uint64_t quota_bytes;
     metric_counter scrubs, log_repairs;
     metric_gauge disk_space; /* bytes; -1: not measured yet */
     int64_t started_at;      /* nanoseconds since 1970 */

@@ -56,6 +56,7 @@ struct outputs {
 static struct {
     pthread_mutex_t mutex;
     struct logger logger;
+    _Atomic(enum log_level) level;
     struct outputs outputs;
     enum logging_format format;
     struct buf line, shown;
@@ -456,9 +457,15 @@ struct error *logging_open(const struct logging_options *options, const struct l
     state.outputs = outputs;
     state.format = options->format;
     state.has_ended = false;
-    state.logger = (struct logger){.level = options->level, .emit = emit};
+    state.level = options->level;
+    state.logger = (struct logger){.level = LOG_NONE, .changing_level = &state.level, .emit = emit};
     *logger = &state.logger;
     return NULL;
+}
+
+void logging_set_level(enum log_level level)
+{
+    state.level = level;
 }
 
 void logging_close(void)

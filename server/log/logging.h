@@ -20,6 +20,8 @@
 
 /* Parses a value of --log-level. Returns false if it is unknown. */
 bool logging_parse_level(const char *name, enum log_level *level);
+/* Changes the level of the open log. Any thread. */
+void logging_set_level(enum log_level level);
 
 enum logging_format {
     LOGGING_JSON,

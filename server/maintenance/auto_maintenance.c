@@ -8,6 +8,7 @@
 #include "server/engine/rpc.h"
 #include "server/maintenance/archiver.h"
 #include "server/maintenance/backup_thread.h"
+#include "server/settings/overrides.h"
 
 #include <math.h>
 #include <stdlib.h>
@@ -29,7 +30,7 @@ enum { NOSPACE }; /* the row of node_metrics.alarm_members */
 
 struct auto_maintenance {
     struct auto_maintenance_config config;
-    const struct options *options;
+    struct options options;
     struct node_metrics *node;
     struct maintainer maintainer; /* decides what to do when */
     struct loop_timer timer;
@@ -128,8 +129,8 @@ static void is_disarmed(struct rpc *rpc)
 static void disarm_when_there_is_room(struct auto_maintenance *maintenance,
                                       const struct maintainer_view *view)
 {
-    uint64_t quota = options_quota(maintenance->options), id = find_nospace(maintenance);
-    if (!maintenance->options->auto_disarm_nospace || maintenance->is_disarming || id == 0) return;
+    uint64_t quota = options_quota(&maintenance->options), id = find_nospace(maintenance);
+    if (!maintenance->options.auto_disarm_nospace || maintenance->is_disarming || id == 0) return;
     if (quota != 0 && view->size >= quota / 100 * ROOM_PERCENT) return;
     etcdserverpb__alarm_request__init(&maintenance->alarm);
     maintenance->alarm.action = ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__DEACTIVATE;
@@ -185,7 +186,7 @@ static void report_failure(struct auto_maintenance *maintenance, const char *why
     metric_set(&maintenance->last_failed, 1);
     metric_add(&maintenance->backups[FAILED], 1);
     log_error(maintenance->config.logger, "failed to make a backup",
-              LOG_STRING("backup-dir", maintenance->options->backup_dir), LOG_STRING("error", why));
+              LOG_STRING("backup-dir", maintenance->options.backup_dir), LOG_STRING("error", why));
 }
 
 static void report_backup(struct auto_maintenance *maintenance, const struct backup_made *made)
@@ -194,7 +195,7 @@ static void report_backup(struct auto_maintenance *maintenance, const struct bac
     metric_add(&maintenance->backups[SUCCEEDED], 1);
     metric_set(&maintenance->last_size, (int64_t)made->size);
     log_info(maintenance->config.logger, "made a backup",
-             LOG_STRING("backup-dir", maintenance->options->backup_dir), LOG_STRING("file", made->name),
+             LOG_STRING("backup-dir", maintenance->options.backup_dir), LOG_STRING("file", made->name),
              LOG_SIZE("size", made->size));
 }
 
@@ -255,7 +256,7 @@ static void report_loss(struct auto_maintenance *maintenance, const struct reten
 {
     struct buf text = {0};
     if (loss->backups > 0)
-        archiver_log_event(maintenance->config.logger, maintenance->options->backup_dir,
+        archiver_log_event(maintenance->config.logger, maintenance->options.backup_dir,
                            ARCHIVE_BACKUPS_REMOVED, NULL);
     if (loss->from == 0 && loss->unshipped == 0) return;
     metric_add(&maintenance->yields, loss->from != 0);
@@ -265,7 +266,7 @@ static void report_loss(struct auto_maintenance *maintenance, const struct reten
         retention_describe_loss(loss, &text);
     else
         buf_printf(&text, "%zu older ones were removed", loss->unshipped);
-    archiver_log_event(maintenance->config.logger, maintenance->options->backup_dir,
+    archiver_log_event(maintenance->config.logger, maintenance->options.backup_dir,
                        loss->unshipped > 0 ? ARCHIVE_LOST_UNSHIPPED : ARCHIVE_POINTS_REMOVED,
                        buf_string(&text));
     buf_deinit(&text);
@@ -295,7 +296,7 @@ static void take_result(struct loop *loop, struct loop_task *task)
 
 static struct backup_thread_config thread_config(struct auto_maintenance *maintenance)
 {
-    const struct options *options = maintenance->options;
+    const struct options *options = &maintenance->options;
     /* Keep all backups during any CORRUPT alarm. The alarm shows that members differ, but may blame the wrong
      * one. */
     bool is_in_doubt = metric_gauge_read(&maintenance->node->alarm_corrupt) != 0;
@@ -383,12 +384,27 @@ static void leave_thread(struct auto_maintenance *maintenance)
 
 /* ---- the schedule ---- */
 
+static struct maintainer_policy read_settings(struct auto_maintenance *maintenance)
+{
+    const struct options *options = &maintenance->options;
+    maintenance->options = overrides_current(maintenance->config.overrides);
+    return (struct maintainer_policy){
+        .step = STEP_ELECTIONS * (int64_t)options->election_timeout * MILLISECOND,
+        .free_percent = options->auto_defrag_threshold,
+        .free_bytes = options->auto_defrag_min_bytes,
+        .from = options->auto_defrag_from,
+        .until = options->auto_defrag_until,
+        .backup_interval = *options->backup_dir != '\0' ? options->backup_interval / SECOND : 0,
+    };
+}
+
 static bool answer_leader(void *context, const struct schedule_question *question,
                           struct schedule_answer *answer)
 {
     struct auto_maintenance *maintenance = context;
     struct maintainer_view view = look(maintenance);
     struct maintainer_work work;
+    maintenance->maintainer.policy = read_settings(maintenance);
     if (maintenance->is_closed || !maintainer_hear(&maintenance->maintainer, &view, question, answer, &work))
         return false;
     atomic_store(&maintenance->backs_up_until, maintainer_backup_deadline(&maintenance->maintainer));
@@ -433,6 +449,7 @@ static void step(struct loop *loop, struct loop_timer *timer)
     struct auto_maintenance *maintenance = CONTAINER(timer, struct auto_maintenance, timer);
     struct maintainer_view view = look(maintenance);
     struct schedule_question question;
+    maintenance->maintainer.policy = read_settings(maintenance);
     loop_timer_set(loop, timer, view.clock + maintenance->maintainer.policy.step);
     disarm_when_there_is_room(maintenance, &view);
     give_up_if_hindered(maintenance, &view);
@@ -445,28 +462,18 @@ static void step(struct loop *loop, struct loop_timer *timer)
 struct error *auto_maintenance_new(const struct auto_maintenance_config *config,
                                    struct auto_maintenance **out)
 {
-    const struct options *options = config->options;
-    bool makes_backups = *options->backup_dir != '\0';
-    const struct maintainer_policy policy = {
-        .step = STEP_ELECTIONS * (int64_t)options->election_timeout * MILLISECOND,
-        .free_percent = options->auto_defrag_threshold,
-        .free_bytes = options->auto_defrag_min_bytes,
-        .from = options->auto_defrag_from,
-        .until = options->auto_defrag_until,
-        .backup_interval = makes_backups ? options->backup_interval / SECOND : 0,
-    };
     struct auto_maintenance *maintenance = mem_zalloc(1, sizeof(*maintenance));
     int64_t newest = 0;
 
     maintenance->config = *config;
-    maintenance->options = options;
+    const struct maintainer_policy policy = read_settings(maintenance);
     maintenance->started_at = clock_monotonic();
     maintenance->node = engine_node_metrics(config->engine);
     maintenance->thread_ended.run = take_result;
     *out = maintenance;
-    if (makes_backups) {
+    if (policy.backup_interval > 0) {
         struct error *error = look_at_backups(maintenance, &newest);
-        if (error != NULL) return error_wrap(error, "--backup-dir %s", options->backup_dir);
+        if (error != NULL) return error_wrap(error, "--backup-dir %s", maintenance->options.backup_dir);
     }
 
     metric_set(&maintenance->last_backup, newest);
@@ -474,8 +481,7 @@ struct error *auto_maintenance_new(const struct auto_maintenance_config *config,
     if (maintenance->is_looking) maintainer_directory_hangs(&maintenance->maintainer);
     peers_set_schedule(config->peers, answer_leader, maintenance);
     maintenance->timer.run = step;
-    if (policy.free_percent != 0 || makes_backups || options->auto_disarm_nospace)
-        loop_timer_set(config->loop, &maintenance->timer, clock_monotonic() + policy.step);
+    loop_timer_set(config->loop, &maintenance->timer, clock_monotonic() + policy.step);
     return NULL;
 }
 
@@ -521,7 +527,7 @@ static void write_results(struct metrics_writer *writer, const char *name, const
 
 void auto_maintenance_write_metrics(struct auto_maintenance *maintenance, struct metrics_writer *writer)
 {
-    const struct options *options = maintenance->options;
+    const struct options current = overrides_current(maintenance->config.overrides), *options = &current;
     if (options->auto_defrag_threshold != 0)
         write_results(writer, "etcd_server_auto_defrag_total", "Automatic defragmentations of this member.",
                       maintenance->defragmentations);

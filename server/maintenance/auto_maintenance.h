@@ -6,7 +6,7 @@
  * `step` (cluster/schedule.h). Each member disarms its own alarm without asking, and also the alarm of any
  * former member, which a restore or a removal has left.
  *
- * If all of this is off, it only answers other members and sets no timer. Everything runs on the
+ * Changed settings count from the next step or question. Everything runs on the
  * peers' loop; other threads copy the data (backup_thread.h, server/engine/defragmentation.h).
  */
 #ifndef SERVER_MAINTENANCE_AUTO_MAINTENANCE_H
@@ -26,7 +26,7 @@ struct auto_maintenance_config {
     struct peers *peers;
     struct backend *backend;
     uint64_t member_id, cluster_id;
-    const struct options *options; /* borrowed */
+    struct overrides *overrides; /* borrowed; has the options */
     const struct logger *logger;
     const char *member_directory; /* borrowed */
     metric_gauge *former_until;   /* not 0: keep the backups of lost data (start_check.h) */

@@ -150,7 +150,7 @@ bool option_is_default(const struct option *option, const char *text)
     return equal;
 }
 
-static void store(struct options *options, const struct option *option, union option_value value)
+void option_store(struct options *options, const struct option *option, union option_value value)
 {
     void *field = (char *)options + option->offset;
     switch (option->type) {
@@ -472,7 +472,7 @@ static void set_fields(struct option_parser *parser)
         bool ok = option_read(option, parser->given[i].text, &value, &reason);
         /* A choice from the file has not been validated yet; options_complete does that. */
         assert(ok || option->type == OPTION_CHOICE);
-        store(&parser->parsed->options, option, value);
+        option_store(&parser->parsed->options, option, value);
         buf_deinit(&reason);
     }
 }
@@ -480,9 +480,8 @@ static void set_fields(struct option_parser *parser)
 /* The start-up log also shows options that have no field. */
 static void keep_texts(struct option_parser *parser)
 {
-    const char **texts = arena_alloc(parser->parsed->memory, option_count * sizeof(*texts));
-    for (size_t i = 0; i < option_count; i++) texts[i] = parser->given[i].text;
-    parser->parsed->options.texts = texts;
+    size_t size = option_count * sizeof(*parser->given);
+    parser->parsed->options.given = memcpy(arena_alloc(parser->parsed->memory, size), parser->given, size);
 }
 
 static bool was_asked(struct option_parser *parser, const char *name)

@@ -159,7 +159,7 @@ struct options {
     bool version;
     bool help;
 
-    const char *const *texts; /* the value given for each row of the table, or its default */
+    const struct option_given *given; /* the value given for each row of the table, or its default */
 
     /* Set by options_complete. */
     const char *local_address; /* source address for connections to peers (gate SetMemberLocalAddr) or "" */

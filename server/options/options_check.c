@@ -194,6 +194,14 @@ static struct error *complete_maintenance(struct options *options)
     return NULL;
 }
 
+struct error *options_complete_changeable(struct options *options)
+{
+    options->auto_defrag_from = options->auto_defrag_until = 0;
+    options->auto_compaction_period = options->auto_compaction_revisions = 0;
+    TRY(complete_maintenance(options));
+    return read_retention(options);
+}
+
 static struct error *check_max_cluster_version(const char *text)
 {
     struct version version, latest;
@@ -296,8 +304,7 @@ static struct error *check(struct options *options)
     TRY(check_http_urls(options));
     TRY(check_tls(options));
     TRY(check_tracing(options));
-    TRY(complete_maintenance(options));
-    return read_retention(options);
+    return options_complete_changeable(options);
 }
 
 static struct error *check_logger(struct options_parsed *parsed)
@@ -473,11 +480,13 @@ bool options_pass_over_v2_keys(const struct options *options)
 void options_usage(struct buf *out)
 {
     buf_append_string(
-        out, "Usage:\n\n  etcd [flags]\n    Run one member of a cluster.\n\n  etcd --version\n    Print the "
-             "version.\n\n  etcd -h | --help\n    List all options.\n\n  etcd --config-file FILE\n    Read "
-             "options only from a YAML file, ignoring flags and environment variables.\n\n  etcd gateway\n   "
-             " Run a TCP proxy that forwards connections to the members of a cluster.\n\n  etcd grpc-proxy\n "
-             "   Run a gRPC proxy that combines the calls of many clients.\n");
+        out,
+        "Usage:\n\n  etcd [flags]\n    Run one member of a cluster.\n\n  etcd --version\n    Print the "
+        "version.\n\n  etcd -h | --help\n    List all options.\n\n  etcd --config-file FILE\n    Read "
+        "options only from a YAML file, ignoring flags and environment variables.\n\n  etcd gateway\n   "
+        " Run a TCP proxy that forwards connections to the members of a cluster.\n\n  etcd grpc-proxy\n "
+        "   Run a gRPC proxy that combines the calls of many clients.\n\n  etcd --check-config [--env-file "
+        "FILE] [flags]\n    Check the options, certificates and data directory without starting.\n");
 }
 
 static const char not_in_etcd[] = " Not in etcd.";

@@ -65,6 +65,9 @@ bool option_read(const struct option *option, const char *text, union option_val
 bool option_is_default(const struct option *option, const char *text);
 /* Loads the current value of the field that an OPTION_LIVE row describes. */
 void option_load(const struct options *options, const struct option *option, union option_value *value);
+void option_store(struct options *options, const struct option *option, union option_value value);
+/* The part of options_complete that must be repeated when an option of changeable.h has changed. */
+struct error *options_complete_changeable(struct options *options) __attribute__((warn_unused_result));
 
 /* Whether the start-up log shows the option, and its key there. */
 bool options_is_logged(const struct option *option);

@@ -79,7 +79,7 @@ static union option_value value_of(const struct options *options, const struct o
     struct buf reason = {0};
     if (option->use == OPTION_LIVE)
         option_load(options, option, &value);
-    else if (!option_read(option, options->texts[option - option_table], &value, &reason))
+    else if (!option_read(option, options->given[option - option_table].text, &value, &reason))
         value = (union option_value){0}; /* an invalid choice, which options_complete has refused */
     buf_deinit(&reason);
     return value;

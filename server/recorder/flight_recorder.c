@@ -248,6 +248,7 @@ const struct logger *flight_recorder_open(const struct logger *log)
     state.is_open = true;
     state.log = log;
     state.logger = (struct logger){.level = log->level < LOG_INFO ? log->level : LOG_INFO,
+                                   .changing_level = log->changing_level,
                                    .name = log->name,
                                    .emit = emit};
     return &state.logger;

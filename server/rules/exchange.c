@@ -31,7 +31,7 @@ static struct error *set_rule(struct rules *rules, const Cetcdpb__RuleSetRequest
     TRY(rule_check(request->rule));
     TRY(check_not_built_in(rules, request->rule->name));
     const char *name = register_name(request->rule->name, arena);
-    if (registers_find(&rules->registers, name) == NULL && rules->registers.count >= RULES_MAX)
+    if (registers_find(&rules->registers, name) == NULL && rules->count - rules->built_in_count >= RULES_MAX)
         return error_new(
             ERROR_LIMIT,
             "there are %d rules already; remove one, or join several by a network or a shorter prefix",
@@ -55,12 +55,19 @@ static struct error *remove_rule(struct rules *rules, const Cetcdpb__RuleRemoveR
     return NULL;
 }
 
+static uint64_t database_size(const struct rules *rules)
+{
+    return (uint64_t)metric_gauge_read(&engine_node_metrics(rules->engine)->db_size);
+}
+
 static struct error *change(struct rules *rules, enum api_method_id method, const void *request,
                             struct arena *arena)
 {
     const Cetcdpb__RuleMergeRequest *merge = request;
     if (method == API_METHOD_RULE_SET) return set_rule(rules, request, arena);
     if (method == API_METHOD_RULE_REMOVE) return remove_rule(rules, request, arena);
+    if (method == API_METHOD_SETTING_SET)
+        return overrides_set(rules->overrides, request, database_size(rules), &rules->registers, arena);
     if (method == API_METHOD_RULE_MERGE)
         return registers_merge(&rules->registers, merge->registers, clock_monotonic());
     return NULL;
@@ -100,6 +107,16 @@ static void list(const struct rules *rules, struct buf *out, struct arena *arena
     message_pack(out, &response.base);
 }
 
+/* Appends to the encoded response. It needs no lock. */
+static struct error *list_settings(const struct rules *rules, const Cetcdpb__SettingListRequest *request,
+                                   struct buf *out, struct arena *arena)
+{
+    Cetcdpb__RulesResponse response = CETCDPB__RULES_RESPONSE__INIT;
+    TRY(overrides_list(rules->overrides, request, database_size(rules), &response, arena));
+    message_pack(out, &response.base);
+    return NULL;
+}
+
 struct error *rules_answer(struct rules *rules, struct node *node, enum api_method_id method,
                            const void *request, struct buf *response)
 {
@@ -113,6 +130,9 @@ struct error *rules_answer(struct rules *rules, struct node *node, enum api_meth
         pthread_mutex_lock(&rules->lock);
         list(rules, response, arena);
         pthread_mutex_unlock(&rules->lock);
+        if (method == API_METHOD_SETTING_SET)
+            error = list_settings(rules, &(Cetcdpb__SettingListRequest){0}, response, arena);
+        if (method == API_METHOD_SETTING_LIST) error = list_settings(rules, request, response, arena);
     }
     arena_free(arena);
     return error;

@@ -136,7 +136,10 @@ void rules_refresh(struct rules *rules, struct node *node)
     pthread_mutex_lock(&rules->lock);
     registers_expire(&rules->registers, clock_monotonic());
     bool has_changed = rules->active_version != rules->registers.version;
-    if (has_changed) follow_registers(rules);
+    if (has_changed) {
+        overrides_read(rules->overrides, &rules->registers);
+        follow_registers(rules);
+    }
     pthread_mutex_unlock(&rules->lock);
 
     if (has_changed) {
@@ -146,6 +149,10 @@ void rules_refresh(struct rules *rules, struct node *node)
             active_free(before[i]);
         }
         free(before);
+
+        overrides_apply(rules->overrides);
+        const struct options current = overrides_current(rules->overrides);
+        node_set_quota(node, options_quota(&current));
         rules_wake(rules);
     }
 
@@ -154,6 +161,11 @@ void rules_refresh(struct rules *rules, struct node *node)
         if (active->serial > last_serial) log_rule(rules, "a rule is in force", active->rule);
         if (active->rule->action == RULE_CAP) caps_measure(rules, node, active);
     }
+}
+
+struct overrides *rules_overrides(const struct rules *rules)
+{
+    return rules->overrides;
 }
 
 bool rules_are_active(const struct rules *rules)
@@ -176,17 +188,20 @@ static void on_tick(struct loop *loop, struct loop_timer *timer)
     struct rules *rules = CONTAINER(timer, struct rules, tick);
     if (rules->is_stopped) return;
     pthread_mutex_lock(&rules->lock);
-    bool has_values = rules->registers.count > 0;
+    bool has_work = rules->count > rules->built_in_count;
+    for (size_t i = 0; i < rules->registers.count; i++)
+        has_work |= rules->registers.values[i].expires_at != REGISTERS_NEVER;
     pthread_mutex_unlock(&rules->lock);
 
     if (!atomic_exchange(&rules->is_refresh_posted, true)) engine_post(rules->engine, &rules->refresh);
-    if (!rules_file_save(rules) || has_values) loop_timer_set(loop, timer, clock_monotonic() + TICK);
+    if (!rules_file_save(rules) || has_work) loop_timer_set(loop, timer, clock_monotonic() + TICK);
 }
 
 static void on_wake(struct loop *loop, struct loop_task *task)
 {
     struct rules *rules = CONTAINER(task, struct rules, wake);
     atomic_store(&rules->is_wake_posted, false);
+    if (!rules->is_stopped) rules->config.on_change(rules->config.context);
     on_tick(loop, &rules->tick);
 }
 
@@ -202,6 +217,7 @@ struct rules *rules_new(const struct rules_config *config)
     struct rules *rules = mem_zalloc(1, sizeof(*rules));
     pthread_mutex_init(&rules->lock, NULL);
     rules->config = *config;
+    rules->overrides = overrides_new(config->options, config->logger);
     rules->guard = verdict_guard(rules);
     rules->refresh.run = on_refresh;
     rules->tick.run = on_tick;
@@ -248,6 +264,7 @@ void rules_free(struct rules *rules)
     free(rules->active);
     free(rules->texts);
     rate_limit_free_clients(rules);
+    overrides_free(rules->overrides);
     registers_deinit(&rules->registers);
     pthread_mutex_destroy(&rules->lock);
     free(rules);

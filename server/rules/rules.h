@@ -16,6 +16,8 @@
 struct accounting;
 struct engine;
 struct loop;
+struct options;
+struct overrides;
 struct rules;
 
 /* All pointers are borrowed. */
@@ -24,6 +26,9 @@ struct rules_config {
     struct accounting *accounting;
     const struct logger *logger;
     uint64_t max_range_keys, max_range_bytes, max_client_bytes_per_second; /* 0: no limit */
+    const struct options *options;
+    void (*on_change)(void *context); /* main thread: the overrides may have changed */
+    void *context;
 };
 
 /* ---- main thread ---- */
@@ -47,6 +52,8 @@ struct error *rules_answer(struct rules *rules, struct node *node, enum api_meth
 
 /* ---- any thread ---- */
 
+/* The overrides of settings, which share the rules' registers. */
+struct overrides *rules_overrides(const struct rules *rules) __attribute__((returns_nonnull));
 /* Whether there is any rule. Takes no lock. */
 bool rules_are_active(const struct rules *rules);
 /* The most RULE_KEYS or RULE_BYTES in one answer, or RULE_UNLIMITED. */

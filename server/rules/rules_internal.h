@@ -20,6 +20,7 @@
 #include "server/engine/engine.h"
 #include "server/rules/rate_limit.h"
 #include "server/rules/rules.h"
+#include "server/settings/overrides.h"
 
 #include <pthread.h>
 
@@ -80,6 +81,7 @@ struct rules {
     struct rules_config config;
     struct node_guard guard;
     struct engine *engine;
+    struct overrides *overrides;
     struct active_rule *client_rate, *answer_limits[RULE_MEASURES]; /* the built-in rules, or NULL */
     size_t built_in_count;                                          /* they are the first of `active` */
     atomic_bool are_active;

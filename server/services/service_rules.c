@@ -85,5 +85,10 @@ static void on_request(struct grpc_call *call, struct bytes message)
         }                                                                                                    \
     }
 
-const struct service_method service_rules_methods[] = {
-    RULES(RULE_LIST), RULES(RULE_SET), RULES(RULE_REMOVE), RULES(RULE_MERGE), {0}};
+const struct service_method service_rules_methods[] = {RULES(RULE_LIST),
+                                                       RULES(RULE_SET),
+                                                       RULES(RULE_REMOVE),
+                                                       RULES(RULE_MERGE),
+                                                       RULES(SETTING_LIST),
+                                                       RULES(SETTING_SET),
+                                                       {0}};

@@ -21,27 +21,30 @@ static const char *explain(const struct broadcast_failure *failure)
     return failure->text;
 }
 
-static int ask_members(struct shell *shell, const struct invocation *line, struct broadcast *members)
+int rule_ask_members(struct shell *shell, const struct invocation *line, enum client_rpc rpc,
+                     struct broadcast *members)
 {
     if (*flag_string(&line->flags, "from") != '\0')
-        return shell_fail(shell, SHELL_FAILED, "only running members have rules; a file does not");
+        return shell_fail(shell, SHELL_FAILED, "only running members have %s; a file does not",
+                          rpc == CLIENT_RULE_LIST ? "rules" : "settings");
     int status = shell_open(shell, line);
     if (status != SHELL_OK) return status;
 
-    const struct broadcast_options options = {.rpc = CLIENT_RULE_LIST,
+    const struct broadcast_options options = {.rpc = rpc,
                                               .request = EMPTY_REQUEST,
                                               .timeout = shell->command_timeout,
                                               .only_given = !flag_bool(&line->flags, "cluster"),
                                               .asks_past_unimplemented = true};
     *members = broadcast_call(shell->client, &options, shell->arena);
     if (members->count > 0) return SHELL_OK;
+    if (rpc == CLIENT_SETTING_LIST && members->failures[0].code == GRPC_UNIMPLEMENTED) return SHELL_OK;
     return shell_fail(shell, SHELL_FAILED, "%s: %s", members->failures[0].endpoint,
                       explain(&members->failures[0]));
 }
 
 /* Replaces the member's response, unless the call fails. */
-static struct client_error *ask_one(struct shell *shell, struct broadcast *members, size_t member,
-                                    enum client_rpc rpc, const ProtobufCMessage *request)
+struct client_error *rule_ask_one(struct shell *shell, struct broadcast *members, size_t member,
+                                  enum client_rpc rpc, const ProtobufCMessage *request)
 {
     ProtobufCMessage *response;
     struct client_error *error =
@@ -52,13 +55,13 @@ static struct client_error *ask_one(struct shell *shell, struct broadcast *membe
 
 /* ---- naming the members that fall short ---- */
 
-static void warn(struct shell *shell, const char *member, const char *what, const char *why)
+void rule_warn(struct shell *shell, const char *member, const char *what, const char *why)
 {
     const char *text = arena_printf(shell->arena, "Warning: %s %s: %s", member, what, why);
     shell_print_error(shell, "%s\n", arena_escape_line(shell->arena, text));
 }
 
-static const char *name_at(const struct broadcast *members, const char *endpoint)
+const char *rule_name_at(const struct broadcast *members, const char *endpoint)
 {
     for (size_t i = 0; members->members != NULL && i < members->members->n_members; i++) {
         const Etcdserverpb__Member *member = members->members->members[i];
@@ -73,16 +76,16 @@ static void warn_of_members(struct shell *shell, const struct broadcast *members
 {
     for (size_t i = 0; i < members->failure_count; i++) {
         const struct broadcast_failure *failure = &members->failures[i];
-        warn(shell, name_at(members, failure->endpoint),
-             failure->code == GRPC_UNIMPLEMENTED
-                 ? "does not enforce rules"
-                 : "did not answer, and may have other rules until the rest reach it",
-             explain(failure));
+        rule_warn(shell, rule_name_at(members, failure->endpoint),
+                  failure->code == GRPC_UNIMPLEMENTED
+                      ? "does not enforce rules"
+                      : "did not answer, and may have other rules until the rest reach it",
+                  explain(failure));
     }
     for (size_t i = 0; i < members->count; i++) {
         const Cetcdpb__RulesResponse *response = members->responses[i];
         if (*response->problem != '\0')
-            warn(shell, rule_member_name(members, i), "has a problem", response->problem);
+            rule_warn(shell, rule_member_name(members, i), "has a problem", response->problem);
     }
 }
 
@@ -91,16 +94,16 @@ static bool is_saving(const Cetcdpb__RulesResponse *response)
     return response->unsaved;
 }
 
-static void wait_until_saved(struct shell *shell, struct broadcast *members)
+void rule_wait_until_saved(struct shell *shell, struct broadcast *members)
 {
     int64_t end = client_now() + SAVE_TIME;
     for (size_t i = 0; i < members->count; i++) {
         while (is_saving(members->responses[i]) && shell_sleep(shell, SAVE_PAUSE)) {
-            client_error_free(ask_one(shell, members, i, CLIENT_RULE_LIST, EMPTY_REQUEST));
+            client_error_free(rule_ask_one(shell, members, i, CLIENT_RULE_LIST, EMPTY_REQUEST));
             if (client_now() >= end) break;
         }
         if (is_saving(members->responses[i]))
-            warn(shell, rule_member_name(members, i), "has not saved the change", "it keeps trying");
+            rule_warn(shell, rule_member_name(members, i), "has not saved the change", "it keeps trying");
     }
 }
 
@@ -128,11 +131,11 @@ static struct client_error *change_member(struct shell *shell, struct broadcast 
     Cetcdpb__RuleMergeRequest merge = CETCDPB__RULE_MERGE_REQUEST__INIT;
     struct client_error *error = NULL;
     merge.registers = *news;
-    if (*news != NULL) error = ask_one(shell, members, member, CLIENT_RULE_MERGE, &merge.base);
+    if (*news != NULL) error = rule_ask_one(shell, members, member, CLIENT_RULE_MERGE, &merge.base);
     bool is_first_set = *news == NULL && change->rule != NULL; /* the same rule again gets a new expiry */
     if (error != NULL || (!is_first_set && has_change(members, member, change))) return error;
 
-    error = ask_one(shell, members, member, change->rpc, change->request);
+    error = rule_ask_one(shell, members, member, change->rpc, change->request);
     if (error == NULL) *news = ((Cetcdpb__RulesResponse *)members->responses[member])->registers;
     return error;
 }
@@ -148,13 +151,13 @@ static int change_members(struct shell *shell, struct broadcast *members, const 
             buf_printf(&done, "%s%s", done.size > 0 ? ", " : "", rule_member_name(members, i));
             continue;
         }
-        warn(shell, rule_member_name(members, i), "did not take the change", error->message);
+        rule_warn(shell, rule_member_name(members, i), "did not take the change", error->message);
         client_error_free(error);
     }
     const char *names = arena_take_text(shell->arena, &done);
     if (news == NULL) return shell_fail(shell, SHELL_FAILED, "no member has confirmed the change");
 
-    wait_until_saved(shell, members);
+    rule_wait_until_saved(shell, members);
     warn_of_members(shell, members);
     if (!rule_prints_text(shell)) return rule_show_list(shell, members, change->name);
     const char *state = change->rule == NULL ? "removed" : change->rule->observe ? "observing" : "in force";
@@ -195,7 +198,7 @@ static int run_set(struct shell *shell, const struct invocation *line)
     Cetcdpb__RuleSetRequest request = CETCDPB__RULE_SET_REQUEST__INIT;
     struct broadcast members;
     int status = shell_status_of(shell, SHELL_BAD_ARGUMENTS, read_rule(line, shell->arena, &request));
-    if (status == SHELL_OK) status = ask_members(shell, line, &members);
+    if (status == SHELL_OK) status = rule_ask_members(shell, line, CLIENT_RULE_LIST, &members);
     if (status != SHELL_OK) return status;
 
     const char *summary = NULL;
@@ -216,7 +219,7 @@ static int run_remove(struct shell *shell, const struct invocation *line)
     if (line->words.count != 1)
         return shell_fail(shell, SHELL_BAD_ARGUMENTS,
                           "rule remove takes the name of a rule; `rule list` shows them");
-    int status = ask_members(shell, line, &members);
+    int status = rule_ask_members(shell, line, CLIENT_RULE_LIST, &members);
     if (status != SHELL_OK) return status;
 
     request.name = arena_string(shell->arena, line->words.items[0]);
@@ -232,7 +235,7 @@ static int run_remove(struct shell *shell, const struct invocation *line)
 static int run_list(struct shell *shell, const struct invocation *line)
 {
     struct broadcast members;
-    int status = ask_members(shell, line, &members);
+    int status = rule_ask_members(shell, line, CLIENT_RULE_LIST, &members);
     if (status != SHELL_OK) return status;
     status = rule_show_list(shell, &members, NULL);
     warn_of_members(shell, &members);
@@ -271,7 +274,7 @@ static const struct flag cap_flags[] = {
     SET_FLAGS,
     {0},
 };
-static const struct flag rule_flags[] = {
+const struct flag rule_flags[] = {
     {"cluster", 0, FLAG_BOOL, "true", "ask all members; false: only the endpoints, which tell the others",
      NULL},
     {0},

@@ -1,10 +1,25 @@
-/* What the rule commands show (command_rule_output.c). `members` holds a RulesResponse of each member that answered. */
+/* Shared by the rule and config commands. `members` holds a RulesResponse of each member that answered. */
 #ifndef SHELL_COMMANDS_COMMAND_RULE_H
 #define SHELL_COMMANDS_COMMAND_RULE_H
 
 #include "rules/rule.h"
 #include "shell/base/broadcast.h"
 #include "shell/base/shell.h"
+
+/* ---- command_rule.c ---- */
+
+extern const struct flag rule_flags[];
+
+/* Lists rules or settings. For settings, members that lack the call are no reason to fail. */
+int rule_ask_members(struct shell *shell, const struct invocation *line, enum client_rpc rpc,
+                     struct broadcast *members);
+struct client_error *rule_ask_one(struct shell *shell, struct broadcast *members, size_t member,
+                                  enum client_rpc rpc, const ProtobufCMessage *request);
+void rule_wait_until_saved(struct shell *shell, struct broadcast *members);
+void rule_warn(struct shell *shell, const char *member, const char *what, const char *why);
+const char *rule_name_at(const struct broadcast *members, const char *endpoint);
+
+/* ---- command_rule_output.c ---- */
 
 /* Escaped for a terminal. */
 const char *rule_member_name(const struct broadcast *members, size_t member);

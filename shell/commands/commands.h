@@ -22,6 +22,8 @@ extern const struct command command_export, command_import, command_diff;
 extern const struct command command_du;
 /* command_client.c */
 extern const struct command command_client, command_slow_log;
+/* command_config.c */
+extern const struct command command_config;
 /* command_cert.c */
 extern const struct command command_cert;
 /* command_rule.c */

@@ -66,6 +66,8 @@ struct logger {
     const char *name;
     void (*emit)(void *context, const struct log_record *record);
     void *context;
+    /* If not NULL, records from this level on are created, too. It may change at any time. */
+    const _Atomic(enum log_level) *changing_level;
 };
 
 /* Discards everything. */
@@ -76,7 +78,7 @@ void log_emit(const struct logger *logger, enum log_level level, const char *fil
 
 static inline bool log_wants(const struct logger *logger, enum log_level level)
 {
-    return level >= logger->level;
+    return level >= logger->level || (logger->changing_level != NULL && level >= *logger->changing_level);
 }
 
 const char *log_level_name(enum log_level level);

@@ -487,6 +487,9 @@ void node_rebuilt(struct node *node, bool success);
 void node_save_snapshot_from(struct node *node, uint64_t index);
 /* Changes node_config.tolerates_divergence. */
 void node_tolerate_divergence(struct node *node, bool tolerates);
+/* Changes node_limits.quota_bytes. Members may differ in it: it decides whether a write is proposed and how it is
+ * answered, but never what an entry does. */
+void node_set_quota(struct node *node, uint64_t bytes);
 
 /* The result of node_hand_over. */
 enum node_hand_over {

@@ -179,6 +179,11 @@ static uint64_t quota_cost(const struct node_request *request)
     }
 }
 
+void node_set_quota(struct node *node, uint64_t bytes)
+{
+    node->config.limits.quota_bytes = bytes;
+}
+
 bool node_has_room(const struct node *node, uint64_t cost)
 {
     uint64_t quota = node->config.limits.quota_bytes;

@@ -120,6 +120,7 @@ static void drop(struct registers *registers, size_t at)
     assert(has_seen(registers, value->edit)); /* or it would come back */
     see(registers, value->edit, next_number(registers));
     free(value->name);
+    free(value->baseline);
     buf_deinit(&value->value);
     registers->count--;
     memmove(value, value + 1, (registers->count - at) * sizeof(*value));
@@ -160,6 +161,18 @@ void registers_expire(struct registers *registers, int64_t now)
 {
     for (size_t i = registers->count; i-- > 0;)
         if (registers->values[i].expires_at <= now) drop(registers, i);
+}
+
+void registers_compare_baseline(struct registers *registers, const char *name, const char *local)
+{
+    for (size_t i = 0; i < registers->count; i++) {
+        struct register_value *value = &registers->values[i];
+        if (value->is_outdated || strcmp(value->name, name) != 0) continue;
+        bool is_new = value->baseline == NULL;
+        if (is_new) value->baseline = mem_strdup(local);
+        value->is_outdated = strcmp(value->baseline, local) != 0;
+        registers->version += is_new || value->is_outdated;
+    }
 }
 
 uint64_t registers_milliseconds_left(const struct register_value *value, int64_t now)
@@ -279,6 +292,26 @@ static uint64_t checksum_of(struct bytes file)
     return crc32c(0, file.data + WALL_AT, file.size - WALL_AT);
 }
 
+static void add_baseline(Cetcdpb__Registers *message, const struct register_value *value, struct arena *arena)
+{
+    if (value->baseline == NULL) return;
+    Cetcdpb__Baseline *baseline = (void *)message_new(&cetcdpb__baseline__descriptor, arena);
+    baseline->edit = register_edit_to_message(value->edit, arena);
+    baseline->configured = value->baseline;
+    baseline->is_outdated = value->is_outdated;
+    ARRAY_ADD_IN(arena, message->baselines, message->n_baselines, baseline);
+}
+
+static void take_baseline(struct register_value *value, const Cetcdpb__Registers *message)
+{
+    for (size_t i = 0; i < message->n_baselines && value->baseline == NULL; i++) {
+        const Cetcdpb__Baseline *baseline = message->baselines[i];
+        if (baseline->edit == NULL || !register_edit_equal(edit_of(baseline->edit), value->edit)) continue;
+        value->baseline = mem_strdup(baseline->configured);
+        value->is_outdated = baseline->is_outdated;
+    }
+}
+
 void registers_encode_file(const struct registers *registers, int64_t now, int64_t wall, struct buf *out)
 {
     struct arena *arena = arena_new();
@@ -286,7 +319,9 @@ void registers_encode_file(const struct registers *registers, int64_t now, int64
     be64_put(header + WALL_AT, (uint64_t)wall);
     buf_clear(out);
     buf_append(out, header, sizeof(header));
-    message_pack(out, &registers_to_message(registers, now, arena)->base);
+    Cetcdpb__Registers *message = registers_to_message(registers, now, arena);
+    for (size_t i = 0; i < registers->count; i++) add_baseline(message, &registers->values[i], arena);
+    message_pack(out, &message->base);
     be64_put(out->data + CHECKSUM_AT, checksum_of(buf_bytes(out)));
     arena_free(arena);
 }
@@ -303,6 +338,8 @@ struct error *registers_merge_file(struct registers *registers, struct bytes fil
     const void *other =
         message_unpack(&cetcdpb__registers__descriptor, bytes_skip(file, MESSAGE_AT), arena, NULL);
     struct error *error = registers_merge(registers, other, now - (wall - saved_at));
+    for (size_t i = 0; error == NULL && i < registers->count; i++)
+        take_baseline(&registers->values[i], other);
     arena_free(arena);
     if (error == NULL) registers_expire(registers, now);
     return error;

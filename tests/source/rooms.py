@@ -43,17 +43,18 @@ server/log               base net
 server/conditions        base api net
 server/recorder          base api net flight
 server/options           base api cluster tls
+server/settings          base rules net server/log server/options
 server/engine            base fs wal backend watch node member net mvcc archive/format
 server/login             base auth node tls grpc
 server/tracing           base net tls grpc
 server/accounting        base api mvcc lease accounting rules cluster node net tls grpc server/log server/engine server/conditions
-server/rules             base api fs mvcc watch accounting rules node grpc server/engine server/accounting
+server/rules             base api fs mvcc watch accounting rules node grpc server/engine server/accounting server/settings
 server/services          base api password mvcc bolt backend node net grpc server/engine server/login server/tracing server/accounting
                          server/conditions server/recorder server/rules
 server/peer              base api raft fs wal bolt mvcc cluster member net tls http client server/options server/engine server/login
                          server/conditions rules server/rules
 server/maintenance       base api fs bolt backend cluster node member net server/options server/engine server/peer archive/format
-                         archive/ship archive/retain archive/write
+                         archive/ship archive/retain archive/write server/settings
 server/http              base api wal backend node net tls http grpc server/process server/options server/engine server/services
                          server/peer server/maintenance server/accounting server/conditions server/rules
 server/forwarder         base net server/log
@@ -61,6 +62,7 @@ server/proxy             base api net tls http grpc client server/process server
 server                   base api fs wal backend cluster member rescue password net tls http grpc server/log server/options
                          server/engine server/login server/services server/peer server/maintenance server/http server/forwarder server/proxy
                          server/tracing server/process server/accounting server/conditions server/recorder flight server/rules accounting
+                         bolt archive/ship server/settings
 src/tools/value          base api
 src/tools/logs           base
 src/tools/source         base api raft fs wal backend watch cluster node member archive/format archive/restore net grpc logs

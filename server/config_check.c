@@ -1,0 +1,181 @@
+#include "server/config_check.h"
+
+#include "archive/ship/ship_command.h"
+#include "base/arena_text.h"
+#include "base/array.h"
+#include "base/command_line.h"
+#include "base/cstring.h"
+#include "base/secret.h"
+#include "fs/fs.h"
+#include "server/log/log_rotation.h"
+#include "server/log/logging.h"
+#include "server/login/token_provider.h"
+
+#include <stdio.h>
+
+enum { ENVIRONMENT_FILE_MAX = 1 << 20 };
+
+static void say(struct config_check *check, const char *level, const char *subject, struct error *error)
+{
+    if (error == NULL) return;
+    const char *text =
+        arena_printf(check->arena, "%s: %s", subject, secret_mask_foreign(check->arena, error->text));
+    fprintf(stderr, "%s: %s\n", level, arena_escape_line(check->arena, text));
+    error_free(error);
+}
+
+bool config_check_expect(struct config_check *check, const char *subject, struct error *error)
+{
+    bool is_good = error == NULL;
+    check->errors += !is_good;
+    say(check, "Error", subject, error);
+    return is_good;
+}
+
+void config_check_warn(struct config_check *check, const char *subject, struct error *error)
+{
+    say(check, "Warning", subject, error);
+}
+
+/* ---- what the member would be started with ---- */
+
+static bool is_check_flag(const char *word)
+{
+    return strcmp(word, "--check-config") == 0 || strcmp(word, "-check-config") == 0;
+}
+
+bool config_check_is_asked(int argc, char **argv)
+{
+    for (int i = 1; i < argc; i++)
+        if (is_check_flag(argv[i])) return true;
+    return false;
+}
+
+/* systemd and Docker take such a comment for a part of the value. */
+static bool has_trailing_comment(const char *text, const char *assignment)
+{
+    for (const char *at = strstr(text, assignment); at != NULL; at = strstr(at + 1, assignment)) {
+        const char *end = at + strlen(assignment);
+        if ((at == text || at[-1] == '\n') && end[strspn(end, " \t")] == '#') return true;
+    }
+    return false;
+}
+
+static struct error *read_environment_file(const char *path, struct arena *arena, struct words *variables)
+{
+    struct buf content = {0};
+    struct error *error = fs_read_file(fs_real(), path, ENVIRONMENT_FILE_MAX, &content);
+    const char *text = arena_take_text(arena, &content);
+    size_t first = variables->count;
+    if (error != NULL) return error;
+    if (string_starts_with(text, "\xef\xbb\xbf"))
+        return error_new(ERROR_INVALID, "%s begins with a byte order mark; save it without one", path);
+
+    command_line_read_variables(arena, text, variables);
+    if (variables->count == first)
+        return error_new(ERROR_INVALID, "%s has no line NAME=VALUE; for YAML, use --config-file", path);
+    for (size_t i = first; i < variables->count; i++) {
+        const char *item = word_string(variables, i);
+        if (has_trailing_comment(text, item))
+            return error_new(ERROR_INVALID, "%s: move the comment after %.*s to a line of its own", path,
+                             (int)strcspn(item, "="), item);
+    }
+    return NULL;
+}
+
+/* Only the last assignment of each variable counts. */
+static char **environment_of(const struct words *variables, struct arena *arena)
+{
+    char **list = arena_zalloc(arena, (variables->count + 1) * sizeof(*list)), **end = list;
+    for (size_t i = 0; i < variables->count; i++) {
+        struct bytes item = variables->items[i];
+        const struct words later = {variables->items + i + 1, variables->count - i - 1};
+        if (command_line_variable(&later, arena_string(arena, bytes_split(&item, '='))) == NULL)
+            *end++ = arena_string(arena, variables->items[i]);
+    }
+    return list;
+}
+
+static struct error *read_options(int argc, char **argv, char **environment, struct arena *arena,
+                                  struct options_parsed *parsed)
+{
+    struct words variables = {0}, arguments = {0};
+    for (; *environment != NULL; environment++) words_add(&variables, arena, bytes_from_string(*environment));
+    for (int i = 0; i < argc; i++) {
+        if (string_starts_with(argv[i], "--env-file="))
+            TRY(read_environment_file(strchr(argv[i], '=') + 1, arena, &variables));
+        else if (strcmp(argv[i], "--env-file") == 0 && i + 1 < argc)
+            TRY(read_environment_file(argv[++i], arena, &variables));
+        else if (!is_check_flag(argv[i]))
+            words_add(&arguments, arena, bytes_from_string(argv[i]));
+    }
+    command_line_split(arena, "$DAEMON_ARGS", SYNTAX_SYSTEMD, &variables, &arguments); /* as our unit does */
+
+    char **words = arena_zalloc(arena, (arguments.count + 1) * sizeof(*words));
+    for (size_t i = 0; i < arguments.count; i++) words[i] = arena_string(arena, arguments.items[i]);
+    secret_remember(words);
+    TRY(options_parse((int)arguments.count, words, environment_of(&variables, arena), parsed));
+    if (parsed->options.help || parsed->options.version)
+        return error_new(
+            ERROR_INVALID,
+            "--check-config takes --env-file FILE and the member's flags; `etcd --help` lists them");
+
+    /* Later notes are general advice. These are about what was typed, such as a misspelled variable. */
+    size_t note_count = parsed->note_count;
+    struct error *error = options_complete(parsed);
+    parsed->note_count = note_count;
+    return error;
+}
+
+/* ---- options that are read only when they are used ---- */
+
+static void check_late_options(struct config_check *check)
+{
+    const struct options *options = check->options;
+    struct token_provider tokens = {0};
+    struct log_rotation_options rotation;
+    enum log_level level;
+    char **words;
+    if (!logging_parse_level(options->log_level, &level))
+        config_check_expect(check, "--log-level",
+                            error_new(ERROR_INVALID, "\"%s\" is not debug, info, warn or error",
+                                      options->log_level));
+    if (options->enable_log_rotation)
+        config_check_expect(check, "--log-rotation-config-json",
+                            log_rotation_parse(options->log_rotation_config_json, &rotation));
+    if (*options->backup_ship_command != '\0')
+        config_check_expect(check, "--backup-ship-command",
+                            ship_command_words(options->backup_ship_command, options->backup_dir,
+                                               check->arena, &words));
+    if (config_check_expect(check, "--auth-token",
+                            token_provider_init(&tokens, options->auth_token, &log_discard)))
+        token_provider_deinit(&tokens);
+    if (options->force_new_cluster)
+        config_check_warn(check, "--force-new-cluster",
+                          error_new(ERROR_INVALID, "a start removes all other members"));
+}
+
+int config_check_run(int argc, char **argv, char **environment)
+{
+    struct options_parsed parsed = {0};
+    struct config_check check = {.options = &parsed.options, .arena = arena_new()};
+    if (config_check_expect(&check, "options", read_options(argc, argv, environment, check.arena, &parsed))) {
+        check_late_options(&check);
+        config_check_certificates(&check);
+        config_check_data(&check);
+    }
+    for (size_t i = 0; i < parsed.note_count; i++) {
+        const struct options_note *note = &parsed.notes[i];
+        if (note->level >= LOG_WARN)
+            config_check_warn(&check, note->keys[0] != NULL ? note->values[0] : "options",
+                              error_new(ERROR_INVALID, "%s", note->message));
+    }
+
+    if (check.errors == 0)
+        printf("The configuration of %s, with its data in %s, is OK\n",
+               arena_escape_line(check.arena, parsed.options.name),
+               arena_escape_line(check.arena, parsed.options.data_dir));
+    options_deinit(&parsed);
+    arena_free(check.arena);
+    return check.errors > 0;
+}

@@ -1,0 +1,29 @@
+/* config_check: `etcd --check-config` tells whether a member would start and work with a configuration. It locks, binds,
+ * writes and sends nothing, so it can run beside that member. */
+#ifndef SERVER_CONFIG_CHECK_H
+#define SERVER_CONFIG_CHECK_H
+
+#include "base/arena.h"
+#include "server/options/options.h"
+
+bool config_check_is_asked(int argc, char **argv);
+/* Prints what it finds, and returns the exit status. */
+int config_check_run(int argc, char **argv, char **environment);
+
+/* ---- between config_check*.c ---- */
+
+struct config_check {
+    const struct options *options;
+    struct arena *arena;
+    size_t errors;
+};
+
+/* Prints and frees the error, which may be NULL. Returns whether it is. */
+bool config_check_expect(struct config_check *check, const char *subject, struct error *error);
+/* The same for what need not be a mistake. */
+void config_check_warn(struct config_check *check, const char *subject, struct error *error);
+
+void config_check_certificates(struct config_check *check);
+void config_check_data(struct config_check *check);
+
+#endif

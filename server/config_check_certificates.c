@@ -1,0 +1,104 @@
+/* Loads the certificates as a start would, and judges them as the clients and the other members would. */
+#include "server/config_check.h"
+
+#include "base/duration.h"
+#include "cluster/url.h"
+#include "server/security.h"
+
+#include <openssl/pem.h>
+#include <openssl/x509v3.h>
+#include <time.h>
+
+enum { SOON_DAYS = 30 };
+
+/* All but the chain, since clients may trust a CA that the member does not know. */
+static struct error *check_served(const char *path, const char *host)
+{
+    BIO *file = BIO_new_file(path, "r");
+    X509 *certificate = file == NULL ? NULL : PEM_read_bio_X509(file, NULL, NULL, NULL);
+    struct error *error = NULL;
+    if (certificate == NULL)
+        error = error_new(ERROR_TLS, "%s has no certificate", path);
+    else if (X509_cmp_current_time(X509_get0_notAfter(certificate)) < 0)
+        error = error_new(ERROR_TLS, "%s has expired; renew it", path);
+    else if (X509_cmp_current_time(X509_get0_notBefore(certificate)) > 0)
+        error = error_new(ERROR_TLS, "%s is not valid yet; check the clocks", path);
+    else if ((X509_get_extended_key_usage(certificate) & (XKU_SSL_SERVER | XKU_ANYEKU)) == 0)
+        error = error_new(ERROR_TLS, "%s lacks the usage serverAuth; issue it again", path);
+    else if (X509_check_ip_asc(certificate, host, 0) != 1 &&
+             X509_check_host(certificate, host, 0, X509_CHECK_FLAG_NEVER_CHECK_SUBJECT, NULL) != 1)
+        error = error_new(ERROR_TLS, "%s is not valid for %s; issue it with that name, or correct the URL",
+                          path, host);
+    X509_free(certificate);
+    BIO_free(file);
+    return error;
+}
+
+/* A handshake with a client that trusts the same CAs as the member. */
+static struct error *check_chain(const struct options_tls *files, const char *host)
+{
+    struct tls *client = NULL, *server = NULL;
+    struct error *error =
+        tls_new(&(struct tls_config){.role = TLS_CLIENT, .authorities_file = files->trusted_ca_file},
+                &client);
+    if (error == NULL)
+        error = tls_new(&(struct tls_config){.role = TLS_SERVER,
+                                             .certificate_file = files->cert_file,
+                                             .key_file = files->key_file},
+                        &server);
+    if (error == NULL) error = tls_rehearse(client, server, host);
+    tls_free(client);
+    tls_free(server);
+    return error;
+}
+
+static void check_url(struct config_check *check, const struct security *security,
+                      const struct options_tls *files, struct bytes text)
+{
+    struct cluster_url url;
+    if (!bytes_starts_with(text, BYTES_LITERAL("https:")) || !call_succeeds(cluster_url_parse(text, &url)))
+        return;
+    const char *host = arena_string(check->arena, url.host);
+    if (!config_check_expect(check, arena_string(check->arena, text), check_served(files->cert_file, host)))
+        return;
+
+    if (files == &check->options->peer_tls)
+        config_check_expect(check, "members with these --peer-* settings would refuse this one's certificate",
+                            tls_rehearse(security->dial, security->peer, host));
+    else if (*files->trusted_ca_file != '\0')
+        config_check_warn(check, "clients that trust only --trusted-ca-file would refuse --cert-file",
+                          check_chain(files, host));
+}
+
+static void check_expiry(void *check, const char *path, int64_t expiry)
+{
+    if (expiry - time(NULL) < SOON_DAYS * DAY / SECOND)
+        config_check_warn(check, path,
+                          error_new(ERROR_TLS, "a certificate in it has less than %d days left", SOON_DAYS));
+}
+
+void config_check_certificates(struct config_check *check)
+{
+    const struct options *given = check->options;
+    struct options options = *given;
+    struct security security = {0};
+    /* Self-signed certificates would be written, so their URLs are left out. */
+    if (options.peer_tls.auto_tls && *options.peer_tls.cert_file == '\0') options.listen_peer_urls = "";
+    if (options.client_tls.auto_tls && *options.client_tls.cert_file == '\0')
+        options.listen_client_urls = options.listen_client_http_urls = options.listen_metrics_urls = "";
+    options.peer_tls.auto_tls = options.client_tls.auto_tls = false;
+
+    bool is_loaded =
+        config_check_expect(check, "certificates", security_init(&security, &options, &log_discard));
+    if (is_loaded && security.client != NULL) {
+        for (struct bytes rest = bytes_from_string(given->advertise_client_urls); rest.size > 0;)
+            check_url(check, &security, &given->client_tls, bytes_split(&rest, ','));
+        tls_visit_files(security.client, check_expiry, check);
+    }
+    if (is_loaded && security.peer != NULL) {
+        for (struct bytes rest = bytes_from_string(given->initial_advertise_peer_urls); rest.size > 0;)
+            check_url(check, &security, &given->peer_tls, bytes_split(&rest, ','));
+        tls_visit_files(security.peer, check_expiry, check);
+    }
+    security_deinit(&security);
+}

@@ -1,0 +1,190 @@
+/* Compares a configuration with its data directory. The running member may change the files meanwhile, so what cannot
+ * be read there is only a warning. */
+#include "server/config_check.h"
+
+#include "api/message.h"
+#include "base/cstring.h"
+#include "base/permission.h"
+#include "bolt/bolt.h"
+#include "cluster/cluster.h"
+#include "member/datadir.h"
+#include "net/loop.h"
+#include "server/options/changeable.h"
+#include "server/settings/overrides.h"
+#include "wal/wal_record.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <libgen.h>
+#include <unistd.h>
+
+#include "etcdserver.pb-c.h"
+
+enum { NEW_DATABASE_BYTES = 32 << 10 };
+
+/* A missing folder is created at the start, so its nearest parent counts. */
+static struct error *check_writable(const char *folder, struct arena *arena)
+{
+    char *path = arena_strdup(arena, folder);
+    if (*path == '\0') return NULL;
+    while (access(arena_printf(arena, "%s/.", path), W_OK) != 0) {
+        if (errno != ENOENT || strcmp(path, ".") == 0)
+            return permission_explain(error_system(errno, "write in %s", path), path, PERMISSION_WRITE);
+        path = arena_strdup(arena, dirname(path));
+    }
+    return NULL;
+}
+
+/* Returns the ids that stand at the head of every segment of the log, or NULL. */
+static const Etcdserverpb__Metadata *read_ids(const char *folder, struct arena *arena)
+{
+    struct wal_source source = {0};
+    char **names;
+    size_t count;
+    error_free(fs_list(fs_real(), folder, &names, &count));
+    for (size_t i = 0; i < count; i++)
+        if (string_ends_with(names[i], ".wal")) source.path = arena_printf(arena, "%s/%s", folder, names[i]);
+    fs_names_free(names, count);
+    if (source.path == NULL || !call_succeeds(fs_open(fs_real(), source.path, FS_READ, &source.file)))
+        return NULL;
+
+    struct wal_decoder decoder = {.sources = &source, .count = 1};
+    struct wal_record record;
+    const void *ids = NULL;
+    bool is_over = false;
+    error_free(fs_file_size(source.file, &source.size));
+    while (ids == NULL && call_succeeds(wal_decoder_next(&decoder, &record, &is_over)) && !is_over)
+        if (record.type == WAL_METADATA)
+            ids = message_unpack(&etcdserverpb__metadata__descriptor, record.data, arena, NULL);
+    wal_decoder_deinit(&decoder);
+    error_free(fs_file_close(source.file));
+    return ids;
+}
+
+static struct error *find_owner(const struct bolt_tx *tx, const char *id, struct cluster_member *owner)
+{
+    struct bolt_bucket members;
+    struct bytes json;
+    bool found;
+    TRY(bolt_bucket(tx, BYTES_LITERAL("members"), &members, &found));
+    if (found) TRY(bolt_get(&members, bytes_from_string(id), &json, &found));
+    return found ? cluster_member_parse(json, owner)
+                 : error_new(ERROR_NOT_FOUND,
+                             "it does not list its member %s, which is very new or was removed", id);
+}
+
+static struct error *read_database(const char *path, const char *id, uint64_t *size,
+                                   struct cluster_member *owner)
+{
+    struct bolt *database;
+    struct bolt_tx *tx;
+    TRY(bolt_open(fs_real(), path, &(struct bolt_options){.read_only = true}, &database));
+    struct error *error = bolt_begin_read(database, &tx);
+    if (error == NULL) {
+        *size = bolt_size(tx);
+        error = find_owner(tx, id, owner);
+        bolt_end_read(tx);
+    }
+    error_free(bolt_close(database));
+    return error;
+}
+
+static void check_owner(struct config_check *check, const struct cluster_member *owner)
+{
+    const struct options *options = check->options;
+    if (!string_is_set(owner->name) || owner->peer_urls.count == 0) return;
+    bool has_name = strcmp(owner->name, options->name) == 0;
+    bool has_url = comma_list_has(options->initial_advertise_peer_urls, owner->peer_urls.items[0]);
+    if (has_name && has_url) return;
+
+    struct error *error =
+        error_new(ERROR_INVALID, "%s belongs to %s at %s, but this configuration is for %s at %s",
+                  options->data_dir, owner->name, owner->peer_urls.items[0], options->name,
+                  options->initial_advertise_peer_urls);
+    if (has_name || has_url) /* a member may be renamed or moved */
+        config_check_warn(check, "--data-dir", error);
+    else
+        config_check_expect(check, "--data-dir", error);
+}
+
+/* Returns the options that would be in force, and tells how the stored overrides bear on them. */
+static struct options with_overrides(struct config_check *check, const char *folder, uint64_t cluster_id)
+{
+    struct overrides *overrides = overrides_new(check->options, &log_discard);
+    struct registers registers = {.cluster_id = cluster_id};
+    Cetcdpb__RulesResponse list = CETCDPB__RULES_RESPONSE__INIT;
+    struct buf file = {0};
+    if (call_succeeds(fs_read_file(fs_real(), arena_printf(check->arena, "%s/rules", folder),
+                                   REGISTERS_BYTES_MAX, &file)))
+        config_check_warn(check, "the file of rules and overrides",
+                          registers_merge_file(&registers, buf_bytes(&file), clock_monotonic(),
+                                               clock_wall()));
+    overrides_read(overrides, &registers);
+    overrides_apply(overrides);
+    error_free(overrides_list(overrides, &(Cetcdpb__SettingListRequest){0}, 0, &list, check->arena));
+
+    for (size_t i = 0; i < list.n_settings; i++) {
+        const Cetcdpb__SettingStatus *status = list.settings[i];
+        if (*status->ignored != '\0')
+            config_check_warn(check, status->name, error_new(ERROR_OTHER, "%s", status->ignored));
+        else if (status->source == CETCDPB__SETTING_STATUS__SOURCE__OVERRIDE)
+            config_check_warn(check, status->name,
+                              error_new(ERROR_OTHER, "`config set` has overridden it with %s",
+                                        status->value));
+    }
+    struct options current = overrides_current(overrides);
+    overrides_free(overrides);
+    registers_deinit(&registers);
+    buf_deinit(&file);
+    return current;
+}
+
+static struct error *check_initial_cluster(const struct options *options)
+{
+    struct cluster_initial initial = {0};
+    bool is_listed = false;
+    if (*options->discovery_url != '\0' || *options->discovery_srv != '\0' ||
+        *options->discovery_token != '\0')
+        return NULL;
+    struct error *error = cluster_initial_parse(options->initial_cluster, &initial);
+    for (size_t i = 0; i < initial.count; i++) is_listed |= strcmp(initial.items[i].name, options->name) == 0;
+    cluster_initial_deinit(&initial);
+    return error != NULL || is_listed
+               ? error
+               : error_new(ERROR_INVALID, "it does not list this member, %s", options->name);
+}
+
+void config_check_data(struct config_check *check)
+{
+    struct options options = *check->options;
+    config_check_expect(check, "--backup-dir", check_writable(options.backup_dir, check->arena));
+    config_check_expect(check, "--wal-dir", check_writable(options.wal_dir, check->arena));
+    if (!config_check_expect(check, "--data-dir", check_writable(options.data_dir, check->arena))) return;
+
+    struct datadir datadir;
+    struct cluster_member owner = {0};
+    uint64_t size = NEW_DATABASE_BYTES;
+    datadir_init(&datadir, options.data_dir, options.wal_dir);
+    const Etcdserverpb__Metadata *ids = read_ids(datadir.wal, check->arena);
+    if (ids != NULL) {
+        config_check_warn(check, datadir.database,
+                          read_database(datadir.database, arena_printf(check->arena, "%" PRIx64, ids->nodeid),
+                                        &size, &owner));
+        check_owner(check, &owner);
+        options = with_overrides(check, datadir.member, ids->clusterid);
+    } else if (access(datadir.database, F_OK) == 0) {
+        config_check_expect(check, "--wal-dir",
+                            error_new(ERROR_NOT_FOUND, "there is a database, but no readable log in %s",
+                                      datadir.wal));
+    } else {
+        config_check_warn(check, "--data-dir",
+                          error_new(ERROR_NOT_FOUND,
+                                    "%s holds no member, so a new one would start without data",
+                                    options.data_dir));
+        config_check_expect(check, "--initial-cluster", check_initial_cluster(&options));
+    }
+
+    config_check_expect(check, "--quota-backend-bytes", changeable_check_quota(&options, size));
+    cluster_member_deinit(&owner);
+    datadir_deinit(&datadir);
+}

@@ -1,0 +1,234 @@
+#include "server/settings/overrides.h"
+
+#include "base/memory.h"
+#include "net/loop.h"
+#include "server/log/logging.h"
+#include "server/options/changeable.h"
+
+#include <pthread.h>
+#include <stdlib.h>
+
+/* One for each row of `changeables`. */
+struct override {
+    const char *text;    /* NULL: the member's own value counts */
+    const char *ignored; /* why, although there is an override; or NULL */
+    struct register_edit edit;
+    int64_t expires_at;
+};
+
+struct overrides {
+    const struct options *own;
+    const struct logger *logger;
+    struct arena *arena; /* for the rows' texts */
+    struct override rows[CHANGEABLE_COUNT];
+    struct register_edit logged[CHANGEABLE_COUNT];
+
+    pthread_mutex_t lock;
+    struct options current;
+};
+
+struct overrides *overrides_new(const struct options *own, const struct logger *logger)
+{
+    struct overrides *overrides = mem_zalloc(1, sizeof(*overrides));
+    *overrides = (struct overrides){.own = own, .logger = logger, .arena = arena_new(), .current = *own};
+    pthread_mutex_init(&overrides->lock, NULL);
+    return overrides;
+}
+
+void overrides_free(struct overrides *overrides)
+{
+    pthread_mutex_destroy(&overrides->lock);
+    arena_free(overrides->arena);
+    free(overrides);
+}
+
+struct options overrides_current(struct overrides *overrides)
+{
+    pthread_mutex_lock(&overrides->lock);
+    struct options current = overrides->current;
+    pthread_mutex_unlock(&overrides->lock);
+    return current;
+}
+
+static const char *register_name(const struct changeable *changeable, struct arena *arena)
+{
+    return arena_printf(arena, "setting/%s", changeable->name);
+}
+
+/* The rows have been checked. */
+static struct options options_with(const struct options *own, const struct override *rows,
+                                   struct arena *arena)
+{
+    struct options options = *own;
+    for (size_t i = 0; i < CHANGEABLE_COUNT; i++)
+        if (rows[i].text != NULL) error_free(changeable_set(&options, &changeables[i], rows[i].text, arena));
+    return options;
+}
+
+/* ---- following the registers ---- */
+
+static struct override read_row(const struct options *own, const struct changeable *changeable,
+                                struct registers *registers, struct arena *arena)
+{
+    const char *name = register_name(changeable, arena),
+               *configured = changeable_text(own, changeable, arena);
+    registers_compare_baseline(registers, name, configured);
+    const struct register_value *value = registers_find(registers, name);
+    if (value == NULL) return (struct override){0};
+
+    struct override row = {.edit = value->edit, .expires_at = value->expires_at};
+    struct options trial = *own;
+    const char *text = arena_string(arena, buf_bytes(&value->value));
+    struct error *error = changeable_set(&trial, changeable, text, arena);
+    if (error != NULL)
+        row.ignored = arena_strdup(arena, error->text);
+    else if (!value->is_outdated)
+        row.text = text;
+    else if (strcmp(text, configured) != 0)
+        row.ignored =
+            arena_printf(arena, "its own configuration was changed after the override to %s, and wins", text);
+    error_free(error);
+    return row;
+}
+
+void overrides_read(struct overrides *overrides, struct registers *registers)
+{
+    arena_free(overrides->arena);
+    overrides->arena = arena_new();
+    for (size_t i = 0; i < CHANGEABLE_COUNT; i++)
+        overrides->rows[i] = read_row(overrides->own, &changeables[i], registers, overrides->arena);
+}
+
+static void log_row(const struct overrides *overrides, const struct changeable *changeable,
+                    const struct override *row)
+{
+    const char *configured = changeable_text(overrides->own, changeable, overrides->arena);
+    const struct log_field name = LOG_STRING("name", changeable->name),
+                           own = LOG_STRING("configured", configured);
+    if (row->ignored != NULL)
+        log_warn(overrides->logger, "ignored the override of a setting", name, own,
+                 LOG_STRING("reason", row->ignored));
+    else if (row->text != NULL)
+        log_info(overrides->logger, "a setting is overridden", name, own, LOG_STRING("value", row->text));
+    else
+        log_info(overrides->logger, "a setting is no longer overridden", name, own);
+}
+
+void overrides_apply(struct overrides *overrides)
+{
+    const struct options *own = overrides->own;
+    for (size_t i = 0; i < CHANGEABLE_COUNT; i++) {
+        const struct override *row = &overrides->rows[i];
+        if (!register_edit_equal(row->edit, overrides->logged[i])) log_row(overrides, &changeables[i], row);
+        overrides->logged[i] = row->edit;
+    }
+
+    struct options current = options_with(own, overrides->rows, overrides->arena);
+    enum log_level level;
+    if (logging_parse_level(current.log_level, &level)) logging_set_level(level);
+
+    /* Other threads keep their copy for longer than the arena lasts. */
+    current.log_level = own->log_level;
+    current.auto_compaction_mode = own->auto_compaction_mode;
+    current.auto_compaction_retention = own->auto_compaction_retention;
+    current.auto_defrag_window = own->auto_defrag_window;
+    pthread_mutex_lock(&overrides->lock);
+    overrides->current = current;
+    pthread_mutex_unlock(&overrides->lock);
+}
+
+/* ---- requests ---- */
+
+/* Some changes, and what they would lead to. */
+struct plan {
+    Cetcdpb__SettingChange *const *changes;
+    size_t count;
+    struct arena *arena;
+    struct override rows[CHANGEABLE_COUNT];
+    struct options options;
+};
+
+static const char *planned_value(const struct plan *plan, const char *name)
+{
+    for (size_t i = 0; i < plan->count; i++)
+        if (!plan->changes[i]->reset && strcmp(plan->changes[i]->name, name) == 0)
+            return plan->changes[i]->value;
+    return NULL;
+}
+
+static struct error *plan_change(struct plan *plan, const Cetcdpb__SettingChange *change)
+{
+    const struct changeable *changeable = changeable_find(change->name);
+    if (changeable == NULL) return changeable_refuse(change->name);
+    struct override *row = &plan->rows[changeable - changeables];
+    *row = (struct override){.expires_at = REGISTERS_NEVER};
+    if (change->reset) return NULL;
+
+    if (strcmp(planned_value(plan, change->name), change->value) != 0)
+        return error_new(ERROR_INVALID, "%s is given twice", change->name);
+    const char *value = planned_value(plan, changeable->name), *text = value;
+    if (value == NULL)
+        return error_new(ERROR_INVALID, "%s changes what %s means; set both together", change->name,
+                         changeable->name);
+    if (changeable->unit != NULL) {
+        const char *unit = planned_value(plan, changeable->unit);
+        if (unit == NULL) unit = options_text(&plan->options, changeable->unit, plan->arena);
+        text = arena_printf(plan->arena, "%s:%s", unit, value);
+    }
+
+    struct error *error = changeable_set(&plan->options, changeable, text, plan->arena);
+    if (error != NULL) return error_wrap(error, "%s=%.64s", changeable->name, value);
+    row->text = changeable_text(&plan->options, changeable, plan->arena);
+    return NULL;
+}
+
+static struct error *make_plan(struct plan *plan, const struct overrides *overrides, uint64_t size)
+{
+    if (plan->count > (size_t)2 * CHANGEABLE_COUNT)
+        return error_new(ERROR_LIMIT, "too many changes; name each setting once");
+    memcpy(plan->rows, overrides->rows, sizeof(plan->rows));
+    plan->options = options_with(overrides->own, plan->rows, plan->arena);
+    uint64_t quota = options_quota(&plan->options);
+
+    for (size_t i = 0; i < plan->count; i++) TRY(plan_change(plan, plan->changes[i]));
+    plan->options = options_with(overrides->own, plan->rows, plan->arena);
+    return options_quota(&plan->options) == quota ? NULL : changeable_check_quota(&plan->options, size);
+}
+
+struct error *overrides_set(const struct overrides *overrides, const Cetcdpb__SettingSetRequest *request,
+                            uint64_t size, struct registers *registers, struct arena *arena)
+{
+    struct plan plan = {.changes = request->changes, .count = request->n_changes, .arena = arena};
+    TRY(make_plan(&plan, overrides, size));
+    for (size_t i = 0; i < plan.count; i++) {
+        const struct changeable *changeable = changeable_find(plan.changes[i]->name);
+        const char *name = register_name(changeable, arena), *text = plan.rows[changeable - changeables].text;
+        if (text == NULL)
+            registers_remove(registers, name);
+        else
+            registers_set(registers, name, bytes_from_string(text), request->milliseconds, clock_monotonic());
+    }
+    return NULL;
+}
+
+struct error *overrides_list(const struct overrides *overrides, const Cetcdpb__SettingListRequest *request,
+                             uint64_t size, Cetcdpb__RulesResponse *list, struct arena *arena)
+{
+    struct plan plan = {.changes = request->supposed, .count = request->n_supposed, .arena = arena};
+    TRY(make_plan(&plan, overrides, size));
+    options_list(&plan.options, list, arena);
+    for (size_t i = 0; i < list->n_settings; i++) {
+        Cetcdpb__SettingStatus *status = list->settings[i];
+        if (!status->changeable) continue;
+        const struct override *row = &plan.rows[changeable_find(status->name) - changeables];
+        if (row->ignored != NULL) status->ignored = arena_strdup(arena, row->ignored);
+        if (row->text == NULL) continue;
+
+        status->source = CETCDPB__SETTING_STATUS__SOURCE__OVERRIDE;
+        status->configured = options_text(overrides->own, status->name, arena);
+        status->milliseconds_left =
+            registers_milliseconds_left(&(struct register_value){.expires_at = row->expires_at},
+                                        clock_monotonic());
+    }
+    return NULL;
+}

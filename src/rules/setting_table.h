@@ -1,0 +1,29 @@
+/* setting_table: the settings of several members side by side, for etcdctl and etcdtop. */
+#ifndef RULES_SETTING_TABLE_H
+#define RULES_SETTING_TABLE_H
+
+#include "base/arena.h"
+
+#include "rules.pb-c.h"
+
+struct setting_row {
+    const char *name;
+    const Cetcdpb__SettingStatus **cells; /* one for each member; NULL: unknown */
+    bool is_changeable, differs;
+    bool is_notable; /* it differs, or is more than a default somewhere */
+};
+
+struct setting_table {
+    struct setting_row *rows; /* the changeable ones first */
+    size_t count;
+};
+
+/* Borrows from the members' RulesResponses. */
+struct setting_table setting_table_of(void *const *responses, size_t count, struct arena *arena);
+/* NULL if it is not listed. */
+const Cetcdpb__SettingStatus *setting_find(const Cetcdpb__RulesResponse *response, const char *name);
+const char *setting_source_name(const Cetcdpb__SettingStatus *status);
+/* "debug (override, 5m0s left)", or "?" for NULL. Escaped for a terminal. */
+const char *setting_cell_text(const Cetcdpb__SettingStatus *status, struct arena *arena);
+
+#endif

@@ -1,0 +1,146 @@
+/* The config view shows the members' settings side by side, and begins the commands that change them. */
+#include "api/message.h"
+#include "rules/setting_table.h"
+#include "tui/app/sheet.h"
+#include "tui/data/member_poll.h"
+
+enum { NAME_WIDTH = 30 };
+
+struct config {
+    struct sheet sheet;
+    struct member_poll poll;
+    /* `layout` rebuilds the rest from the responses. */
+    struct arena *arena;
+    struct setting_table table;
+    const char *members[MODEL_MEMBERS_MAX];
+    size_t count;
+};
+
+static void tick(struct view *view, struct app *app)
+{
+    member_poll_refresh(&((struct config *)view)->poll, app_model(app));
+}
+
+static bool next_request(struct view *view, struct key_request *request)
+{
+    static const Cetcdpb__SettingListRequest list = CETCDPB__SETTING_LIST_REQUEST__INIT;
+    return member_poll_next(&((struct config *)view)->poll, API_METHOD_SETTING_LIST, &list.base, request);
+}
+
+static void answer(struct view *view, const struct key_answer *answer)
+{
+    member_poll_answer(&((struct config *)view)->poll, answer);
+}
+
+static void deinit(struct view *view)
+{
+    member_poll_clear(&((struct config *)view)->poll);
+    arena_free(((struct config *)view)->arena);
+}
+
+static struct completeness completeness(const struct view *view, const struct model *model)
+{
+    return member_poll_completeness(&((const struct config *)view)->poll, model, "the settings");
+}
+
+static void layout(struct view *view, const struct model *model, int width, int height)
+{
+    struct config *own = (struct config *)view;
+    void *responses[MODEL_MEMBERS_MAX];
+    arena_free(own->arena);
+    own->arena = arena_new();
+    own->count = member_poll_responses(&own->poll, responses);
+    for (size_t i = 0; i < own->count; i++) {
+        responses[i] = message_copy(responses[i], own->arena); /* the next answer frees the original */
+        const Cetcdpb__SettingStatus *name = setting_find(responses[i], "name");
+        own->members[i] = name == NULL ? "?" : name->value;
+    }
+
+    const struct setting_table all = setting_table_of(responses, own->count, own->arena);
+    own->table = (struct setting_table){.rows = all.rows};
+    for (size_t i = 0; i < all.count; i++)
+        if (sheet_passes(&own->sheet, all.rows[i].name)) all.rows[own->table.count++] = all.rows[i];
+    sheet_layout(view, model, width, height);
+}
+
+/* A NULL row stands for the header. */
+static void write_cells(const struct config *own, struct page *page, int y, enum style style,
+                        const struct setting_row *row)
+{
+    int width = (page->width - NAME_WIDTH - 2) / (int)own->count;
+    if (y < 0) return;
+    canvas_left(page->canvas, 2, y, NAME_WIDTH - 1, style, row == NULL ? "SETTING" : row->name);
+    for (size_t i = 0; i < own->count && width > 1; i++)
+        canvas_left(page->canvas, 2 + NAME_WIDTH + (int)i * width, y, width - 1, style,
+                    row == NULL ? own->members[i] : setting_cell_text(row->cells[i], own->arena));
+}
+
+static void write_page(const struct sheet *sheet, struct page *page, const struct model *model)
+{
+    const struct config *own = (const struct config *)sheet;
+    if (own->table.count == 0)
+        page_empty(page, sheet, completeness(&sheet->view, model), "no member lists its settings");
+    else
+        write_cells(own, page, page_line(page), STYLE_HEADING, NULL);
+
+    for (size_t i = 0; i < own->table.count; i++) {
+        const struct setting_row *row = &own->table.rows[i];
+        write_cells(own, page, page_row(page, NULL),
+                    row->differs      ? STYLE_ACCENT
+                    : row->is_notable ? STYLE_NORMAL
+                                      : STYLE_DIM,
+                    row);
+        for (size_t k = 0; k < own->count; k++)
+            if (row->cells[k] != NULL)
+                page_paragraph(page, own->members[k], STYLE_WARNING, row->cells[k]->ignored);
+    }
+}
+
+static void begin(struct view *view, struct app *app, const char *command, const char *end)
+{
+    const struct config *own = (struct config *)view;
+    if (own->sheet.selected >= own->table.count) return;
+    const char *name = app_word(app, bytes_from_string(own->table.rows[own->sheet.selected].name));
+    app_begin_command(app, bytes_from_string(app_format(app, "config %s %s%s", command, name, end)));
+}
+
+static void run_show(struct view *view, struct app *app)
+{
+    begin(view, app, "show", "");
+}
+
+static void run_set(struct view *view, struct app *app)
+{
+    begin(view, app, "set", "=");
+}
+
+static void run_reset(struct view *view, struct app *app)
+{
+    begin(view, app, "reset", "");
+}
+
+static const struct binding bindings[] = {
+    {{INPUT_ENTER}, "Enter", "open", "show the values in full", BINDING_BOTTOM, run_show},
+    LIST_EDIT("change the setting at all members", BINDING_CHANGES | BINDING_ROOT, run_set),
+    LIST_DELETE("remove", "remove the override; Enter confirms", BINDING_CHANGES | BINDING_ROOT, run_reset),
+    SHEET_BINDINGS,
+};
+
+const struct view_type view_config = {
+    .name = "settings",
+    .parent = &view_members,
+    .help = "the members' settings, and where they come from",
+    .size = sizeof(struct config),
+    VIEW_BINDINGS(bindings),
+    VIEW_FILTER,
+    SHEET_FUNCTIONS,
+    .completeness = completeness,
+    .deinit = deinit,
+    .enter = tick,
+    .tick = tick,
+    .next_request = next_request,
+    .answer = answer,
+    .layout = layout,
+    .draw = sheet_draw,
+    .write = write_page,
+};
