@@ -9,6 +9,7 @@
 
 #include <math.h>
 #include <pthread.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -364,6 +365,23 @@ void conditions_set_links(Cetcdpb__Link **links, size_t count, const char *liste
     pthread_mutex_unlock(&state.mutex);
 }
 
+static atomic_bool is_member_fenced, are_handshakes_requested;
+
+void conditions_set_fenced(bool is_fenced)
+{
+    is_member_fenced = is_fenced;
+}
+
+void conditions_request_handshakes(void)
+{
+    are_handshakes_requested = true;
+}
+
+bool conditions_take_handshake_request(void)
+{
+    return atomic_exchange(&are_handshakes_requested, false);
+}
+
 void conditions_set_last_words(const char *error)
 {
     pthread_mutex_lock(&state.mutex);
@@ -456,6 +474,7 @@ Cetcdpb__Report *conditions_report(struct arena *arena)
     report->links = links->links;
     report->n_links = links->n_links;
     report->uptime = (uint64_t)((now - state.opened) / MILLISECOND);
+    report->is_fenced = is_member_fenced;
     report->last_words = arena_strdup(arena, state.last_words);
     report->stalls = list_occurrences(&state.stalls, now, arena, &report->n_stalls);
     report->slow_calls = list_occurrences(&state.slow_calls, now, arena, &report->n_slow_calls);

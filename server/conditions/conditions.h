@@ -45,6 +45,12 @@ void conditions_set_vitals(const Cetcdpb__Report *vitals);
 /* Stores a copy of the state of the links to other members. `listeners` lists the peer URLs of the members that
  * accept reports, separated by commas. */
 void conditions_set_links(Cetcdpb__Link **links, size_t count, const char *listeners);
+/* Sets Report.is_fenced. */
+void conditions_set_fenced(bool is_fenced);
+/* Asks this member to test its links with new connections. Later reports have the results. */
+void conditions_request_handshakes(void);
+/* Whether that was asked since the last call. */
+bool conditions_take_handshake_request(void);
 /* Sets the fatal error with which this member ends, for its final report. "" clears it. */
 void conditions_set_last_words(const char *error);
 /* Stores a copy of another member's report, in place of its previous one. */

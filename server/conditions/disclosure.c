@@ -15,14 +15,14 @@ static const struct policy {
 } policies[] = {
     {&cetcdpb__report__descriptor,
      "member_id name age started uptime runs conditions links settings stalls log_wait is_serving "
-     "is_stopping "
+     "is_stopping is_fenced "
      "refusals has_authentication slow_calls fitness never_heals heals advertise_client_urls "
      "advertise_peer_urls "
      "disk_available descriptors_used descriptors_limit", /* these three are in /metrics, too */
      "last_words"},
     {&cetcdpb__condition__descriptor, "message resource peer count recent is_effect kind", "detail"},
-    {&cetcdpb__link__descriptor, "peer silence unacknowledged round_trip_us packets packets_lost age",
-     "dial_error send_error"},
+    {&cetcdpb__link__descriptor, "peer silence unacknowledged round_trip_us packets packets_lost age handshake_age",
+     "dial_error send_error handshake_error"},
     {&cetcdpb__run__descriptor, "started end", "error"},
     {&cetcdpb__refusal__descriptor, "method code error weight span", ""},
     {&cetcdpb__occurrence__descriptor, "age took span", ""},

@@ -21,6 +21,54 @@
 #define LAST_WORDS_TIME (300 * MILLISECOND)
 #define CUT             (4 * SECOND)    /* a link that is silent for this long counts as cut */
 #define DECAY_TIME      (10.0 * SECOND) /* time constant with which packet counts decay */
+#define HANDSHAKE_PAUSE (1500 * MILLISECOND) /* the least time between two tests of a link */
+#define HANDSHAKE_TIME (5 * SECOND)
+
+/* ---- Testing a link with a new connection ---- */
+
+static void on_handshake_done(struct http1_client_request *request, const struct error *error)
+{
+    struct peer *peer = http1_client_request_context(request);
+    struct peer_handshake *handshake = &peer->link_state.handshake;
+    if (handshake->client == NULL) return; /* canceled by close_handshake */
+    handshake->tested_at = handshake->begun;
+    snprintf(handshake->error, sizeof(handshake->error), "%s", error != NULL ? error->text : "");
+    peer_conditions_hurry(peer->peers);
+}
+
+static void close_handshake(struct peer_handshake *handshake)
+{
+    struct http1_client *client = handshake->client;
+    handshake->client = NULL;
+    http1_client_free(client);
+}
+
+/* Connects as after a restart: the name is looked up again, and both sides use their TLS files as they are now. It
+ * takes a request, because in TLS 1.3 a client learns only from the answer that its certificate was refused. */
+static void test_link(struct peer *peer, bool is_requested, int64_t now)
+{
+    static const struct http1_client_handler handler = {.on_done = on_handshake_done};
+    struct peer_handshake *handshake = &peer->link_state.handshake;
+    if (handshake->client != NULL && !http1_client_is_idle(handshake->client)) return;
+    close_handshake(handshake);
+    if (!is_requested || !peer->readers[PEER_STREAM_MESSAGE].attached || now - handshake->begun < HANDSHAKE_PAUSE) return;
+
+    handshake->begun = now;
+    handshake->client = peer_client(peer, peer->url);
+    const struct http1_client_options request = {.method = "GET", .target = "/raft/probing", .deadline = now + HANDSHAKE_TIME, .handler = &handler, .context = peer};
+    if (handshake->client != NULL) http1_client_request(handshake->client, &request);
+}
+
+/* Reports the newest connection to the peer, which is the last test or the stream. */
+static void report_handshake(struct peer *peer, int64_t now, Cetcdpb__Link *entry)
+{
+    struct peer_handshake *handshake = &peer->link_state.handshake;
+    const struct peer_reader *stream = &peer->readers[PEER_STREAM_MESSAGE];
+    if (!stream->attached) return;
+    bool is_tested = handshake->tested_at > stream->attached_at;
+    entry->handshake_age = conditions_milliseconds(now + MILLISECOND - (is_tested ? handshake->tested_at : stream->attached_at));
+    if (is_tested) entry->handshake_error = handshake->error;
+}
 
 /* ---- Links ---- */
 
@@ -85,6 +133,7 @@ static Cetcdpb__Link *measure(struct peer *peer, int64_t now, struct arena *aren
     entry->packets = (uint32_t)(link->packets + 0.5);
     entry->packets_lost = (uint32_t)(link->packets_lost + 0.5);
 
+    report_handshake(peer, now, entry);
     entry->dial_error = link->dial_error[0] != 0 ? link->dial_error : link->move_error;
     if (entry->dial_error[0] != 0) entry->proxy = proxy_to(peer, arena);
     if (peer->writers[PEER_STREAM_MESSAGE].exchange == NULL)
@@ -145,8 +194,11 @@ static void on_due(struct loop *loop, struct loop_timer *timer)
     struct peer *peer;
     size_t count = 0;
     int64_t now = clock_monotonic();
+    bool wants_handshakes = conditions_take_handshake_request();
 
+    conditions_set_fenced(peers_heal(peers));
     LIST_FOREACH (peer, &peers->list, link) {
+        test_link(peer, wants_handshakes, now);
         if (peer->has_streams && count < CLUSTER_MEMBERS_MAX) links[count++] = measure(peer, now, arena);
         if (takes_reports(peer))
             buf_printf(&listeners, "%s%s", listeners.size > 0 ? "," : "",
@@ -175,6 +227,7 @@ void peer_conditions_hurry(struct peers *peers)
 
 void peer_conditions_stop(struct peer *peer)
 {
+    close_handshake(&peer->link_state.handshake);
     http1_client_free(peer->link_state.client);
     peer->link_state.client = NULL;
     peer->link_state.has_failed = false;

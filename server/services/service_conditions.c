@@ -13,6 +13,7 @@ static struct blob *answer(struct grpc_call *call, const void *message, Etcdserv
     struct arena *arena = grpc_call_arena(call);
     Cetcdpb__Report *others[OTHERS_MAX];
     Cetcdpb__ConditionsResponse response = CETCDPB__CONDITIONS_RESPONSE__INIT;
+    conditions_request_handshakes();
     response.header = header;
     response.report = conditions_report(arena);
     response.others = others;

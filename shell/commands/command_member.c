@@ -290,7 +290,7 @@ static const struct command member_promote = {.name = "promote",
                                               .takes = {WORD_MEMBER}};
 
 static const struct command *const member_children[] = {
-    &member_add, &member_remove, &member_update, &member_list, &member_promote, &command_member_replace, NULL,
+    &member_add, &member_remove, &member_update, &member_list, &member_promote, &command_member_replace, &command_member_ok_to_stop, NULL,
 };
 
 const struct command command_member = {

@@ -1,4 +1,4 @@
-/* member: what the two files of `etcdctl member` share. */
+/* member: what the files of `etcdctl member` share. */
 #ifndef SHELL_COMMANDS_MEMBER_H
 #define SHELL_COMMANDS_MEMBER_H
 
@@ -14,6 +14,6 @@ struct member_peer_urls {
 /* Splits and checks --peer-urls. Returns SHELL_OK, or an exit code after printing the error. */
 int member_read_peer_urls(struct shell *shell, const char *text, struct member_peer_urls *urls);
 
-extern const struct command command_member_replace;
+extern const struct command command_member_replace, command_member_ok_to_stop;
 
 #endif

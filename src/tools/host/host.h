@@ -96,6 +96,7 @@ struct host_member {
     enum host_installer distribution; /* k3s or RKE2; otherwise HOST_BY_HAND */
     const char *distribution_unit, *distribution_folder; /* the folder is "" if it is the default */
     bool is_pod;
+    bool uses_variables; /* its place in the cluster is set by ETCD_ variables, not by flags */
     bool has_shared_log; /* other programs write to its journal or output, too */
     bool is_frozen;      /* the cgroup freezer has suspended the process */
     bool is_stopped;     /* a signal or a debugger has stopped the process */

@@ -44,6 +44,23 @@ static void gather_snapshots(const struct gathering *on, const struct gathering 
                  .text = TEXT("%s: %s", failure->message, failure->detail));
 }
 
+/* Our first request for a report starts the member's tests. With TLS, or after a failure, they are worth a wait. */
+static void gather_handshakes(const struct gathering *on)
+{
+    double oldest = 0;
+    bool has_failed = false;
+    for (size_t i = 0; on->report != NULL && i < on->report->n_links; i++) {
+        oldest = fmax(oldest, on->report->links[i]->handshake_age / 1e3);
+        has_failed |= on->report->links[i]->handshake_error[0] != 0;
+    }
+    if (oldest == 0) return;
+
+    ADD_FACT(on, LINKS_TESTED, .value = oldest + on->report_age + 1); /* links are measured each second */
+    bool is_secure = strncasecmp(on->member->peer_url, "https:", strlen("https:")) == 0;
+    if ((is_secure || has_failed) && on->member->is_up && oldest > (double)(on->model->now - on->model->watched_since) / 1e9)
+        ADD_FACT(on, AWAIT_HANDSHAKES, .value = PATIENCE_SOME);
+}
+
 void gather_replication(const struct gathering *on)
 {
     const struct model *model = on->model;
@@ -55,6 +72,8 @@ void gather_replication(const struct gathering *on)
         ADD_FACT(on, LATE_HEARTBEATS, .value = RATE(on, heartbeat_failures) * gather_span(on));
 
     if (!member->listed) return;
+    if (on->report != NULL && on->report->is_fenced) ADD_FACT(on, FENCED);
+    gather_handshakes(on);
     EACH_MEMBER (each, on) gather_snapshots(on, each);
     /* A new member serves clients, and publishes its name and client URL, only after it has caught up. */
     bool is_starting =
@@ -309,6 +328,19 @@ static void blame(const struct mesh *mesh, const struct gathering *on, enum fact
     }
 }
 
+/* Finds the member's links that still carry messages, but on which one side cannot connect. */
+static void gather_reconnection(const struct mesh *mesh, const struct gathering *on)
+{
+    uint64_t failing = 0;
+    EACH_MEMBER (each, on) {
+        const struct complaint *said = &edge_of(mesh, on, each)->said;
+        if (said->link.state != LINK_ONE_WAY) said = &edge_of(mesh, each, on)->said;
+        if (said->link.state != LINK_ONE_WAY) continue;
+        failing |= facts_bit(each->subject);
+        ADD_FACT(on, NO_RECONNECT, .others = failing, .text = describe(on, said));
+    }
+}
+
 /* Classifies all links and attributes their faults. A link that is slow by intended distance counts as sound. */
 static void gather_mesh(const struct gathering *on)
 {
@@ -332,6 +364,7 @@ static void gather_mesh(const struct gathering *on)
             if (worst != LINK_WHOLE) *(worst == LINK_UNKNOWN ? &unknown : &unsound) |= facts_bit(b->subject);
         }
 
+        gather_reconnection(&mesh, a);
         if (unsound != 0) ADD_FACT(a, LINKS_UNSOUND, .others = unsound);
         if (unknown != 0) ADD_FACT(a, LINKS_UNKNOWN, .others = unknown);
     }

@@ -26,6 +26,10 @@ struct match {
 struct model_verdict verdict_of(struct facts *facts);
 /* The voters that do not take part at the moment. */
 uint64_t verdict_missing(const struct facts *facts);
+/* Whether writes go into separate copies of the data. */
+bool verdict_is_split(const struct facts *facts);
+/* The other members that a member's fact concerns; none if it lacks the fact. */
+uint64_t verdict_others(const struct facts *facts, size_t member, enum fact_kind kind);
 
 void finding_text_write(const struct facts *facts, const struct model_verdict *verdict,
                         const struct match *match, struct model_finding *finding);

@@ -1,6 +1,7 @@
 /* verdict: whether the cluster accepts writes and reads, and how many voters may fail. It goes by what clients
  * experience, and never concludes anything from members that could not be asked. */
 #include "tools/triage/judge/judge_internal.h"
+#include "tools/triage/judge/tolerance.h"
 
 #include <math.h>
 #include <stdio.h>
@@ -13,41 +14,15 @@ uint64_t verdict_missing(const struct facts *facts)
     return HAVING(VOTER) & (~(HAVING(ANSWERS) | HAVING(CONNECTED)) | HAVING(ISOLATED) | HAVING(WAITING));
 }
 
-static uint64_t others_of(const struct facts *facts, size_t member, enum fact_kind kind)
+uint64_t verdict_others(const struct facts *facts, size_t member, enum fact_kind kind)
 {
     const struct fact *fact = facts_own(facts, member, kind);
     return fact == NULL ? 0 : fact->others;
 }
 
-/* Returns the size of a subset of `among` whose members all reach each other reliably. It repeatedly drops the
- * member with the most bad links, until no bad link remains. */
-static int count_meshed(const struct facts *facts, uint64_t among, bool trusts_unknown)
+bool verdict_is_split(const struct facts *facts)
 {
-    for (;;) {
-        size_t worst = 0;
-        int most = 0;
-        for (size_t i = 0; i < facts_member_count(facts); i++) {
-            int bad = mask_count(among & (others_of(facts, i, F_LINKS_UNSOUND) |
-                                          (trusts_unknown ? 0 : others_of(facts, i, F_LINKS_UNKNOWN))));
-            if ((among & facts_bit(i)) == 0 || bad <= most) continue;
-            most = bad;
-            worst = i;
-        }
-        if (most == 0) return mask_count(among);
-        among &= ~facts_bit(worst);
-    }
-}
-
-/* Returns how many more voters may fail, or -1 if unknown. Only voters that all reach each other count, since they
- * can elect a leader whichever others fail. */
-static int count_spare(const struct facts *facts, int quorum)
-{
-    uint64_t sound = HAVING(VOTER) & ~verdict_missing(facts);
-    for (enum fact_kind kind = F_NONE + 1; kind < FACT_KINDS; kind++)
-        if ((fact_type(kind)->traits & UNSOUND) != 0) sound &= ~facts_having(facts, kind);
-    int certain = count_meshed(facts, sound, false) - quorum,
-        possible = count_meshed(facts, sound, true) - quorum;
-    return certain > 0 ? certain : possible > 0 ? -1 : 0;
+    return HOLDS(SPLIT) || HAVING(SPLIT) != 0 || HOLDS(TWINS) || HAVING(HOST_APART) != 0;
 }
 
 /* Whether a cluster in which no member answers is certainly down: most members refuse connections, wait, or have no
@@ -82,7 +57,7 @@ static void judge_service(const struct facts *facts, int quorum, struct model_ve
     verdict->writes =
         has_quorum && !HOLDS(ALARMED) && (!is_stuck || HAVING(WRITES_COMMIT) != 0) ? MODEL_YES : MODEL_NO;
     verdict->health = verdict->writes == MODEL_NO ? MODEL_CRITICAL : MODEL_HEALTHY;
-    if (HOLDS(MEMBERS_KNOWN)) verdict->spare = count_spare(facts, quorum);
+    if (HOLDS(MEMBERS_KNOWN)) verdict->spare = tolerance_spare(facts);
 }
 
 /* Adds the facts about a lost quorum. Members that wait, or that their peers refuse, are already running, so they
@@ -92,7 +67,7 @@ static void conclude_quorum(struct facts *facts, int quorum)
     uint64_t voters = HAVING(VOTER), silent = voters & ~HAVING(ANSWERS), refusing = 0;
     for (size_t i = 0; i < facts_member_count(facts); i++)
         for (enum fact_kind kind = F_PEERS_FOREIGN; kind <= F_PEERS_TLS; kind++)
-            if (facts_own(facts, i, kind) != NULL) refusing |= facts_bit(i) | others_of(facts, i, kind);
+            if (facts_own(facts, i, kind) != NULL) refusing |= facts_bit(i) | verdict_others(facts, i, kind);
 
     uint64_t missing = silent & ~(HAVING(WAITING) | HAVING(RUNS) | refusing);
     uint64_t to_start = missing & (HAVING(DOWN) | HAVING(UNSTARTED)) & ~HAVING(LAST_WORDS);
@@ -143,8 +118,7 @@ struct model_verdict verdict_of(struct facts *facts)
         if (verdict.writes != MODEL_YES) conclude_quorum(facts, quorum);
     }
 
-    if (verdict.health == MODEL_HEALTHY &&
-        (HOLDS(SPLIT) || HAVING(SPLIT) != 0 || HOLDS(TWINS) || HAVING(HOST_APART) != 0)) {
+    if (verdict.health == MODEL_HEALTHY && verdict_is_split(facts)) {
         verdict.health = MODEL_CRITICAL;
         verdict.spare = 0;
     }

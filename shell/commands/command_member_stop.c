@@ -1,0 +1,172 @@
+/* member ok-to-stop: examines the cluster as `diagnose` does, and tells whether members may be stopped now. */
+#include "base/arena_text.h"
+#include "base/duration.h"
+#include "base/text.h"
+#include "shell/commands/inspection.h"
+#include "shell/commands/member.h"
+#include "tools/triage/judge/tolerance.h"
+
+#include <jansson.h>
+
+/* How long the members get to test their links. */
+#define HANDSHAKES_LONGEST (12 * SECOND)
+
+static const char *const answers[] = {[MODEL_NOT_KNOWN] = "unknown", [MODEL_YES] = "yes", [MODEL_NO] = "no"};
+
+/* The result of one examination, in the shell's arena. */
+struct outcome {
+    struct tolerance_answer answer;
+    struct words stopped, remaining; /* names */
+};
+
+static struct words names_of(const struct model *model, uint64_t members, struct arena *arena)
+{
+    struct words names = {0};
+    for (size_t i = 0; i < model->member_count; i++)
+        if ((members & facts_bit(i)) != 0 && model->members[i]->listed)
+            words_add(&names, arena, bytes_from_string(model_member_label(model->members[i]).text));
+    return names;
+}
+
+static const char *listed(struct words names, struct arena *arena)
+{
+    const char *text = "none";
+    for (size_t i = 0; i < names.count; i++)
+        text = i == 0 ? word_string(&names, i) : arena_printf(arena, "%s, %s", text, word_string(&names, i));
+    return arena_escape_line(arena, text);
+}
+
+/* Returns the member with this id, or else all with this name. */
+static uint64_t members_called(const struct model *model, const char *word)
+{
+    uint64_t id = 0, named = 0;
+    bool is_id = text_parse_uint64(word, 16, &id, NULL);
+    for (size_t i = 0; i < model->member_count; i++) {
+        const struct model_member *member = model->members[i];
+        if (!member->listed) continue;
+        if (is_id && member->id == id) return facts_bit(i);
+        if (word[0] != 0 && strncmp(member->name, word, sizeof(member->name) - 1) == 0) named |= facts_bit(i);
+    }
+    return named;
+}
+
+/* Finds the members that the words name, or without words all on this host. Returns a shell status. */
+static int choose(struct inspection *inspection, const struct words *words, uint64_t *chosen)
+{
+    struct shell *shell = inspection->shell;
+    const struct model *model = examine_model(inspection->examination);
+    *chosen = 0;
+    if (facts_own(model->facts, FACTS_CLUSTER, F_MEMBERS_KNOWN) == NULL) return SHELL_OK;
+
+    const char *all = listed(names_of(model, UINT64_MAX, shell->arena), shell->arena);
+    for (size_t i = 0; i < words->count; i++) {
+        uint64_t called = members_called(model, word_string(words, i));
+        if (called == 0)
+            return shell_fail(shell, SHELL_BAD_ARGUMENTS, "there is no member %s; the members are %s", arena_shell_word(shell->arena, word_string(words, i)), all);
+        *chosen |= called;
+    }
+    for (size_t i = 0; words->count == 0 && i < model->member_count; i++) {
+        const struct model_member *member = model->members[i];
+        if (member->listed && host_member_at(&inspection->postmortem.host, member->endpoint, member->name, member->peer_url) != NULL)
+            *chosen |= facts_bit(i);
+    }
+    if (*chosen != 0) return SHELL_OK;
+    return shell_fail(shell, SHELL_BAD_ARGUMENTS, "no member of this cluster was found on this host: name one of %s", all);
+}
+
+static int examine(struct shell *shell, const struct invocation *line, struct outcome *outcome)
+{
+    struct inspection inspection;
+    int64_t begun = clock_monotonic();
+    int status = inspection_open(&inspection, shell, line);
+    if (status != SHELL_OK) return status;
+
+    const struct model *model = examine_model(inspection.examination);
+    struct tolerance_answer *answer = &outcome->answer;
+    uint64_t stopped;
+    do {
+        inspection_observe(&inspection);
+        status = choose(&inspection, &line->words, &stopped);
+        *answer = tolerance_may_stop(model->facts, &model->verdict, stopped, (double)(model->now - begun) / 1e9, shell->arena);
+    } while (status == SHELL_OK && answer->awaits_handshakes && shell->interrupted == 0 && model->now - begun < HANDSHAKES_LONGEST);
+
+    if (answer->may_stop != MODEL_YES && model->finding_count > 0 && model->findings[0].severity != MODEL_NOTE)
+        words_add(&answer->reasons, shell->arena, bytes_from_string(arena_printf(shell->arena, "`etcdctl diagnose` finds: %s", model->findings[0].text)));
+    outcome->stopped = stopped != 0 ? names_of(model, stopped, shell->arena) : line->words;
+    outcome->remaining = names_of(model, answer->remaining, shell->arena);
+    inspection_close(&inspection);
+    return status;
+}
+
+static const char *as_text(const struct outcome *outcome, struct arena *arena)
+{
+    const struct tolerance_answer *answer = &outcome->answer;
+    struct buf out = {0};
+    buf_printf(&out, "%s: %s %s\n", answers[answer->may_stop], answer->may_stop == MODEL_YES ? "you may stop" : "do not stop",
+               outcome->stopped.count > 0 ? listed(outcome->stopped, arena) : "any member");
+    if (answer->quorum > 0)
+        buf_printf(&out, "    voters left to count on: %s; the quorum is %d\n", listed(outcome->remaining, arena), answer->quorum);
+    for (size_t i = 0; i < answer->reasons.count; i++)
+        buf_printf(&out, "    %s\n", arena_escape_line(arena, word_string(&answer->reasons, i)));
+    for (size_t i = 0; i < answer->unchecked.count; i++)
+        buf_printf(&out, "    not checked: %s\n", arena_escape_line(arena, word_string(&answer->unchecked, i)));
+    return arena_take_text(arena, &out);
+}
+
+static json_t *json_list(const struct words *words, struct arena *arena)
+{
+    json_t *list = json_array();
+    for (size_t i = 0; i < words->count; i++)
+        json_array_append_new(list, json_string(arena_escape_line(arena, word_string(words, i))));
+    return list;
+}
+
+static const char *as_json(const struct outcome *outcome, struct arena *arena)
+{
+    const struct tolerance_answer *answer = &outcome->answer;
+    struct buf out = {0};
+    json_t *root = json_pack("{ss}", "answer", answers[answer->may_stop]);
+    json_object_set_new(root, "members", json_list(&outcome->stopped, arena));
+    json_object_set_new(root, "quorum", answer->quorum > 0 ? json_integer(answer->quorum) : json_null());
+    json_object_set_new(root, "remaining", json_list(&outcome->remaining, arena));
+    json_object_set_new(root, "reasons", json_list(&answer->reasons, arena));
+    json_object_set_new(root, "not_checked", json_list(&answer->unchecked, arena));
+    report_json_write(root, &out);
+    return arena_take_text(arena, &out);
+}
+
+static int run_ok_to_stop(struct shell *shell, const struct invocation *line)
+{
+    struct outcome outcome;
+    int64_t begun = clock_monotonic();
+    int status = shell_take_format(shell, &line->flags);
+    bool is_json = shell->style.format == OUTPUT_JSON;
+    for (bool has_printed = false;; has_printed = true) {
+        if (status == SHELL_OK) status = examine(shell, line, &outcome);
+        if (status != SHELL_OK) return status;
+        if (outcome.answer.may_stop == MODEL_YES || clock_monotonic() - begun >= flag_int(&line->flags, "wait")) break;
+        if (!has_printed && !is_json) shell_print_error(shell, "Waiting; so far the answer is %s", as_text(&outcome, shell->arena));
+        if (!shell_sleep(shell, SECOND)) return shell_fail(shell, SHELL_INTERRUPTED, "context canceled");
+    }
+
+    shell_print(shell, "%s", (is_json ? as_json : as_text)(&outcome, shell->arena));
+    shell->has_reported = true;
+    return outcome.answer.may_stop == MODEL_YES ? SHELL_OK : SHELL_FAILED;
+}
+
+static const struct flag stop_flags[] = {
+    {"wait", 0, FLAG_DURATION, "0s", "keep asking for this long, until the answer is yes", NULL},
+    {0},
+};
+
+const struct command command_member_ok_to_stop = {
+    .name = "ok-to-stop",
+    .usage = "[memberName ...]",
+    .summary = "Tells whether members may be stopped now; by default, those on this host (not in etcd)",
+    .description = "The answer is yes if the other voters keep a quorum, are caught up and fit, and the members\n"
+                   "could come back. Ends with 0 for yes, and with 1 for no or unknown. It changes nothing.",
+    .flags = stop_flags,
+    .run = run_ok_to_stop,
+    .takes = {WORD_MEMBER, WORD_MEMBER, WORD_MEMBER},
+    .properties = COMMAND_FINDS_CLUSTER | COMMAND_ONLY_READS | COMMAND_WHOLE_NAME,
+};
