@@ -21,7 +21,8 @@ static const struct policy {
      "disk_available descriptors_used descriptors_limit", /* these three are in /metrics, too */
      "last_words"},
     {&cetcdpb__condition__descriptor, "message resource peer count recent is_effect kind", "detail"},
-    {&cetcdpb__link__descriptor, "peer silence unacknowledged round_trip_us packets packets_lost age handshake_age",
+    {&cetcdpb__link__descriptor,
+     "peer silence unacknowledged round_trip_us packets packets_lost age handshake_age",
      "dial_error send_error handshake_error"},
     {&cetcdpb__run__descriptor, "started end", "error"},
     {&cetcdpb__refusal__descriptor, "method code error weight span", ""},

@@ -19,10 +19,10 @@
 #define CHANGE_DELAY    (20 * MILLISECOND) /* lets all streams of a link open or close first */
 #define TELL_TIMEOUT    (3 * SECOND)
 #define LAST_WORDS_TIME (300 * MILLISECOND)
-#define CUT             (4 * SECOND)    /* a link that is silent for this long counts as cut */
-#define DECAY_TIME      (10.0 * SECOND) /* time constant with which packet counts decay */
+#define CUT             (4 * SECOND)         /* a link that is silent for this long counts as cut */
+#define DECAY_TIME      (10.0 * SECOND)      /* time constant with which packet counts decay */
 #define HANDSHAKE_PAUSE (1500 * MILLISECOND) /* the least time between two tests of a link */
-#define HANDSHAKE_TIME (5 * SECOND)
+#define HANDSHAKE_TIME  (5 * SECOND)
 
 /* ---- Testing a link with a new connection ---- */
 
@@ -51,11 +51,17 @@ static void test_link(struct peer *peer, bool is_requested, int64_t now)
     struct peer_handshake *handshake = &peer->link_state.handshake;
     if (handshake->client != NULL && !http1_client_is_idle(handshake->client)) return;
     close_handshake(handshake);
-    if (!is_requested || !peer->readers[PEER_STREAM_MESSAGE].attached || now - handshake->begun < HANDSHAKE_PAUSE) return;
+    if (!is_requested || !peer->readers[PEER_STREAM_MESSAGE].attached ||
+        now - handshake->begun < HANDSHAKE_PAUSE)
+        return;
 
     handshake->begun = now;
     handshake->client = peer_client(peer, peer->url);
-    const struct http1_client_options request = {.method = "GET", .target = "/raft/probing", .deadline = now + HANDSHAKE_TIME, .handler = &handler, .context = peer};
+    const struct http1_client_options request = {.method = "GET",
+                                                 .target = "/raft/probing",
+                                                 .deadline = now + HANDSHAKE_TIME,
+                                                 .handler = &handler,
+                                                 .context = peer};
     if (handshake->client != NULL) http1_client_request(handshake->client, &request);
 }
 
@@ -66,7 +72,8 @@ static void report_handshake(struct peer *peer, int64_t now, Cetcdpb__Link *entr
     const struct peer_reader *stream = &peer->readers[PEER_STREAM_MESSAGE];
     if (!stream->attached) return;
     bool is_tested = handshake->tested_at > stream->attached_at;
-    entry->handshake_age = conditions_milliseconds(now + MILLISECOND - (is_tested ? handshake->tested_at : stream->attached_at));
+    entry->handshake_age =
+        conditions_milliseconds(now + MILLISECOND - (is_tested ? handshake->tested_at : stream->attached_at));
     if (is_tested) entry->handshake_error = handshake->error;
 }
 

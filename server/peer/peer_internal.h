@@ -151,8 +151,8 @@ struct peer_link {
     int64_t told_at, round_trip;        /* of the last report; 0: unknown */
     struct peer_handshake {
         struct http1_client *client; /* of the test under way, or NULL */
-        int64_t begun, tested_at; /* when the last test began, and the last one that has ended */
-        char error[200]; /* of that one; empty: it has worked */
+        int64_t begun, tested_at;    /* when the last test began, and the last one that has ended */
+        char error[200];             /* of that one; empty: it has worked */
     } handshake;
 };
 

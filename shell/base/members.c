@@ -1,6 +1,15 @@
 #include "shell/base/members.h"
 
+#include "api/response.h"
+#include "base/duration.h"
 #include "base/text.h"
+
+#include <strings.h>
+
+#define PROBE_TIMEOUT (2 * SECOND)
+
+/* A longer hexadecimal word is taken for an id without asking. Docker's host names have this length. */
+enum { HEX_NAME_MAX = 12 };
 
 struct client_error *members_call(struct shell *shell, const char *endpoint,
                                   const Etcdserverpb__MemberListResponse **list)
@@ -28,9 +37,51 @@ const Etcdserverpb__Member *members_with_id(const Etcdserverpb__MemberListRespon
     return NULL;
 }
 
-bool members_may_be_named(const struct shell *shell, const struct invocation *line)
+bool members_has_url(const Etcdserverpb__Member *member, const char *peer_url)
 {
-    return shell->streams.manner != SHELL_ONE_SHOT || flag_bool(&line->flags, "by-name");
+    for (size_t i = 0; i < member->n_peerurls; i++)
+        if (strcasecmp(member->peerurls[i], peer_url) == 0) return true;
+    return false;
+}
+
+const char *members_endpoint(struct shell *shell, const Etcdserverpb__Member *member)
+{
+    struct blocking_client *client = shell->client;
+    for (size_t i = 0; i < member->n_clienturls + blocking_endpoint_count(client); i++) {
+        const char *endpoint = i < member->n_clienturls ? member->clienturls[i]
+                                                        : blocking_endpoint(client, i - member->n_clienturls);
+        const Etcdserverpb__StatusResponse *status =
+            blocking_status(client, endpoint, PROBE_TIMEOUT, shell->arena);
+        if (status != NULL && status->leader != 0 && response_header(&status->base)->member_id == member->id)
+            return endpoint;
+    }
+    return NULL;
+}
+
+/* Returns the list as one member has it, which needs no quorum; NULL after any error. */
+static const Etcdserverpb__MemberListResponse *try_list(struct shell *shell, const char *endpoint)
+{
+    const Etcdserverpb__MemberListResponse *list;
+    struct client_error *error =
+        shell_call(shell, CLIENT_MEMBER_LIST, EMPTY_REQUEST, SHELL_BOUNDED, endpoint, &list);
+    if (error == NULL) return list;
+    client_error_free(error);
+    return NULL;
+}
+
+const char *members_leader_endpoint(struct shell *shell, const char *endpoint)
+{
+    const Etcdserverpb__StatusResponse *status =
+        blocking_status(shell->client, endpoint, PROBE_TIMEOUT, shell->arena);
+    const Etcdserverpb__Member *leader =
+        status == NULL ? NULL : members_with_id(try_list(shell, endpoint), status->leader);
+    const char *found = leader == NULL ? NULL : members_endpoint(shell, leader);
+    return found != NULL ? found : endpoint;
+}
+
+bool members_follow_etcd(const struct shell *shell, const struct invocation *line)
+{
+    return shell->streams.manner == SHELL_ONE_SHOT && !flag_bool(&line->flags, "by-name");
 }
 
 static int refuse(struct shell *shell, const Etcdserverpb__MemberListResponse *members, const char *word)
@@ -46,20 +97,35 @@ static int refuse(struct shell *shell, const Etcdserverpb__MemberListResponse *m
     return status;
 }
 
-int members_find(struct shell *shell, const struct invocation *line, const char *word, uint64_t *id)
+int members_find(struct shell *shell, const struct invocation *line, const char *before, const char *after,
+                 uint64_t *id)
 {
-    int status;
-    const Etcdserverpb__MemberListResponse *members = members_read(shell, line, &status);
-    if (members == NULL) return status;
+    struct buf reason = {0};
+    const char *word = word_string(&line->words, 0);
+    bool follows_etcd = members_follow_etcd(shell, line);
+    bool is_id = !flag_bool(&line->flags, "by-name") && text_parse_uint64(word, 16, id, &reason);
+    const char *why_no_id = arena_take_text(shell->arena, &reason);
+    if (is_id && follows_etcd && strlen(word) > HEX_NAME_MAX) return SHELL_OK;
+
+    int status = shell_open(shell, line);
+    if (status != SHELL_OK) return status;
+    const Etcdserverpb__MemberListResponse *members =
+        is_id && follows_etcd ? try_list(shell, NULL) : members_read(shell, line, &status);
+    if (members == NULL || (is_id && members_with_id(members, *id) != NULL)) return status;
+
     size_t matches = 0;
-    for (size_t i = 0; i < members->n_members; i++) {
-        if (strcmp(members->members[i]->name, word) != 0 || word[0] == 0) continue;
+    for (size_t i = 0; i < members->n_members && word[0] != 0; i++) {
+        if (strcmp(members->members[i]->name, word) != 0 && !members_has_url(members->members[i], word))
+            continue;
         *id = members->members[i]->id;
         matches++;
     }
-    if (matches == 1) return SHELL_OK;
     if (matches > 1)
         return shell_fail(shell, SHELL_BAD_ARGUMENTS, "%zu members are named %s: use the id", matches, word);
-    bool is_id = !flag_bool(&line->flags, "by-name") && text_parse_uint64(word, 16, id, NULL);
-    return is_id ? SHELL_OK : refuse(shell, members, word);
+    if (matches == 1 || is_id) return SHELL_OK;
+    if (!follows_etcd) return refuse(shell, members, word);
+
+    shell_fail(shell, SHELL_BAD_ARGUMENTS, "%s%s%s", before, why_no_id, after);
+    shell_hint(shell, "no member has that name either; `etcdctl member list` shows them");
+    return SHELL_BAD_ARGUMENTS;
 }

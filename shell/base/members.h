@@ -4,7 +4,7 @@
 
 #include "shell/base/shell.h"
 
-/* With --by-name, one-shot commands accept names. Otherwise they accept only ids, like etcdctl. */
+/* With --by-name, a word is never taken for an id. */
 #define MEMBERS_BY_NAME_FLAG                                                                                 \
     {                                                                                                        \
         "by-name", 0, FLAG_BOOL, "false", "identify the member by name instead of id", NULL                  \
@@ -21,12 +21,20 @@ const Etcdserverpb__MemberListResponse *members_read(struct shell *shell, const 
 /* Returns the member with this id, or NULL. `list` may be NULL. */
 const Etcdserverpb__Member *members_with_id(const Etcdserverpb__MemberListResponse *list, uint64_t id);
 
-/* Whether the first word of the command may be a name: with --by-name, and always in the interactive shell
- * and in files of commands. */
-bool members_may_be_named(const struct shell *shell, const struct invocation *line);
-/* Finds the id of the member named `word`. If no member has that name, `word` is parsed as an id, unless
- * --by-name was given. Returns SHELL_OK, or an exit code after printing the error. */
-int members_find(struct shell *shell, const struct invocation *line, const char *word, uint64_t *id)
-    __attribute__((warn_unused_result));
+bool members_has_url(const Etcdserverpb__Member *member, const char *peer_url);
+
+/* Returns an endpoint at which the member answers and knows a leader, or NULL. It also tries --endpoints, since
+ * advertised URLs may be unreachable from here. */
+const char *members_endpoint(struct shell *shell, const Etcdserverpb__Member *member);
+/* Asks `endpoint` (NULL: any) who leads. Returns the leader's endpoint, or `endpoint` if it cannot be reached. */
+const char *members_leader_endpoint(struct shell *shell, const char *endpoint);
+
+/* Whether the command must report mistakes as etcd's does: it is one-shot, and lacks --by-name. */
+bool members_follow_etcd(const struct shell *shell, const struct invocation *line);
+/* Finds the member whose id, or else name or peer URL, is the line's first word. An id that no member has is left for
+ * the server to refuse. For any other word, etcd's error is that of parsing an id, between `before` and `after`.
+ * Returns SHELL_OK, or an exit code after printing the error. */
+int members_find(struct shell *shell, const struct invocation *line, const char *before, const char *after,
+                 uint64_t *id) __attribute__((warn_unused_result));
 
 #endif

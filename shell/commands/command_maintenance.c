@@ -150,13 +150,16 @@ static int find_leader(struct shell *shell, const struct endpoint_list *endpoint
 }
 
 /* etcdctl only considers the given endpoints. With names, any member may be the leader. */
-static int leader_candidates(struct shell *shell, const struct invocation *line,
-                             struct endpoint_list *endpoints)
+static struct endpoint_list leader_candidates(struct shell *shell, const struct invocation *line,
+                                              uint64_t target)
 {
-    if (members_may_be_named(shell, line)) return endpoints_of_cluster(shell, line, endpoints);
+    uint64_t id;
+    bool is_id = text_parse_uint64(word_string(&line->words, 0), 16, &id, NULL) && id == target;
+    const char **leader = (const char **)arena_alloc(shell->arena, sizeof(*leader));
+    *leader = is_id && members_follow_etcd(shell, line) ? NULL : members_leader_endpoint(shell, NULL);
+    if (*leader != NULL) return (struct endpoint_list){leader, 1};
     const struct flag_value *typed = flag_find(&line->flags, "endpoints");
-    *endpoints = (struct endpoint_list){typed->list, typed->list_size};
-    return SHELL_OK;
+    return (struct endpoint_list){typed->list, typed->list_size};
 }
 
 static const struct flag move_leader_flags[] = {
@@ -170,17 +173,12 @@ static int run_move_leader(struct shell *shell, const struct invocation *line)
         return shell_fail(shell, SHELL_BAD_ARGUMENTS, "move-leader command needs 1 argument");
     Etcdserverpb__MoveLeaderRequest request = ETCDSERVERPB__MOVE_LEADER_REQUEST__INIT;
     struct buf text = {0};
-    int status = SHELL_OK;
     struct endpoint_list endpoints = {0};
-    if (members_may_be_named(shell, line))
-        status = members_find(shell, line, word_string(&line->words, 0), &request.targetid);
-    else if (!text_parse_uint64(word_string(&line->words, 0), 16, &request.targetid, &text))
-        status = shell_fail(shell, SHELL_BAD_ARGUMENTS, "%s", buf_string(&text));
-    buf_clear(&text);
+    int status = members_find(shell, line, "", "", &request.targetid);
     const char *leader = NULL;
     struct move_leader_detail detail = {.to = request.targetid};
     if (status == SHELL_OK) status = shell_open(shell, line);
-    if (status == SHELL_OK) status = leader_candidates(shell, line, &endpoints);
+    if (status == SHELL_OK) endpoints = leader_candidates(shell, line, request.targetid);
     if (status == SHELL_OK) status = find_leader(shell, &endpoints, &leader, &detail.from);
     if (status == SHELL_OK && leader == NULL) {
         for (size_t i = 0; i < endpoints.count; i++)
@@ -201,7 +199,7 @@ const struct command command_move_leader = {
     .name = "move-leader",
     .usage = "<transferee-member-id>",
     .surplus = SURPLUS_LEFT_TO_RUN,
-    .summary = "Makes another member the leader; the current leader must be among the endpoints",
+    .summary = "Makes another member the leader; with an id, the current one must be among the endpoints",
     .flags = move_leader_flags,
     .run = run_move_leader,
     .takes = {WORD_MEMBER},

@@ -1,7 +1,6 @@
 /* member list, add, remove, update and promote. */
 #include "base/duration.h"
 #include "base/escape.h"
-#include "base/text.h"
 #include "shell/base/members.h"
 #include "shell/base/shell.h"
 #include "shell/commands/commands.h"
@@ -133,19 +132,12 @@ static int run_add(struct shell *shell, const struct invocation *line)
                                &present_member_add, &detail);
 }
 
-/* ---- The others name a member by its id ---- */
+/* ---- The others take a member's id or name ---- */
 
 static int read_id(struct shell *shell, const struct invocation *line, uint64_t *id)
 {
     if (line->words.count != 1) return shell_fail(shell, SHELL_BAD_ARGUMENTS, "member ID is not provided");
-    if (members_may_be_named(shell, line)) return members_find(shell, line, word_string(&line->words, 0), id);
-    struct buf reason = {0};
-    int status = SHELL_OK;
-    if (!text_parse_uint64(word_string(&line->words, 0), 16, id, &reason))
-        status = shell_fail(shell, SHELL_BAD_ARGUMENTS, "bad member ID arg (%s), expecting ID in Hex",
-                            buf_string(&reason));
-    buf_deinit(&reason);
-    return status;
+    return members_find(shell, line, "bad member ID arg (", "), expecting ID in Hex", id);
 }
 
 static const struct flag named_flags[] = {
@@ -247,8 +239,18 @@ static int run_promote(struct shell *shell, const struct invocation *line)
     int status = read_id(shell, line, &request.id);
     if (status != SHELL_OK) return status;
     const struct member_detail detail = {.id = request.id};
-    return shell_call_and_show(shell, line, CLIENT_MEMBER_PROMOTE, &request.base, SHELL_BOUNDED,
-                               &present_member_promote, &detail);
+    status = shell_open(shell, line);
+    if (status != SHELL_OK) return status;
+
+    /* A follower can pass a token on to the leader, but not a certificate. */
+    const char *certificate = shell->options.tls.certificate_file;
+    const char *endpoint =
+        certificate != NULL && certificate[0] != 0 ? members_leader_endpoint(shell, NULL) : NULL;
+    ProtobufCMessage *response;
+    struct client_error *error =
+        shell_call(shell, CLIENT_MEMBER_PROMOTE, &request.base, SHELL_BOUNDED, endpoint, &response);
+    if (error != NULL) return shell_fail_call(shell, SHELL_FAILED, error);
+    return shell_show(shell, &present_member_promote, response, &detail);
 }
 
 static const struct command member_add = {.name = "add",
@@ -290,7 +292,16 @@ static const struct command member_promote = {.name = "promote",
                                               .takes = {WORD_MEMBER}};
 
 static const struct command *const member_children[] = {
-    &member_add, &member_remove, &member_update, &member_list, &member_promote, &command_member_replace, &command_member_ok_to_stop, NULL,
+    &member_add,
+    &member_remove,
+    &member_update,
+    &member_list,
+    &member_promote,
+    &command_member_grow,
+    &command_member_replace,
+    &command_member_move,
+    &command_member_ok_to_stop,
+    NULL,
 };
 
 const struct command command_member = {

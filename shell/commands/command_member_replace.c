@@ -1,30 +1,41 @@
-/* member replace: remove, add as a learner, wait, promote.
+/* member grow, replace and move: one procedure that brings in a new member as a learner, and removes an old one.
  *
- * The command keeps no state. The list of members tells which step is next, so it can be run again after any
- * interruption:
+ * It keeps no state. The list of members tells which step is next, so it can be run again after any interruption:
  *
- *     a member has the name, and is no learner    ─▶ remove it
- *     none has the name or the peer URLs          ─▶ add a learner
- *     a learner without a name has the URLs       ─▶ print how to start it, and wait
- *     a learner has the name                      ─▶ promote it
+ *     the old member is to be replaced, or is down   ─▶ remove it
+ *     no member has the new peer URLs                ─▶ add a learner
+ *     a learner without a name has them              ─▶ print how to start it, and wait
+ *     a learner with a name has them                 ─▶ promote it
+ *     the old member is still there                  ─▶ remove it
  */
-#include "api/response.h"
 #include "base/arena_text.h"
 #include "base/duration.h"
 #include "base/text.h"
+#include "shell/base/environment.h"
 #include "shell/base/members.h"
 #include "shell/base/shell.h"
 #include "shell/commands/member.h"
+#include "tools/host/joining.h"
 
 #include <inttypes.h>
 
 #define POLL_INTERVAL (500 * MILLISECOND)
-#define PROBE_TIMEOUT (2 * SECOND)
 /* How long to retry a refused membership change. The server counts a peer as healthy only after it has been
  * connected for 5 s. */
 #define RETRY_DURATION (20 * SECOND)
 
+/* What distinguishes the three commands. */
+struct job {
+    int add_step, steps; /* the number of the step that adds the learner, and of all steps */
+    const char *result;
+};
+static const struct job growing = {1, 3, "has joined"}, replacing = {2, 4, "is replaced"},
+                        moving = {1, 4, "has moved"};
+
+static const char *const forms[JOINING_FORMS] = {"flags", "env", "yaml", "manifest"};
+
 struct replacement {
+    const struct job *job;
     struct shell *shell;
     const struct invocation *line;
     const char *word;        /* as typed: a name or an id */
@@ -32,7 +43,12 @@ struct replacement {
     const char *peer_urls;   /* comma separated; "": not known yet */
     const char *client_urls; /* the old member's; "" if unknown */
     const Etcdserverpb__MemberListResponse *list;
-    const char *endpoint; /* a working voter, which gets the requests */
+    const char *endpoint;            /* a working voter, which gets the requests */
+    struct member_peer_urls urls;    /* those of --peer-urls */
+    const Etcdserverpb__Member *old; /* the member to remove, or NULL */
+    uint64_t id;                     /* of the new member; 0: not added yet */
+    enum joining_form form;
+    const char *place; /* where this host has its member's settings, or "" */
 };
 
 static const char *join(struct arena *arena, char *const *items, size_t count)
@@ -75,22 +91,6 @@ static int read_members(struct replacement *replacement)
     return SHELL_FAILED;
 }
 
-/* Returns an endpoint at which the member answers, or NULL. It also tries --endpoints, since advertised URLs may be
- * unreachable from here. */
-static const char *find_endpoint(struct replacement *replacement, const Etcdserverpb__Member *member)
-{
-    struct blocking_client *client = replacement->shell->client;
-    for (size_t i = 0; i < member->n_clienturls + blocking_endpoint_count(client); i++) {
-        const char *endpoint = i < member->n_clienturls ? member->clienturls[i]
-                                                        : blocking_endpoint(client, i - member->n_clienturls);
-        const Etcdserverpb__StatusResponse *status =
-            blocking_status(client, endpoint, PROBE_TIMEOUT, replacement->shell->arena);
-        if (status != NULL && status->leader != 0 && response_header(&status->base)->member_id == member->id)
-            return endpoint;
-    }
-    return NULL;
-}
-
 /* Checks that a majority of the voters other than `subject` (may be NULL) respond. Sets replacement->endpoint
  * to one of the responding voters. */
 static int check_quorum(struct replacement *replacement, const Etcdserverpb__Member *subject)
@@ -101,7 +101,7 @@ static int check_quorum(struct replacement *replacement, const Etcdserverpb__Mem
     for (size_t i = 0; i < list->n_members; i++) {
         const Etcdserverpb__Member *member = list->members[i];
         if (member->islearner || (subject != NULL && member->id == subject->id)) continue;
-        const char *endpoint = find_endpoint(replacement, member);
+        const char *endpoint = members_endpoint(replacement->shell, member);
         others++;
         answering += endpoint != NULL;
         if (endpoint != NULL)
@@ -123,6 +123,15 @@ static int check_quorum(struct replacement *replacement, const Etcdserverpb__Mem
                       answering, others, silent);
 }
 
+/* Whether the member has exactly the --peer-urls, in any order. Without that flag, any will do. */
+static bool has_new_urls(const struct replacement *replacement, const Etcdserverpb__Member *member)
+{
+    const struct member_peer_urls *urls = &replacement->urls;
+    for (size_t i = 0; i < urls->count; i++)
+        if (member->n_peerurls != urls->count || !members_has_url(member, urls->items[i])) return false;
+    return true;
+}
+
 /* Sets *found to the member to replace, or to the learner that an earlier run added for it, or to NULL. */
 static int find_subject(struct replacement *replacement, const Etcdserverpb__Member **found)
 {
@@ -130,16 +139,15 @@ static int find_subject(struct replacement *replacement, const Etcdserverpb__Mem
     const Etcdserverpb__Member *waiting = NULL;
     uint64_t id = 0;
     size_t named = 0, unstarted = 0;
-    bool is_id = text_parse_uint64(replacement->word, 16, &id, NULL);
+    bool is_id = text_parse_uint64(replacement->word, 16, &id, NULL) && members_with_id(list, id) != NULL;
     *found = NULL;
     for (size_t i = 0; i < list->n_members; i++) {
         const Etcdserverpb__Member *member = list->members[i];
-        if (strcmp(member->name, replacement->word) == 0 || (is_id && member->id == id)) {
+        if (is_id ? member->id == id : strcmp(member->name, replacement->word) == 0) {
             *found = member;
             named++;
         }
-        bool has_urls = replacement->peer_urls[0] == 0 ||
-                        strcmp(peer_urls_of(replacement, member), replacement->peer_urls) == 0;
+        bool has_urls = has_new_urls(replacement, member);
         if (member->islearner && member->name[0] == 0 && has_urls && unstarted++ == 0) waiting = member;
     }
 
@@ -167,6 +175,21 @@ static int find_subject(struct replacement *replacement, const Etcdserverpb__Mem
 
 /* ---- the steps ---- */
 
+/* Returns "2/4" for the step that comes this many after adding the learner. */
+static const char *step(const struct replacement *replacement, int after)
+{
+    return arena_printf(replacement->shell->arena, "%d/%d", replacement->job->add_step + after,
+                        replacement->job->steps);
+}
+
+static const char *command_to_resume(const struct replacement *replacement, bool with_urls)
+{
+    return arena_printf(replacement->shell->arena, "etcdctl member %s %s%s%s",
+                        replacement->line->command->name, quoted(replacement, replacement->name),
+                        with_urls ? " --peer-urls " : "",
+                        with_urls ? quoted(replacement, replacement->peer_urls) : "");
+}
+
 static bool is_transient(const struct client_error *error)
 {
     return client_error_is(error, API_ERROR_UNHEALTHY) ||
@@ -184,8 +207,7 @@ static int stop(struct replacement *replacement, struct client_error *error)
             : "";
     shell_fail_call(shell, SHELL_FAILED, error);
     shell_print_error(shell, "%s", remedy);
-    shell_print_error(shell, "To continue: etcdctl member replace %s --peer-urls %s\n",
-                      quoted(replacement, replacement->name), quoted(replacement, replacement->peer_urls));
+    shell_print_error(shell, "To continue: %s\n", command_to_resume(replacement, true));
     return SHELL_FAILED;
 }
 
@@ -196,8 +218,11 @@ static int change(struct replacement *replacement, enum client_rpc rpc, const Pr
     struct shell *shell = replacement->shell;
     int64_t deadline = client_deadline_after(RETRY_DURATION);
     for (bool has_printed = false;; has_printed = true) {
-        struct client_error *error =
-            shell_call(shell, rpc, request, SHELL_BOUNDED, replacement->endpoint, response);
+        /* Only the leader promotes, and a follower cannot pass the caller's certificate on to it. */
+        const char *endpoint = rpc == CLIENT_MEMBER_PROMOTE
+                                   ? members_leader_endpoint(shell, replacement->endpoint)
+                                   : replacement->endpoint;
+        struct client_error *error = shell_call(shell, rpc, request, SHELL_BOUNDED, endpoint, response);
         if (error == NULL) return SHELL_OK;
         bool is_behind = client_error_is(error, API_ERROR_LEARNER_NOT_READY);
         if (!is_behind && (!is_transient(error) || client_now() > deadline)) return stop(replacement, error);
@@ -215,7 +240,8 @@ static int check_may_remove_live(struct replacement *replacement, const Etcdserv
     if (!flag_bool(&replacement->line->flags, "force"))
         return shell_fail(replacement->shell, SHELL_FAILED,
                           "%s is a voting member and is responding, so either it is healthy or it has "
-                          "already been replaced. To replace it anyway, stop it or use --force",
+                          "already been replaced. To replace it anyway, stop it or use --force. `member "
+                          "move` takes it to another address, and keeps it voting meanwhile",
                           title_of(replacement, member));
     for (size_t i = 0; i < replacement->list->n_members; i++) {
         const Etcdserverpb__Member *other = replacement->list->members[i];
@@ -229,21 +255,65 @@ static int check_may_remove_live(struct replacement *replacement, const Etcdserv
     return SHELL_OK;
 }
 
-static int remove_member(struct replacement *replacement, const Etcdserverpb__Member *member)
+static int remove_old(struct replacement *replacement, const char *number)
+{
+    const Etcdserverpb__Member *old = replacement->old;
+    Etcdserverpb__MemberRemoveRequest request = ETCDSERVERPB__MEMBER_REMOVE_REQUEST__INIT;
+    shell_print(replacement->shell, "%s Removing %s (id %" PRIx64 ", at %s).\n", number,
+                title_of(replacement, old), old->id, quoted(replacement, peer_urls_of(replacement, old)));
+    request.id = old->id;
+    replacement->old = NULL;
+    return change(replacement, CLIENT_MEMBER_REMOVE, &request.base, NULL);
+}
+
+/* Removes the old member, unless it can keep voting until the new one does. One that is down only raises the quorum. */
+static int make_room(struct replacement *replacement)
 {
     struct shell *shell = replacement->shell;
-    Etcdserverpb__MemberRemoveRequest request = ETCDSERVERPB__MEMBER_REMOVE_REQUEST__INIT;
-    int status = check_quorum(replacement, member);
-    if (status != SHELL_OK) return status;
-    if (find_endpoint(replacement, member) != NULL) status = check_may_remove_live(replacement, member);
+    const Etcdserverpb__Member *old = replacement->old;
+    bool is_live = members_endpoint(shell, old) != NULL;
+    if (replacement->job == &moving && is_live)
+        return shell_confirm(shell, "Add a new member, and then remove %s from the cluster?",
+                             title_of(replacement, old))
+                   ? SHELL_OK
+                   : SHELL_FAILED;
+    if (replacement->job == &moving && replacement->id == 0)
+        return shell_fail(shell, SHELL_FAILED,
+                          "%s does not answer. If it takes its data to the new address, use `member update`; "
+                          "if it is lost, `member replace`",
+                          title_of(replacement, old));
+
+    int status = check_quorum(replacement, old);
+    if (status == SHELL_OK && is_live) status = check_may_remove_live(replacement, old);
     if (status != SHELL_OK) return status;
     if (!shell_confirm(shell, "Remove member %s from the cluster, and add it again?",
-                       title_of(replacement, member)))
+                       title_of(replacement, old)))
         return SHELL_FAILED;
-    shell_print(shell, "1/4 Removing %s (id %" PRIx64 ", at %s).\n", title_of(replacement, member),
-                member->id, quoted(replacement, peer_urls_of(replacement, member)));
-    request.id = member->id;
-    return change(replacement, CLIENT_MEMBER_REMOVE, &request.base, NULL);
+    return remove_old(replacement, replacement->job == &replacing ? step(replacement, -1) : "It is down.");
+}
+
+/* Removes the old member after the new one has become a voter. */
+static int retire(struct replacement *replacement)
+{
+    struct shell *shell = replacement->shell;
+    int status = read_members(replacement);
+    if (status == SHELL_OK) status = check_quorum(replacement, replacement->old);
+    if (status != SHELL_OK) return status;
+    const Etcdserverpb__Member *successor = members_with_id(replacement->list, replacement->id);
+    if (successor == NULL || members_endpoint(shell, successor) == NULL)
+        return shell_fail(shell, SHELL_FAILED,
+                          "the new member does not answer at its client URL, so the old one stays. Start it, "
+                          "or add it to --endpoints, and run this command again");
+
+    /* etcd would hold an election if its leader were removed. That is all that a failure costs. */
+    Etcdserverpb__MoveLeaderRequest request = ETCDSERVERPB__MOVE_LEADER_REQUEST__INIT;
+    const char *old = members_endpoint(shell, replacement->old);
+    const Etcdserverpb__StatusResponse *state =
+        old == NULL ? NULL : blocking_status(shell->client, old, SECOND, shell->arena);
+    request.targetid = replacement->id;
+    if (state != NULL && state->leader == replacement->old->id)
+        client_error_free(shell_call(shell, CLIENT_MOVE_LEADER, &request.base, SHELL_BOUNDED, old, NULL));
+    return remove_old(replacement, step(replacement, 3));
 }
 
 static int add_learner(struct replacement *replacement, uint64_t *id)
@@ -253,10 +323,9 @@ static int add_learner(struct replacement *replacement, uint64_t *id)
     const Etcdserverpb__MemberAddResponse *added;
     struct member_peer_urls urls;
     int status = member_read_peer_urls(shell, replacement->peer_urls, &urls);
-    if (status == SHELL_OK) status = read_members(replacement);
-    if (status == SHELL_OK) status = check_quorum(replacement, NULL);
     if (status != SHELL_OK) return status;
-    shell_print(shell, "2/4 Adding a learner at %s.\n", quoted(replacement, replacement->peer_urls));
+    shell_print(shell, "%s Adding a learner at %s.\n", step(replacement, 0),
+                quoted(replacement, replacement->peer_urls));
     request.n_peerurls = urls.count;
     request.peerurls = urls.items;
     request.islearner = true;
@@ -265,30 +334,38 @@ static int add_learner(struct replacement *replacement, uint64_t *id)
     return status;
 }
 
-static void print_command_line(const struct replacement *replacement, uint64_t id)
+static void print_settings(const struct replacement *replacement, uint64_t id)
 {
     struct shell *shell = replacement->shell;
     struct buf members = {0};
     for (size_t i = 0; i < replacement->list->n_members; i++) {
         const Etcdserverpb__Member *member = replacement->list->members[i];
-        const char *name = member->id == id       ? replacement->name
-                           : member->name[0] != 0 ? member->name
-                                                  : title_of(replacement, member);
+        /* Entries with one name would be one member. Only the URLs of the others matter. */
+        bool is_distinct = member->name[0] != 0 && strcmp(member->name, replacement->name) != 0;
+        const char *name = member->id == id ? replacement->name
+                           : is_distinct    ? member->name
+                                            : arena_printf(shell->arena, "%" PRIx64, member->id);
         for (size_t k = 0; k < member->n_peerurls; k++)
             buf_printf(&members, "%s%s=%s", members.size > 0 ? "," : "", name, member->peerurls[k]);
     }
 
-    shell_print(
-        shell,
-        "3/4 On its host, stop the old process and move its data directory (and its --wal-dir) aside. Then\n"
-        "    start it with these options, and its usual ones for directories, client URLs, listening and "
-        "TLS:\n\n"
-        "    etcd --name %s --initial-cluster-state existing \\\n      --initial-advertise-peer-urls %s \\\n",
-        quoted(replacement, replacement->name), quoted(replacement, replacement->peer_urls));
-    if (replacement->client_urls[0] != 0)
-        shell_print(shell, "      --advertise-client-urls %s \\\n",
-                    quoted(replacement, replacement->client_urls));
-    shell_print(shell, "      --initial-cluster %s\n\n", quoted(replacement, buf_string(&members)));
+    const struct joining_settings settings = {replacement->name, replacement->peer_urls, buf_string(&members),
+                                              replacement->client_urls};
+    bool is_replaced = replacement->job == &replacing;
+    shell_print(shell,
+                "%s On its host, %s. Then\n"
+                "    start it with these options, and its usual ones for directories, client URLs, listening "
+                "and TLS:\n\n",
+                step(replacement, 1),
+                is_replaced ? "stop the old process and move its data directory (and its --wal-dir) aside"
+                            : "see that the data directory is empty");
+    /* Scripts read the flags from the output of `member replace`. */
+    if (is_replaced && replacement->form != JOINING_FLAGS)
+        shell_print(shell, "%s\n    The same, for its configuration:\n\n",
+                    joining_write(&settings, JOINING_FLAGS, shell->arena));
+    shell_print(shell, "%s\n", joining_write(&settings, replacement->form, shell->arena));
+    if (replacement->place[0] != 0)
+        shell_print(shell, "    On this host, such settings are in %s.\n", replacement->place);
     buf_deinit(&members);
 }
 
@@ -303,10 +380,10 @@ static int wait_for_start(struct replacement *replacement, uint64_t id, bool *ha
         if (learner == NULL) return shell_fail(shell, SHELL_FAILED, "someone has removed the new member");
         *has_started = learner->name[0] != 0;
         if (*has_started) return SHELL_OK;
-        if (!has_printed) print_command_line(replacement, id);
+        if (!has_printed) print_settings(replacement, id);
         if (flag_bool(&replacement->line->flags, "no-wait")) {
-            shell_print(shell, "    Once it is running, continue with: etcdctl member replace %s\n",
-                        quoted(replacement, replacement->name));
+            shell_print(shell, "    Once it is running, continue with: %s\n",
+                        command_to_resume(replacement, replacement->job != &replacing));
             return SHELL_OK;
         }
         if (!has_printed)
@@ -320,88 +397,187 @@ static int promote(struct replacement *replacement, uint64_t id)
     Etcdserverpb__MemberPromoteRequest request = ETCDSERVERPB__MEMBER_PROMOTE_REQUEST__INIT;
     int status = check_quorum(replacement, NULL);
     if (status != SHELL_OK) return status;
-    shell_print(replacement->shell, "4/4 Promoting it.\n");
+    shell_print(replacement->shell, "%s Promoting it.\n", step(replacement, 2));
     request.id = id;
-    status = change(replacement, CLIENT_MEMBER_PROMOTE, &request.base, NULL);
+    return change(replacement, CLIENT_MEMBER_PROMOTE, &request.base, NULL);
+}
+
+/* Takes all steps that remain. */
+static int proceed(struct replacement *replacement)
+{
+    bool has_started = false;
+    int status = replacement->old != NULL ? make_room(replacement) : SHELL_OK;
+    if (status == SHELL_OK) status = read_members(replacement);
+    if (status == SHELL_OK) status = check_quorum(replacement, NULL);
+    if (status == SHELL_OK && replacement->id == 0) status = add_learner(replacement, &replacement->id);
+    if (status == SHELL_OK) status = wait_for_start(replacement, replacement->id, &has_started);
+    if (status != SHELL_OK || !has_started) return status;
+
+    const Etcdserverpb__Member *member = members_with_id(replacement->list, replacement->id);
+    if (member->islearner) status = promote(replacement, member->id);
+    if (status == SHELL_OK && replacement->old != NULL) status = retire(replacement);
     if (status == SHELL_OK)
-        shell_print(replacement->shell, "Member %s is replaced; its id is %" PRIx64 ".\n",
-                    title_of(replacement, members_with_id(replacement->list, id)), id);
+        shell_print(replacement->shell, "Member %s %s; its id is %" PRIx64 ".\n",
+                    title_of(replacement, member), replacement->job->result, member->id);
     return status;
 }
+
+/* ---- finding the old and the new member ---- */
 
 /* Whether the member is the learner that an earlier run added. A learner that started but no longer answers must be
  * replaced again. */
 static bool is_successor(struct replacement *replacement, const Etcdserverpb__Member *member)
 {
-    bool has_urls = strcmp(peer_urls_of(replacement, member), replacement->peer_urls) == 0;
-    return member->islearner && has_urls &&
-           (member->name[0] == 0 || find_endpoint(replacement, member) != NULL);
+    return member->islearner && has_new_urls(replacement, member) &&
+           (member->name[0] == 0 || members_endpoint(replacement->shell, member) != NULL);
 }
 
-/* Checks that no other member has the new peer URLs. The cluster would notice only after the old member is removed. */
-static int check_urls_are_free(struct replacement *replacement, const Etcdserverpb__Member *subject,
-                               const struct member_peer_urls *urls)
+static int plan_replacement(struct replacement *replacement)
 {
-    for (size_t i = 0; i < replacement->list->n_members; i++) {
-        const Etcdserverpb__Member *other = replacement->list->members[i];
-        for (size_t k = 0; other != subject && k < other->n_peerurls * urls->count; k++)
-            if (strcasecmp(other->peerurls[k / urls->count], urls->items[k % urls->count]) == 0)
-                return shell_fail(replacement->shell, SHELL_FAILED,
-                                  "%s has the peer URL %s: give the new member a different one",
-                                  title_of(replacement, other),
-                                  quoted(replacement, urls->items[k % urls->count]));
+    const Etcdserverpb__Member *subject;
+    int status = find_subject(replacement, &subject);
+    if (status != SHELL_OK || subject == NULL) return status;
+
+    if (subject->name[0] != 0) replacement->name = subject->name;
+    if (replacement->peer_urls[0] == 0) {
+        replacement->peer_urls = peer_urls_of(replacement, subject);
+        replacement->client_urls =
+            join(replacement->shell->arena, subject->clienturls, subject->n_clienturls);
     }
+    if (is_successor(replacement, subject))
+        replacement->id = subject->id;
+    else
+        replacement->old = subject;
     return SHELL_OK;
 }
 
-static int replace(struct replacement *replacement, const Etcdserverpb__Member *subject)
+/* For grow and move. The URLs tell the new member from the old one, which has the same name. */
+static int plan_addition(struct replacement *replacement)
 {
-    uint64_t id = subject == NULL ? 0 : subject->id;
-    bool has_started = false;
-    int status = SHELL_OK;
-    if (subject != NULL && is_successor(replacement, subject)) {
-        status = check_quorum(replacement, NULL);
-    } else {
-        if (subject != NULL) status = remove_member(replacement, subject);
-        if (status == SHELL_OK) status = add_learner(replacement, &id);
+    struct shell *shell = replacement->shell;
+    const char *title = quoted(replacement, replacement->name);
+    bool is_known = false;
+    for (size_t i = 0; i < replacement->list->n_members; i++) {
+        const Etcdserverpb__Member *member = replacement->list->members[i];
+        bool has_name = strcmp(member->name, replacement->name) == 0;
+        is_known |= has_name;
+        if (has_new_urls(replacement, member) && (has_name || member->name[0] == 0))
+            replacement->id = member->id;
+        else if (has_name && replacement->old != NULL)
+            return shell_fail(
+                shell, SHELL_BAD_ARGUMENTS,
+                "several members are named %s: to finish a move, give the same --peer-urls again", title);
+        else if (has_name)
+            replacement->old = member;
     }
-    if (status == SHELL_OK) status = wait_for_start(replacement, id, &has_started);
-    return status == SHELL_OK && has_started ? promote(replacement, id) : status;
+
+    if (replacement->job == &growing && replacement->old != NULL)
+        return shell_fail(shell, SHELL_BAD_ARGUMENTS,
+                          "there is a member %s already: take another name, or use `member move`", title);
+    if (replacement->job == &moving && !is_known && replacement->id == 0)
+        return shell_fail(shell, SHELL_BAD_ARGUMENTS,
+                          "there is no member named %s; `etcdctl member list` shows them", title);
+    if (strpbrk(replacement->name, ",=") != NULL)
+        return shell_fail(shell, SHELL_BAD_ARGUMENTS,
+                          "%s cannot be a name in --initial-cluster: leave out commas and equals signs",
+                          title);
+    return SHELL_OK;
 }
 
-static int run_replace(struct shell *shell, const struct invocation *line)
+/* Checks a new peer URL before anything is changed. */
+static int check_url(struct replacement *replacement, const char *url)
 {
-    if (line->words.count != 1 || line->words.items[0].size == 0)
-        return shell_fail(shell, SHELL_BAD_ARGUMENTS,
-                          "member replace expects the name or the id of one member");
+    struct shell *shell = replacement->shell;
+    const Etcdserverpb__Member *leaving = replacement->job == &replacing ? replacement->old : NULL;
+    for (size_t i = 0; i < replacement->list->n_members; i++) {
+        const Etcdserverpb__Member *other = replacement->list->members[i];
+        if (!members_has_url(other, url)) continue;
+        if (other == leaving) return SHELL_OK;
+        return shell_fail(shell, SHELL_FAILED, "%s has the peer URL %s: give the new member a different one",
+                          title_of(replacement, other), quoted(replacement, url));
+    }
+    if (flag_bool(&replacement->line->flags, "skip-url-check")) return SHELL_OK;
 
-    struct replacement replacement = {.shell = shell,
+    struct error *error =
+        joining_check_url(url, replacement->list, leaving, &shell->options.tls, shell->arena);
+    if (error == NULL) return SHELL_OK;
+    /* Scripts call `member replace` before they create the new host, and with it the name. */
+    bool is_warning = error->kind == ERROR_NOT_FOUND && replacement->job == &replacing;
+    if (is_warning)
+        shell_print_error(shell, "Warning: peer URL %s: %s\n", quoted(replacement, url), error->text);
+    else
+        shell_fail(shell, SHELL_FAILED,
+                   "peer URL %s: %s. Nothing was changed; if the URL is right, add --skip-url-check",
+                   quoted(replacement, url), error->text);
+    error_free(error);
+    return is_warning ? SHELL_OK : SHELL_FAILED;
+}
+
+static int choose_form(struct replacement *replacement)
+{
+    struct shell *shell = replacement->shell;
+    const char *wanted = flag_string(&replacement->line->flags, "settings-as");
+    for (replacement->form = JOINING_FLAGS; replacement->form < JOINING_FORMS; replacement->form++)
+        if (strcmp(forms[replacement->form], wanted) == 0) return SHELL_OK;
+    if (wanted[0] != 0)
+        return shell_fail(shell, SHELL_BAD_ARGUMENTS, "--settings-as takes flags, env, yaml or manifest");
+    replacement->form = joining_find_form(environment_get(shell->environment, HOST_ROOT_VARIABLE),
+                                          replacement->list, shell->arena, &replacement->place);
+    return SHELL_OK;
+}
+
+/* ---- the commands ---- */
+
+static int run(struct shell *shell, const struct invocation *line)
+{
+    const struct job *job = line->command == &command_member_grow   ? &growing
+                            : line->command == &command_member_move ? &moving
+                                                                    : &replacing;
+    const char *urls = flag_string(&line->flags, "peer-urls");
+    if (line->words.count != 1 || line->words.items[0].size == 0 || (job != &replacing && urls[0] == 0))
+        return shell_fail(shell, SHELL_BAD_ARGUMENTS, "member %s expects %s", line->command->name,
+                          job == &replacing ? "the name or the id of one member" : "a name and --peer-urls");
+
+    struct replacement replacement = {.job = job,
+                                      .shell = shell,
                                       .line = line,
                                       .word = word_string(&line->words, 0),
                                       .name = word_string(&line->words, 0),
-                                      .peer_urls = flag_string(&line->flags, "peer-urls"),
-                                      .client_urls = ""};
-    const Etcdserverpb__Member *subject = NULL;
-    struct member_peer_urls urls = {0};
-    int status =
-        replacement.peer_urls[0] == 0 ? SHELL_OK : member_read_peer_urls(shell, replacement.peer_urls, &urls);
+                                      .peer_urls = urls,
+                                      .client_urls = "",
+                                      .place = ""};
+    int status = urls[0] == 0 ? SHELL_OK : member_read_peer_urls(shell, urls, &replacement.urls);
     if (status == SHELL_OK) status = shell_open(shell, line);
     if (status == SHELL_OK) status = read_members(&replacement);
-    if (status == SHELL_OK) status = find_subject(&replacement, &subject);
-    if (status == SHELL_OK) status = check_urls_are_free(&replacement, subject, &urls);
-    if (status != SHELL_OK) return status;
-
-    if (subject != NULL && subject->name[0] != 0) replacement.name = subject->name;
-    if (subject != NULL && replacement.peer_urls[0] == 0) {
-        replacement.peer_urls = peer_urls_of(&replacement, subject);
-        replacement.client_urls = join(shell->arena, subject->clienturls, subject->n_clienturls);
-    }
-    return replace(&replacement, subject);
+    if (status == SHELL_OK) status = choose_form(&replacement);
+    if (status == SHELL_OK)
+        status = job == &replacing ? plan_replacement(&replacement) : plan_addition(&replacement);
+    for (size_t i = 0; status == SHELL_OK && replacement.id == 0 && i < replacement.urls.count; i++)
+        status = check_url(&replacement, replacement.urls.items[i]);
+    return status == SHELL_OK ? proceed(&replacement) : status;
 }
+
+/* clang-format off */
+#define JOINING_OPTIONS \
+    {"no-wait", 0, FLAG_BOOL, "false", "exit instead of waiting for the new member to start", NULL}, \
+    {"settings-as", 0, FLAG_STRING, "", "print the settings as flags, env, yaml or manifest (empty: as on this host)", \
+     "flags env yaml manifest"}, \
+    {"skip-url-check", 0, FLAG_BOOL, "false", "accept peer URLs that look wrong from here", NULL}
+/* clang-format on */
+
+#define DESCRIPTION                                                                                          \
+    "It checks the quorum before each step, and prints the settings for the member's host. After an "        \
+    "interruption, run the same command to resume."
+
+static const struct flag addition_flags[] = {
+    {"peer-urls", 0, FLAG_STRING, "", "peer URLs of the new member, comma separated", NULL},
+    JOINING_OPTIONS,
+    {0},
+};
 
 static const struct flag replace_flags[] = {
     {"force", 0, FLAG_BOOL, "false", "replace the member even if it is responding", NULL},
-    {"no-wait", 0, FLAG_BOOL, "false", "exit instead of waiting for the new member to start", NULL},
+    JOINING_OPTIONS,
     {"peer-urls", 0, FLAG_STRING, "", "peer URLs of the new member (empty: same as the old one)", NULL},
     {0},
 };
@@ -410,10 +586,30 @@ const struct command command_member_replace = {
     .name = "replace",
     .usage = "<memberName> [options]",
     .summary = "Removes a member, adds it as a learner, waits for it and promotes it (not in etcd)",
-    .description = "It checks the quorum before each step, and prints the command line for the member's "
-                   "host. After an interruption, run the same command to resume.",
+    .description = DESCRIPTION,
     .flags = replace_flags,
-    .run = run_replace,
+    .run = run,
+    .takes = {WORD_MEMBER},
+    .properties = COMMAND_WHOLE_NAME,
+};
+
+const struct command command_member_grow = {
+    .name = "grow",
+    .usage = "<memberName> [options]",
+    .summary = "Adds a member as a learner, waits for it and promotes it (not in etcd)",
+    .description = DESCRIPTION,
+    .flags = addition_flags,
+    .run = run,
+    .properties = COMMAND_WHOLE_NAME,
+};
+
+const struct command command_member_move = {
+    .name = "move",
+    .usage = "<memberName> [options]",
+    .summary = "Brings up a member at a new address, and then removes the old one (not in etcd)",
+    .description = DESCRIPTION,
+    .flags = addition_flags,
+    .run = run,
     .takes = {WORD_MEMBER},
     .properties = COMMAND_WHOLE_NAME,
 };

@@ -62,16 +62,19 @@ static int choose(struct inspection *inspection, const struct words *words, uint
     for (size_t i = 0; i < words->count; i++) {
         uint64_t called = members_called(model, word_string(words, i));
         if (called == 0)
-            return shell_fail(shell, SHELL_BAD_ARGUMENTS, "there is no member %s; the members are %s", arena_shell_word(shell->arena, word_string(words, i)), all);
+            return shell_fail(shell, SHELL_BAD_ARGUMENTS, "there is no member %s; the members are %s",
+                              arena_shell_word(shell->arena, word_string(words, i)), all);
         *chosen |= called;
     }
     for (size_t i = 0; words->count == 0 && i < model->member_count; i++) {
         const struct model_member *member = model->members[i];
-        if (member->listed && host_member_at(&inspection->postmortem.host, member->endpoint, member->name, member->peer_url) != NULL)
+        if (member->listed && host_member_at(&inspection->postmortem.host, member->endpoint, member->name,
+                                             member->peer_url) != NULL)
             *chosen |= facts_bit(i);
     }
     if (*chosen != 0) return SHELL_OK;
-    return shell_fail(shell, SHELL_BAD_ARGUMENTS, "no member of this cluster was found on this host: name one of %s", all);
+    return shell_fail(shell, SHELL_BAD_ARGUMENTS,
+                      "no member of this cluster was found on this host: name one of %s", all);
 }
 
 static int examine(struct shell *shell, const struct invocation *line, struct outcome *outcome)
@@ -87,11 +90,16 @@ static int examine(struct shell *shell, const struct invocation *line, struct ou
     do {
         inspection_observe(&inspection);
         status = choose(&inspection, &line->words, &stopped);
-        *answer = tolerance_may_stop(model->facts, &model->verdict, stopped, (double)(model->now - begun) / 1e9, shell->arena);
-    } while (status == SHELL_OK && answer->awaits_handshakes && shell->interrupted == 0 && model->now - begun < HANDSHAKES_LONGEST);
+        *answer = tolerance_may_stop(model->facts, &model->verdict, stopped,
+                                     (double)(model->now - begun) / 1e9, shell->arena);
+    } while (status == SHELL_OK && answer->awaits_handshakes && shell->interrupted == 0 &&
+             model->now - begun < HANDSHAKES_LONGEST);
 
-    if (answer->may_stop != MODEL_YES && model->finding_count > 0 && model->findings[0].severity != MODEL_NOTE)
-        words_add(&answer->reasons, shell->arena, bytes_from_string(arena_printf(shell->arena, "`etcdctl diagnose` finds: %s", model->findings[0].text)));
+    if (answer->may_stop != MODEL_YES && model->finding_count > 0 &&
+        model->findings[0].severity != MODEL_NOTE)
+        words_add(&answer->reasons, shell->arena,
+                  bytes_from_string(
+                      arena_printf(shell->arena, "`etcdctl diagnose` finds: %s", model->findings[0].text)));
     outcome->stopped = stopped != 0 ? names_of(model, stopped, shell->arena) : line->words;
     outcome->remaining = names_of(model, answer->remaining, shell->arena);
     inspection_close(&inspection);
@@ -102,14 +110,17 @@ static const char *as_text(const struct outcome *outcome, struct arena *arena)
 {
     const struct tolerance_answer *answer = &outcome->answer;
     struct buf out = {0};
-    buf_printf(&out, "%s: %s %s\n", answers[answer->may_stop], answer->may_stop == MODEL_YES ? "you may stop" : "do not stop",
+    buf_printf(&out, "%s: %s %s\n", answers[answer->may_stop],
+               answer->may_stop == MODEL_YES ? "you may stop" : "do not stop",
                outcome->stopped.count > 0 ? listed(outcome->stopped, arena) : "any member");
     if (answer->quorum > 0)
-        buf_printf(&out, "    voters left to count on: %s; the quorum is %d\n", listed(outcome->remaining, arena), answer->quorum);
+        buf_printf(&out, "    voters left to count on: %s; the quorum is %d\n",
+                   listed(outcome->remaining, arena), answer->quorum);
     for (size_t i = 0; i < answer->reasons.count; i++)
         buf_printf(&out, "    %s\n", arena_escape_line(arena, word_string(&answer->reasons, i)));
     for (size_t i = 0; i < answer->unchecked.count; i++)
-        buf_printf(&out, "    not checked: %s\n", arena_escape_line(arena, word_string(&answer->unchecked, i)));
+        buf_printf(&out, "    not checked: %s\n",
+                   arena_escape_line(arena, word_string(&answer->unchecked, i)));
     return arena_take_text(arena, &out);
 }
 
@@ -144,8 +155,11 @@ static int run_ok_to_stop(struct shell *shell, const struct invocation *line)
     for (bool has_printed = false;; has_printed = true) {
         if (status == SHELL_OK) status = examine(shell, line, &outcome);
         if (status != SHELL_OK) return status;
-        if (outcome.answer.may_stop == MODEL_YES || clock_monotonic() - begun >= flag_int(&line->flags, "wait")) break;
-        if (!has_printed && !is_json) shell_print_error(shell, "Waiting; so far the answer is %s", as_text(&outcome, shell->arena));
+        if (outcome.answer.may_stop == MODEL_YES ||
+            clock_monotonic() - begun >= flag_int(&line->flags, "wait"))
+            break;
+        if (!has_printed && !is_json)
+            shell_print_error(shell, "Waiting; so far the answer is %s", as_text(&outcome, shell->arena));
         if (!shell_sleep(shell, SECOND)) return shell_fail(shell, SHELL_INTERRUPTED, "context canceled");
     }
 
@@ -163,8 +177,9 @@ const struct command command_member_ok_to_stop = {
     .name = "ok-to-stop",
     .usage = "[memberName ...]",
     .summary = "Tells whether members may be stopped now; by default, those on this host (not in etcd)",
-    .description = "The answer is yes if the other voters keep a quorum, are caught up and fit, and the members\n"
-                   "could come back. Ends with 0 for yes, and with 1 for no or unknown. It changes nothing.",
+    .description =
+        "The answer is yes if the other voters keep a quorum, are caught up and fit, and the members\n"
+        "could come back. Ends with 0 for yes, and with 1 for no or unknown. It changes nothing.",
     .flags = stop_flags,
     .run = run_ok_to_stop,
     .takes = {WORD_MEMBER, WORD_MEMBER, WORD_MEMBER},

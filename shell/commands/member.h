@@ -14,6 +14,7 @@ struct member_peer_urls {
 /* Splits and checks --peer-urls. Returns SHELL_OK, or an exit code after printing the error. */
 int member_read_peer_urls(struct shell *shell, const char *text, struct member_peer_urls *urls);
 
-extern const struct command command_member_replace, command_member_ok_to_stop;
+extern const struct command command_member_grow, command_member_replace, command_member_move,
+    command_member_ok_to_stop;
 
 #endif

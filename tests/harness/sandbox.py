@@ -68,6 +68,16 @@ class Sandbox:
         """Any other Process; it is killed at the end."""
         return Process(self, self._new_name(Path(program).name), env=env).launch(program, *words, **popen)
 
+    def host_with(self, *members):
+        """The environment in which the tools find these running members on the host, and no others."""
+        root = self.path("host")
+        (root / "proc").mkdir(parents=True)
+        for path in *(Path(f"/proc/{member.pid}") for member in members), self.folder:
+            link = root / path.relative_to("/")
+            link.parent.mkdir(parents=True, exist_ok=True)
+            link.symlink_to(path)
+        return {"HOST_ROOT": str(root)}
+
     def terminal(self, program, *arguments, **settings):
         return Terminal(self, program, *arguments, **settings)
 

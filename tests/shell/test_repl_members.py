@@ -32,9 +32,8 @@ class TestThreeMembers:
         assert "there is no member m7; the members are" in shell.run("member remove m7")
         shell.enter(f"member remove {new}").expect(rf"Remove member {new} \({new.id():x}\) from the cluster\? \[y/N\] ")
         shell.run("n")
-        # One-shot commands expect ids, unless --by-name is given.
         assert "Leadership transferred" in etcdctl(three, "move-leader", old, "--by-name").stdout
-        etcdctl(three, "move-leader", new, status=128)
+        etcdctl(three, "move-leader", "m7", status=128)
 
     def test_a_snapshot_of_several_members_is_that_of_one(self, start_shell, three, sandbox):
         path = sandbox.path("snapshot")

@@ -234,6 +234,8 @@ bool launch_describe(const struct launch *launch, const struct host *host, struc
     }
 
     member->settings[HOST_CONFIG_FILE] = path;
+    member->uses_variables = host_variable(&launch->variables, "ETCD_NAME") != NULL ||
+                             host_variable(&launch->variables, "ETCD_INITIAL_CLUSTER") != NULL;
     member->settings[HOST_LISTEN_URLS] = translate_sockets(launch, host, member);
     member->client_cert = translate(launch, host, member, host_variable(&launch->variables, "ETCDCTL_CERT"));
     member->client_key = translate(launch, host, member, host_variable(&launch->variables, "ETCDCTL_KEY"));

@@ -7,7 +7,7 @@
 
 #define SILENCE         (3 * SECOND) /* members exchange something every two seconds, even if idle */
 #define UNACKNOWLEDGED  1000         /* ms */
-#define HANDSHAKE_VALID 12000 /* ms; two tests that time out */
+#define HANDSHAKE_VALID 12000        /* ms; two tests that time out */
 #define LOSS_HIGH       0.05
 #define ROUND_TRIP_HIGH (EXPERIENCE_SLOW / 2)
 #define BREAKS_WINDOW   30000 /* ms */
@@ -87,7 +87,8 @@ static struct link reported_link(const struct model *model, const Cetcdpb__Repor
     if (can_dial && !is_open && told->silence >= told->age && !is_silent) link.state = LINK_UNKNOWN;
 
     /* Only connections that were opened earlier keep such a link alive. */
-    if ((link.state == LINK_WHOLE || link.state == LINK_SLOW) && told->handshake_error[0] != 0 && told->handshake_age < HANDSHAKE_VALID) {
+    if ((link.state == LINK_WHOLE || link.state == LINK_SLOW) && told->handshake_error[0] != 0 &&
+        told->handshake_age < HANDSHAKE_VALID) {
         link.state = LINK_ONE_WAY;
         link.error = told->handshake_error;
     }

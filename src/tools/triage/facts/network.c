@@ -57,7 +57,8 @@ static void gather_handshakes(const struct gathering *on)
 
     ADD_FACT(on, LINKS_TESTED, .value = oldest + on->report_age + 1); /* links are measured each second */
     bool is_secure = strncasecmp(on->member->peer_url, "https:", strlen("https:")) == 0;
-    if ((is_secure || has_failed) && on->member->is_up && oldest > (double)(on->model->now - on->model->watched_since) / 1e9)
+    if ((is_secure || has_failed) && on->member->is_up &&
+        oldest > (double)(on->model->now - on->model->watched_since) / 1e9)
         ADD_FACT(on, AWAIT_HANDSHAKES, .value = PATIENCE_SOME);
 }
 

@@ -44,13 +44,17 @@ int tolerance_spare(const struct facts *facts)
 /* ---- Stopping members ---- */
 
 /* Adds a sentence about a member. The fact `why`, which may be NULL, follows as evidence. */
-static void say(const struct facts *facts, struct words *list, size_t member, const char *sentence, const struct fact *why, struct arena *arena)
+static void say(const struct facts *facts, struct words *list, size_t member, const char *sentence,
+                const struct fact *why, struct arena *arena)
 {
     char claim[MODEL_TEXT * 2], evidence[MODEL_TEXT * 3] = "";
     const struct fact key = {.subject = member, .text = ""};
-    phrase_write(claim, sizeof(claim), &(struct phrase){.facts = facts, .subject = member, .key = &key}, sentence);
+    phrase_write(claim, sizeof(claim), &(struct phrase){.facts = facts, .subject = member, .key = &key},
+                 sentence);
     if (why != NULL) phrase_write_fact(evidence, sizeof(evidence), facts, why);
-    words_add(list, arena, bytes_from_string(arena_printf(arena, "%s%s%s", claim, evidence[0] != 0 ? ": " : "", evidence)));
+    words_add(list, arena,
+              bytes_from_string(
+                  arena_printf(arena, "%s%s%s", claim, evidence[0] != 0 ? ": " : "", evidence)));
 }
 
 /* Says why a voter does not count. */
@@ -58,14 +62,17 @@ static void explain(const struct facts *facts, struct words *list, size_t member
 {
     const struct fact *why = facts_own(facts, member, F_NO_RECONNECT);
     for (enum fact_kind kind = F_NONE + 1; kind < FACT_KINDS; kind++)
-        if ((fact_type(kind)->traits & UNSOUND) != 0 && facts_own(facts, member, kind) != NULL && (why == NULL || fact_type(kind)->sentence[0] != 0))
+        if ((fact_type(kind)->traits & UNSOUND) != 0 && facts_own(facts, member, kind) != NULL &&
+            (why == NULL || fact_type(kind)->sentence[0] != 0))
             why = facts_own(facts, member, kind);
 
     uint64_t bit = facts_bit(member);
-    const char *sentence = (verdict_missing(facts) & bit) != 0 ? "{who} is down or cut off"
-        : why != NULL ? "{who} cannot be counted on"
-        : (HAVING(ANSWERS) & bit) == 0 ? "{who} cannot be asked from here; add it to --endpoints"
-        : "{who} is not known to reach all others[; its links to {@LINKS_UNSOUND} are bad]";
+    const char *sentence =
+        (verdict_missing(facts) & bit) != 0 ? "{who} is down or cut off"
+        : why != NULL                       ? "{who} cannot be counted on"
+        : (HAVING(ANSWERS) & bit) == 0
+            ? "{who} cannot be asked from here; add it to --endpoints"
+            : "{who} is not known to reach all others[; its links to {@LINKS_UNSOUND} are bad]";
     say(facts, list, member, sentence, why, arena);
 }
 
@@ -75,18 +82,24 @@ static const struct fact *obstacle_of(const struct facts *facts, size_t member, 
     static const enum fact_kind obstacles[] = {F_START_WILL_FAIL, F_PEERS_WILL_REFUSE, F_FILES_GONE};
     for (size_t i = 0; i < ARRAY_COUNT(obstacles); i++)
         if (facts_own(facts, member, obstacles[i]) != NULL) return facts_own(facts, member, obstacles[i]);
-    if (facts_own(facts, member, F_HOST_CERTS_OWN) != NULL) return facts_own(facts, member, F_HOST_CERT_FILES);
-    return (verdict_others(facts, member, F_NO_RECONNECT) & remaining) != 0 ? facts_own(facts, member, F_NO_RECONNECT) : NULL;
+    if (facts_own(facts, member, F_HOST_CERTS_OWN) != NULL)
+        return facts_own(facts, member, F_HOST_CERT_FILES);
+    return (verdict_others(facts, member, F_NO_RECONNECT) & remaining) != 0
+               ? facts_own(facts, member, F_NO_RECONNECT)
+               : NULL;
 }
 
-static void check_handshakes(const struct facts *facts, struct tolerance_answer *answer, size_t member, double watched, struct arena *arena)
+static void check_handshakes(const struct facts *facts, struct tolerance_answer *answer, size_t member,
+                             double watched, struct arena *arena)
 {
     const struct fact *tested = facts_own(facts, member, F_LINKS_TESTED);
     if (facts_own(facts, member, F_ANSWERS) == NULL) {
-        say(facts, &answer->unchecked, member, "new connections from {who}, which cannot be asked", NULL, arena);
+        say(facts, &answer->unchecked, member, "new connections from {who}, which cannot be asked", NULL,
+            arena);
     } else if (tested == NULL) {
         if (mask_count(HAVING(ANSWERS)) > 1)
-            say(facts, &answer->unchecked, member, "new connections from {who}; etcd and our releases before 0.6 do not test them", NULL, arena);
+            say(facts, &answer->unchecked, member,
+                "new connections from {who}; etcd and our releases before 0.6 do not test them", NULL, arena);
     } else if (tested->value > watched) {
         answer->awaits_handshakes = true;
         say(facts, &answer->reasons, member, "{who} has not finished testing its links", NULL, arena);
@@ -94,16 +107,19 @@ static void check_handshakes(const struct facts *facts, struct tolerance_answer 
     }
 }
 
-struct tolerance_answer tolerance_may_stop(const struct facts *facts, const struct model_verdict *verdict, uint64_t stopped, double watched, struct arena *arena)
+struct tolerance_answer tolerance_may_stop(const struct facts *facts, const struct model_verdict *verdict,
+                                           uint64_t stopped, double watched, struct arena *arena)
 {
-    struct tolerance_answer answer = {.may_stop = verdict->reads == MODEL_NO || verdict_is_split(facts) ? MODEL_NO : MODEL_NOT_KNOWN};
+    struct tolerance_answer answer = {
+        .may_stop = verdict->reads == MODEL_NO || verdict_is_split(facts) ? MODEL_NO : MODEL_NOT_KNOWN};
     if (verdict->reads != MODEL_YES || verdict_is_split(facts) || !HOLDS(MEMBERS_KNOWN)) return answer;
 
     /* Of a member that neither answers nor reports, nobody knows whether it has caught up. */
     answer.remaining = counting(facts, stopped | ~(HAVING(ANSWERS) | HAVING(LINKS_TESTED)), false);
     answer.quorum = quorum_of(facts);
-    answer.may_stop = mask_count(answer.remaining) >= answer.quorum ? MODEL_YES
-        : mask_count(counting(facts, stopped, true)) >= answer.quorum ? MODEL_NOT_KNOWN : MODEL_NO;
+    answer.may_stop = mask_count(answer.remaining) >= answer.quorum                 ? MODEL_YES
+                      : mask_count(counting(facts, stopped, true)) >= answer.quorum ? MODEL_NOT_KNOWN
+                                                                                    : MODEL_NO;
 
     uint64_t leaving = stopped & (HAVING(ANSWERS) | HAVING(CONNECTED)) & ~verdict_missing(facts);
     for (size_t i = 0; i < facts_member_count(facts); i++) {

@@ -22,6 +22,7 @@ struct tolerance_answer {
 
 /* Decides whether the members in `stopped` may be stopped together: the rest keep a quorum, and those that take part
  * now could come back. Tests of links that are older than `watched` seconds prove nothing. */
-struct tolerance_answer tolerance_may_stop(const struct facts *facts, const struct model_verdict *verdict, uint64_t stopped, double watched, struct arena *arena);
+struct tolerance_answer tolerance_may_stop(const struct facts *facts, const struct model_verdict *verdict,
+                                           uint64_t stopped, double watched, struct arena *arena);
 
 #endif

@@ -1,0 +1,73 @@
+"""etcdctl member ok-to-stop, and the procedures of the manual that rest on it."""
+import json
+from pathlib import Path
+
+import pytest
+from harness.certificates import Authority, Security
+from harness.guides import Reader, blocks_of
+from harness.programs import ETCD35, LAST_RELEASE, OURS
+
+
+def ask(member, *words, **options):
+    return json.loads(member.ctl("member", "ok-to-stop", "-w", "json", *words, **options).stdout)
+
+
+def test_only_what_the_quorum_can_spare_may_stop(sandbox, cluster):
+    first, _, third = cluster
+    assert ask(first, status=1, env=sandbox.host_with(first, third))["members"] == ["m1", "m3"]
+    Reader(sandbox, ETCDCTL_ENDPOINTS=first.endpoint).follow(blocks_of("doc/members.md"))
+    assert "the members are m1" in first.ctl("member", "ok-to-stop", "m9", status=128).stderr
+    third.kill()
+    cluster.leader()
+    assert ask(first, "m3", "--wait=1m", status=0)["remaining"] == ["m1", "m2"]
+    waiting = sandbox.spawn(*first.ctl_command("member", "ok-to-stop", "m2", "--wait=2m"))
+    waiting.wait_for_log("m3 is down")
+    third.start()
+    assert waiting.ended() == 0
+
+
+def test_half_a_rotation_of_the_ca_lets_nobody_stop(sandbox):
+    old, new = (Authority(str(sandbox.folder), name) for name in ("old", "new"))
+    both = Path(old.certificate).read_text() + Path(new.certificate).read_text()
+    cluster = sandbox.cluster(0)
+    for name in "m1", "m2", "m3":
+        cluster.settings["security"] = Security(old, old.issue(name, names="IP:127.0.0.1"), clients=False, peers=True)
+        sandbox.path(f"{name}.trust").write_text(Path(old.certificate).read_text() if name == "m3" else both)
+        cluster.new_member(name=name).flags.append(f"--peer-trusted-ca-file={sandbox.path(f'{name}.trust')}")
+    for member in cluster:
+        member.initial_cluster = cluster.initial_cluster()
+    first, second, _ = cluster.start()
+    ask(first, "m1", "--wait=1m", status=0)
+    for member in first, second:
+        member.security.server.replace(new.issue(member.name, names="IP:127.0.0.1"))
+
+    assert "m3 could not come back" in str(ask(first, "m3", status=1)["reasons"])
+    assert "unknown authority" in str(ask(first, "m1", status=1)["reasons"])
+    assert json.loads(first.ctl("diagnose", "-w", "json", status=1).stdout)["may_fail"] == 0
+    sandbox.path("m3.trust").write_text(both)
+    assert ask(first, "m3", "--wait=1m", status=0)["not_checked"] == []
+
+
+def test_on_etcd_it_says_what_it_cannot_know(sandbox):
+    cluster = sandbox.cluster([ETCD35] * 3).start()
+    one, other = cluster.followers()
+    assert len(ask(one, one.name, "--wait=1m", status=0)["not_checked"]) == 3
+    other.kill()
+    assert ask(one, one.name, status=1)["answer"] == "no"
+
+
+@pytest.mark.soak
+def test_going_back_to_the_last_release(sandbox):
+    cluster = sandbox.cluster([OURS] * 3, "--snapshot-count=10").start()
+    prepare, each = blocks_of("doc/upgrade.md")
+    ask(cluster[0], "m1", "--wait=1m", status=0)
+    Reader(sandbox, ETCDCTL_ENDPOINTS=cluster[0].endpoint).follow([prepare])
+    assert sandbox.path("before-rollback.db").exists()
+    for member in *cluster.followers(), cluster.leader():
+        for number in range(30):
+            member.client.put(f"{member}/{number}".encode(), b"value")
+        Reader(sandbox, ETCDCTL_ENDPOINTS=cluster.endpoints, NAME=member.name).follow([each])
+        member.stop()
+        member.release = LAST_RELEASE
+        member.start()
+    assert cluster.catch_up() == 91
