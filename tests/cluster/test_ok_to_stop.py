@@ -42,12 +42,15 @@ def test_half_a_rotation_of_the_ca_lets_nobody_stop(sandbox):
         member.security.server.replace(new.issue(member.name, names="IP:127.0.0.1"))
 
     assert "m3 could not come back" in str(ask(first, "m3", status=1)["reasons"])
-    assert "unknown authority" in str(ask(first, "m1", status=1)["reasons"])
+    answer = ask(first, "m1", status=1)
+    assert answer["remaining"] == ["m2"]
+    assert "unknown authority" in str(answer["reasons"])
     assert json.loads(first.ctl("diagnose", "-w", "json", status=1).stdout)["may_fail"] == 0
     sandbox.path("m3.trust").write_text(both)
     assert ask(first, "m3", "--wait=1m", status=0)["not_checked"] == []
 
 
+@pytest.mark.soak
 def test_on_etcd_it_says_what_it_cannot_know(sandbox):
     cluster = sandbox.cluster([ETCD35] * 3).start()
     one, other = cluster.followers()

@@ -23,9 +23,11 @@ static uint64_t counting(const struct facts *facts, uint64_t without, bool trust
         size_t worst = 0;
         int most = 0;
         for (size_t i = 0; i < facts_member_count(facts); i++) {
-            int bad = mask_count(among & (verdict_others(facts, i, F_LINKS_UNSOUND) |
-                                          (trusts_unknown ? 0 : verdict_others(facts, i, F_LINKS_UNKNOWN))));
-            if ((among & facts_bit(i)) == 0 || bad <= most) continue;
+            uint64_t links = verdict_others(facts, i, F_LINKS_UNSOUND) |
+                             (trusts_unknown ? 0 : verdict_others(facts, i, F_LINKS_UNKNOWN));
+            /* Links to members that are left out decide a tie. */
+            int bad = MODEL_MEMBERS_MAX * mask_count(among & links) + mask_count(links);
+            if ((among & facts_bit(i)) == 0 || (among & links) == 0 || bad <= most) continue;
             most = bad;
             worst = i;
         }
