@@ -643,6 +643,7 @@ static int verify_place(struct shell *shell, const struct invocation *line, cons
         archive_verify(&restoring.restore.place, &restoring.restore.progress, shell->arena, &report);
     end_steps(&restoring.steps);
     if (error != NULL) return etcdutl_fail(shell, SHELL_FAILED, error);
+    shell_print_error(shell, "%s", report.passed);
     if (has_trial && verdict.complaint == NULL && report.problem_count > 0)
         verdict.complaint = "the newest point can be restored, but other files are damaged";
     int status = shell_show(shell, &present_report, &report, has_trial ? &verdict : NULL);

@@ -69,10 +69,15 @@ static struct error *open_source(struct sources *sources, size_t position)
     patience.advice = " For a running member, use `etcdctl diagnose` instead.";
     do
         error = rescue_source_open(opened->fs, opened->path, opened->wal,
-                                   opened->kind == OPENED_BACKUPS ? &backups : NULL, source);
+                                   opened->kind == OPENED_BACKUPS && opened->member == NULL ? &backups : NULL,
+                                   source);
     while (etcdutl_wait_for_lock(&patience, &error));
     if (error != NULL) return error;
 
+    if (opened->kind == OPENED_BACKUPS && opened->member != NULL)
+        archive_describe_passed(&(*source)->passed,
+                                arena_printf(sources->shell->arena, "the backups in %s", word),
+                                "they lie in a data directory; name them to have them read");
     (*source)->path = word; /* advice repeats it, and must find the same files */
     shell_print_error(sources->shell, "%s", buf_string(&(*source)->passed));
     return NULL;

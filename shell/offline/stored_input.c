@@ -98,7 +98,7 @@ struct error *stored_input_to_database(const struct stored_input *input, const c
     for (size_t i = 0; i < opened->passed_count; i++)
         if (opened->passed[i].reason == OPENER_BESIDE_MEMBER)
             return error_new(ERROR_INVALID,
-                             "%s may be newer than the member's data: name either that file, or the "
+                             "%s may be newer than the member's data: name either that, or the "
                              "directory \"member\" beside it",
                              opened->passed[i].path);
 

@@ -7,6 +7,7 @@
 #include "base/optional_call.h"
 #include "base/path_call.h"
 #include "base/permission.h"
+#include "fs/nameless.h"
 
 #include <assert.h>
 #include <dirent.h>
@@ -47,7 +48,7 @@ struct real_file {
     struct fs_file base;
     int descriptor;
     char *path;
-    bool is_writable;
+    bool is_writable, is_nameless;
     bool bypasses_cache; /* fs_file_bypass_cache was called */
     bool is_direct;      /* it has O_DIRECT */
     /* The newest map, if it is to be locked, and how many of its bytes are. */
@@ -112,6 +113,7 @@ static bool set_direct(struct real_file *real, bool is_direct)
 
 static void real_bypass_cache(struct fs_file *file)
 {
+    if (real_of(file)->is_nameless) return;
     real_of(file)->bypasses_cache = true;
     (void)set_direct(real_of(file), true);
 }
@@ -261,6 +263,7 @@ static struct error *real_lock(struct fs_file *file, enum fs_lock kind)
 {
     struct real_file *real = real_of(file);
     int result = -1;
+    if (real->is_nameless) return NULL;
     switch (kind) {
     case FS_LOCK_SHARED:
         result = flock(real->descriptor, LOCK_SH | LOCK_NB);
@@ -424,6 +427,23 @@ struct error *fs_real_creation_error(int system, const char *operation, const ch
     return error;
 }
 
+static struct fs_file *file_new(const char *path, struct real_file settings)
+{
+    struct real_file *real = mem_alloc(sizeof(*real));
+    *real = settings;
+    real->base.vtable = &real_file_vtable;
+    real->path = mem_strdup(path);
+    return &real->base;
+}
+
+struct error *fs_real_open_nameless(int descriptor, const char *name, struct fs_file **file)
+{
+    int copy = fcntl(descriptor, F_DUPFD_CLOEXEC, 0);
+    if (copy < 0) return error_system(errno, "open %s", name);
+    *file = file_new(name, (struct real_file){.descriptor = copy, .is_nameless = true});
+    return NULL;
+}
+
 static struct error *real_open(struct fs *fs, const char *path, unsigned flags, struct fs_file **file)
 {
     (void)fs;
@@ -448,12 +468,8 @@ static struct error *real_open(struct fs *fs, const char *path, unsigned flags, 
         return error_new(ERROR_INVALID, "open %s: it is a %s, not a file", path,
                          S_ISFIFO(status.st_mode) ? "pipe" : "device");
     }
-    struct real_file *real = mem_alloc(sizeof(*real));
-    *real = (struct real_file){.base = {.vtable = &real_file_vtable},
-                               .descriptor = descriptor,
-                               .path = mem_strdup(path),
-                               .is_writable = (flags & FS_WRITE) != 0};
-    *file = &real->base;
+    *file =
+        file_new(path, (struct real_file){.descriptor = descriptor, .is_writable = (flags & FS_WRITE) != 0});
     return NULL;
 }
 

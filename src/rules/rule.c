@@ -31,8 +31,6 @@ static const struct action {
     [RULE_LIMIT_ANSWERS] = {"limit the answers of", 0, ""},
 };
 
-/* The largest first. The final B may be left out. */
-
 const char *rule_action_name(Cetcdpb__Rule__Action action)
 {
     return actions[(unsigned)action < ARRAY_COUNT(actions) ? action : 0].name;

@@ -10,7 +10,7 @@ import types
 
 import pytest
 from harness.options import each_seed
-from harness.programs import ETCD35, OURS, run
+from harness.programs import ETCD35, OURS, need_root, run
 from harness.waiting import wait_for
 from stored_state import bolt_tool, contents, restore, snap_files
 
@@ -84,6 +84,10 @@ SPLIT = "cp -r $S/data it; mv it/member/wal logs;"
 SOURCES = {
     "snapshot": source("cp $S/new.db it"),
     **{tool: source(f"{tool} <$S/new.db >it") for tool in ("gzip", "zstd", "xz", "bzip2", "lz4")},
+    "gzip, and kubectl's last words": source("(gzip <$S/new.db; echo pod deleted) >it"),
+    "tar, and kubectl's last words": source("(tar -C $S -cz new.db; echo pod deleted) >it"),
+    "a tar that was updated": source("gzip <$S/old.db >x; tar -cf it x; cp $S/new.db x; tar -rf it x"),
+    "a tar with hard links": source("cp -r $S/archive 1; cp -al 1 2; tar -cf it 1 2", name="it/2"),
     "zip": source("zip it $S/new.db"),
     "nested": source("zip z $S/new.db; echo hello >notes; tar -cJf it z notes", passed=["it/notes"]),
     "a path into a tar": source("tar -C $S -czf it new.db foreign.db", name="it/new.db"),
@@ -94,6 +98,9 @@ SOURCES = {
     "k3s": source("mkdir -p it/snapshots it/.metadata; zip it/snapshots/on-demand-a-2.zip $S/new.db;"
                   "cp $S/old.db it/snapshots/etcd-snapshot-a-1", passed=["etcd-snapshot-a-1"]),
     "archive": source("cp -r $S/archive it"),
+    "archive and litter": source("cp -r $S/archive it; gzip </dev/null >it/cron.log.gz; seq 9999 >it/Thumbs.db",
+                                 passed=["it/cron.log.gz", "it/Thumbs.db"]),
+    "archive in a data directory": source("cp -r $S/archive it; cp -r $S/data/member it", has_log=True),
     "packed archive": source("tar -C $S --zstd -cf it archive"),
     "archive and a newer snapshot": source("cp -r $S/early it; cp $S/new.db it/before-upgrade.db"),
     "backup and a newer snapshot": source("mkdir it; cp $S/early/etcd-* it; cp $S/new.db it/before-upgrade.db"),
@@ -187,8 +194,28 @@ def test_a_directory_without_its_log_is_not_restored(here):
     assert "mistyped" in here.ctl("--from=it", "--wal-dir=mistyped", "get", "key", status=2).stderr
 
 
-def test_a_snapshot_inside_a_data_directory_is_a_choice(here):
-    here.make("cp -r $S/data it; gzip <$S/new.db >it/saved")
+def test_an_archive_is_intact_whatever_lies_beside_it(here):
+    here.make("cp -r $S/archive it; mv it/archive far; ln -s ../far it/archive; head -c 9000 $S/old.db >it/half.db")
+    said = here.utl("snapshot", "verify", "it").stderr
+    assert "Passed over it/half.db" in said and "Passed over it/archive" not in said
+    here.utl("snapshot", "verify", "it", "--max-age=1h")
+    here.make("rm it/archive it/etcd-*")
+    assert "DAMAGED: it/half.db" in here.utl("snapshot", "verify", "it", status=1).stdout
+
+
+@pytest.mark.parametrize("name", ["it", "it/1", "- <it/1"])
+def test_unpacking_needs_few_descriptors_and_no_proc(here, name):
+    """Only the descriptors are hidden, because the sanitizers need the rest of /proc."""
+    need_root("mount")
+    here.make("mkdir it empty; for n in $(seq 70); do gzip <$S/new.db >it/$n; done; ulimit -n 64;"
+              f"unshare -m sh -ec 'mount --bind empty /proc/$$/fd; exec {OURS.etcdutl} snapshot restore --data-dir=new {name}'")
+    assert here.ctl("--from=new", "get", "key").stdout == "key\nlatest\n"
+
+
+@pytest.mark.parametrize("script", ["gzip <$S/new.db >it/saved", "cp -r $S/archive it/saved",
+                                    "mkdir -p it/a/it; cp $S/new.db it/a/it/saved"])
+def test_a_backup_inside_a_data_directory_is_a_choice(here, script):
+    here.make("cp -r $S/data it;" + script)
     assert "it/saved may be newer" in here.utl("snapshot", "restore", "it", "--data-dir=new", status=1).stderr
     here.utl("snapshot", "restore", "it/member", "--data-dir=new")
 

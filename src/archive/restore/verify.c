@@ -101,6 +101,31 @@ static struct error *read_loose(struct fs *fs, const struct archive_loose *loose
     return error == NULL ? NULL : error_wrap(error, "%s", loose->path);
 }
 
+static struct error *check_loose(struct verification *verification)
+{
+    const struct inventory *inventory = &verification->inventory;
+    struct archive_report *report = verification->report;
+    struct buf passed = {0};
+    struct error *error = NULL;
+    report->loose = inventory->loose;
+
+    for (size_t i = 0; i < inventory->loose_count && error == NULL; i++) {
+        const struct inventory_loose loose = inventory->loose[i];
+        if (loose.found.member != NULL) continue;
+        struct error *damage = read_loose(inventory->fs, &loose.found);
+        if (damage != NULL && inventory->count + inventory->backup_count > 0) {
+            archive_describe_passed(&passed, loose.file.path, damage->text);
+            error_free(damage);
+            continue;
+        }
+        if (check(verification, damage)) inventory->loose[report->loose_count++] = loose;
+        verification->total += series_size_of(inventory->fs, &loose.file, 1);
+        error = count_file(verification, &loose.file, &report->backups);
+    }
+    report->passed = arena_take_text(inventory->arena, &passed);
+    return error;
+}
+
 /* ---- series ---- */
 
 static bool has_valid_rows(const struct changes_entry *entry)
@@ -215,15 +240,7 @@ struct error *archive_verify(const struct archive_place *place, const struct arc
         TRY(count_file(&verification, &inventory->backups[i], &report->backups));
         check(&verification, read_snapshot(inventory->fs, inventory->backups[i].path, &mark));
     }
-    report->loose = inventory->loose;
-    for (size_t i = 0; i < inventory->loose_count; i++) {
-        const struct inventory_loose loose = inventory->loose[i];
-        if (loose.found.member != NULL) continue;
-        verification.total += series_size_of(inventory->fs, &loose.file, 1);
-        TRY(count_file(&verification, &loose.file, &report->backups));
-        if (check(&verification, read_loose(inventory->fs, &loose.found)))
-            inventory->loose[report->loose_count++] = loose;
-    }
+    TRY(check_loose(&verification));
     report->named = inventory->named;
     report->named_count = inventory->named_count;
     for (size_t i = 0; i < inventory->named_count; i++)

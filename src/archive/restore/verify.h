@@ -21,6 +21,8 @@ struct archive_report {
     size_t named_count;
     const struct inventory_loose *loose; /* the intact ones, the highest revision first */
     size_t loose_count;
+    const char
+        *passed; /* a line for each unusable loose file beside an archive, which is intact without it */
     const char **problems; /* damaged and missing files */
     size_t problem_count;
     size_t backups, bases, change_files; /* how many files of each kind were read */

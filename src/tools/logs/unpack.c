@@ -14,20 +14,29 @@ int64_t unpack_time(int64_t seconds)
     return seconds > 0 && seconds <= UINT32_MAX ? seconds * SECOND : 0;
 }
 
+static char *name_in(const struct unpack_visitor *visitor, struct unpack_item archive, const char *path)
+{
+    return mem_printf("%s%c%s", archive.name, visitor->separator,
+                      string_starts_with(path, "./") ? path + 2 : path);
+}
+
 /* Frees `input`. Returns what went wrong, or NULL. */
 static const char *visit_archive(const struct unpack_visitor *visitor, struct unpack_item archive,
                                  struct log_input *input)
 {
     for (struct archive_entry *entry; (entry = log_input_next_entry(input)) != NULL;) {
         const char *path = archive_entry_pathname(entry) != NULL ? archive_entry_pathname(entry) : "?";
-        char *name = mem_printf("%s%c%s", archive.name, visitor->separator,
-                                string_starts_with(path, "./") ? path + 2 : path);
-        const struct unpack_item item = {name, unpack_time(archive_entry_mtime(entry)), archive.nesting + 1};
+        const char *link = archive_entry_hardlink(entry);
+        char *name = name_in(visitor, archive, path);
+        char *original = link != NULL ? name_in(visitor, archive, link) : NULL;
+        const struct unpack_item item = {name, unpack_time(archive_entry_mtime(entry)),
+                                         .nesting = archive.nesting + 1};
 
-        if (archive_entry_filetype(entry) == AE_IFREG && archive_entry_hardlink(entry) == NULL)
+        if (archive_entry_filetype(entry) == AE_IFREG && link == NULL)
             unpack_visit(visitor, item, input);
         else if (archive_entry_filetype(entry) != AE_IFDIR && visitor->on_special != NULL)
-            visitor->on_special(visitor->context, name);
+            visitor->on_special(visitor->context, name, original);
+        free(original);
         free(name);
     }
     const char *problem = log_input_problem(input);
@@ -46,6 +55,7 @@ static void visit_compressed(const struct unpack_visitor *visitor, struct unpack
     bool has_ended = log_input_peek(unpacked, 1).size == 0 && log_input_problem(unpacked) == NULL;
     log_input_free(unpacked);
     struct bytes rest = has_ended ? log_input_peek(input, 1) : BYTES_EMPTY;
+    item.is_trailer = true;
     if (rest.size > 0 && rest.data[0] != 0) unpack_visit(visitor, item, input);
 }
 

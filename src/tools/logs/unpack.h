@@ -9,6 +9,7 @@ struct unpack_item {
     const char *name; /* in an archive: the archive's name, the separator, and the path as it is stored */
     int64_t modified; /* nanoseconds since 1970; 0: unknown */
     int nesting;
+    bool is_trailer; /* it follows the compressed data of the same name */
 };
 
 struct unpack_visitor {
@@ -18,8 +19,8 @@ struct unpack_visitor {
     /* Need not read to the end. Returns what went wrong, for on_problem, or NULL. */
     const char *(*on_file)(void *context, struct unpack_item item, struct log_input *input);
     void (*on_problem)(void *context, const char *name, const char *problem);
-    /* Receives links and devices. May be NULL. */
-    void (*on_special)(void *context, const char *name);
+    /* Receives links and devices. `original` is the earlier item that a hard link repeats, or NULL. May be NULL. */
+    void (*on_special)(void *context, const char *name, const char *original);
 };
 
 void unpack_visit(const struct unpack_visitor *visitor, struct unpack_item item, struct log_input *input);

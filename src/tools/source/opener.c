@@ -73,7 +73,8 @@ static bool is_snapshot(struct fs *fs, const char *path, off_t size)
     uint8_t head[HEAD];
     struct fs_file *file;
     size_t read = 0;
-    if (size >= DATABASE_MIN && (size % PAGE == SNAPSHOT_DIGEST_SIZE || string_ends_with(path, ".db")))
+    if (size >= DATABASE_MIN &&
+        (size % PAGE == SNAPSHOT_DIGEST_SIZE || (size % PAGE == 0 && string_ends_with(path, ".db"))))
         return true;
     if (!call_succeeds(fs_open(fs, path, FS_READ, &file))) return false;
     error_free(fs_file_pread(file, head, sizeof(head), 0, &read));
@@ -112,8 +113,7 @@ static bool is_part_of_archive(const char *name, struct arena *arena)
 
 static struct error *search_path(struct search *search, const char *path, struct folder outer);
 
-/* Adds the folder to the archives if it is one. Returns whether to search its files, which a series accounts for. */
-static bool take_archive(struct search *search, const char *path, struct folder outer, struct folder *folder)
+static bool is_archive(struct search *search, const char *path)
 {
     struct archive_series *series;
     struct named_point *points;
@@ -122,7 +122,16 @@ static bool take_archive(struct search *search, const char *path, struct folder 
     error_free(series_list(search->fs, path, search->arena, &series, &count));
     error_free(named_point_list(search->fs, path, search->arena, &points, &point_count));
     error_free(backup_list(search->fs, path, search->arena, &backups));
-    if (count + point_count + backups.count == 0) return true;
+    return count + point_count + backups.count > 0;
+}
+
+/* Adds the folder to the archives if it is one. Returns whether to search its files, which a series accounts for. */
+static bool take_archive(struct search *search, const char *path, struct folder outer, struct folder *folder)
+{
+    struct archive_series *series;
+    size_t count = 0;
+    error_free(series_list(search->fs, path, search->arena, &series, &count));
+    if (count == 0 && !is_archive(search, path)) return true;
 
     bool is_series = count == 1 && strcmp(series->path, path) == 0;
     bool is_listed = outer.is_archive && (is_series || strcmp(path_base_name(path), SERIES_FOLDER) == 0);
@@ -165,6 +174,7 @@ static bool may_search(const char *path, struct folder outer)
     struct stat status;
     if (outer.depth == 0) return true;
     if (outer.depth == DEPTH_MAX || path_base_name(path)[0] == '.') return false;
+    if (outer.is_archive && strcmp(path_base_name(path), SERIES_FOLDER) == 0) return true;
     if (stat(path, &status) != 0 || !S_ISDIR(status.st_mode)) return true; /* it was unpacked */
     return lstat(path, &status) == 0 && !S_ISLNK(status.st_mode) && access(path, R_OK | X_OK) == 0;
 }
@@ -179,7 +189,7 @@ static struct error *search_path(struct search *search, const char *path, struct
     if (error_is(error, ERROR_CANCELED)) return error;
     (void)unpacked_fs_stat(search->fs, path, &status);
 
-    if (error != NULL) /* it may be the newest snapshot */
+    if (error != NULL && error->system != ENODATA) /* it may be the newest snapshot */
         add_loose(search, (struct archive_loose){path, .problem = arena_strdup(search->arena, error->text)});
     else if (is_unfinished)
         pass_over(search, path, OPENER_UNFINISHED);
@@ -189,7 +199,7 @@ static struct error *search_path(struct search *search, const char *path, struct
         pass_over(search, path, S_ISREG(status.st_mode) ? OPENER_NO_DATA : OPENER_SPECIAL);
     else if (!may_search(path, outer))
         pass_over(search, path, OPENER_UNSEARCHED);
-    else if (is_member(search->fs, path))
+    else if (is_member(search->fs, path) && !is_archive(search, path))
         add_path(search, &search->members, path);
     else if (is_log(search->fs, path))
         add_path(search, &search->logs, path);
@@ -213,18 +223,23 @@ static void conclude_file(struct search *search, const char *path)
     free(folder);
 }
 
-/* A member's files are opened alone, even if snapshots were saved beside them. */
-static void pass_over_beside_member(struct search *search, const char *path)
+/* A member's files are opened alone, even if backups were saved beside them. This names those, and unpacks nothing. */
+static void pass_over_beside_member(struct search *search, const char *path, struct folder folder)
 {
     struct fs_listing files;
     error_free(fs_list_in(search->fs, path, search->arena, &files));
-    for (size_t i = 0; i < files.count; i++) {
-        struct stat status;
-        if (unpacked_fs_stat(search->fs, files.paths[i], &status) != 0 || !S_ISREG(status.st_mode)) continue;
-        bool is_on_host = access(files.paths[i], F_OK) == 0;
-        if (is_on_host ? opener_takes(files.paths[i])
-                       : is_snapshot(search->fs, files.paths[i], status.st_size))
-            pass_over(search, files.paths[i], OPENER_BESIDE_MEMBER);
+    for (size_t i = 0; i < files.count && search->files++ < FILES_MAX; i++) {
+        const char *file = files.paths[i];
+        struct stat status = {0};
+        (void)unpacked_fs_stat(search->fs, file, &status);
+        if (S_ISREG(status.st_mode)) {
+            if (access(file, F_OK) == 0 ? opener_takes(file) : is_snapshot(search->fs, file, status.st_size))
+                pass_over(search, file, OPENER_BESIDE_MEMBER);
+        } else if (S_ISDIR(status.st_mode) && is_archive(search, file)) {
+            pass_over(search, file, OPENER_BESIDE_MEMBER);
+        } else if (S_ISDIR(status.st_mode) && may_search(file, folder) && !is_member(search->fs, file)) {
+            pass_over_beside_member(search, file, (struct folder){.depth = folder.depth + 1});
+        }
     }
 }
 
@@ -237,7 +252,7 @@ static void conclude_member(struct search *search)
     bool lacks_log =
         datadir_find(&directory, search->fs, opened->path, opened->wal) && !is_log(search->fs, directory.wal);
     if (directory.root != NULL && strcmp(directory.root, opened->path) == 0)
-        pass_over_beside_member(search, opened->path);
+        pass_over_beside_member(search, opened->path, (struct folder){.depth = 1});
     if (lacks_log && search->logs.count == 1) opened->wal = search->logs.items[--search->logs.count];
     datadir_deinit(&directory);
 }
@@ -258,6 +273,7 @@ static void conclude_backups(struct search *search)
         offline_member_close(&stored);
         datadir_deinit(&directory);
     }
+    if (is_member(search->fs, search->opened->path)) search->opened->member = search->opened->path;
     search->opened->kind = OPENED_BACKUPS;
     search->opened->place = (struct archive_place){search->fs, search->archives.items, search->archives.count,
                                                    search->loose, search->loose_count};

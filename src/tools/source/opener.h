@@ -19,7 +19,7 @@ enum opened_kind {
     OPENED_SNAPSHOT, /* one file. If it was named directly, it may be missing or anything else: its reader will say so */
     OPENED_MEMBER,  /* a data directory */
     OPENED_LOG,     /* a write-ahead log without a database */
-    OPENED_BACKUPS, /* archives and snapshots to choose from */
+    OPENED_BACKUPS, /* archives and snapshots to choose from. Their folder may be a data directory, too */
 };
 
 enum opener_reason {

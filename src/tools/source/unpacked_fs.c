@@ -8,6 +8,7 @@
 #include "base/list.h"
 #include "base/memory.h"
 #include "base/temporary.h"
+#include "fs/nameless.h"
 #include "fs/space.h"
 #include "tools/logs/unpack.h"
 
@@ -27,9 +28,9 @@ enum { ENTRIES_MAX = 100000, SILENCE_MILLISECONDS = 2000, ROOM_KEPT = 1 << 20 };
 struct entry {
     const char *path;
     struct entry *parent, *root; /* the root is the packed file on the host */
+    struct entry *original;      /* for a hard link, the entry that has the content */
     struct stat status;
-    int descriptor; /* -1: it has no content, or that was dropped */
-    int nesting;
+    int descriptor;          /* -1: it has no content, or that was dropped */
     bool is_pipe, is_broken; /* set in a root */
     UT_hash_handle hh;
 };
@@ -41,7 +42,7 @@ struct unpacked_fs {
     struct arena *arena;
     const char *scratch;
     struct entry *entries;
-    uint64_t held; /* bytes written since contents were last dropped */
+    uint64_t held, held_files; /* bytes and files written since contents were last dropped */
 
     /* These describe the file that is being unpacked. */
     struct entry *root;
@@ -59,11 +60,6 @@ static struct entry *find(struct unpacked_fs *self, const char *path)
     struct entry *entry;
     HASH_FIND(hh, self->entries, path, strlen(path), entry);
     return entry != NULL && !entry->root->is_broken ? entry : NULL;
-}
-
-static const char *content_path(struct unpacked_fs *self, const struct entry *entry)
-{
-    return arena_printf(self->arena, "/proc/self/fd/%d", entry->descriptor);
 }
 
 static void drop_content(struct entry *entry)
@@ -107,6 +103,7 @@ static struct entry *add_item(struct unpacked_fs *self, const char *name)
 static struct error *create_content(struct unpacked_fs *self, struct entry *entry)
 {
     drop_content(entry);
+    self->held_files++;
     entry->descriptor = open(self->scratch, O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
     if (entry->descriptor >= 0) return NULL;
 
@@ -142,10 +139,8 @@ static const char *on_file(void *context, struct unpack_item item, struct log_in
 {
     struct unpacked_fs *self = context;
     struct entry *entry = add_item(self, item.name);
-    if (entry == NULL || item.nesting < entry->nesting) return NULL; /* text that follows compressed data */
-    for (struct entry *above = entry->parent; above != NULL; above = above->parent)
-        above->nesting = item.nesting;
-    entry->nesting = item.nesting;
+    if (entry == NULL || item.is_trailer) return NULL;
+    entry->original = NULL;
     entry->status = (struct stat){.st_mode = S_IFREG, .st_mtime = item.modified / SECOND};
 
     self->error = write_content(self, entry, input);
@@ -162,10 +157,15 @@ static void on_problem(void *context, const char *name, const char *problem)
     if (strcmp(name, self->root->path) != 0) self->error = error_wrap(self->error, "%s", name);
 }
 
-static void on_special(void *context, const char *name)
+static void on_special(void *context, const char *name, const char *original)
 {
-    struct entry *entry = add_item(context, name);
-    if (entry != NULL && !S_ISREG(entry->status.st_mode)) entry->status.st_mode = S_IFLNK;
+    struct entry *entry = add_item(context, name),
+                 *first = original != NULL ? add_item(context, original) : NULL;
+    if (entry == NULL || S_ISREG(entry->status.st_mode)) return;
+    entry->status.st_mode = S_IFLNK;
+    if (first == NULL || first->descriptor < 0) return;
+    entry->original = first;
+    entry->status = first->status;
 }
 
 static bool goes_on(struct unpacked_fs *self, const char *awaited)
@@ -184,14 +184,16 @@ static bool on_read(void *context, size_t size)
 
 static void make_room(struct unpacked_fs *self)
 {
-    struct rlimit limit; /* each file takes a descriptor */
+    struct rlimit limit = {0}; /* each file takes a descriptor */
     if (getrlimit(RLIMIT_NOFILE, &limit) == 0)
         (void)setrlimit(RLIMIT_NOFILE, &(struct rlimit){limit.rlim_max, limit.rlim_max});
 
-    if (call_succeeds(space_require(fs_real(), self->scratch, self->held, ROOM_KEPT))) return;
+    if (self->held_files < limit.rlim_max / 2 &&
+        call_succeeds(space_require(fs_real(), self->scratch, self->held, ROOM_KEPT)))
+        return;
     for (struct entry *entry = self->entries; entry != NULL; entry = entry->hh.next)
         if (!entry->root->is_pipe) drop_content(entry);
-    self->held = 0;
+    self->held = self->held_files = 0;
 }
 
 static struct error *unpack_open_file(struct unpacked_fs *self, const char *path, int file,
@@ -216,9 +218,13 @@ static struct error *unpack_open_file(struct unpacked_fs *self, const char *path
         self->root->is_pipe = is_pipe;
         self->size = 0;
         unpack_visit(&visitor, (struct unpack_item){path, .modified = unpack_time(status->st_mtime)}, input);
-        if (self->error == NULL && self->size == 0)
+        if (self->error == NULL && self->size == 0) {
             self->error = error_new(ERROR_INVALID, "it is empty: did the command that writes it fail?");
+            self->error->system = ENODATA;
+        }
         self->root->is_broken = self->error != NULL;
+        for (struct entry *entry = self->root; self->error != NULL && entry != NULL; entry = entry->hh.next)
+            if (entry->root == self->root) drop_content(entry);
     }
     log_input_free(input);
     return self->error == NULL ? NULL : error_wrap(self->error, "%s cannot be used", name);
@@ -267,8 +273,9 @@ static struct error *open_file(struct fs *fs, const char *path, unsigned flags, 
     if (flags != FS_READ) return error_system(EROFS, "open %s", path);
     if (!S_ISREG(entry->status.st_mode))
         return error_new(ERROR_INVALID, "%s was packed as a link or a directory, without content", path);
+    if (entry->original != NULL) entry = entry->original;
     if (entry->descriptor < 0) TRY(unpack(self, entry->root->path));
-    return fs_open(fs_real(), content_path(self, entry), flags, file);
+    return fs_real_open_nameless(entry->descriptor, path, file);
 }
 
 static struct error *list(struct fs *fs, const char *path, char ***names, size_t *count)
@@ -300,8 +307,9 @@ int unpacked_fs_stat(struct fs *fs, const char *path, struct stat *status)
 bool unpacked_fs_link(struct fs *fs, const char *path, const char *to)
 {
     const struct entry *entry = find(self_of(fs), path);
-    return entry != NULL &&
-           linkat(AT_FDCWD, content_path(self_of(fs), entry), AT_FDCWD, to, AT_SYMLINK_FOLLOW) == 0;
+    if (entry == NULL) return false;
+    const char *from = arena_printf(self_of(fs)->arena, "/proc/self/fd/%d", entry->descriptor);
+    return linkat(AT_FDCWD, from, AT_FDCWD, to, AT_SYMLINK_FOLLOW) == 0;
 }
 
 static const char *nearest_folder(const char *path, struct arena *arena)

@@ -4,7 +4,7 @@
  * code that reads stored data knows nothing of packing, and its messages have the names that the user knows.
  *
  * The content is kept in temporary files that have no name. No path or link in an archive ever reaches the kernel, and
- * nothing stays behind however the process ends. When these files take more room than is left, they are dropped, and
+ * nothing stays behind however the process ends. When these files take more room or descriptors than are left, they are dropped, and
  * unpacked again on demand. One thread at a time may use it.
  */
 #ifndef TOOLS_SOURCE_UNPACKED_FS_H
@@ -27,7 +27,7 @@ struct fs *unpacked_fs_new(struct unpacked_options options);
 void unpacked_fs_free(struct fs *fs);
 
 /* Unpacks `path` if it is packed or a pipe, or else the archive that it leads into. Other paths, even missing ones, are
- * left alone. After an error, nothing of the content is visible. */
+ * left alone. After an error, nothing of the content is visible. If there is no content, its `system` is ENODATA. */
 struct error *unpacked_fs_add(struct fs *fs, const char *path) __attribute__((warn_unused_result));
 /* Like stat(2). For what was unpacked, only the type, size and time are set. */
 int unpacked_fs_stat(struct fs *fs, const char *path, struct stat *status);
