@@ -3,6 +3,7 @@
 #include "accounting/summary.h"
 #include "base/arena_text.h"
 #include "base/duration.h"
+#include "base/quantity.h"
 #include "net/loop.h"
 #include "shell/base/broadcast.h"
 #include "shell/base/progress.h"
@@ -511,11 +512,12 @@ static int run_revoke_leases(struct shell *shell, const struct invocation *line)
 static int run_slow_log(struct shell *shell, const struct invocation *line)
 {
     Cetcdpb__SlowLogRequest request = CETCDPB__SLOW_LOG_REQUEST__INIT;
-    int64_t now = clock_wall(), begin = 0;
+    int64_t now = clock_wall(), begin = 0, since = 0;
     struct broadcast broadcast;
-    int status = time_flag_span(shell, line, "since", &begin, NULL);
+    bool is_duration = call_succeeds(quantity_parse_duration(flag_string(&line->flags, "since"), 0, &since));
+    int status = is_duration ? SHELL_OK : time_flag_span(shell, line, "since", &begin, NULL);
     if (status != SHELL_OK) return status;
-    int64_t since = now - begin;
+    if (!is_duration) since = now - begin;
     if (since <= 0) return shell_fail(shell, SHELL_BAD_ARGUMENTS, "--since must lie in the past, such as 5m");
     request.limit = flag_uint(&line->flags, "limit");
     request.seconds = (uint64_t)((since - 1) / SECOND + 1);

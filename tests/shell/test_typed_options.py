@@ -33,3 +33,8 @@ def test_the_options_of_etcd_say_what_to_write(sandbox, flag, spelling):
     member = sandbox.member()
     member.start_refused(flag)
     assert f"as in etcd, write {spelling}" in member.log()
+
+
+def test_the_slow_log_takes_every_duration_of_go(member):
+    for text in "+5m", "1000000h", "1ns", "1h30m0s":
+        member.ctl("slowlog", "--since", text)
