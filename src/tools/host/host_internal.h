@@ -97,8 +97,6 @@ void host_restore_privileges(struct host_saved_user *saved);
 
 /* ---- command_line.c ---- */
 
-#define host_variable command_line_variable
-
 /* The arguments, environment and file system view with which a program is started. */
 struct launch {
     struct words arguments, variables;

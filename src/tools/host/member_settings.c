@@ -117,7 +117,7 @@ static const char *given_value(const struct launch *launch, struct arena *arena,
 {
     char *variable = arena_printf(arena, "ETCD_%s", flag);
     for (char *at = variable; *at != 0; at++) *at = *at == '-' ? '_' : (char)toupper((unsigned char)*at);
-    const char *value = host_variable(&launch->variables, variable);
+    const char *value = command_line_variable(&launch->variables, variable);
 
     for (size_t i = 0; i < launch->arguments.count; i++) {
         const char *word = word_string(&launch->arguments, i);
@@ -234,11 +234,13 @@ bool launch_describe(const struct launch *launch, const struct host *host, struc
     }
 
     member->settings[HOST_CONFIG_FILE] = path;
-    member->uses_variables = host_variable(&launch->variables, "ETCD_NAME") != NULL ||
-                             host_variable(&launch->variables, "ETCD_INITIAL_CLUSTER") != NULL;
+    member->uses_variables = command_line_variable(&launch->variables, "ETCD_NAME") != NULL ||
+                             command_line_variable(&launch->variables, "ETCD_INITIAL_CLUSTER") != NULL;
     member->settings[HOST_LISTEN_URLS] = translate_sockets(launch, host, member);
-    member->client_cert = translate(launch, host, member, host_variable(&launch->variables, "ETCDCTL_CERT"));
-    member->client_key = translate(launch, host, member, host_variable(&launch->variables, "ETCDCTL_KEY"));
+    member->client_cert =
+        translate(launch, host, member, command_line_variable(&launch->variables, "ETCDCTL_CERT"));
+    member->client_key =
+        translate(launch, host, member, command_line_variable(&launch->variables, "ETCDCTL_KEY"));
     find_log_file(launch, host, member);
     return true;
 }
