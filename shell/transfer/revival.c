@@ -191,8 +191,9 @@ static void check_returning(const struct revival *revival, struct revival_item *
     note(item, UNRESERVED, object->addresses.count > 0 && !item->belongs);
     for (size_t i = 0; i < object->addresses.count; i++) {
         const struct revival_item *holder = revival_find(&revival->present, object->addresses.items[i]);
-        note(item, TAKEN, holder != NULL && holder != item->present);
+        if (holder != NULL && holder != item->present) item->rival = holder;
     }
+    note(item, TAKEN, item->rival != NULL);
 
     bool is_exposed = object->space.size > 0 && !revival_is_shielded(revival, item);
     bool has_owner = object->owners.count == 0 || object->kind == OBJECT_VOLUME;
@@ -215,7 +216,9 @@ static void check_binding(const struct revival *revival, struct revival_item *it
     const struct object *then = &item->object, *now = &item->present->object;
     struct revival_item *holder = revival_find(&revival->past, then->holder);
     if (holder == NULL || !holder->returns) return;
-    note(holder, TAKEN, now->holder.size > 0 && !bytes_equal(then->holder, now->holder));
+    if (holder->rival == NULL && now->holder.size > 0 && !bytes_equal(then->holder, now->holder))
+        holder->rival = item->present;
+    note(holder, TAKEN, holder->rival != NULL);
     note(item, VOLUME_DOOMED,
          now->kind == OBJECT_VOLUME && !now->is_retained && bytes_equal(then->holder, now->holder));
 }
@@ -229,6 +232,9 @@ static void show_hazard(struct revival *revival, enum hazard hazard)
         if (count == 1) shell_print_error(shell, "Warning: %s:\n", hazard_texts[hazard]);
         shell_print_error(shell, "    %s%s\n", value_line_text(item->record.key, shell->arena),
                           item->returns && !item->is_written ? " (left out)" : "");
+        if (hazard == TAKEN)
+            shell_print_error(shell, "        see %s\n",
+                              value_line_text(item->rival->record.key, shell->arena));
         revival->is_unsafe = true;
     }
     if (count > PLAN_SHOWN_TO_ASK)

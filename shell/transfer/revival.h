@@ -23,8 +23,9 @@ struct revival_item {
     const struct revival_item *present; /* what its key holds now, or NULL */
     bool belongs;                       /* to the namespace that was asked for */
     bool is_written;
-    bool returns;     /* it is written, and is now missing, replaced or terminating */
-    unsigned hazards; /* a set of bits, see revival.c */
+    bool returns;                     /* it is written, and is now missing, replaced or terminating */
+    const struct revival_item *rival; /* has its address or volume now, or names who has */
+    unsigned hazards;                 /* a set of bits, see revival.c */
 };
 
 struct revival_items {

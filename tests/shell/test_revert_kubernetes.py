@@ -144,7 +144,7 @@ def test_addresses_are_reserved_beside_those_of_others(member, deleted):
     (lambda r: r.volume("Delete"), "Stop their provisioner", None),
     (lambda r: r.volume("Retain", claim="another"), "given to another", "Claim/shop/data"),
     (lambda r: r.address("another"), "given to another", "Service/shop/web"),
-    (lambda r: r.put("Service/another/web", spec={"ports": [{"nodePort": 30080}]}), "given to another", "IPAddress/10.96.1.7"),
+    (lambda r: r.put("Service/another/web", spec={"ports": [{"nodePort": 30080}]}), "/another/web", "IPAddress/10.96.1.7"),
 ])
 def test_what_is_unsafe_is_said_first(member, deleted, meanwhile, warning, left_out):
     meanwhile(deleted)
