@@ -182,6 +182,29 @@ def test_what_may_be_newer_is_a_refusal_with_a_way_out(here, stock, script, reas
     assert here.ctl("--from=new", "get", "key").stdout == "key\nearly\n"
 
 
+@pytest.mark.parametrize("is_wiped", [False, True])
+def test_a_history_is_known_although_a_compaction_lies_between_its_snapshots(sandbox, here, is_wiped):
+    member = sandbox.member(*FAST).start()
+    here.make("mkdir it")
+    member.client.put(b"precious")
+    member.ctl("snapshot", "save", sandbox.path("it/monday"))
+    if is_wiped:
+        member.kill()
+        shutil.rmtree(member.data)
+        member.start()
+    for _ in range(9):
+        member.client.put(b"beat" if is_wiped else b"precious")
+    member.ctl("compaction", "9", "--physical")
+    member.ctl("snapshot", "save", sandbox.path("it/tuesday"))
+    assert ("another history" in here.utl("restore", "it", "--dry-run", status=int(is_wiped)).stderr) == is_wiped
+
+
+def test_a_newer_copy_of_a_database_is_named_with_its_revision(here, stock):
+    here.make("mkdir it; cp $S/old.db it; head -c -32 $S/new.db >it/copy")
+    assert f"at revision {stock.revision}. A copy" in here.utl("restore", "it", "--dry-run", status=1).stderr
+    assert f"revision {stock.revision} " in here.utl("restore", "it", "--dry-run", "--skip-hash-check").stdout
+
+
 def test_a_snapshot_of_another_cluster_beside_an_archive_is_only_named(here, stock):
     here.make("cp -r $S/archive it; cp $S/foreign.db it")
     done = here.utl("restore", "it", "--dry-run")

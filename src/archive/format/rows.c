@@ -3,6 +3,7 @@
 #include "bolt/bolt.h"
 #include "bolt/salvage.h"
 #include "mvcc/revision.h"
+#include "mvcc/store.h"
 
 #include <inttypes.h>
 
@@ -215,4 +216,52 @@ struct error *rows_add_rest(const struct backend_reader *reader, struct buf *ent
         }
     }
     return NULL;
+}
+
+/* ---- descent ---- */
+
+struct key_search {
+    struct buf key;
+    int64_t created; /* 0: there is no key to search for */
+    bool is_missing;
+};
+
+static struct error *read_oldest_key(const struct backend_reader *reader, void *context)
+{
+    struct key_search *search = context;
+    struct rows_sums sums = {0};
+    struct bolt_cursor cursor;
+    struct mvcc_key_value row;
+    TRY(add_settings(reader, &sums));
+    TRY(seek(reader, 0, &cursor));
+    /* A running compaction may have left a key that another member has already dropped. */
+    if (sums.is_compacting || !cursor.valid || !mvcc_key_value_parse(cursor.value, &row)) return NULL;
+    buf_append_bytes(&search->key, row.key);
+    search->created = row.created;
+    return NULL;
+}
+
+static struct error *search_key(const struct backend_reader *reader, void *context)
+{
+    struct key_search *search = context;
+    struct bolt_cursor cursor;
+    struct mvcc_key_value row;
+    TRY(seek(reader, search->created, &cursor));
+    while (cursor.valid) {
+        if (!mvcc_key_value_parse(cursor.value, &row)) return NULL;
+        if (row.created == search->created && bytes_equal(row.key, buf_bytes(&search->key))) return NULL;
+        TRY(bolt_cursor_next(&cursor));
+    }
+    search->is_missing = true;
+    return NULL;
+}
+
+bool rows_lack_oldest_key(struct fs *fs, const char *earlier, int64_t revision, const char *later)
+{
+    struct key_search search = {0};
+    error_free(buckets_read_file(fs, later, read_oldest_key, &search));
+    if (search.created > 0 && search.created <= revision)
+        error_free(buckets_read_file(fs, earlier, search_key, &search));
+    buf_deinit(&search.key);
+    return search.is_missing;
 }

@@ -33,6 +33,10 @@ struct error *rows_read_sums(const struct backend_reader *reader, struct rows_su
 struct error *rows_read_file_sums(struct fs *fs, const char *path, struct rows_sums *sums)
     __attribute__((warn_unused_result));
 
+/* Whether the oldest key of the database `later` is missing from `earlier`, although it existed at that one's `revision`.
+ * Then they are of different histories. Unlike a digest, this evidence outlasts compactions. */
+bool rows_lack_oldest_key(struct fs *fs, const char *earlier, int64_t revision, const char *later);
+
 /* Appends the operations of the revision after mark->position, and moves the mark to that partial position. The
  * caller ends the entry. The revision must exist, and must not be compacted. */
 struct error *rows_add_revision(const struct backend_reader *reader, struct buf *entries,

@@ -1,5 +1,6 @@
 #include "archive/restore/loose_snapshots.h"
 
+#include "archive/format/rows.h"
 #include "archive/restore/other_histories.h"
 #include "base/moment.h"
 #include "member/backup.h"
@@ -47,6 +48,13 @@ static bool was_raised_past(struct changes_position later, struct changes_positi
     return later.index > 0 && (uint64_t)(later.revision - earlier.revision) > later.index;
 }
 
+static bool keys_contradict(struct fs *fs, const struct series_file *one, const struct series_file *other)
+{
+    if (changes_compare(one->position, other->position) > 0) return keys_contradict(fs, other, one);
+    return one->path != NULL && other->path != NULL && !was_raised_past(other->position, one->position) &&
+           rows_lack_oldest_key(fs, one->path, one->position.revision, other->path);
+}
+
 static enum standing standing_of(const struct inventory *inventory, const struct restore_plan *plan,
                                  const struct inventory_loose *loose)
 {
@@ -66,6 +74,7 @@ static enum standing standing_of(const struct inventory *inventory, const struct
 
     bool fits_log = !has_indexes || changes_may_lead(low, high) || was_raised_past(high, low);
     if (changes_digests_differ(its, planned) || (!is_proven && !fits_log)) return OTHER_HISTORY;
+    if (!is_proven && keys_contradict(inventory->fs, file, plan->base)) return OTHER_HISTORY;
 
     if (revision_of(loose) != plan->at.position.revision)
         return revision_of(loose) > plan->at.position.revision ? NEWER : OLDER;
@@ -145,7 +154,11 @@ static const char *reason_of(const struct inventory_loose *loose, enum standing 
                                         [OTHER_HISTORY] = "is from another history",
                                         [OTHER_CLUSTER] = "is from another cluster"};
     if (loose->found.problem != NULL) return loose->found.problem;
-    if (loose->is_dropped) return "it has failed its check";
+    if (loose->is_dropped)
+        return arena_printf(arena,
+                            "it has failed its check, at revision %" PRId64
+                            ". A copy of a member's db needs --skip-hash-check",
+                            revision_of(loose));
     if (standing == UNREADABLE) return "it is damaged or in use, so its revision is unknown";
     return arena_printf(arena, "%s %s, at revision %" PRId64,
                         loose->found.member != NULL ? "this data directory" : "it", texts[standing],
