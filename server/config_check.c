@@ -51,16 +51,6 @@ bool config_check_is_asked(int argc, char **argv)
     return false;
 }
 
-/* systemd and Docker take such a comment for a part of the value. */
-static bool has_trailing_comment(const char *text, const char *assignment)
-{
-    for (const char *at = strstr(text, assignment); at != NULL; at = strstr(at + 1, assignment)) {
-        const char *end = at + strlen(assignment);
-        if ((at == text || at[-1] == '\n') && end[strspn(end, " \t")] == '#') return true;
-    }
-    return false;
-}
-
 static struct error *read_environment_file(const char *path, struct arena *arena, struct words *variables)
 {
     struct buf content = {0};
@@ -71,15 +61,11 @@ static struct error *read_environment_file(const char *path, struct arena *arena
     if (string_starts_with(text, "\xef\xbb\xbf"))
         return error_new(ERROR_INVALID, "%s begins with a byte order mark; save it without one", path);
 
-    command_line_read_variables(arena, text, variables);
+    struct command_line_doubt doubt = command_line_read_variables(arena, text, variables);
     if (variables->count == first)
         return error_new(ERROR_INVALID, "%s has no line NAME=VALUE; for YAML, use --config-file", path);
-    for (size_t i = first; i < variables->count; i++) {
-        const char *item = word_string(variables, i);
-        if (has_trailing_comment(text, item))
-            return error_new(ERROR_INVALID, "%s: move the comment after %.*s to a line of its own", path,
-                             (int)strcspn(item, "="), item);
-    }
+    if (doubt.advice != NULL)
+        return error_new(ERROR_INVALID, "%s, line %zu: %s", path, doubt.line, doubt.advice);
     return NULL;
 }
 

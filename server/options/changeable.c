@@ -183,7 +183,7 @@ char *options_text(const struct options *options, const char *name, struct arena
         text_go_duration(&text, value.integer);
         return arena_take_text(arena, &text);
     default:
-        return arena_strdup(arena, secret_mask_word(arena, name, value.string));
+        return arena_strdup(arena, secret_mask_word(arena, arena_printf(arena, "--%s", name), value.string));
     }
 }
 

@@ -13,6 +13,9 @@
 #include "shell/present/text_table.h"
 
 #include <ctype.h>
+#include <stdlib.h>
+
+#define QUOTA "quota-backend-bytes"
 
 enum { WIDE_CELL = 48 };
 
@@ -59,7 +62,7 @@ static Cetcdpb__RulesResponse *observe(struct shell *shell, const char *endpoint
             load_read_metric(&options, "etcd_server_quota_backend_bytes", shell->command_timeout, &quota)))
         return response;
 
-    status->name = arena_strdup(shell->arena, "quota-backend-bytes");
+    status->name = arena_strdup(shell->arena, QUOTA);
     status->value = arena_printf(shell->arena, "%.0f", quota);
     status->source = CETCDPB__SETTING_STATUS__SOURCE__OBSERVED;
     ARRAY_ADD_IN(shell->arena, response->settings, response->n_settings, status);
@@ -220,6 +223,39 @@ static int fail_at(struct shell *shell, const char *member, const char *what, st
                       arena_escape_line(shell->arena, client_error_take_text(error, shell->arena)));
 }
 
+/* A negative quota means none, and so comes out as larger than any other. */
+static uint64_t quota_in(const Cetcdpb__RulesResponse *response)
+{
+    for (size_t i = 0; i < response->n_settings; i++)
+        if (strcmp(response->settings[i]->name, QUOTA) == 0)
+            return strtoull(response->settings[i]->value, NULL, 10);
+    return 0;
+}
+
+/* One member whose database exceeds its quota stops all writes. So a quota may fall only at a moment when every member
+ * has compared it with its database: neither by expiry, nor when a member returns. */
+static int guard_quota(struct shell *shell, const struct broadcast *members,
+                       const Cetcdpb__SettingSetRequest *request, bool may_fall)
+{
+    for (size_t i = 0; i < request->n_changes; i++) {
+        if (strcmp(request->changes[i]->name, QUOTA) != 0) continue;
+        may_fall |= request->changes[i]->reset;
+        if (request->milliseconds > 0)
+            return shell_fail(shell, SHELL_FAILED,
+                              "a quota cannot expire, since that could stop all writes; set it without "
+                              "--for, and reset it later");
+    }
+    for (size_t i = 0; may_fall && i < members->failure_count; i++) {
+        if (members->failures[i].code == GRPC_UNIMPLEMENTED) continue;
+        return shell_fail(shell, SHELL_FAILED,
+                          "%s does not answer, so nothing was changed: its database may not fit a lower "
+                          "quota; start or remove that member first",
+                          arena_escape_line(shell->arena,
+                                            rule_name_at(members, members->failures[i].endpoint)));
+    }
+    return SHELL_OK;
+}
+
 /* Leaves the settings that would result in the members' responses. */
 static int rehearse(struct shell *shell, struct broadcast *members, const Cetcdpb__SettingSetRequest *request)
 {
@@ -230,13 +266,17 @@ static int rehearse(struct shell *shell, struct broadcast *members, const Cetcdp
         return shell_fail(shell, SHELL_FAILED,
                           "these members are upstream etcd, or an earlier release: edit each one's "
                           "configuration, and restart it");
+
+    bool quota_falls = false;
     for (size_t i = 0; i < members->count; i++) {
+        uint64_t quota = quota_in(members->responses[i]);
         struct client_error *error = rule_ask_one(shell, members, i, CLIENT_SETTING_LIST, &trial.base);
         if (error != NULL)
             return fail_at(shell, rule_member_name(members, i), "does not agree, so nothing was changed",
                            error);
+        quota_falls |= quota_in(members->responses[i]) < quota;
     }
-    return SHELL_OK;
+    return guard_quota(shell, members, request, quota_falls);
 }
 
 static void bring(struct shell *shell, struct broadcast *members, size_t from, size_t to)

@@ -128,8 +128,9 @@ void command_line_split(struct arena *arena, const char *text, enum command_synt
 
 #define LINE_ENDS "\r\n"
 
-/* Appends a value, which may go on in the next line after a backslash or in quotes. Returns its end. */
-static const char *read_value(const char *at, struct buf *out)
+/* Appends a value, which may go on in the next line after a backslash or in quotes. Returns its end.
+ * Sets *advice only if there is a doubt. */
+static const char *read_value(const char *at, struct buf *out, const char **advice)
 {
     char quote = 0;
     size_t start = out->size, kept = start; /* the size without blanks at the end */
@@ -143,6 +144,7 @@ static const char *read_value(const char *at, struct buf *out)
         } else if (quote == 0 && out->size == start && (*at == '"' || *at == '\'')) {
             quote = *at;
         } else if (quote == 0 && *at == '#' && out->size > kept) {
+            *advice = "move the comment to a line of its own, or systemd takes it for a part of the value";
             at += strcspn(at, LINE_ENDS) - 1;
             continue;
         } else {
@@ -152,27 +154,50 @@ static const char *read_value(const char *at, struct buf *out)
         kept = out->size;
     }
 
+    if (quote != 0) *advice = "close the quote";
     out->size = kept;
     return at;
 }
 
-void command_line_read_variables(struct arena *arena, const char *text, struct words *variables)
+/* Returns the end of the line. `item` stays empty unless it is an assignment. */
+static const char *read_line(const char *at, struct buf *item, const char **advice)
 {
+    if (string_starts_with(at, "export ")) {
+        *advice = "remove \"export\", or systemd ignores the line";
+        at += strlen("export") + strspn(at + strlen("export"), " ");
+    }
+    size_t size = name_size(at);
+    const char *equals = at + size + strspn(at + size, " \t");
+    if (size == 0 || *equals != '=') {
+        if (*at != '#' && *at != ';') *advice = "write NAME=VALUE, or systemd ignores the line";
+        return at + strcspn(at, LINE_ENDS);
+    }
+
+    buf_printf(item, "%.*s=", (int)size, at);
+    return read_value(equals + 1, item, advice);
+}
+
+static size_t line_number(const char *text, const char *at)
+{
+    size_t number = 1;
+    for (; text < at; text++) number += *text == '\n';
+    return number;
+}
+
+struct command_line_doubt command_line_read_variables(struct arena *arena, const char *text,
+                                                      struct words *variables)
+{
+    struct command_line_doubt doubt = {0};
     struct buf item = {0};
-    for (text += strspn(text, BLANKS); *text != 0 && variables->count < WORDS_MAX;
-         text += strspn(text, BLANKS)) {
-        if (string_starts_with(text, "export "))
-            text += strlen("export") + strspn(text + strlen("export"), " ");
-        size_t size = name_size(text);
-        const char *equals = text + size + strspn(text + size, " \t");
-        if (size == 0 || *equals != '=') {
-            text += strcspn(text, LINE_ENDS);
-            continue;
-        }
+    const char *at = text + strspn(text, BLANKS);
+    while (*at != 0 && variables->count < WORDS_MAX) {
+        const char *advice = NULL, *end = read_line(at, &item, &advice);
+        if (item.size > 0) words_add(variables, arena, buf_bytes(&item));
+        if (advice != NULL && doubt.advice == NULL)
+            doubt = (struct command_line_doubt){line_number(text, at), advice};
         buf_clear(&item);
-        buf_printf(&item, "%.*s=", (int)size, text);
-        text = read_value(equals + 1, &item);
-        words_add(variables, arena, buf_bytes(&item));
+        at = end + strspn(end, BLANKS);
     }
     buf_deinit(&item);
+    return doubt;
 }

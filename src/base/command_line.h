@@ -16,7 +16,15 @@ const char *command_line_variable(const struct words *variables, const char *nam
 /* Splits a command line, and appends its words to `words`. */
 void command_line_split(struct arena *arena, const char *text, enum command_syntax syntax,
                         const struct words *variables, struct words *words);
-/* Adds the assignments of an environment file. */
-void command_line_read_variables(struct arena *arena, const char *text, struct words *variables);
+
+/* A line of an environment file that systemd would not read as it was meant. */
+struct command_line_doubt {
+    size_t line;        /* from 1 */
+    const char *advice; /* NULL: there is no such line */
+};
+
+/* Adds the assignments of an environment file as they were meant. Returns the first doubt. */
+struct command_line_doubt command_line_read_variables(struct arena *arena, const char *text,
+                                                      struct words *variables);
 
 #endif

@@ -44,6 +44,8 @@ def test_an_override_reaches_all_members_lasts_and_yields_to_a_later_edit(sandbo
     assert shown(first, QUOTA) == [(str(MIB), "flag")] * 3
     third.stop()
     assert third.name in config(first, f"set {QUOTA}=64MiB").stderr
+    for words in f"set {QUOTA}=32MiB", f"reset {QUOTA}":
+        assert "may not fit" in config(first, words, status=1).stderr
     third.start()
     wait_for("the override", lambda: quota(third) == 64 * MIB)
     grow(first, 2)
@@ -106,11 +108,11 @@ def test_each_kind_of_setting_acts_at_once(sandbox):
 
 
 def test_harm_is_refused_and_secrets_stay_hidden(sandbox):
-    member = sandbox.member(env={"ETCD_DISCOVERY_PASSWORD": "hunter2"}).start()
+    member = sandbox.member(env={"ETCD_DISCOVERY_PASSWORD": "hunter2", "ETCD_DISCOVERY_USER": "bob:swordfish"}).start()
     for words, advice in {f"{QUOTA}=8192": "counts bytes", "auto-compaction-retention=10000": "counts hours",
                           "auto-compaction-mode=revision": "both", "backup-interval=1h": "--backup-dir", "quota=1": "no setting",
                           "backup-ship-command=true": "remotely", "auto-defrag-window=night": "22:00", QUOTA: "NAME=VALUE",
-                          "log-level=error": "twice"}.items():
+                          "log-level=error": "twice", f"{QUOTA}=8GiB --for=1h": "cannot expire"}.items():
         done = config(member, f"set log-level=warn {words}", status=None)
         assert done.returncode != 0 and advice in done.stderr, words
     refusal(member.client.raw, "/cetcdpb.Rules/SettingSet", message({1: {1: "cors", 2: "*"}}))
@@ -121,6 +123,7 @@ def test_harm_is_refused_and_secrets_stay_hidden(sandbox):
         member.client.raw("/cetcdpb.Rules/RuleMerge", message({1: registers}))
     done = config(member, "show --all")
     assert "override" not in done.stdout and "does not follow" in done.stderr
+    assert "swordfish" not in done.stdout
     assert shown(member, "discovery-password") == [("***", "variable")]
 
     users.enable(member, "rootpw")
@@ -171,6 +174,8 @@ def test_a_configuration_is_checked_beside_its_member(sandbox, certificates, tmp
 def test_an_environment_file_is_checked_and_nothing_is_written(tmp_path):
     file = tmp_path / "etcd"
     for line, status, text in (("ETCD_QOUTA=1", 0, "ETCD_QOUTA"), (f'DAEMON_ARGS="--name a --{QUOTA} 8192"', 1, "no room"),
+                               (' ETCD_NAME="a" # mine', 1, "line 4: move the comment"), ('ETCD_NAME="a', 1, "quote"),
+                               ("export ETCD_NAME=a", 1, "export"), ("ETCD_NAME: a", 1, "NAME=VALUE"),
                                ("ETCD_LOG_LEVEL=warn # quiet", 1, "comment"), ("ETCD_INITIAL_CLUSTER=b=http://b:1", 1, "not list")):
         file.write_text(f'# A member\r\nETCD_DATA_DIR="{tmp_path}/data"\r\nETCD_AUTO_TLS=true\r\n{line}')
         assert text in run(OURS.etcd, "--check-config", "--env-file", file, status=status).stderr
