@@ -33,6 +33,9 @@ static void on_handshake_done(struct http1_client_request *request, const struct
     if (handshake->client == NULL) return; /* canceled by close_handshake */
     handshake->tested_at = handshake->begun;
     snprintf(handshake->error, sizeof(handshake->error), "%s", error != NULL ? error->text : "");
+    if (error == NULL && http1_client_request_status(request) != 200)
+        snprintf(handshake->error, sizeof(handshake->error),
+                 "that is no peer port: it answered with status %d", http1_client_request_status(request));
     peer_conditions_hurry(peer->peers);
 }
 

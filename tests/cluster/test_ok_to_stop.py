@@ -6,6 +6,7 @@ import pytest
 from harness.certificates import Authority, Security
 from harness.guides import Reader, blocks_of
 from harness.programs import ETCD35, LAST_RELEASE, OURS
+from harness.waiting import wait_for
 
 
 def ask(member, *words, **options):
@@ -24,6 +25,12 @@ def test_only_what_the_quorum_can_spare_may_stop(sandbox, cluster):
     waiting.wait_for_log("m3 is down")
     third.start()
     assert waiting.ended() == 0
+
+
+def test_a_member_that_is_listed_at_its_client_port_does_not_count(cluster):
+    first, second, _ = cluster
+    wait_for("the update", lambda: first.ctl("member", "update", "m2", f"--peer-urls={second.endpoint}", status=None).returncode == 0, pause=0.5)
+    assert "404" in str(ask(first, "m2", status=1)["reasons"])
 
 
 def test_half_a_rotation_of_the_ca_lets_nobody_stop(sandbox):
