@@ -10,6 +10,8 @@
 #include "server/log/log_rotation.h"
 #include "server/log/logging.h"
 #include "server/login/token_provider.h"
+#include "server/options/changeable.h"
+#include "server/options/options_internal.h"
 
 #include <stdio.h>
 
@@ -141,6 +143,29 @@ static void check_late_options(struct config_check *check)
                           error_new(ERROR_INVALID, "a start removes all other members"));
 }
 
+/* ---- values with which a member starts, but that were meant in another unit ---- */
+
+static void check_units(struct config_check *check)
+{
+    enum { SIZE_PLAUSIBLE = 1024 };
+    struct options options = *check->options;
+    for (const struct option *option = option_table; option < option_table + option_count; option++) {
+        union option_value value = {0};
+        if (option->is_size) option_load(&options, option, &value);
+        if (value.integer > 0 && value.integer < SIZE_PLAUSIBLE)
+            config_check_expect(check, arena_printf(check->arena, "--%s", option->name),
+                                error_new(ERROR_INVALID, "it counts bytes; %d MiB are %d", (int)value.integer,
+                                          (int)value.integer << 20));
+    }
+
+    if (options.auto_compaction_revisions > 0)
+        config_check_warn(check, "--auto-compaction-retention",
+                          changeable_set(&options, changeable_find("auto-compaction-retention"),
+                                         arena_printf(check->arena, "revision:%s",
+                                                      options.auto_compaction_retention),
+                                         check->arena));
+}
+
 int config_check_run(int argc, char **argv, char **environment)
 {
     struct options_parsed parsed = {0};
@@ -148,6 +173,8 @@ int config_check_run(int argc, char **argv, char **environment)
     if (config_check_expect(&check, "options", read_options(argc, argv, environment, check.arena, &parsed))) {
         check_late_options(&check);
         config_check_certificates(&check);
+        check_units(&check);
+        config_check_ports(&check);
         config_check_data(&check);
     }
     for (size_t i = 0; i < parsed.note_count; i++) {

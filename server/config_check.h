@@ -1,4 +1,4 @@
-/* config_check: `etcd --check-config` tells whether a member would start and work with a configuration. It locks, binds,
+/* config_check: `etcd --check-config` tells whether a member would start and work with a configuration. It locks, serves,
  * writes and sends nothing, so it can run beside that member. */
 #ifndef SERVER_CONFIG_CHECK_H
 #define SERVER_CONFIG_CHECK_H
@@ -16,6 +16,7 @@ struct config_check {
     const struct options *options;
     struct arena *arena;
     size_t errors;
+    const char *running_at; /* a peer URL at which config_check_ports has found a listener, or NULL */
 };
 
 /* Prints and frees the error, which may be NULL. Returns whether it is. */
@@ -24,6 +25,7 @@ bool config_check_expect(struct config_check *check, const char *subject, struct
 void config_check_warn(struct config_check *check, const char *subject, struct error *error);
 
 void config_check_certificates(struct config_check *check);
+void config_check_ports(struct config_check *check);
 void config_check_data(struct config_check *check);
 
 #endif

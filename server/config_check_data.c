@@ -148,6 +148,9 @@ static struct error *check_initial_cluster(const struct options *options)
         return NULL;
     struct error *error = cluster_initial_parse(options->initial_cluster, &initial);
     for (size_t i = 0; i < initial.count; i++) is_listed |= strcmp(initial.items[i].name, options->name) == 0;
+    if (error == NULL && initial.count == 1 && strcmp(options->initial_cluster_state, "existing") == 0)
+        error =
+            error_new(ERROR_INVALID, "it lists no cluster to join; `etcdctl member grow` prints its value");
     cluster_initial_deinit(&initial);
     return error != NULL || is_listed
                ? error
@@ -176,6 +179,13 @@ void config_check_data(struct config_check *check)
         config_check_expect(check, "--wal-dir",
                             error_new(ERROR_NOT_FOUND, "there is a database, but no readable log in %s",
                                       datadir.wal));
+    } else if (check->running_at != NULL) {
+        config_check_expect(
+            check, "--data-dir",
+            error_new(
+                ERROR_NOT_FOUND,
+                "%s holds no member, but one seems to run at %s; to move its data, stop it and copy them",
+                options.data_dir, check->running_at));
     } else {
         config_check_warn(check, "--data-dir",
                           error_new(ERROR_NOT_FOUND,

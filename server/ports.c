@@ -32,8 +32,7 @@ static void on_accept(void *context, size_t index, struct transport *transport)
                 transport);
 }
 
-/* Returns the address to bind to, as a new string. */
-static char *address_of(const struct cluster_url *url)
+char *ports_address_of(const struct cluster_url *url)
 {
     if (!cluster_url_is_socket(url) && bytes_equal(url->host, BYTES_LITERAL("localhost")))
         return mem_printf("127.0.0.1:%.*s", (int)url->port.size, url->port.data);
@@ -59,16 +58,17 @@ static bool is_wildcard(const char *address)
     return strncmp(address, "0.0.0.0:", 8) == 0 || strncmp(address, "[::]:", 5) == 0;
 }
 
-/* Whether this member has already bound the same port, on the same or a wildcard address. */
+bool ports_overlap(const char *address, const char *other)
+{
+    const char *port = strrchr(address, ':'), *other_port = strrchr(other, ':');
+    return port != NULL && other_port != NULL && strcmp(port, other_port) == 0 &&
+           (strcmp(address, other) == 0 || is_wildcard(address) || is_wildcard(other));
+}
+
 static bool collides(const struct server *server, const char *address)
 {
-    const char *port = strrchr(address, ':');
-    for (size_t i = 0; i < server->bound_count && port != NULL; i++) {
-        const char *other = server->bound[i].address, *other_port = strrchr(other, ':');
-        if (other_port != NULL && strcmp(port, other_port) == 0 &&
-            (strcmp(address, other) == 0 || is_wildcard(address) || is_wildcard(other)))
-            return true;
-    }
+    for (size_t i = 0; i < server->bound_count; i++)
+        if (ports_overlap(address, server->bound[i].address)) return true;
     return false;
 }
 
@@ -96,7 +96,7 @@ static struct error *listen_one(struct server *server, const char *url, enum tra
     struct cluster_url parts;
     enum protection protection = security_is_asked(url) ? PROTECTION_TLS : PROTECTION_NONE;
     TRY(cluster_url_parse(bytes_from_string(url), &parts));
-    char *address = address_of(&parts);
+    char *address = ports_address_of(&parts);
     struct error *error = NULL;
     if (is_bound(server, address, traffic, protection)) {
         free(address);

@@ -165,6 +165,10 @@ void ports_answer_early(struct server *server);
 void ports_serve_clients(struct server *server);
 /* Logs one line for each address of this kind. */
 void ports_log(const struct server *server, enum traffic traffic, const char *message);
+/* Returns the address to bind to, as a new string. */
+char *ports_address_of(const struct cluster_url *url);
+/* Whether two of those have the same port, on the same or a wildcard address. */
+bool ports_overlap(const char *address, const char *other);
 
 /* ---- lifecycle.c ---- */
 

@@ -65,6 +65,14 @@ def test_an_override_reaches_all_members_lasts_and_yields_to_a_later_edit(sandbo
     assert shown(first, QUOTA) == [(str(64 * MIB), "override")] * 3
 
 
+def test_a_lowered_limit_is_not_advised_for_the_others(cluster):
+    apart = time.monotonic() + 1.5
+    wait_for("starts that can be told apart", lambda: time.monotonic() > apart)
+    cluster[2].stop()
+    text = " ".join(cluster[2].start("--max-request-bytes=1000").ctl("diagnose", "-v", status=None).stdout.split())
+    assert "another --max-request-bytes" in text and "set --max-request-bytes" not in text
+
+
 def test_different_quotas_are_a_rollout_and_leave_the_same_data(sandbox):
     cluster = sandbox.cluster(3, f"--{QUOTA}={MIB}").start()
     apart = time.monotonic() + 1.5
@@ -159,6 +167,12 @@ def test_a_configuration_is_checked_beside_its_member(sandbox, certificates, tmp
     assert "loud" in check(member, "--log-level=loud")
     assert "no readable log" in check(member, f"--wal-dir={tmp_path}")
     assert f"belongs to {member.name}" in check(member, "--name=other", "--initial-advertise-peer-urls=https://localhost:1")
+    assert "same port" in check(member, f"--listen-metrics-urls={member.peer_url}")
+    assert "no address of this host" in check(member, "--listen-metrics-urls=http://192.0.2.77:2381")
+    assert "behind a proxy" in check(member, f"--listen-peer-urls=https://127.0.0.1:{sandbox.port()}", status=0)
+    assert "seems to run" in check(member, f"--data-dir={tmp_path}")
+    assert str(10 * MIB) in check(member, "--max-request-bytes=10")
+    assert "periodic" in check(member, "--auto-compaction-mode=revision", "--auto-compaction-retention=1h", status=0)
     assert "match" in check(member, f"--key-file={certificates.client.key}")
 
     issue, here = certificates.authority.issue, "IP:127.0.0.1"
@@ -174,9 +188,10 @@ def test_a_configuration_is_checked_beside_its_member(sandbox, certificates, tmp
 def test_an_environment_file_is_checked_and_nothing_is_written(tmp_path):
     file = tmp_path / "etcd"
     for line, status, text in (("ETCD_QOUTA=1", 0, "ETCD_QOUTA"), (f'DAEMON_ARGS="--name a --{QUOTA} 8192"', 1, "no room"),
-                               (' ETCD_NAME="a" # mine', 1, "line 4: move the comment"), ('ETCD_NAME="a', 1, "quote"),
+                               (' ETCD_NAME="a" # mine', 1, "line 5: move the comment"), ('ETCD_NAME="a', 1, "quote"),
                                ("export ETCD_NAME=a", 1, "export"), ("ETCD_NAME: a", 1, "NAME=VALUE"),
-                               ("ETCD_LOG_LEVEL=warn # quiet", 1, "comment"), ("ETCD_INITIAL_CLUSTER=b=http://b:1", 1, "not list")):
-        file.write_text(f'# A member\r\nETCD_DATA_DIR="{tmp_path}/data"\r\nETCD_AUTO_TLS=true\r\n{line}')
+                               ("ETCD_LOG_LEVEL=warn # quiet", 1, "comment"), ("ETCD_INITIAL_CLUSTER=b=http://b:1", 1, "not list"),
+                               ("ETCD_INITIAL_CLUSTER_STATE=existing", 1, "no cluster to join")):
+        file.write_text(f'# A member\r\nETCD_DATA_DIR="{tmp_path}/data"\r\nETCD_AUTO_TLS=true\r\nETCD_LISTEN_PEER_URLS=http://localhost:0\r\n{line}')
         assert text in run(OURS.etcd, "--check-config", "--env-file", file, status=status).stderr
     assert list(tmp_path.iterdir()) == [file]

@@ -1,6 +1,8 @@
 /* Gathers facts about a member's process: missing resources, crashes and restarts, and settings. */
 #include "tools/triage/facts/gather_internal.h"
 
+#include "base/cstring.h"
+
 #include <stdlib.h>
 
 /* Times are in seconds. */
@@ -264,15 +266,15 @@ static void gather_rollout(const struct gathering *on, const char *name)
     const char *wanted = gather_setting(newest, name), *rest = NULL;
     double oldest_done = 0, newest_left = INFINITY;
     size_t done = 0;
+    bool is_limit = string_starts_with(name, "max-") || string_starts_with(name, "quota-");
     EACH_MEMBER (each, on) {
         const char *value = gather_setting(each, name);
         if (value != NULL && strcmp(value, wanted) == 0) {
             done++;
             oldest_done = fmax(oldest_done, uptime_of(each));
         } else if (value != NULL) {
-            /* A member that comes back with a smaller quota has more likely missed a raise. */
-            if (strcmp(name, "quota-backend-bytes") == 0 && strtod(wanted, NULL) < strtod(value, NULL))
-                return;
+            /* A member that comes back with a lower limit has more likely missed a raise, or has a typo. */
+            if (is_limit && strtod(wanted, NULL) < strtod(value, NULL)) return;
             rest = gather_join(on, rest, ", ", TEXT("%s", model_member_label(each->member).text));
             newest_left = fmin(newest_left, uptime_of(each));
         }
