@@ -6,7 +6,7 @@
  *     no member has the new peer URLs                ─▶ add a learner
  *     a learner without a name has them              ─▶ print how to start it, and wait
  *     a learner with a name has them                 ─▶ promote it
- *     the old member is still there                  ─▶ remove it
+ *     the old member is still there                  ─▶ have it stopped, and remove it
  */
 #include "base/arena_text.h"
 #include "base/duration.h"
@@ -15,9 +15,11 @@
 #include "shell/base/members.h"
 #include "shell/base/shell.h"
 #include "shell/commands/member.h"
+#include "shell/offline/cert_setup.h"
 #include "tools/host/joining.h"
 
 #include <inttypes.h>
+#include <unistd.h>
 
 #define POLL_INTERVAL (500 * MILLISECOND)
 /* How long to retry a refused membership change. The server counts a peer as healthy only after it has been
@@ -44,9 +46,11 @@ struct replacement {
     const char *client_urls; /* the old member's; "" if unknown */
     const Etcdserverpb__MemberListResponse *list;
     const char *endpoint;            /* a working voter, which gets the requests */
+    size_t answering, others;        /* voters, as check_quorum last counted them */
     struct member_peer_urls urls;    /* those of --peer-urls */
     const Etcdserverpb__Member *old; /* the member to remove, or NULL */
     uint64_t id;                     /* of the new member; 0: not added yet */
+    const char *certificates;        /* the folder of `etcdutl cert`, or "" */
     enum joining_form form;
     const char *place; /* where this host has its member's settings, or "" */
 };
@@ -111,6 +115,8 @@ static int check_quorum(struct replacement *replacement, const Etcdserverpb__Mem
                                   title_of(replacement, member));
     }
 
+    replacement->answering = answering;
+    replacement->others = others;
     if (others == 0)
         return shell_fail(replacement->shell, SHELL_FAILED,
                           "%s is the only voting member, so no other member has a copy of its data. `etcdutl "
@@ -184,10 +190,13 @@ static const char *step(const struct replacement *replacement, int after)
 
 static const char *command_to_resume(const struct replacement *replacement, bool with_urls)
 {
-    return arena_printf(replacement->shell->arena, "etcdctl member %s %s%s%s",
+    bool has_folder = replacement->certificates[0] != 0;
+    return arena_printf(replacement->shell->arena, "etcdctl member %s %s%s%s%s%s",
                         replacement->line->command->name, quoted(replacement, replacement->name),
                         with_urls ? " --peer-urls " : "",
-                        with_urls ? quoted(replacement, replacement->peer_urls) : "");
+                        with_urls ? quoted(replacement, replacement->peer_urls) : "",
+                        has_folder ? " --certificates " : "",
+                        has_folder ? quoted(replacement, replacement->certificates) : "");
 }
 
 static bool is_transient(const struct client_error *error)
@@ -292,6 +301,27 @@ static int make_room(struct replacement *replacement)
     return remove_old(replacement, replacement->job == &replacing ? step(replacement, -1) : "It is down.");
 }
 
+/* A member that is removed while it runs cannot finish its clients' requests, but one that is stopped does. With
+ * --no-wait, *may_remove may be false. */
+static int wait_for_stop(struct replacement *replacement, bool *may_remove)
+{
+    struct shell *shell = replacement->shell;
+    bool is_needed_for_quorum = replacement->answering <= (replacement->others + 1) / 2;
+    for (bool has_printed = false;; has_printed = true) {
+        *may_remove = is_needed_for_quorum || members_endpoint(shell, replacement->old) == NULL;
+        if (*may_remove) return SHELL_OK;
+        if (!has_printed)
+            shell_print(shell,
+                        "    Now stop the old member at %s, so that its clients move without an error.\n",
+                        quoted(replacement, peer_urls_of(replacement, replacement->old)));
+        if (flag_bool(&replacement->line->flags, "no-wait")) {
+            shell_print(shell, "    Then continue with: %s\n", command_to_resume(replacement, true));
+            return SHELL_OK;
+        }
+        if (!shell_sleep(shell, POLL_INTERVAL)) return stop(replacement, client_error_canceled());
+    }
+}
+
 /* Removes the old member after the new one has become a voter. */
 static int retire(struct replacement *replacement)
 {
@@ -304,6 +334,10 @@ static int retire(struct replacement *replacement)
         return shell_fail(shell, SHELL_FAILED,
                           "the new member does not answer at its client URL, so the old one stays. Start it, "
                           "or add it to --endpoints, and run this command again");
+
+    bool may_remove;
+    status = wait_for_stop(replacement, &may_remove);
+    if (!may_remove) return status;
 
     /* etcd would hold an election if its leader were removed. That is all that a failure costs. */
     Etcdserverpb__MoveLeaderRequest request = ETCDSERVERPB__MOVE_LEADER_REQUEST__INIT;
@@ -334,7 +368,7 @@ static int add_learner(struct replacement *replacement, uint64_t *id)
     return status;
 }
 
-static void print_settings(const struct replacement *replacement, uint64_t id)
+static const char *initial_cluster(const struct replacement *replacement, uint64_t id)
 {
     struct shell *shell = replacement->shell;
     struct buf members = {0};
@@ -348,9 +382,40 @@ static void print_settings(const struct replacement *replacement, uint64_t id)
         for (size_t k = 0; k < member->n_peerurls; k++)
             buf_printf(&members, "%s%s=%s", members.size > 0 ? "," : "", name, member->peerurls[k]);
     }
+    return arena_take_text(shell->arena, &members);
+}
 
-    const struct joining_settings settings = {replacement->name, replacement->peer_urls, buf_string(&members),
-                                              replacement->client_urls};
+static int report_certificates(struct shell *shell, struct error *error)
+{
+    int status =
+        error == NULL ? SHELL_OK : shell_fail(shell, SHELL_FAILED, "--certificates: %s", error->text);
+    error_free(error);
+    return status;
+}
+
+static const char *script_path(const struct replacement *replacement)
+{
+    return cert_setup_joiner_path(replacement->certificates, replacement->name, replacement->shell->arena);
+}
+
+static int write_script(const struct replacement *replacement, uint64_t id)
+{
+    struct shell *shell = replacement->shell;
+    struct error *error = cert_setup_joiner(replacement->certificates, replacement->name,
+                                            initial_cluster(replacement, id), shell->arena);
+    if (error == NULL)
+        shell_print(
+            shell,
+            "%s Set up its host, and start it:\n\n    ssh root@HOST 'sh && systemctl restart etcd' <%s\n\n",
+            step(replacement, 1), quoted(replacement, script_path(replacement)));
+    return report_certificates(shell, error);
+}
+
+static void print_settings(const struct replacement *replacement, uint64_t id)
+{
+    struct shell *shell = replacement->shell;
+    const struct joining_settings settings = {replacement->name, replacement->peer_urls,
+                                              initial_cluster(replacement, id), replacement->client_urls};
     bool is_replaced = replacement->job == &replacing;
     shell_print(shell,
                 "%s On its host, %s. Then\n"
@@ -366,12 +431,12 @@ static void print_settings(const struct replacement *replacement, uint64_t id)
     shell_print(shell, "%s\n", joining_write(&settings, replacement->form, shell->arena));
     if (replacement->place[0] != 0)
         shell_print(shell, "    On this host, such settings are in %s.\n", replacement->place);
-    buf_deinit(&members);
 }
 
 /* Prints how to start the learner, and waits for it. With --no-wait, *has_started may stay false. */
 static int wait_for_start(struct replacement *replacement, uint64_t id, bool *has_started)
 {
+    bool has_script = replacement->certificates[0] != 0;
     struct shell *shell = replacement->shell;
     for (bool has_printed = false;; has_printed = true) {
         int status = read_members(replacement);
@@ -379,8 +444,12 @@ static int wait_for_start(struct replacement *replacement, uint64_t id, bool *ha
         const Etcdserverpb__Member *learner = members_with_id(replacement->list, id);
         if (learner == NULL) return shell_fail(shell, SHELL_FAILED, "someone has removed the new member");
         *has_started = learner->name[0] != 0;
+        /* The script would soon be out of date, and holds a key. */
+        if (*has_started && has_script) (void)unlink(script_path(replacement));
         if (*has_started) return SHELL_OK;
-        if (!has_printed) print_settings(replacement, id);
+
+        if (!has_printed && has_script && write_script(replacement, id) != SHELL_OK) return SHELL_FAILED;
+        if (!has_printed && !has_script) print_settings(replacement, id);
         if (flag_bool(&replacement->line->flags, "no-wait")) {
             shell_print(shell, "    Once it is running, continue with: %s\n",
                         command_to_resume(replacement, replacement->job != &replacing));
@@ -416,7 +485,7 @@ static int proceed(struct replacement *replacement)
     const Etcdserverpb__Member *member = members_with_id(replacement->list, replacement->id);
     if (member->islearner) status = promote(replacement, member->id);
     if (status == SHELL_OK && replacement->old != NULL) status = retire(replacement);
-    if (status == SHELL_OK)
+    if (status == SHELL_OK && replacement->old == NULL)
         shell_print(replacement->shell, "Member %s %s; its id is %" PRIx64 ".\n",
                     title_of(replacement, member), replacement->job->result, member->id);
     return status;
@@ -545,6 +614,7 @@ static int run(struct shell *shell, const struct invocation *line)
                                       .name = word_string(&line->words, 0),
                                       .peer_urls = urls,
                                       .client_urls = "",
+                                      .certificates = flag_string(&line->flags, "certificates"),
                                       .place = ""};
     int status = urls[0] == 0 ? SHELL_OK : member_read_peer_urls(shell, urls, &replacement.urls);
     if (status == SHELL_OK) status = shell_open(shell, line);
@@ -554,11 +624,16 @@ static int run(struct shell *shell, const struct invocation *line)
         status = job == &replacing ? plan_replacement(&replacement) : plan_addition(&replacement);
     for (size_t i = 0; status == SHELL_OK && replacement.id == 0 && i < replacement.urls.count; i++)
         status = check_url(&replacement, replacement.urls.items[i]);
+    if (status == SHELL_OK && replacement.certificates[0] != 0)
+        status =
+            report_certificates(shell, cert_setup_check_joiner(replacement.certificates, replacement.name,
+                                                               replacement.peer_urls, shell->arena));
     return status == SHELL_OK ? proceed(&replacement) : status;
 }
 
 /* clang-format off */
 #define JOINING_OPTIONS \
+    {"certificates", 0, FLAG_STRING, "", "directory of `etcdutl cert`, in which to write a script for the host", NULL}, \
     {"no-wait", 0, FLAG_BOOL, "false", "exit instead of waiting for the new member to start", NULL}, \
     {"settings-as", 0, FLAG_STRING, "", "print the settings as flags, env, yaml or manifest (empty: as on this host)", \
      "flags env yaml manifest"}, \

@@ -247,6 +247,7 @@ struct error *cert_folder_renew(struct cert_folder *folder, const struct cert_ho
     TRY(read_issued(folder, holder->name, &issued));
     if (holder->host_count > 0 && issued.holder.host_count == 0)
         return error_new(ERROR_INVALID, "%s is a client, so it has no hosts", holder->name);
+    if (holder->host_count > 0) TRY(cert_setup_move(folder->path, holder, folder->arena));
     return issue(folder, holder->host_count > 0 ? holder : &issued.holder, issued.common_name, wants_new_key);
 }
 

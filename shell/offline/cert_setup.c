@@ -2,6 +2,7 @@
 
 #include "base/arena_text.h"
 #include "base/array.h"
+#include "base/command_line.h"
 #include "base/cstring.h"
 #include "base/text.h"
 #include "fs/fs.h"
@@ -110,18 +111,23 @@ static const char *urls_of(const struct cert_holder *holders, size_t count, int 
     return arena_take_text(arena, &list);
 }
 
-static void write_member(struct buf *out, const struct cert_holder *member, const char *cluster,
-                         struct arena *arena)
+static void write_urls(struct buf *out, const char *host, struct arena *arena)
 {
-    const char *host = member->hosts[0], *bound = tls_names_is_ip(host) ? host : "0.0.0.0";
-    /* The unit's default directory may hold the lone member that a package starts when it is installed. */
-    buf_printf(out, "ETCD_NAME=%s\nETCD_DATA_DIR=/var/lib/etcd/%s.etcd\n", member->name, member->name);
+    const char *bound = tls_names_is_ip(host) ? host : "0.0.0.0";
     buf_printf(out, "ETCD_LISTEN_CLIENT_URLS=%s", url_of(bound, CLIENT_PORT, arena));
     if (bound == host && !string_starts_with(host, "127."))
         buf_printf(out, ",%s", url_of("127.0.0.1", CLIENT_PORT, arena));
     buf_printf(out, "\nETCD_ADVERTISE_CLIENT_URLS=%s\n", url_of(host, CLIENT_PORT, arena));
     buf_printf(out, "ETCD_LISTEN_PEER_URLS=%s\n", url_of(bound, PEER_PORT, arena));
     buf_printf(out, "ETCD_INITIAL_ADVERTISE_PEER_URLS=%s\n", url_of(host, PEER_PORT, arena));
+}
+
+static void write_member(struct buf *out, const struct cert_holder *member, const char *cluster,
+                         struct arena *arena)
+{
+    /* The unit's default directory may hold the lone member that a package starts when it is installed. */
+    buf_printf(out, "ETCD_NAME=%s\nETCD_DATA_DIR=/var/lib/etcd/%s.etcd\n", member->name, member->name);
+    write_urls(out, member->hosts[0], arena);
     if (*cluster != '\0') buf_printf(out, "ETCD_INITIAL_CLUSTER=%s\n", cluster);
     buf_printf(out, "ETCD_INITIAL_CLUSTER_STATE=%s\n", *cluster != '\0' ? "new" : "existing");
 
@@ -159,6 +165,63 @@ struct error *cert_setup_environment(const char *folder, const struct cert_holde
     return output_file_write(path, OUTPUT_FILE_PRIVATE, arena_take_bytes(arena, &text));
 }
 
+struct member_environment {
+    const char *path, *text, *peer_urls;
+};
+
+static struct error *read_member(const char *folder, const char *member, struct arena *arena,
+                                 struct member_environment *file)
+{
+    struct buf text = {0};
+    struct words variables = {0};
+    file->path = arena_printf(arena, "%s/%s/etcd.env", folder, member);
+    struct error *error = fs_read_file(fs_real(), file->path, CERT_FILE_MAX, &text);
+    file->text = arena_take_text(arena, &text);
+    command_line_read_variables(arena, file->text, &variables);
+    const char *urls = command_line_variable(&variables, "ETCD_INITIAL_ADVERTISE_PEER_URLS");
+    file->peer_urls = urls != NULL ? urls : "";
+    return error;
+}
+
+struct error *cert_setup_move(const char *folder, const struct cert_holder *member, struct arena *arena)
+{
+    struct member_environment file;
+    struct error *error = read_member(folder, member->name, arena, &file);
+    if (error != NULL && error->kind != ERROR_NOT_FOUND) return error;
+    const char *url = url_of(member->hosts[0], PEER_PORT, arena);
+    size_t before_port = (size_t)(strrchr(url, ':') + 1 - url);
+    if (!call_succeeds(error) || strncmp(file.peer_urls, url, before_port) == 0) return NULL;
+
+    struct buf text = {0};
+    struct words urls = {0};
+    write_urls(&text, member->hosts[0], arena);
+    command_line_read_variables(arena, buf_string(&text), &urls);
+    for (struct bytes rest = bytes_from_string(file.text); rest.size > 0;) {
+        struct bytes line = bytes_split(&rest, '\n'), value = line;
+        if (command_line_variable(&urls, arena_string(arena, bytes_split(&value, '='))) == NULL)
+            buf_printf(&text, "%s\n", arena_string(arena, line));
+    }
+    return output_file_write(file.path, OUTPUT_FILE_OF_NAME, arena_take_bytes(arena, &text));
+}
+
+struct error *cert_setup_check_joiner(const char *folder, const char *member, const char *peer_urls,
+                                      struct arena *arena)
+{
+    struct member_environment file;
+    const char *mistake = check_name(member, true, arena), *word = arena_shell_word(arena, folder);
+    if (mistake != NULL) return error_new(ERROR_INVALID, "%s", mistake);
+    struct error *error = read_member(folder, member, arena, &file);
+    if (error != NULL && error->kind != ERROR_NOT_FOUND) return error;
+    if (!call_succeeds(error))
+        return error_new(ERROR_NOT_FOUND, "there is no %s; `etcdutl cert add %s %s=HOST` makes it", file.path,
+                         word, member);
+    if (strcmp(file.peer_urls, peer_urls) == 0) return NULL;
+    return error_new(ERROR_INVALID,
+                     "%s is for %s, not %s; correct --peer-urls, or run `etcdutl cert renew %s %s=HOST`",
+                     file.path, arena_shell_word(arena, file.peer_urls), arena_shell_word(arena, peer_urls),
+                     word, member);
+}
+
 /* ---- the installer ---- */
 
 static const char installer_commands[] =
@@ -167,8 +230,13 @@ static const char installer_commands[] =
     "put() { rm -f \"$1.new\"; printf %s \"$3\" >\"$1.new\"; chown \"$2\" \"$1.new\"; sync \"$1.new\"; mv "
     "\"$1.new\" \"$1\"; }\n"
     "id etcd >/dev/null || fail 'there is no user etcd; install the server first'\n"
-    "here=$(grep -s '^ *ETCD_NAME=' $settings | tail -n 1 | cut -d= -f2 | tr -d \"\\\"' \\r\")\n"
+    "setting() { { printf '%s\\n' \"$environment\"; grep -s = $settings; } |\n"
+    "    sed -n \"s/[[:space:]]*\\$//; s/^ *$1= *//p\" | tail -n 1 | tr -d \"\\\"'\"; }\n"
+    "here=$(setting ETCD_NAME)\n"
     "[ \"${here:-$name}\" = \"$name\" ] || fail \"$settings says that this host is $here\"\n"
+    "data=$(setting ETCD_DATA_DIR)\n"
+    "[ -z \"$cluster\" ] || [ ! -e \"$data/member\" ] ||\n"
+    "    fail \"$data holds a member; if that is the one you have replaced, move the directory aside\"\n"
     "umask 022\n"
     "mkdir -p /etc/default " TLS_FOLDER "\n"
     "cd " TLS_FOLDER "\n"
@@ -176,6 +244,11 @@ static const char installer_commands[] =
     "    ! grep -qs '^ *[A-Z]' $settings || fail \"$settings has settings; move it away, or merge etcd.env "
     "into it\"\n"
     "    put $settings root \"$environment\"\n"
+    "fi\n"
+    "if [ -n \"$cluster\" ]; then\n"
+    "    sed -E -i '/^ *ETCD_INITIAL_CLUSTER(_STATE)?=/d' $settings\n"
+    "    printf '\\nETCD_INITIAL_CLUSTER_STATE=existing\\nETCD_INITIAL_CLUSTER=%s\\n' \"$cluster\" "
+    ">>$settings\n"
     "fi\n"
     "put ca.crt etcd \"$authorities\"\n"
     "(umask 077; put tls.key etcd \"$key\")\n"
@@ -193,7 +266,8 @@ static void write_variable(struct buf *script, const char *name, struct bytes va
     buf_append_string(script, "'\n");
 }
 
-struct error *cert_setup_installer(const char *folder, const char *member, struct arena *arena)
+static struct error *write_script(const char *target, const char *folder, const char *member,
+                                  const char *cluster, struct arena *arena)
 {
     static const struct {
         const char *variable, *file;
@@ -208,6 +282,7 @@ struct error *cert_setup_installer(const char *folder, const char *member, struc
     buf_append_string(&script, "# Made by etcdutl cert. Run it as root on the member's host. It contains the "
                                "member's key.\n{\nset -eu\n");
     write_variable(&script, "name", bytes_from_string(member));
+    write_variable(&script, "cluster", bytes_from_string(cluster));
 
     for (size_t i = 0; error == NULL && i < ARRAY_COUNT(parts); i++) {
         const char *path = arena_printf(arena, "%s/%s/%s", folder, member, parts[i].file);
@@ -219,9 +294,24 @@ struct error *cert_setup_installer(const char *folder, const char *member, struc
     }
 
     buf_append_string(&script, installer_commands);
-    if (error == NULL)
-        error = output_file_write(arena_printf(arena, "%s/%s/install.sh", folder, member),
-                                  OUTPUT_FILE_OF_NAME, buf_bytes(&script));
+    if (error == NULL) error = output_file_write(target, OUTPUT_FILE_OF_NAME, buf_bytes(&script));
     pem_forget(&script);
     return error;
+}
+
+struct error *cert_setup_installer(const char *folder, const char *member, struct arena *arena)
+{
+    return write_script(arena_printf(arena, "%s/%s/install.sh", folder, member), folder, member, "", arena);
+}
+
+const char *cert_setup_joiner_path(const char *folder, const char *member, struct arena *arena)
+{
+    return arena_printf(arena, "%s/%s/join.sh", folder, member);
+}
+
+struct error *cert_setup_joiner(const char *folder, const char *member, const char *cluster,
+                                struct arena *arena)
+{
+    return write_script(cert_setup_joiner_path(folder, member, arena), folder, member,
+                        arena_shell_word(arena, cluster), arena);
 }

@@ -28,8 +28,19 @@ void cert_holder_add_host(struct cert_holder *holder, const char *host, struct a
 struct error *cert_setup_environment(const char *folder, const struct cert_holder *holder,
                                      const struct cert_holder *founders, size_t count, struct arena *arena)
     __attribute__((warn_unused_result));
+/* Gives etcd.env the URLs of the member's first host, if that is new to it. Other settings stay. */
+struct error *cert_setup_move(const char *folder, const struct cert_holder *member, struct arena *arena)
+    __attribute__((warn_unused_result));
 /* Writes install.sh, which contains a member's other files and puts them in place on its host. */
 struct error *cert_setup_installer(const char *folder, const char *member, struct arena *arena)
     __attribute__((warn_unused_result));
+
+/* Returns why the member's files do not fit these peer URLs. */
+struct error *cert_setup_check_joiner(const char *folder, const char *member, const char *peer_urls,
+                                      struct arena *arena) __attribute__((warn_unused_result));
+/* Writes an installer that also refuses old data, and sets the member up to join `cluster`, an --initial-cluster. */
+struct error *cert_setup_joiner(const char *folder, const char *member, const char *cluster,
+                                struct arena *arena) __attribute__((warn_unused_result));
+const char *cert_setup_joiner_path(const char *folder, const char *member, struct arena *arena);
 
 #endif

@@ -90,8 +90,9 @@ static struct error *add(struct job *job)
         TRY(cert_setup_environment(job->folder.path, holder, job->holders, founders, job->shell->arena));
         TRY(cert_folder_add(&job->folder, holder));
         shell_print(job->shell, "Made %s: %s\n", directory_of(job, holder),
-                    holder->host_count > 0 ? "a member; install.sh sets up its host"
-                                           : "a client; etcdctl.env sets up a shell");
+                    holder->host_count == 0 ? "a client; etcdctl.env sets up a shell"
+                    : founders > 0          ? "a member; install.sh sets up its host"
+                                   : "a member; `etcdctl member grow` with --certificates brings it in");
     }
     return NULL;
 }

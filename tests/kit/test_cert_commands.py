@@ -1,70 +1,15 @@
 """`etcdutl cert` and `etcdctl cert status`: a new cluster on three hosts, and the replacement of its CA, as the guide has them."""
 import concurrent.futures
 import contextlib
-import dataclasses
-import json
-import os
 import re
 import shutil
 import threading
 
 import pytest
-from harness.guides import Block, Reader, blocks_of, environment
-from harness.programs import installed, need_root, run
+from harness.guides import environment
+from harness.programs import installed, run
 from harness.waiting import wait_for
-
-ETCD_UID = 4711
-HOST = """mount --bind "$0" /etc; mount -t tmpfs none /var/lib; echo booted >&2
-read -r _ </etc/start; set -a; . /etc/default/etcd; exec etcd"""
-
-
-def section(name):
-    return [block for block in blocks_of("doc/certificates.md") if block.section == name]
-
-
-class Hosts:
-    """Three hosts, each with its own network and /etc. `ssh` enters one, and `systemctl` starts its member."""
-
-    def __init__(self, sandbox):
-        need_root("mount")
-        self.sandbox = sandbox
-        network = sandbox.network()
-        places = [network.place() for _ in range(3)]
-        self.addresses = [place.address for place in places]
-        self.members = [self.boot(sandbox.path(f"etc{number}"), place) for number, place in enumerate(places, 1)]
-
-        targets = " ".join(f"root@10.0.0.{number}) pid={member.pid};;" for number, member in enumerate(self.members, 1))
-        self.ssh = f"""ssh() {{ case $1 in {targets} *) return 255;; esac
-            nsenter --target=$pid --mount --net sh -c "systemctl() {{ echo >/etc/start; }}; $2"; }}\n"""
-        self.reader = Reader(sandbox)
-        self.reader.follow([Block("", self.ssh)])
-
-    def boot(self, etc, place):
-        etc.mkdir()
-        (etc / "passwd").write_text(f"root:x:0:0::/:\netcd:x:{ETCD_UID}:{ETCD_UID}::/:\n")
-        os.mkfifo(etc / "start")
-        host = self.sandbox.spawn(*place.command, "unshare", "--mount", "sh", "-ec", HOST, etc, env=environment())
-        host.wait_for_log("booted")
-        return host
-
-    def follow(self, name):
-        self.reader.follow([dataclasses.replace(block, commands=re.sub(
-            r"(?<==)10\.0\.0\.(\d)", lambda found: self.addresses[int(found[1]) - 1], block.commands)) for block in section(name)])
-
-    def type(self, commands, status=0):
-        return run("bash", "-ec", f"{self.ssh}. certificates/root/etcdctl.env\n{commands}", cwd=self.sandbox.folder, env=environment(), status=status)
-
-    def install(self, number):
-        self.type(f"ssh root@10.0.0.{number} sh <certificates/m{number}/install.sh")
-
-    def progress(self):
-        report = json.loads(self.type("etcdctl cert status -w json", status=None).stdout)
-        return report["next"], report["done"]
-
-    def check_new_peer_connections(self):
-        urls = " ".join(f"https://{address}:2380/version" for address in self.addresses)
-        self.type(f"""for n in 1 2 3; do ssh root@10.0.0.$n \
-            'cd /etc/etcd/tls; {installed("curl")} -sSf --fail-early --cacert ca.crt --cert tls.crt --key tls.key {urls}'; done""")
+from ssh_hosts import ETCD_UID, Hosts, section
 
 
 class Application:
@@ -206,6 +151,18 @@ def test_a_mistake_is_named_and_changes_nothing(tmp_path):
         done = cert(tmp_path, *line.split(), status=None)
         assert done.returncode != 0 and says in done.stderr, line
         assert contents(tmp_path) == before, line
+
+
+@pytest.mark.quick
+def test_a_new_first_host_changes_only_the_urls_in_the_settings(tmp_path):
+    cert(tmp_path, "init", "pki", "m1=10.0.0.11")
+    settings = tmp_path / "pki/m1/etcd.env"
+    settings.write_text(edited := settings.read_text() + "ETCD_LOG_LEVEL=warn\n")
+    cert(tmp_path, "renew", "pki", "m1=10.0.0.11,10.0.0.1")
+    assert settings.read_text() == edited
+    cert(tmp_path, "renew", "pki", "m1=10.0.0.1")
+    assert sorted(settings.read_text().split()) == sorted(edited.replace("URLS=https://10.0.0.11", "URLS=https://10.0.0.1").split())
+    assert settings.read_text() in (tmp_path / "pki/m1/install.sh").read_text()
 
 
 def test_a_folder_from_openssl_is_renewed_and_rotated_twice(tmp_path):

@@ -1,4 +1,4 @@
-// The load generators of `make bench`: etcd's own tool, and a holder of leases. Nothing else needs Go.
+// The load generators of `make bench`: etcd's own tool, and a holder of leases. Also a writer for `make soak`.
 module cetcd/bench
 
 go 1.26
