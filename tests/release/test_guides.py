@@ -10,14 +10,15 @@ from harness.waiting import wait_for
 from installation import PROGRAMS, take_the_tutorial
 
 PAGES = sorted(f"doc/{page.name}" for page in (SOURCE / "doc").glob("*.md"))
-WITH_OWN_TEST = {"doc/archive.md", "doc/certificates.md", "doc/recovery.md", "doc/restore.md", "doc/tutorial.md"}
+WITH_OWN_TEST = {"doc/archive.md", "doc/certificates.md", "doc/members.md", "doc/recovery.md", "doc/restore.md", "doc/tutorial.md",
+                 "doc/upgrade.md"}
 FOR_ONE_MEMBER = [page for page in PAGES if page not in WITH_OWN_TEST and blocks_of(page)]
 # These also name options of the build, the tests and other programs.
 FOR_DEVELOPERS = {"doc/ARCHITECTURE.md", "doc/CONTRIBUTING.md", "doc/install.md", "doc/performance.md"}
 OF_OTHER_PROGRAMS = {"--previous", "--etcd-servers", "--replicas", "--timeout", "--token", "--etcd-s", "--cluster-reset",
                      "--cluster-reset-restore-path",
                      "--disable-hardening", "--encryption-provider-config", "--env-file", "--exclude", "--from-file", "--no-block",
-                     "--rm", "--wait"}
+                     "--now", "--rm", "--wait"}
 
 
 def test_the_tutorial(sandbox):
