@@ -99,7 +99,7 @@ def test_the_ca_is_replaced_while_a_client_writes_and_no_step_can_come_early(hos
                 hosts.check_new_peer_connections()
                 if member == 1:
                     wait_for("m1 is done", lambda step=step: hosts.progress() == (step, 1))
-                    assert re.search(f"{step} .*1 of 3 done", hosts.type("etcdctl diagnose", status=None).stdout)
+                    assert re.search(f"{step} .*1 of 3 done", hosts.type("etcdctl diagnose --verbose", status=None).stdout)
 
             if step == "reissue":
                 assert "Connected to m2 with a certificate of the old CA:\n  web at " in hosts.type(commands[2], status=1).stdout
