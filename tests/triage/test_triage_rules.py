@@ -216,10 +216,12 @@ def test_a_storm_of_logins_is_throttled_by_its_user(member, password):
 
 
 @pytest.mark.timed
-def test_a_client_that_only_fails_gets_no_rule(member):
-    victim = Outsider(member, POLITE).repeat(lambda client, _: client.call("kv/put", key=encoded("/beat"), lease=1), 0.03)
+def test_the_victim_of_a_full_quota_gets_no_rule(member):
+    member.client.alarm(action=rpc.AlarmRequest.ACTIVATE, memberID=member.id(), alarm=rpc.NOSPACE)
+    victim = Outsider(member, POLITE).repeat(lambda client, _: client.put("/beat"), 0.03)
     wait_for("its rate has settled", lambda: victim.refused > 100)
-    assert not finding(member, "|".join(REFUSALS))["next"].startswith("rule")
+    member.ctl("alarm", "disarm")
+    assert [one["next"] for one in look([member])["findings"] if (one["next"] or "").startswith("rule")] == []
 
 
 def test_members_that_do_not_enforce_a_rule_are_named(sandbox):

@@ -2,6 +2,7 @@
  * accounting of cetcd members names the client, and reveals one that the totals hide. Rates are per second. */
 #include "accounting/caller.h"
 #include "accounting/summary.h"
+#include "api/errors.h"
 #include "base/cstring.h"
 #include "tools/triage/facts/gather_internal.h"
 
@@ -85,20 +86,30 @@ static void add_refusal(const struct gathering *on, const Cetcdpb__Refusal *refu
                  .sign = sign_of(AT_CALL, refusal->error));
 }
 
+/* A client that fails because of the cluster's state is a victim, and a rule would go on harming it afterwards. */
+static struct fact_client spare_victim(struct fact_client client, const Cetcdpb__Refusal *refusal)
+{
+    enum api_error error = refusal != NULL ? api_error_by_text(bytes_from_string(refusal->error)) : API_OK;
+    if (error == API_ERROR_NO_SPACE || error == API_ERROR_INVALID_AUTH_TOKEN)
+        client.rule = client.caveat = NULL;
+    return client;
+}
+
 static void gather_refusals(const struct gathering *on)
 {
     enum { LASTING_MS = 4000 };
     const struct experience *experience = &on->member->experience;
     enum grpc_code code = experience->failed_code;
     if (experience->calls_fail && sign_of_code(code) != SIGN_NONE && !experience->reads_are_bad) {
+        const Cetcdpb__Refusal *refusal = commonest_refusal(on, NULL, code);
         ADD_FACT(on, CALLS_REFUSED, .value = experience->failed_share,
-                 .client = gather_heaviest(on, MEASURE_ERRORS),
+                 .client = spare_victim(gather_heaviest(on, MEASURE_ERRORS), refusal),
                  .sign = on->member->is_learner && code == GRPC_FAILED_PRECONDITION ? SIGN_IS_LEARNER
                                                                                     : sign_of_code(code),
                  .text =
                      TEXT("%s of the calls at %s end with %s", units_percent(experience->failed_share).text,
                           LABEL(on->member), grpc_code_name(code)));
-        add_refusal(on, commonest_refusal(on, NULL, code));
+        add_refusal(on, refusal);
     }
 
     /* Refused HTTP requests appear only in the member's report. A single burst may be a scanner. */
@@ -271,9 +282,11 @@ static void gather_requests(const struct gathering *on, const Cetcdpb__Client *c
     for (size_t i = 0; i < client->n_requests; i++) {
         const Cetcdpb__RequestKind *kind = client->requests[i];
         if (!HAS(on, CLIENT_FAILS) && keeps_failing(on, kind) && !gather_is_throttled(on, client)) {
+            const Cetcdpb__Refusal *refusal = commonest_refusal(on, kind->method, GRPC_OK);
             ADD_FACT(on, CLIENT_FAILS, .value = measure_of(kind->load, MEASURE_ERRORS), .text = kind->method,
-                     .client = gather_blamed(on, (struct suspect){client, 1}, MEASURE_ERRORS));
-            add_refusal(on, commonest_refusal(on, kind->method, GRPC_OK));
+                     .client = spare_victim(gather_blamed(on, (struct suspect){client, 1}, MEASURE_ERRORS),
+                                            refusal));
+            add_refusal(on, refusal);
         }
     }
 
