@@ -183,7 +183,7 @@ static void a_mistake_in_any_word_is_found_beforehand(void **state)
     REFUSED("export --format=yml", "--format takes one of");
     REFUSED("defrag m2", "too many arguments");
     REFUSED("user delete a b", "too many arguments");
-    REFUSED("lease grant 1hour", "not a valid TTL");
+    REFUSED("lease grant 1huor", "not a valid TTL");
     REFUSED("put '' 1", "a key cannot be empty");
     REFUSED("put a 1 & put b 2", "only watch runs in the background");
     REFUSED("- put a", "unknown command \"-\"");
