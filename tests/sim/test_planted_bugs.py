@@ -19,6 +19,13 @@ def test_the_simulator_finds_a_known_bug(simulator, patch):
         env={"HINTS": "1"}, timeout=None)
 
 
+def test_a_search_that_is_ended_has_found_nothing(tmp_path):
+    simulator, folder = tmp_path / "simulator", SOURCE / "tests/sim/planted"
+    simulator.write_text("#!/bin/sh\nkill $$\n")
+    simulator.chmod(0o755)
+    assert "MISSED" in run(folder / "run", simulator, folder, 1, 1, 1, "events-lost-at-compaction", status=None).stdout
+
+
 @pytest.mark.parametrize("patch", sorted((SOURCE / "tests/sim/planted_healing").glob("*.patch")), ids=lambda patch: patch.stem)
 def test_the_tests_of_healing_find_a_known_bug(patch):
     done = run(built("tests/sim/planted-healing-simulator"), env={"SIM_PLANT": patch.stem, "ASAN_OPTIONS": "detect_leaks=0"}, status=None)
