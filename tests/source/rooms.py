@@ -68,7 +68,7 @@ src/tools/logs           base
 src/tools/source         base api raft fs wal backend watch cluster node member archive/format archive/restore net grpc logs
 src/tools/triage         base api accounting rules
 src/tools/triage/collect base api net tls http client accounting triage
-src/tools/triage/facts   base accounting rules triage triage/collect
+src/tools/triage/facts   base api accounting rules triage triage/collect
 src/tools/triage/judge   base http triage triage/collect triage/facts
 src/tools/triage/past    base logs triage triage/collect triage/facts triage/judge
 src/tools/triage/report  base triage triage/collect triage/facts triage/judge triage/past
