@@ -13,7 +13,7 @@
 
 /* In nanoseconds of a fast member. Only their rough proportions matter. */
 enum {
-    PER_REQUEST = 2000,
+    PER_REQUEST = 8000, /* mostly its call in HTTP/2 */
     PER_LOGGED_BYTE = 2,
     PER_ANSWER_BYTE = 1,
     PER_CHANGE = 1000,

@@ -274,6 +274,7 @@ struct node_window {
     } sample;
     uint64_t samples;
     int64_t idle_latency;
+    uint64_t fast_rounds, slow_rounds; /* how many in a row were far below or above the target */
     uint32_t last_flow;
     int64_t company_at; /* when a request has last met the proposals of another flow */
 };

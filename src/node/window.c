@@ -6,6 +6,9 @@
  *
  *     a round trip = 2 × that of an idle cluster + QUEUE_DELAY
  *
+ * Single round trips scatter widely on a busy machine. So the size moves by an eighth, and doubles or halves only after
+ * several in a row were far off. A window that swings leaves the cluster idle and clients waiting in turn.
+ *
  * Longer queues make larger batches, which are cheaper. So while one client sends one kind of write, and nobody else is
  * there to suffer, LONE_DELAY is allowed.
  *
@@ -25,6 +28,8 @@
 enum {
     SAMPLE_ROUNDS = 4,
     PROBE_SAMPLES = 64,
+    FAST_ROUNDS_TO_DOUBLE = 4,
+    SLOW_ROUNDS_TO_HALVE = 2,
     SLOWDOWN_MAX = 32, /* how much longer than its cost a write may take on slow machines */
 };
 
@@ -62,10 +67,12 @@ static void end_round(struct node *node)
 
     int64_t delay = node->now - window->company_at > LONE_AFTER ? LONE_DELAY : QUEUE_DELAY;
     int64_t target = 2 * window->idle_latency + delay, size = window->size;
+    window->fast_rounds = latency < target * 2 / 3 ? window->fast_rounds + 1 : 0;
+    window->slow_rounds = latency > target * 2 ? window->slow_rounds + 1 : 0;
     if (latency > target && (window->round.was_full || filled > size / 8))
-        size = latency > 2 * target ? size / 2 : size * 7 / 8;
+        size = window->slow_rounds >= SLOW_ROUNDS_TO_HALVE ? size / 2 : size * 7 / 8;
     else if (window->round.was_full)
-        size = latency < target * 2 / 3 ? size * 2 : size * 9 / 8;
+        size = window->fast_rounds >= FAST_ROUNDS_TO_DOUBLE ? size * 2 : size * 9 / 8;
     window->size = clamp_int64(size, limits->window_least, limits->window_most);
     window->round = (struct node_round_trip){0};
 }

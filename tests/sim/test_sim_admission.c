@@ -147,7 +147,7 @@ static void set_links(struct world *world, struct sim_link link)
             if (from != to) *sim_network_link(sim_cluster_network(world->cluster), from, to) = link;
 }
 
-/* The window holds a dozen small puts. */
+/* The window holds four small puts. */
 static int begin(void **state)
 {
     struct world *world = *state = mem_zalloc(1, sizeof(*world));
@@ -279,6 +279,22 @@ static void the_window_shrinks_until_the_queue_is_short(void **state)
     assert_in_range(100 * node->window.size, 4 * MILLISECOND, 60 * MILLISECOND);
 }
 
+static void scattered_round_trips_do_not_swing_the_window(void **state)
+{
+    struct world *world = *state;
+    size_t leader = leader_of(world);
+    struct node *node = node_at(world, leader);
+    node->config.limits.window_most = SECOND;
+    node->window.size = MILLISECOND;
+    flood(world, leader, SMALL_PUTS, CALLS_MAX);
+    for (unsigned round = 0; round < 6; round++) {
+        int64_t before = node->window.size;
+        set_links(world, (struct sim_link){.delay = round % 2 == 0 ? 80 * MILLISECOND : MICROSECOND});
+        await(world, &world->answered, world->answered + 1);
+        assert_in_range(node->window.size, before * 7 / 8, before * 9 / 8);
+    }
+}
+
 static void writes_time_out_only_if_the_queue_stands_still(void **state)
 {
     struct world *world = *state;
@@ -328,6 +344,7 @@ int main(void)
         TEST(giving_up_does_not_free_the_window),
         TEST(the_window_grows_to_fill_a_slow_link),
         TEST(the_window_shrinks_until_the_queue_is_short),
+        TEST(scattered_round_trips_do_not_swing_the_window),
         TEST(writes_time_out_only_if_the_queue_stands_still),
         TEST(unread_responses_hold_up_only_their_client),
     };
