@@ -10,6 +10,7 @@
 bool borrow_can_decode(const ProtobufCMessageDescriptor *descriptor)
 {
     return descriptor == &etcdserverpb__put_request__descriptor ||
+           descriptor == &etcdserverpb__range_request__descriptor ||
            descriptor == &etcdserverpb__txn_request__descriptor;
 }
 

@@ -1,4 +1,4 @@
-/* borrow: decodes the requests that carry values, without copying the values.
+/* borrow: decodes the most frequent requests, without copying their keys and values.
  *
  * protobuf-c copies every bytes field. For a put or a transaction, that is nearly the whole request. This decoder
  * builds the same structs, but their bytes fields point into the input. It is small because it reads only checked,

@@ -123,9 +123,10 @@ static const struct known_header known_headers[] = {
     {BYTES_LITERAL("upgrade"), REGULAR, NULL},
 };
 
-/* Size and last byte tell nearly all names apart, without a call of memcmp. */
+/* Size and last byte tell nearly all names apart, without a call of memcmp. Unrolled, they are constants. */
 static const struct known_header *find_header(struct bytes name)
 {
+#pragma GCC unroll 32
     for (size_t i = 0; i < sizeof(known_headers) / sizeof(known_headers[0]); i++) {
         struct bytes known = known_headers[i].name;
         if (known.size == name.size && known.data[known.size - 1] == name.data[known.size - 1] &&

@@ -1,4 +1,5 @@
 #include "base/container.h"
+#include "base/crc32c.h"
 #include "base/duration.h"
 #include "base/memory.h"
 #include "base/prefetch.h"
@@ -13,25 +14,18 @@
 #define DEFAULT_PREFACE_TIMEOUT (120 * SECOND) /* as in grpc-go */
 #define DEFAULT_TIMEOUT         (20 * SECOND)
 
-/* FNV-1a. No keyed hash is needed: the table holds only our own paths, and a lookup also compares the
- * names. */
-static uint32_t hash_more(uint32_t hash, const uint8_t *data, size_t size)
-{
-    for (size_t i = 0; i < size; i++) hash = (hash ^ data[i]) * 16777619u;
-    return hash;
-}
-
+/* No keyed hash is needed: the table holds only our own paths, and a lookup also compares the names. */
 static uint32_t hash_path(struct bytes path)
 {
-    return hash_more(2166136261u, path.data, path.size);
+    return crc32c(0, path.data, path.size);
 }
 
 static uint32_t hash_method(const struct grpc_method *method)
 {
     uint32_t hash = hash_path(BYTES_LITERAL("/"));
-    hash = hash_more(hash, (const uint8_t *)method->service, strlen(method->service));
-    hash = hash_more(hash, (const uint8_t *)"/", 1);
-    return hash_more(hash, (const uint8_t *)method->name, strlen(method->name));
+    hash = crc32c(hash, method->service, strlen(method->service));
+    hash = crc32c(hash, "/", 1);
+    return crc32c(hash, method->name, strlen(method->name));
 }
 
 static bool method_has_path(const struct grpc_method *method, struct bytes path)
