@@ -5,8 +5,10 @@
                   [--watcher DIR/bench_watch] [--tls] [--archive]
 
 Both servers run on loopback with their data on the same disk. h2load measures them in turns, so that a slow
-moment of the machine affects both. The output shows medians over all rounds and the ratio ours / peer; for
-times and memory, smaller is better. No result makes the program fail. With --tls, the last shape is
+moment of the machine affects both. The output shows medians over all rounds, and the median of the rounds' ratios
+ours / peer; for times and memory, smaller is better. To see a difference of a few percent, take many rounds of 0.2 s.
+
+No result makes the program fail. With --tls, the last shape is
 measured again over TLS 1.3 (ECDSA P-256, AES-128). Finally, three members of each kind are started on
 loopback, and all clients talk to the leader.
 
@@ -14,6 +16,7 @@ With --archive, only puts are measured: "ours" has a --backup-dir, and the peer 
 """
 import argparse
 import collections
+import math
 import os
 import re
 import shutil
@@ -78,7 +81,7 @@ def h2load(server, call, connections, streams, seconds, work, tls=False):
     with open(body_file, "wb") as f:
         f.write(body)
     out = run_program(
-        ["h2load", "-D", str(seconds), "-c", str(connections), "-m", str(streams), "-t", "1",
+        ["h2load", "-D", "%dms" % (seconds * 1000), "-c", str(connections), "-m", str(streams), "-t", "1",
          "-H", "content-type: application/grpc", "-H", "te: trailers", "-d", body_file,
          ("https://127.0.0.1:%d%s" if tls else "http://127.0.0.1:%d%s") % (server.secure if tls else server.port, path)])
     rate = float(re.search(r"finished in [^,]+, ([0-9.]+) req/s", out).group(1))
@@ -93,7 +96,8 @@ def row(what, ours, peer, form, smaller_is_better=False):
     a, b = statistics.median(ours), statistics.median(peer) if peer else None
     text = "%-40s %12s" % (what, form % a)
     if b is not None:
-        text += " %12s   %5.2f x%s" % (form % b, a / b if b else 0, " (smaller is better)" if smaller_is_better else "")
+        ratio = statistics.median(x / y if y else 0 for x, y in zip(ours, peer))
+        text += " %12s   %5.2f x%s" % (form % b, ratio, " (smaller is better)" if smaller_is_better else "")
     print(text, flush=True)
 
 
@@ -102,7 +106,7 @@ def main():
     parser.add_argument("--ours", required=True)
     parser.add_argument("--peer", default=os.environ.get("BENCH_PEER"))
     parser.add_argument("--rounds", type=int, default=4)
-    parser.add_argument("--seconds", type=int, default=4)
+    parser.add_argument("--seconds", type=float, default=4)
     parser.add_argument("--keys", type=int, default=0, help="also load this many keys, and measure memory and restart")
     parser.add_argument("--loader", help="the bench_load program, for --keys")
     parser.add_argument("--watcher", help="the bench_watch program; also measures the fan-out of events")
@@ -237,7 +241,7 @@ def kubernetes_load(servers, options):
     rates = [[] for _ in servers]
     for number in range(options.rounds):
         for i, server in in_turns(servers, number):
-            rates[i].append(float(run_program([options.kubernetes, server.address, 100, options.seconds]).split()[0]))
+            rates[i].append(float(run_program([options.kubernetes, server.address, 100, math.ceil(options.seconds)]).split()[0]))
     row("Kubernetes, 100 clients, updates/s", rates[0], rates[1] if len(servers) > 1 else None, "%.0f")
 
 
@@ -246,7 +250,7 @@ def events_beside_reads(servers, options):
         read, late, longest = ([[] for _ in servers] for _ in range(3))
         for number in range(options.rounds):
             for i, server in in_turns(servers, number):
-                out = run_program([options.events, server.address, readers, options.seconds]).split()
+                out = run_program([options.events, server.address, readers, math.ceil(options.seconds)]).split()
                 for values, at in ((read, 0), (late, 3), (longest, 4)):
                     values[i].append(float(out[at]))
         title = "%d readers of 20 MB" % readers
