@@ -55,23 +55,19 @@ static void begin_stop(struct server *server)
     loop_stop(server->control);
 }
 
-static void stop_for_good(struct server *server)
+static void stop_for_good(struct server *server, int64_t delay)
 {
+    server->dismissed_at = clock_monotonic() + delay;
+    if (server->is_stopping) return;
     log_info(server->logger, "the member has been permanently removed from the cluster",
              LOG_HEX("local-member-id", server->member.id));
     begin_stop(server);
 }
 
-static void removal_is_over(struct loop *loop, struct loop_timer *timer)
-{
-    (void)loop;
-    stop_for_good(CONTAINER(timer, struct server, removal));
-}
-
 static void removal_begins(struct loop *loop, struct loop_task *task)
 {
-    struct server *server = CONTAINER(task, struct server, removed);
-    loop_timer_set(loop, &server->removal, clock_monotonic() + REMOVAL_DELAY);
+    (void)loop;
+    stop_for_good(CONTAINER(task, struct server, removed), REMOVAL_DELAY);
 }
 
 /* Called once, when this member has applied its own removal from the cluster. Node thread. */
@@ -84,7 +80,7 @@ static void on_removed(void *context)
 static void stop_removed_member(struct loop *loop, struct loop_task *task)
 {
     (void)loop;
-    stop_for_good(CONTAINER(task, struct server, told_removed));
+    stop_for_good(CONTAINER(task, struct server, told_removed), 0);
 }
 
 void lifecycle_told_removed(void *context)
@@ -173,7 +169,6 @@ void lifecycle_init(struct server *server)
     server->published.run = serve_clients;
     server->removed.run = removal_begins;
     server->told_removed.run = stop_removed_member;
-    server->removal.run = removal_is_over;
 }
 
 void lifecycle_connect_engine(struct server *server, struct engine_config *config)

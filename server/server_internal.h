@@ -132,7 +132,8 @@ struct server {
     atomic_bool is_purge_posted;
     bool is_purge_wanted; /* after the round that is under way */
     struct loop_task published, removed, told_removed;
-    struct loop_timer removal;
+    int64_t dismissed_at; /* control loop: when a removed member leaves its peers; 0: it is not removed */
+    struct engine_task give_up;
     struct loop_timer early; /* see ports_answer_early */
     bool accepts_clients;
     struct initial_check {

@@ -65,8 +65,24 @@ static void drain_clients(struct server *server)
 
     /* A call that waits for a peer may end only when the peers are closed. */
     int64_t limit = clock_monotonic() + SERVER_ANSWER_TIME;
-    while (atomic_load(&server->still_closing) > 0 && clock_monotonic() < limit)
+    while (atomic_load(&server->still_closing) > 0 && server->dismissed_at == 0 && clock_monotonic() < limit)
         loop_run_once(server->control, MILLISECOND);
+}
+
+static void give_up_requests(struct engine *engine, struct node *node, struct engine_task *task)
+{
+    (void)engine;
+    (void)task;
+    node_stop(node);
+}
+
+/* The others may still need a removed member to learn of the removal. It gets no more entries from them, so its
+ * requests would wait in vain. */
+static void finish_removal(struct server *server)
+{
+    while (clock_monotonic() < server->dismissed_at) loop_run_once(server->control, 5 * MILLISECOND);
+    server->give_up.run = give_up_requests;
+    engine_post(server->engine, &server->give_up);
 }
 
 static void leave_peers(struct server *server)
@@ -116,7 +132,6 @@ static void free_peers(struct server *server)
 
 static void close_control(struct server *server)
 {
-    loop_timer_clear(server->control, &server->removal);
     loop_timer_clear(server->control, &server->early);
     for (size_t i = 0; i < 2; i++) uv_close((uv_handle_t *)&server->signals[i], NULL);
     loop_free(server->control);
@@ -195,6 +210,7 @@ struct error *server_stop(struct server *server)
     drain_clients(server);
     /* A leader that stops at the same time may have chosen this member. */
     if (has_followed && metric_gauge_read(is_leader) != 0) hand_over_leadership(server);
+    if (server->dismissed_at != 0) finish_removal(server);
     leave_peers(server);
     sampler_stop(server->sampler);
     scrubber_stop(server->scrubber);

@@ -43,6 +43,20 @@ def test_requests_that_wait_for_a_slow_quorum_outlast_the_watches(sandbox):
     member.stopped()
 
 
+@pytest.mark.timed
+def test_a_removed_member_answers_the_write_that_it_cannot_finish(sandbox):
+    cluster = sandbox.cluster(3, "--strict-reconfig-check=false").start()
+    member = cluster.followers()[0]
+    with Raw(member) as raw:
+        raw.send(frame(HEADERS, END_HEADERS, 1, request_headers(b"/etcdserverpb.KV/Put")))
+        wait_for("the call has begun", lambda: member.metric("grpc_server_started_total", grpc_method="Put"))
+        cluster.leader().client.member_remove(ID=member.id())
+        assert any(kind == GOAWAY for kind, *_ in raw.frames())
+        raw.send(frame(DATA, END_STREAM, 1, grpc_message(message({1: b"late"}))))
+        assert any(kind == HEADERS for kind, *_ in raw.frames())
+    assert member.ended() == 0
+
+
 def test_a_member_that_learns_of_its_removal_during_the_initial_check_ends(sandbox):
     """One member tells of the removal, while the check waits for the hash of a frozen one."""
     cluster = sandbox.cluster(3, "--strict-reconfig-check=false").start()
