@@ -2,7 +2,8 @@
 
 #include "shell/base/members.h"
 
-int endpoints_of_cluster(struct shell *shell, const struct invocation *line, struct endpoint_list *list)
+static int endpoints_of_cluster(struct shell *shell, const struct invocation *line,
+                                struct endpoint_list *list)
 {
     int status = shell_open(shell, line);
     if (status != SHELL_OK) return status;

@@ -13,8 +13,5 @@ struct endpoint_list {
  * client. SHELL_OK, or an exit code after the error was printed. The memory is in the shell's arena. */
 int endpoints_read(struct shell *shell, const struct invocation *line, struct endpoint_list *list)
     __attribute__((warn_unused_result));
-/* All client URLs of the member list. */
-int endpoints_of_cluster(struct shell *shell, const struct invocation *line, struct endpoint_list *list)
-    __attribute__((warn_unused_result));
 
 #endif

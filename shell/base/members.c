@@ -1,9 +1,11 @@
 #include "shell/base/members.h"
 
 #include "api/response.h"
+#include "base/arena_text.h"
 #include "base/duration.h"
 #include "base/text.h"
 
+#include <inttypes.h>
 #include <strings.h>
 
 #define PROBE_TIMEOUT (2 * SECOND)
@@ -37,6 +39,25 @@ const Etcdserverpb__Member *members_with_id(const Etcdserverpb__MemberListRespon
     return NULL;
 }
 
+const char *members_title(struct shell *shell, const Etcdserverpb__Member *member)
+{
+    if (member->name[0] != 0) return arena_shell_word(shell->arena, member->name);
+    return arena_printf(shell->arena, "%" PRIx64, member->id);
+}
+
+const char *members_titles(struct shell *shell, const Etcdserverpb__MemberListResponse *list)
+{
+    struct buf titles = {0};
+    for (size_t i = 0; i < list->n_members; i++)
+        buf_printf(&titles, "%s%s", i > 0 ? ", " : "", members_title(shell, list->members[i]));
+    return arena_take_text(shell->arena, &titles);
+}
+
+const char *members_peer_urls(struct shell *shell, const Etcdserverpb__Member *member)
+{
+    return arena_join(shell->arena, (const char *const *)member->peerurls, member->n_peerurls, ",");
+}
+
 bool members_has_url(const Etcdserverpb__Member *member, const char *peer_url)
 {
     for (size_t i = 0; i < member->n_peerurls; i++)
@@ -58,8 +79,7 @@ const char *members_endpoint(struct shell *shell, const Etcdserverpb__Member *me
     return NULL;
 }
 
-/* Returns the list as one member has it, which needs no quorum; NULL after any error. */
-static const Etcdserverpb__MemberListResponse *try_list(struct shell *shell, const char *endpoint)
+const Etcdserverpb__MemberListResponse *members_try_list(struct shell *shell, const char *endpoint)
 {
     const Etcdserverpb__MemberListResponse *list;
     struct client_error *error =
@@ -74,7 +94,7 @@ const char *members_leader_endpoint(struct shell *shell, const char *endpoint)
     const Etcdserverpb__StatusResponse *status =
         blocking_status(shell->client, endpoint, PROBE_TIMEOUT, shell->arena);
     const Etcdserverpb__Member *leader =
-        status == NULL ? NULL : members_with_id(try_list(shell, endpoint), status->leader);
+        status == NULL ? NULL : members_with_id(members_try_list(shell, endpoint), status->leader);
     const char *found = leader == NULL ? NULL : members_endpoint(shell, leader);
     return found != NULL ? found : endpoint;
 }
@@ -82,19 +102,6 @@ const char *members_leader_endpoint(struct shell *shell, const char *endpoint)
 bool members_follow_etcd(const struct shell *shell, const struct invocation *line)
 {
     return shell->streams.manner == SHELL_ONE_SHOT && !flag_bool(&line->flags, "by-name");
-}
-
-static int refuse(struct shell *shell, const Etcdserverpb__MemberListResponse *members, const char *word)
-{
-    struct buf names = {0};
-    for (size_t i = 0; i < members->n_members; i++) {
-        const Etcdserverpb__Member *member = members->members[i];
-        buf_printf(&names, "%s%s", i > 0 ? ", " : "", member->name[0] != 0 ? member->name : "(not started)");
-    }
-    int status = shell_fail(shell, SHELL_BAD_ARGUMENTS, "there is no member %s; the members are %s", word,
-                            buf_string(&names));
-    buf_deinit(&names);
-    return status;
 }
 
 int members_find(struct shell *shell, const struct invocation *line, const char *before, const char *after,
@@ -110,8 +117,8 @@ int members_find(struct shell *shell, const struct invocation *line, const char 
     int status = shell_open(shell, line);
     if (status != SHELL_OK) return status;
     const Etcdserverpb__MemberListResponse *members =
-        is_id && follows_etcd ? try_list(shell, NULL) : members_read(shell, line, &status);
-    if (members == NULL || (is_id && members_with_id(members, *id) != NULL)) return status;
+        is_id && follows_etcd ? members_try_list(shell, NULL) : members_read(shell, line, &status);
+    if (members == NULL || (is_id && follows_etcd && members_with_id(members, *id) != NULL)) return status;
 
     size_t matches = 0;
     for (size_t i = 0; i < members->n_members && word[0] != 0; i++) {
@@ -123,7 +130,9 @@ int members_find(struct shell *shell, const struct invocation *line, const char 
     if (matches > 1)
         return shell_fail(shell, SHELL_BAD_ARGUMENTS, "%zu members are named %s: use the id", matches, word);
     if (matches == 1 || is_id) return SHELL_OK;
-    if (!follows_etcd) return refuse(shell, members, word);
+    if (!follows_etcd)
+        return shell_fail(shell, SHELL_BAD_ARGUMENTS, "there is no member %s; the members are %s", word,
+                          members_titles(shell, members));
 
     shell_fail(shell, SHELL_BAD_ARGUMENTS, "%s%s%s", before, why_no_id, after);
     shell_hint(shell, "no member has that name either; `etcdctl member list` shows them");

@@ -17,10 +17,18 @@ struct client_error *members_call(struct shell *shell, const char *endpoint,
 /* Connects and reads the member list into the shell's arena. Returns NULL after printing an error. */
 const Etcdserverpb__MemberListResponse *members_read(struct shell *shell, const struct invocation *line,
                                                      int *status);
+/* Returns the list as `endpoint` (NULL: any) has it, which needs no quorum; NULL after any error. */
+const Etcdserverpb__MemberListResponse *members_try_list(struct shell *shell, const char *endpoint);
 
 /* Returns the member with this id, or NULL. `list` may be NULL. */
 const Etcdserverpb__Member *members_with_id(const Etcdserverpb__MemberListResponse *list, uint64_t id);
 
+/* Returns the member's name as a word for a shell, or its id if it has not started. */
+const char *members_title(struct shell *shell, const Etcdserverpb__Member *member);
+/* Returns the titles of all members, for a message. */
+const char *members_titles(struct shell *shell, const Etcdserverpb__MemberListResponse *list);
+/* Returns the member's peer URLs, comma separated. */
+const char *members_peer_urls(struct shell *shell, const Etcdserverpb__Member *member);
 bool members_has_url(const Etcdserverpb__Member *member, const char *peer_url);
 
 /* Returns an endpoint at which the member answers and knows a leader, or NULL. It also tries --endpoints, since
@@ -31,7 +39,7 @@ const char *members_leader_endpoint(struct shell *shell, const char *endpoint);
 
 /* Whether the command must report mistakes as etcd's does: it is one-shot, and lacks --by-name. */
 bool members_follow_etcd(const struct shell *shell, const struct invocation *line);
-/* Finds the member whose id, or else name or peer URL, is the line's first word. An id that no member has is left for
+/* Finds the member whose id, name or peer URL is the line's first word. An id that no member has is left for
  * the server to refuse. For any other word, etcd's error is that of parsing an id, between `before` and `after`.
  * Returns SHELL_OK, or an exit code after printing the error. */
 int members_find(struct shell *shell, const struct invocation *line, const char *before, const char *after,

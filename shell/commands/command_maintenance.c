@@ -132,12 +132,11 @@ const struct command command_defrag = {
 
 /* ---- move-leader ---- */
 
-/* The first endpoint that is the leader. NULL with SHELL_OK if none is. */
+/* Finds the first endpoint that is the leader. */
 static int find_leader(struct shell *shell, const struct endpoint_list *endpoints, const char **leader,
                        uint64_t *id)
 {
-    *leader = NULL;
-    for (size_t i = 0; i < endpoints->count && *leader == NULL; i++) {
+    for (size_t i = 0; i < endpoints->count; i++) {
         const Etcdserverpb__StatusResponse *response;
         struct client_error *error =
             shell_call(shell, CLIENT_STATUS, EMPTY_REQUEST, SHELL_BOUNDED, endpoints->items[i], &response);
@@ -145,8 +144,10 @@ static int find_leader(struct shell *shell, const struct endpoint_list *endpoint
         if (response->header == NULL || response->header->member_id != response->leader) continue;
         *leader = endpoints->items[i];
         *id = response->leader;
+        return SHELL_OK;
     }
-    return SHELL_OK;
+    return shell_fail(shell, SHELL_BAD_ARGUMENTS, "no leader endpoint given at [%s]",
+                      arena_join(shell->arena, endpoints->items, endpoints->count, " "));
 }
 
 /* etcdctl only considers the given endpoints. With names, any member may be the leader. */
@@ -172,7 +173,6 @@ static int run_move_leader(struct shell *shell, const struct invocation *line)
     if (line->words.count != 1)
         return shell_fail(shell, SHELL_BAD_ARGUMENTS, "move-leader command needs 1 argument");
     Etcdserverpb__MoveLeaderRequest request = ETCDSERVERPB__MOVE_LEADER_REQUEST__INIT;
-    struct buf text = {0};
     struct endpoint_list endpoints = {0};
     int status = members_find(shell, line, "", "", &request.targetid);
     const char *leader = NULL;
@@ -180,13 +180,6 @@ static int run_move_leader(struct shell *shell, const struct invocation *line)
     if (status == SHELL_OK) status = shell_open(shell, line);
     if (status == SHELL_OK) endpoints = leader_candidates(shell, line, request.targetid);
     if (status == SHELL_OK) status = find_leader(shell, &endpoints, &leader, &detail.from);
-    if (status == SHELL_OK && leader == NULL) {
-        for (size_t i = 0; i < endpoints.count; i++)
-            buf_printf(&text, "%s%s", i > 0 ? " " : "", endpoints.items[i]);
-        status =
-            shell_fail(shell, SHELL_BAD_ARGUMENTS, "no leader endpoint given at [%s]", buf_string(&text));
-    }
-    buf_deinit(&text);
     if (status != SHELL_OK) return status;
     ProtobufCMessage *response;
     struct client_error *error =

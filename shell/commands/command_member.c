@@ -1,11 +1,12 @@
 /* member list, add, remove, update and promote. */
+#include "base/arena_text.h"
 #include "base/duration.h"
-#include "base/escape.h"
 #include "shell/base/members.h"
 #include "shell/base/shell.h"
 #include "shell/commands/commands.h"
 #include "shell/commands/member.h"
 #include "shell/present/present_cluster.h"
+#include "tools/host/joining.h"
 
 #include <strings.h>
 
@@ -73,6 +74,32 @@ int member_read_peer_urls(struct shell *shell, const char *text, struct member_p
     return status == SHELL_OK ? check_peer_urls(shell, urls) : status;
 }
 
+/* For etcd's commands, which report their mistakes in this order. */
+static int open_with_peer_urls(struct shell *shell, const struct invocation *line,
+                               struct member_peer_urls *urls)
+{
+    const char *typed = flag_string(&line->flags, "peer-urls");
+    if (typed[0] == 0) return shell_fail(shell, SHELL_BAD_ARGUMENTS, "member peer urls not provided");
+    int status = split_peer_urls(shell, typed, urls);
+    if (status == SHELL_OK) status = shell_open(shell, line);
+    return status == SHELL_OK ? check_peer_urls(shell, urls) : status;
+}
+
+bool member_warn_of_urls(struct shell *shell, const struct member_peer_urls *urls,
+                         const Etcdserverpb__MemberListResponse *list, const Etcdserverpb__Member *owner)
+{
+    bool has_warned = false;
+    for (size_t i = 0; i < urls->count; i++) {
+        const char *url = urls->items[i];
+        if (owner != NULL && members_has_url(owner, url)) continue;
+        const char *doubt = joining_doubt_url(url, list, owner, &shell->options.tls, shell->arena);
+        if (doubt == NULL) continue;
+        shell_print_error(shell, "Warning: peer URL %s: %s\n", arena_shell_word(shell->arena, url), doubt);
+        has_warned = true;
+    }
+    return has_warned;
+}
+
 /* ---- list ---- */
 
 static const struct flag list_flags[] = {
@@ -116,18 +143,15 @@ static int run_add(struct shell *shell, const struct invocation *line)
 {
     if (line->words.count == 0) return shell_fail(shell, SHELL_BAD_ARGUMENTS, "member name not provided");
     if (line->words.count > 1) return refuse_extra_words(shell, &line->words);
-    const char *typed = flag_string(&line->flags, "peer-urls");
-    if (typed[0] == 0) return shell_fail(shell, SHELL_BAD_ARGUMENTS, "member peer urls not provided");
-    struct member_peer_urls urls;
-    int status = split_peer_urls(shell, typed, &urls);
-    if (status == SHELL_OK) status = shell_open(shell, line);
-    if (status == SHELL_OK) status = check_peer_urls(shell, &urls);
+    struct member_peer_urls urls = {0};
+    int status = open_with_peer_urls(shell, line, &urls);
     if (status != SHELL_OK) return status;
     Etcdserverpb__MemberAddRequest request = ETCDSERVERPB__MEMBER_ADD_REQUEST__INIT;
     request.n_peerurls = urls.count;
     request.peerurls = urls.items;
     request.islearner = flag_bool(&line->flags, "learner");
-    const struct member_detail detail = {.name = word_string(&line->words, 0), .peer_urls = typed};
+    const struct member_detail detail = {.name = word_string(&line->words, 0),
+                                         .peer_urls = flag_string(&line->flags, "peer-urls")};
     return shell_call_and_show(shell, line, CLIENT_MEMBER_ADD, &request.base, SHELL_BOUNDED,
                                &present_member_add, &detail);
 }
@@ -181,19 +205,13 @@ static int confirm_removal(struct shell *shell, const struct invocation *line, u
 {
     int status;
     const Etcdserverpb__MemberListResponse *members = members_read(shell, line, &status);
-    for (size_t i = 0; members != NULL && i < members->n_members; i++) {
-        const Etcdserverpb__Member *member = members->members[i];
-        if (member->id != id) continue;
-        struct buf name = {0};
-        escape_line(&name, bytes_from_string(member->name[0] != 0 ? member->name : "unstarted"));
-        if (!shell_confirm(shell,
-                           "%s It cannot rejoin with its data. Remove member %s (%llx) from the cluster?",
-                           cost_of_removal(shell, members, member), buf_string(&name),
-                           (unsigned long long)id))
-            status = SHELL_FAILED;
-        buf_deinit(&name);
-    }
-    return status;
+    const Etcdserverpb__Member *member = members_with_id(members, id);
+    if (member == NULL) return status;
+    const char *name = member->name[0] != 0 ? arena_escape_line(shell->arena, member->name) : "unstarted";
+    bool agrees =
+        shell_confirm(shell, "%s It cannot rejoin with its data. Remove member %s (%llx) from the cluster?",
+                      cost_of_removal(shell, members, member), name, (unsigned long long)id);
+    return agrees ? SHELL_OK : SHELL_FAILED;
 }
 
 static int run_remove(struct shell *shell, const struct invocation *line)
@@ -214,18 +232,29 @@ static const struct flag update_flags[] = {
     {0},
 };
 
+/* Only the interactive shell asks. Scripts run at terminals, too, and would wait for ever. */
+static bool confirm_update(struct shell *shell, uint64_t id, const struct member_peer_urls *urls)
+{
+    const Etcdserverpb__MemberListResponse *list = members_try_list(shell, NULL);
+    const Etcdserverpb__Member *member = members_with_id(list, id);
+    if (member == NULL || !member_warn_of_urls(shell, urls, list, member)) return true;
+    shell_print_error(shell,
+                      "A wrong URL cuts the member off. `member move` keeps it until its new address works.\n"
+                      "To go back, ask another member: etcdctl member update %llx --peer-urls %s\n",
+                      (unsigned long long)id,
+                      arena_shell_word(shell->arena, members_peer_urls(shell, member)));
+    return shell_confirm(shell, "Update %s anyway?", members_title(shell, member));
+}
+
 static int run_update(struct shell *shell, const struct invocation *line)
 {
     Etcdserverpb__MemberUpdateRequest request = ETCDSERVERPB__MEMBER_UPDATE_REQUEST__INIT;
     int status = read_id(shell, line, &request.id);
+    struct member_peer_urls urls = {0};
+    if (status == SHELL_OK) status = open_with_peer_urls(shell, line, &urls);
     if (status != SHELL_OK) return status;
-    const char *typed = flag_string(&line->flags, "peer-urls");
-    if (typed[0] == 0) return shell_fail(shell, SHELL_BAD_ARGUMENTS, "member peer urls not provided");
-    struct member_peer_urls urls;
-    status = split_peer_urls(shell, typed, &urls);
-    if (status == SHELL_OK) status = shell_open(shell, line);
-    if (status == SHELL_OK) status = check_peer_urls(shell, &urls);
-    if (status != SHELL_OK) return status;
+    bool is_watched = shell->streams.confirm != NULL || shell->streams.progress.write != NULL;
+    if (is_watched && !confirm_update(shell, request.id, &urls)) return SHELL_FAILED;
     request.n_peerurls = urls.count;
     request.peerurls = urls.items;
     const struct member_detail detail = {.id = request.id};
@@ -237,9 +266,8 @@ static int run_promote(struct shell *shell, const struct invocation *line)
 {
     Etcdserverpb__MemberPromoteRequest request = ETCDSERVERPB__MEMBER_PROMOTE_REQUEST__INIT;
     int status = read_id(shell, line, &request.id);
-    if (status != SHELL_OK) return status;
     const struct member_detail detail = {.id = request.id};
-    status = shell_open(shell, line);
+    if (status == SHELL_OK) status = shell_open(shell, line);
     if (status != SHELL_OK) return status;
 
     /* A follower can pass a token on to the leader, but not a certificate. */

@@ -46,7 +46,7 @@ struct replacement {
     const char *client_urls; /* the old member's; "" if unknown */
     const Etcdserverpb__MemberListResponse *list;
     const char *endpoint;            /* a working voter, which gets the requests */
-    size_t answering, others;        /* voters, as check_quorum last counted them */
+    bool needs_subject;              /* check_quorum found no quorum of all voters without its subject */
     struct member_peer_urls urls;    /* those of --peer-urls */
     const Etcdserverpb__Member *old; /* the member to remove, or NULL */
     uint64_t id;                     /* of the new member; 0: not added yet */
@@ -55,25 +55,9 @@ struct replacement {
     const char *place; /* where this host has its member's settings, or "" */
 };
 
-static const char *join(struct arena *arena, char *const *items, size_t count)
+static const char *quoted(struct shell *shell, const char *text)
 {
-    return arena_join(arena, (const char *const *)items, count, ",");
-}
-
-static const char *peer_urls_of(const struct replacement *replacement, const Etcdserverpb__Member *member)
-{
-    return join(replacement->shell->arena, member->peerurls, member->n_peerurls);
-}
-
-static const char *quoted(const struct replacement *replacement, const char *text)
-{
-    return arena_shell_word(replacement->shell->arena, text);
-}
-
-static const char *title_of(const struct replacement *replacement, const Etcdserverpb__Member *member)
-{
-    if (member->name[0] != 0) return quoted(replacement, member->name);
-    return arena_printf(replacement->shell->arena, "%" PRIx64, member->id);
+    return arena_shell_word(shell->arena, text);
 }
 
 /* ---- looking at the cluster ---- */
@@ -99,31 +83,31 @@ static int read_members(struct replacement *replacement)
  * to one of the responding voters. */
 static int check_quorum(struct replacement *replacement, const Etcdserverpb__Member *subject)
 {
+    struct shell *shell = replacement->shell;
     const Etcdserverpb__MemberListResponse *list = replacement->list;
     const char *silent = "";
     size_t others = 0, answering = 0;
     for (size_t i = 0; i < list->n_members; i++) {
         const Etcdserverpb__Member *member = list->members[i];
         if (member->islearner || (subject != NULL && member->id == subject->id)) continue;
-        const char *endpoint = members_endpoint(replacement->shell, member);
+        const char *endpoint = members_endpoint(shell, member);
         others++;
         answering += endpoint != NULL;
         if (endpoint != NULL)
             replacement->endpoint = endpoint;
         else
-            silent = arena_printf(replacement->shell->arena, "%s%s%s", silent, silent[0] != 0 ? ", " : "",
-                                  title_of(replacement, member));
+            silent = arena_printf(shell->arena, "%s%s%s", silent, silent[0] != 0 ? ", " : "",
+                                  members_title(shell, member));
     }
 
-    replacement->answering = answering;
-    replacement->others = others;
+    replacement->needs_subject = answering <= (others + 1) / 2;
     if (others == 0)
-        return shell_fail(replacement->shell, SHELL_FAILED,
+        return shell_fail(shell, SHELL_FAILED,
                           "%s is the only voting member, so no other member has a copy of its data. `etcdutl "
                           "doctor` on its data directory shows what can be done",
-                          quoted(replacement, replacement->word));
+                          quoted(shell, replacement->word));
     if (answering > others / 2) return SHELL_OK;
-    return shell_fail(replacement->shell, SHELL_FAILED,
+    return shell_fail(shell, SHELL_FAILED,
                       "only %zu of the %zu other voting members answer, which is not a quorum: bring back "
                       "%s, or add it to --endpoints, and run this command again",
                       answering, others, silent);
@@ -141,6 +125,7 @@ static bool has_new_urls(const struct replacement *replacement, const Etcdserver
 /* Sets *found to the member to replace, or to the learner that an earlier run added for it, or to NULL. */
 static int find_subject(struct replacement *replacement, const Etcdserverpb__Member **found)
 {
+    struct shell *shell = replacement->shell;
     const Etcdserverpb__MemberListResponse *list = replacement->list;
     const Etcdserverpb__Member *waiting = NULL;
     uint64_t id = 0;
@@ -158,25 +143,20 @@ static int find_subject(struct replacement *replacement, const Etcdserverpb__Mem
     }
 
     if (named > 1)
-        return shell_fail(replacement->shell, SHELL_BAD_ARGUMENTS, "%zu members are named %s: use the id",
-                          named, quoted(replacement, replacement->word));
+        return shell_fail(shell, SHELL_BAD_ARGUMENTS, "%zu members are named %s: use the id", named,
+                          quoted(shell, replacement->word));
     if (*found == NULL && unstarted == 1) {
         *found = waiting;
-        shell_print(replacement->shell,
+        shell_print(shell,
                     "No member is named %s, so continuing with the learner at %s, which has not started.\n",
-                    quoted(replacement, replacement->word),
-                    quoted(replacement, peer_urls_of(replacement, waiting)));
+                    quoted(shell, replacement->word), quoted(shell, members_peer_urls(shell, waiting)));
     }
     if (*found != NULL || replacement->peer_urls[0] != 0) return SHELL_OK;
 
-    const char *names = "";
-    for (size_t i = 0; i < list->n_members; i++)
-        names = arena_printf(replacement->shell->arena, "%s%s%s", names, i > 0 ? ", " : "",
-                             title_of(replacement, list->members[i]));
     return shell_fail(
-        replacement->shell, SHELL_BAD_ARGUMENTS,
+        shell, SHELL_BAD_ARGUMENTS,
         "there is no member %s; the members are %s. If it has already been removed, give its --peer-urls",
-        quoted(replacement, replacement->word), names);
+        quoted(shell, replacement->word), members_titles(shell, list));
 }
 
 /* ---- the steps ---- */
@@ -190,13 +170,14 @@ static const char *step(const struct replacement *replacement, int after)
 
 static const char *command_to_resume(const struct replacement *replacement, bool with_urls)
 {
-    bool has_folder = replacement->certificates[0] != 0;
-    return arena_printf(replacement->shell->arena, "etcdctl member %s %s%s%s%s%s",
-                        replacement->line->command->name, quoted(replacement, replacement->name),
-                        with_urls ? " --peer-urls " : "",
-                        with_urls ? quoted(replacement, replacement->peer_urls) : "",
-                        has_folder ? " --certificates " : "",
-                        has_folder ? quoted(replacement, replacement->certificates) : "");
+    struct shell *shell = replacement->shell;
+    struct buf command = {0};
+    buf_printf(&command, "etcdctl member %s %s", replacement->line->command->name,
+               quoted(shell, replacement->name));
+    if (with_urls) buf_printf(&command, " --peer-urls %s", quoted(shell, replacement->peer_urls));
+    if (replacement->certificates[0] != 0)
+        buf_printf(&command, " --certificates %s", quoted(shell, replacement->certificates));
+    return arena_take_text(shell->arena, &command);
 }
 
 static bool is_transient(const struct client_error *error)
@@ -246,30 +227,33 @@ static int change(struct replacement *replacement, enum client_rpc rpc, const Pr
  * default a cluster allows only one learner, so the replacement could not be added. */
 static int check_may_remove_live(struct replacement *replacement, const Etcdserverpb__Member *member)
 {
+    struct shell *shell = replacement->shell;
     if (!flag_bool(&replacement->line->flags, "force"))
-        return shell_fail(replacement->shell, SHELL_FAILED,
+        return shell_fail(shell, SHELL_FAILED,
                           "%s is a voting member and is responding, so either it is healthy or it has "
-                          "already been replaced. To replace it anyway, stop it or use --force. `member "
-                          "move` takes it to another address, and keeps it voting meanwhile",
-                          title_of(replacement, member));
+                          "already been replaced. To replace it anyway, stop it or use --force, which fails "
+                          "the writes that it has in flight. `member move` takes it to another address, and "
+                          "keeps it voting meanwhile",
+                          members_title(shell, member));
     for (size_t i = 0; i < replacement->list->n_members; i++) {
         const Etcdserverpb__Member *other = replacement->list->members[i];
         if (other->islearner && other != member)
             return shell_fail(
-                replacement->shell, SHELL_FAILED,
+                shell, SHELL_FAILED,
                 "%s is still a learner, and there may be no room for a second one: promote or remove it "
                 "first. If --max-learners allows more, stop %s and run this command again",
-                title_of(replacement, other), title_of(replacement, member));
+                members_title(shell, other), members_title(shell, member));
     }
     return SHELL_OK;
 }
 
 static int remove_old(struct replacement *replacement, const char *number)
 {
+    struct shell *shell = replacement->shell;
     const Etcdserverpb__Member *old = replacement->old;
     Etcdserverpb__MemberRemoveRequest request = ETCDSERVERPB__MEMBER_REMOVE_REQUEST__INIT;
-    shell_print(replacement->shell, "%s Removing %s (id %" PRIx64 ", at %s).\n", number,
-                title_of(replacement, old), old->id, quoted(replacement, peer_urls_of(replacement, old)));
+    shell_print(shell, "%s Removing %s (id %" PRIx64 ", at %s).\n", number, members_title(shell, old),
+                old->id, quoted(shell, members_peer_urls(shell, old)));
     request.id = old->id;
     replacement->old = NULL;
     return change(replacement, CLIENT_MEMBER_REMOVE, &request.base, NULL);
@@ -283,20 +267,20 @@ static int make_room(struct replacement *replacement)
     bool is_live = members_endpoint(shell, old) != NULL;
     if (replacement->job == &moving && is_live)
         return shell_confirm(shell, "Add a new member, and then remove %s from the cluster?",
-                             title_of(replacement, old))
+                             members_title(shell, old))
                    ? SHELL_OK
                    : SHELL_FAILED;
     if (replacement->job == &moving && replacement->id == 0)
         return shell_fail(shell, SHELL_FAILED,
                           "%s does not answer. If it takes its data to the new address, use `member update`; "
                           "if it is lost, `member replace`",
-                          title_of(replacement, old));
+                          members_title(shell, old));
 
     int status = check_quorum(replacement, old);
     if (status == SHELL_OK && is_live) status = check_may_remove_live(replacement, old);
     if (status != SHELL_OK) return status;
     if (!shell_confirm(shell, "Remove member %s from the cluster, and add it again?",
-                       title_of(replacement, old)))
+                       members_title(shell, old)))
         return SHELL_FAILED;
     return remove_old(replacement, replacement->job == &replacing ? step(replacement, -1) : "It is down.");
 }
@@ -306,14 +290,13 @@ static int make_room(struct replacement *replacement)
 static int wait_for_stop(struct replacement *replacement, bool *may_remove)
 {
     struct shell *shell = replacement->shell;
-    bool is_needed_for_quorum = replacement->answering <= (replacement->others + 1) / 2;
     for (bool has_printed = false;; has_printed = true) {
-        *may_remove = is_needed_for_quorum || members_endpoint(shell, replacement->old) == NULL;
+        *may_remove = replacement->needs_subject || members_endpoint(shell, replacement->old) == NULL;
         if (*may_remove) return SHELL_OK;
         if (!has_printed)
             shell_print(shell,
                         "    Now stop the old member at %s, so that its clients move without an error.\n",
-                        quoted(replacement, peer_urls_of(replacement, replacement->old)));
+                        quoted(shell, members_peer_urls(shell, replacement->old)));
         if (flag_bool(&replacement->line->flags, "no-wait")) {
             shell_print(shell, "    Then continue with: %s\n", command_to_resume(replacement, true));
             return SHELL_OK;
@@ -341,7 +324,7 @@ static int retire(struct replacement *replacement)
 
     /* etcd would hold an election if its leader were removed. That is all that a failure costs. */
     Etcdserverpb__MoveLeaderRequest request = ETCDSERVERPB__MOVE_LEADER_REQUEST__INIT;
-    const char *old = members_endpoint(shell, replacement->old);
+    const char *old = replacement->needs_subject ? members_endpoint(shell, replacement->old) : NULL;
     const Etcdserverpb__StatusResponse *state =
         old == NULL ? NULL : blocking_status(shell->client, old, SECOND, shell->arena);
     request.targetid = replacement->id;
@@ -350,7 +333,7 @@ static int retire(struct replacement *replacement)
     return remove_old(replacement, step(replacement, 3));
 }
 
-static int add_learner(struct replacement *replacement, uint64_t *id)
+static int add_learner(struct replacement *replacement)
 {
     struct shell *shell = replacement->shell;
     Etcdserverpb__MemberAddRequest request = ETCDSERVERPB__MEMBER_ADD_REQUEST__INIT;
@@ -359,16 +342,16 @@ static int add_learner(struct replacement *replacement, uint64_t *id)
     int status = member_read_peer_urls(shell, replacement->peer_urls, &urls);
     if (status != SHELL_OK) return status;
     shell_print(shell, "%s Adding a learner at %s.\n", step(replacement, 0),
-                quoted(replacement, replacement->peer_urls));
+                quoted(shell, replacement->peer_urls));
     request.n_peerurls = urls.count;
     request.peerurls = urls.items;
     request.islearner = true;
     status = change(replacement, CLIENT_MEMBER_ADD, &request.base, &added);
-    if (status == SHELL_OK && added->member != NULL) *id = added->member->id;
+    if (status == SHELL_OK && added->member != NULL) replacement->id = added->member->id;
     return status;
 }
 
-static const char *initial_cluster(const struct replacement *replacement, uint64_t id)
+static const char *initial_cluster(const struct replacement *replacement)
 {
     struct shell *shell = replacement->shell;
     struct buf members = {0};
@@ -376,9 +359,9 @@ static const char *initial_cluster(const struct replacement *replacement, uint64
         const Etcdserverpb__Member *member = replacement->list->members[i];
         /* Entries with one name would be one member. Only the URLs of the others matter. */
         bool is_distinct = member->name[0] != 0 && strcmp(member->name, replacement->name) != 0;
-        const char *name = member->id == id ? replacement->name
-                           : is_distinct    ? member->name
-                                            : arena_printf(shell->arena, "%" PRIx64, member->id);
+        const char *name = member->id == replacement->id ? replacement->name
+                           : is_distinct                 ? member->name
+                                                         : arena_printf(shell->arena, "%" PRIx64, member->id);
         for (size_t k = 0; k < member->n_peerurls; k++)
             buf_printf(&members, "%s%s=%s", members.size > 0 ? "," : "", name, member->peerurls[k]);
     }
@@ -387,10 +370,8 @@ static const char *initial_cluster(const struct replacement *replacement, uint64
 
 static int report_certificates(struct shell *shell, struct error *error)
 {
-    int status =
-        error == NULL ? SHELL_OK : shell_fail(shell, SHELL_FAILED, "--certificates: %s", error->text);
-    error_free(error);
-    return status;
+    return error == NULL ? SHELL_OK
+                         : shell_fail_error(shell, SHELL_FAILED, error_wrap(error, "--certificates"));
 }
 
 static const char *script_path(const struct replacement *replacement)
@@ -398,24 +379,24 @@ static const char *script_path(const struct replacement *replacement)
     return cert_setup_joiner_path(replacement->certificates, replacement->name, replacement->shell->arena);
 }
 
-static int write_script(const struct replacement *replacement, uint64_t id)
+static int write_script(const struct replacement *replacement)
 {
     struct shell *shell = replacement->shell;
     struct error *error = cert_setup_joiner(replacement->certificates, replacement->name,
-                                            initial_cluster(replacement, id), shell->arena);
+                                            initial_cluster(replacement), shell->arena);
     if (error == NULL)
         shell_print(
             shell,
             "%s Set up its host, and start it:\n\n    ssh root@HOST 'sh && systemctl restart etcd' <%s\n\n",
-            step(replacement, 1), quoted(replacement, script_path(replacement)));
+            step(replacement, 1), quoted(shell, script_path(replacement)));
     return report_certificates(shell, error);
 }
 
-static void print_settings(const struct replacement *replacement, uint64_t id)
+static void print_settings(const struct replacement *replacement)
 {
     struct shell *shell = replacement->shell;
     const struct joining_settings settings = {replacement->name, replacement->peer_urls,
-                                              initial_cluster(replacement, id), replacement->client_urls};
+                                              initial_cluster(replacement), replacement->client_urls};
     bool is_replaced = replacement->job == &replacing;
     shell_print(shell,
                 "%s On its host, %s. Then\n"
@@ -434,22 +415,22 @@ static void print_settings(const struct replacement *replacement, uint64_t id)
 }
 
 /* Prints how to start the learner, and waits for it. With --no-wait, *has_started may stay false. */
-static int wait_for_start(struct replacement *replacement, uint64_t id, bool *has_started)
+static int wait_for_start(struct replacement *replacement, bool *has_started)
 {
-    bool has_script = replacement->certificates[0] != 0;
     struct shell *shell = replacement->shell;
+    bool has_script = replacement->certificates[0] != 0;
     for (bool has_printed = false;; has_printed = true) {
         int status = read_members(replacement);
         if (status != SHELL_OK) return status;
-        const Etcdserverpb__Member *learner = members_with_id(replacement->list, id);
+        const Etcdserverpb__Member *learner = members_with_id(replacement->list, replacement->id);
         if (learner == NULL) return shell_fail(shell, SHELL_FAILED, "someone has removed the new member");
         *has_started = learner->name[0] != 0;
         /* The script would soon be out of date, and holds a key. */
         if (*has_started && has_script) (void)unlink(script_path(replacement));
         if (*has_started) return SHELL_OK;
 
-        if (!has_printed && has_script && write_script(replacement, id) != SHELL_OK) return SHELL_FAILED;
-        if (!has_printed && !has_script) print_settings(replacement, id);
+        if (!has_printed && has_script && write_script(replacement) != SHELL_OK) return SHELL_FAILED;
+        if (!has_printed && !has_script) print_settings(replacement);
         if (flag_bool(&replacement->line->flags, "no-wait")) {
             shell_print(shell, "    Once it is running, continue with: %s\n",
                         command_to_resume(replacement, replacement->job != &replacing));
@@ -461,13 +442,13 @@ static int wait_for_start(struct replacement *replacement, uint64_t id, bool *ha
     }
 }
 
-static int promote(struct replacement *replacement, uint64_t id)
+static int promote(struct replacement *replacement)
 {
     Etcdserverpb__MemberPromoteRequest request = ETCDSERVERPB__MEMBER_PROMOTE_REQUEST__INIT;
     int status = check_quorum(replacement, NULL);
     if (status != SHELL_OK) return status;
     shell_print(replacement->shell, "%s Promoting it.\n", step(replacement, 2));
-    request.id = id;
+    request.id = replacement->id;
     return change(replacement, CLIENT_MEMBER_PROMOTE, &request.base, NULL);
 }
 
@@ -478,16 +459,16 @@ static int proceed(struct replacement *replacement)
     int status = replacement->old != NULL ? make_room(replacement) : SHELL_OK;
     if (status == SHELL_OK) status = read_members(replacement);
     if (status == SHELL_OK) status = check_quorum(replacement, NULL);
-    if (status == SHELL_OK && replacement->id == 0) status = add_learner(replacement, &replacement->id);
-    if (status == SHELL_OK) status = wait_for_start(replacement, replacement->id, &has_started);
+    if (status == SHELL_OK && replacement->id == 0) status = add_learner(replacement);
+    if (status == SHELL_OK) status = wait_for_start(replacement, &has_started);
     if (status != SHELL_OK || !has_started) return status;
 
     const Etcdserverpb__Member *member = members_with_id(replacement->list, replacement->id);
-    if (member->islearner) status = promote(replacement, member->id);
+    if (member->islearner) status = promote(replacement);
     if (status == SHELL_OK && replacement->old != NULL) status = retire(replacement);
     if (status == SHELL_OK && replacement->old == NULL)
         shell_print(replacement->shell, "Member %s %s; its id is %" PRIx64 ".\n",
-                    title_of(replacement, member), replacement->job->result, member->id);
+                    members_title(replacement->shell, member), replacement->job->result, member->id);
     return status;
 }
 
@@ -509,9 +490,10 @@ static int plan_replacement(struct replacement *replacement)
 
     if (subject->name[0] != 0) replacement->name = subject->name;
     if (replacement->peer_urls[0] == 0) {
-        replacement->peer_urls = peer_urls_of(replacement, subject);
+        replacement->peer_urls = members_peer_urls(replacement->shell, subject);
         replacement->client_urls =
-            join(replacement->shell->arena, subject->clienturls, subject->n_clienturls);
+            arena_join(replacement->shell->arena, (const char *const *)subject->clienturls,
+                       subject->n_clienturls, ",");
     }
     if (is_successor(replacement, subject))
         replacement->id = subject->id;
@@ -524,7 +506,7 @@ static int plan_replacement(struct replacement *replacement)
 static int plan_addition(struct replacement *replacement)
 {
     struct shell *shell = replacement->shell;
-    const char *title = quoted(replacement, replacement->name);
+    const char *title = quoted(shell, replacement->name);
     bool is_known = false;
     for (size_t i = 0; i < replacement->list->n_members; i++) {
         const Etcdserverpb__Member *member = replacement->list->members[i];
@@ -553,33 +535,28 @@ static int plan_addition(struct replacement *replacement)
     return SHELL_OK;
 }
 
-/* Checks a new peer URL before anything is changed. */
-static int check_url(struct replacement *replacement, const char *url)
+/* Checks the new peer URLs before anything is changed. */
+static int check_urls(struct replacement *replacement)
 {
     struct shell *shell = replacement->shell;
+    const struct member_peer_urls *urls = &replacement->urls;
     const Etcdserverpb__Member *leaving = replacement->job == &replacing ? replacement->old : NULL;
     for (size_t i = 0; i < replacement->list->n_members; i++) {
         const Etcdserverpb__Member *other = replacement->list->members[i];
-        if (!members_has_url(other, url)) continue;
-        if (other == leaving) return SHELL_OK;
-        return shell_fail(shell, SHELL_FAILED, "%s has the peer URL %s: give the new member a different one",
-                          title_of(replacement, other), quoted(replacement, url));
+        for (size_t k = 0; other != leaving && k < urls->count; k++)
+            if (members_has_url(other, urls->items[k]))
+                return shell_fail(shell, SHELL_FAILED,
+                                  "%s has the peer URL %s: give the new member a different one",
+                                  members_title(shell, other), quoted(shell, urls->items[k]));
     }
-    if (flag_bool(&replacement->line->flags, "skip-url-check")) return SHELL_OK;
+    if (flag_bool(&replacement->line->flags, "skip-url-check") ||
+        !member_warn_of_urls(shell, urls, replacement->list, leaving))
+        return SHELL_OK;
 
-    struct error *error =
-        joining_check_url(url, replacement->list, leaving, &shell->options.tls, shell->arena);
-    if (error == NULL) return SHELL_OK;
-    /* Scripts call `member replace` before they create the new host, and with it the name. */
-    bool is_warning = error->kind == ERROR_NOT_FOUND && replacement->job == &replacing;
-    if (is_warning)
-        shell_print_error(shell, "Warning: peer URL %s: %s\n", quoted(replacement, url), error->text);
-    else
-        shell_fail(shell, SHELL_FAILED,
-                   "peer URL %s: %s. Nothing was changed; if the URL is right, add --skip-url-check",
-                   quoted(replacement, url), error->text);
-    error_free(error);
-    return is_warning ? SHELL_OK : SHELL_FAILED;
+    /* What looks wrong from here and now may work, and scripts rely on `member replace` to go on. */
+    if (replacement->job == &replacing)
+        return shell_confirm(shell, "Use it anyway?") ? SHELL_OK : SHELL_FAILED;
+    return shell_fail(shell, SHELL_FAILED, "nothing was changed; if the URL is right, add --skip-url-check");
 }
 
 static int choose_form(struct replacement *replacement)
@@ -622,8 +599,7 @@ static int run(struct shell *shell, const struct invocation *line)
     if (status == SHELL_OK) status = choose_form(&replacement);
     if (status == SHELL_OK)
         status = job == &replacing ? plan_replacement(&replacement) : plan_addition(&replacement);
-    for (size_t i = 0; status == SHELL_OK && replacement.id == 0 && i < replacement.urls.count; i++)
-        status = check_url(&replacement, replacement.urls.items[i]);
+    if (status == SHELL_OK && replacement.id == 0) status = check_urls(&replacement);
     if (status == SHELL_OK && replacement.certificates[0] != 0)
         status =
             report_certificates(shell, cert_setup_check_joiner(replacement.certificates, replacement.name,

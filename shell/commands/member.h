@@ -13,6 +13,10 @@ struct member_peer_urls {
 
 /* Splits and checks --peer-urls. Returns SHELL_OK, or an exit code after printing the error. */
 int member_read_peer_urls(struct shell *shell, const char *text, struct member_peer_urls *urls);
+/* Prints a warning for each new URL that looks wrong from here, and returns whether there was one. The URLs take the
+ * place of those of `owner`, which may be NULL. */
+bool member_warn_of_urls(struct shell *shell, const struct member_peer_urls *urls,
+                         const Etcdserverpb__MemberListResponse *list, const Etcdserverpb__Member *owner);
 
 extern const struct command command_member_grow, command_member_replace, command_member_move,
     command_member_ok_to_stop;

@@ -76,6 +76,17 @@ def test_a_wrong_url_changes_nothing(sandbox):
     assert len(member.client.member_list_().members) == 1
 
 
+def test_replace_only_warns_of_a_url_that_may_work_later(sandbox):
+    member, new = sandbox.member().start(), sandbox.member().start()
+    replace = "member", "replace", new.name, f"--peer-urls={new.peer_url}"
+    done = member.ctl(*replace, "--no-wait")
+    assert "already answers" in done.stderr
+    new.stop()
+    new.data = sandbox.path("empty")
+    start_as_printed(new, done.stdout)
+    assert "is replaced" in member.ctl(*replace).stdout
+
+
 def test_loopback_is_refused_among_real_hosts(sandbox):
     member = sandbox.cluster(1, network=sandbox.network()).start()[0]
     assert "loopback" in member.ctl("member", "grow", "new", f"--peer-urls=http://localhost:{sandbox.port()}", "--no-wait", status=1).stderr

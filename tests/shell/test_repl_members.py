@@ -49,6 +49,22 @@ class TestThreeMembers:
         assert shell.run("put k v") == "OK\n"
 
 
+def test_a_doubtful_peer_url_is_asked_about_in_the_shell_and_can_be_undone_at_a_terminal(start_shell, member):
+    def urls():
+        return list(member.client.member_list_().members[0].peerURLs)
+
+    update = f"member update {member} --peer-urls={member.endpoint}"
+    shell = start_shell(on=member.address)
+    shell.enter(update).expect(r"(?s)client port.*member move.*anyway\? \[y/N\] ")
+    shell.run("n")
+    assert urls() == [member.peer_url]
+
+    said = start_shell(*update.split(), on=member.address, prompts=False).expect("updated in cluster")
+    assert urls() == [member.endpoint]
+    assert member.ctl(*re.search("etcdctl (member update .*)", said)[1].split()).stderr == ""
+    assert urls() == [member.peer_url]
+
+
 def test_an_alarm_shows_in_the_prompt(start_shell, member):
     shell = start_shell(on=member.address)
     member.client.alarm(action=rpc.AlarmRequest.ACTIVATE, memberID=member.id(), alarm=rpc.NOSPACE)

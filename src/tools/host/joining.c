@@ -94,33 +94,29 @@ static struct probe probe(const char *url, const struct client_tls_options *opti
 }
 
 /* Usually nothing listens yet. Peers may have a CA of their own, so a TLS error counts only if no member gives it. */
-static struct error *check_listener(const char *url, const Etcdserverpb__MemberListResponse *list,
-                                    const struct client_tls_options *tls, struct arena *arena)
+static const char *check_listener(const char *url, const Etcdserverpb__MemberListResponse *list,
+                                  const struct client_tls_options *tls, struct arena *arena)
 {
     struct probe found = probe(url, tls, arena);
-    if (found.status == 200)
-        return error_new(ERROR_INVALID,
-                         "a server that is no member already answers there; stop it, or take another port");
+    if (found.status == 200) return "a server already answers there, although no member has that address";
     if (sign_entry(found.sign)->resource != CETCDPB__RESOURCE__CERTIFICATES) return NULL;
     for (size_t i = 0; i < list->n_members; i++)
         if (list->members[i]->n_peerurls > 0 &&
             probe(list->members[i]->peerurls[0], tls, arena).sign == found.sign)
             return NULL;
-    return error_new(ERROR_INVALID, "something listens there, and %s", sign_entry(found.sign)->meaning);
+    return arena_printf(arena, "something listens there, and %s", sign_entry(found.sign)->meaning);
 }
 
-struct error *joining_check_url(const char *text, const Etcdserverpb__MemberListResponse *list,
-                                const Etcdserverpb__Member *leaving, const struct client_tls_options *tls,
-                                struct arena *arena)
+const char *joining_doubt_url(const char *text, const Etcdserverpb__MemberListResponse *list,
+                              const Etcdserverpb__Member *leaving, const struct client_tls_options *tls,
+                              struct arena *arena)
 {
     struct host_url url = host_url_parse(arena, text);
     if (url.is_socket) return NULL;
     char *end;
     long port = strtol(url.port, &end, 10);
-    if (*end != 0 || port < 1 || port > UINT16_MAX)
-        return error_new(ERROR_INVALID, "its port is not between 1 and 65535");
-    if (host_is_wildcard(url.name))
-        return error_new(ERROR_INVALID, "that address is only for listening; give the host's own");
+    if (*end != 0 || port < 1 || port > UINT16_MAX) return "its port is not between 1 and 65535";
+    if (host_is_wildcard(url.name)) return "that address is only for listening; give the host's own";
 
     /* Before the lookup: many hosts resolve their own name to a loopback address. */
     bool is_loopback = host_is_loopback(url.name), resolves = resolve(&url, arena);
@@ -129,19 +125,19 @@ struct error *joining_check_url(const char *text, const Etcdserverpb__MemberList
         const Etcdserverpb__Member *member = list->members[i];
         unsigned shared = compare(&url, member->peerurls, member->n_peerurls, arena);
         if ((shared & SAME_ADDRESS) != 0 && member != leaving)
-            return error_new(ERROR_INVALID, "that is the address of the member %s",
-                             arena_shell_word(arena, member->name));
+            return arena_printf(arena, "that is the address of the member %s",
+                                arena_shell_word(arena, member->name));
         with_peers |= shared;
         with_clients |= compare(&url, member->clienturls, member->n_clienturls, arena);
     }
 
     if ((with_peers & SAME_SCHEME) == 0)
-        return error_new(ERROR_INVALID, "the other members use %s", url.is_secure ? "http://" : "https://");
+        return arena_printf(arena, "the other members use %s", url.is_secure ? "http://" : "https://");
     if (is_loopback && (with_peers & BOTH_LOOPBACK) == 0)
-        return error_new(ERROR_INVALID, "members on other hosts cannot reach a loopback address");
+        return "members on other hosts cannot reach a loopback address";
     if ((with_clients & SAME_ADDRESS) != 0 || (with_clients & ~with_peers & SAME_PORT) != 0)
-        return error_new(ERROR_INVALID, "%ld is a client port in this cluster; give the peer port", port);
-    if (!resolves) return error_new(ERROR_NOT_FOUND, "its name does not resolve on this host");
+        return arena_printf(arena, "%ld is a client port in this cluster; give the peer port", port);
+    if (!resolves) return "its name does not resolve on this host";
     return (with_peers & SAME_ADDRESS) != 0 ? NULL : check_listener(text, list, tls, arena);
 }
 

@@ -7,11 +7,11 @@
 
 #include "rpc.pb-c.h"
 
-/* Returns why a new member should not get this peer URL; ERROR_NOT_FOUND if its name does not resolve. `leaving`, which
- * may be NULL, gives up its URLs first. Blocks: it looks up names, and asks the URL and a member's for /version. */
-struct error *joining_check_url(const char *url, const Etcdserverpb__MemberListResponse *list,
-                                const Etcdserverpb__Member *leaving, const struct client_tls_options *tls,
-                                struct arena *arena) __attribute__((warn_unused_result));
+/* Returns why this new peer URL looks wrong from this host, or NULL. `leaving`, which may be NULL, gives up its URLs
+ * first. Blocks: it looks up names, and asks the URL and a member's for /version. */
+const char *joining_doubt_url(const char *url, const Etcdserverpb__MemberListResponse *list,
+                              const Etcdserverpb__Member *leaving, const struct client_tls_options *tls,
+                              struct arena *arena);
 
 enum joining_form { JOINING_FLAGS, JOINING_ENVIRONMENT, JOINING_YAML, JOINING_MANIFEST, JOINING_FORMS };
 
