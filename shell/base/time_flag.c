@@ -31,12 +31,20 @@ int time_flag_read(struct shell *shell, const struct invocation *line, const cha
     return SHELL_OK;
 }
 
+bool time_flag_sets_no_bound(struct shell *shell, const struct invocation *line, const char *flag)
+{
+    bool is_empty = *flag_string(&line->flags, flag) == '\0';
+    if (is_empty && flag_changed(&line->flags, flag))
+        shell_hint(shell, arena_printf(shell->arena, "--%s is empty, so it sets no bound", flag));
+    return is_empty;
+}
+
 int time_flag_span(struct shell *shell, const struct invocation *line, const char *flag, int64_t *time,
                    int64_t *end)
 {
     struct moment moment;
     const char *text = flag_string(&line->flags, flag);
-    if (*text == '\0' && !flag_changed(&line->flags, flag)) return SHELL_OK;
+    if (time_flag_sets_no_bound(shell, line, flag)) return SHELL_OK;
 
     struct error *error = moment_parse_span(text, clock_wall(), &moment, end);
     if (error != NULL) return fail(shell, flag, error);

@@ -18,7 +18,7 @@ int time_flag_read(struct shell *shell, const struct invocation *line, const cha
                    const char *revision_flag, int64_t *time, int64_t *revision)
     __attribute__((warn_unused_result));
 
-/* Reads a flag such as --since, and leaves *time alone if it has neither a value nor a default. Unless `end` is NULL, the
+/* Reads a flag such as --since, and leaves *time alone if it is empty. Unless `end` is NULL, the
  * flag may be a span, whose end is then stored there. */
 int time_flag_span(struct shell *shell, const struct invocation *line, const char *flag, int64_t *time,
                    int64_t *end) __attribute__((warn_unused_result));
@@ -36,5 +36,7 @@ int time_flag_revision(struct shell *shell, const struct invocation *line, struc
 int time_flag_start_revision(struct shell *shell, const struct invocation *line,
                              struct blocking_client *client, int64_t *revision)
     __attribute__((warn_unused_result));
+/* Whether --since or --until is empty. It warns if that was typed, since an unset variable is the usual cause. */
+bool time_flag_sets_no_bound(struct shell *shell, const struct invocation *line, const char *flag);
 
 #endif

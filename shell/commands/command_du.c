@@ -62,7 +62,7 @@ static int read_since(struct shell *shell, const struct invocation *line, Cetcdp
     char *end;
     const char *text = flag_string(&line->flags, "since");
     request->since = strtoll(text, &end, 0);
-    int status = end > text && *end == '\0'
+    int status = time_flag_sets_no_bound(shell, line, "since") || *end == '\0'
                      ? SHELL_OK
                      : time_flag_ask(shell, line, shell->client, "since", &request->since);
     if (status == SHELL_OK &&

@@ -14,8 +14,13 @@ def test_diagnose_looks_at_a_span(sandbox):
         assert ("disk-slow" in said.stdout) == is_inside and "is not a time" not in said.stderr
 
 
-@pytest.mark.parametrize("line", ["diagnose --since=", "diagnose --until=", "bundle --since=", "du --since=", "slowlog --since=", "get k --at=",
-                                  "backup follow d --retention=", "backup follow d --max-bytes=", "rule cap prefix:/a --keys=1 --bytes="])
+@pytest.mark.parametrize("line", ["diagnose --since=", "diagnose --until=", "bundle --since=", "du --since=", "slowlog --since="])
+def test_an_empty_bound_is_none(server, sandbox, line):
+    assert "is empty, so it sets no bound" in server.ctl(*line.split(), cwd=sandbox.path(".")).stderr
+
+
+@pytest.mark.parametrize("line", ["get k --at=", "backup follow d --retention=", "backup follow d --max-bytes=",
+                                  "rule cap prefix:/a --keys=1 --bytes="])
 def test_an_unset_variable_is_refused(server, sandbox, line):
     said = server.ctl(*line.split(), status=None, cwd=sandbox.path("."))
     assert said.returncode != 0 and "it is empty; write" in said.stderr
