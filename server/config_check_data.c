@@ -108,10 +108,10 @@ static void check_owner(struct config_check *check, const struct cluster_member 
 }
 
 /* Returns the options that would be in force, and tells how the stored overrides bear on them. */
-static struct options with_overrides(struct config_check *check, const char *folder, uint64_t cluster_id)
+static struct options with_overrides(struct config_check *check, const char *folder, const Etcdserverpb__Metadata *ids)
 {
     struct overrides *overrides = overrides_new(check->options, &log_discard);
-    struct registers registers = {.cluster_id = cluster_id};
+    struct registers registers = {.cluster_id = ids->clusterid};
     Cetcdpb__RulesResponse list = CETCDPB__RULES_RESPONSE__INIT;
     struct buf file = {0};
     if (call_succeeds(fs_read_file(fs_real(), arena_printf(check->arena, "%s/rules", folder),
@@ -119,6 +119,7 @@ static struct options with_overrides(struct config_check *check, const char *fol
         config_check_warn(check, "the file of rules and overrides",
                           registers_merge_file(&registers, buf_bytes(&file), clock_monotonic(),
                                                clock_wall()));
+    overrides_mark_edits(overrides, &registers, ids->nodeid);
     overrides_read(overrides, &registers);
     overrides_apply(overrides);
     error_free(overrides_list(overrides, &(Cetcdpb__SettingListRequest){0}, 0, &list, check->arena));
@@ -174,7 +175,7 @@ void config_check_data(struct config_check *check)
                           read_database(datadir.database, arena_printf(check->arena, "%" PRIx64, ids->nodeid),
                                         &size, &owner));
         check_owner(check, &owner);
-        options = with_overrides(check, datadir.member, ids->clusterid);
+        options = with_overrides(check, datadir.member, ids);
     } else if (access(datadir.database, F_OK) == 0) {
         config_check_expect(check, "--wal-dir",
                             error_new(ERROR_NOT_FOUND, "there is a database, but no readable log in %s",

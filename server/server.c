@@ -661,7 +661,7 @@ static struct error *start_engine(struct server *server)
     parallel_leave_half(); /* only the start may take all processors */
     vitals_start(server);
     rules_start(server->metrics.rules, server->engine, server->member.directory.member,
-                server->member.cluster_id);
+                server->member.cluster_id, server->member.id);
     loop_join_pool(server->peer.loop, server->pool, true); /* before the node posts to it */
     engine_start(server->engine);
     server->sampler = sampler_start(server);

@@ -82,7 +82,8 @@ static Cetcdpb__RuleStatus *status_of(const struct rules *rules, struct active_r
     status->rule = (void *)message_copy(&active->rule->base, arena);
     status->refused = metric_read(&active->refused);
     status->delayed = metric_read(&active->delayed);
-    if (value != NULL) status->milliseconds_left = registers_milliseconds_left(value, clock_monotonic());
+    if (value != NULL)
+        status->milliseconds_left = registers_milliseconds_left(value->expires_at, clock_monotonic());
 
     for (enum rule_measure measure = 0; active->cap.is_counted && measure < RULE_MEASURES; measure++)
         if (rule_limits(active->rule, measure))

@@ -239,13 +239,17 @@ const struct node_guard *rules_guard(struct rules *rules)
     return &rules->guard;
 }
 
-void rules_start(struct rules *rules, struct engine *engine, const char *folder, uint64_t cluster_id)
+void rules_start(struct rules *rules, struct engine *engine, const char *folder, uint64_t cluster_id,
+                 uint64_t member_id)
 {
     uint64_t writer = (uint64_t)clock_wall(); /* in case the kernel has no random numbers yet */
     (void)!getrandom(&writer, sizeof(writer), GRND_NONBLOCK);
     rules->registers = (struct registers){.cluster_id = cluster_id, .writer = writer};
     rules->engine = engine;
     rules_file_load(rules, folder);
+    overrides_mark_edits(rules->overrides, &rules->registers, member_id);
+    /* A start alone is no reason to replace a file that could not be read. */
+    if (rules->file.problem != NULL) rules->file.saved_version = rules->registers.version;
     on_tick(rules->config.loop, &rules->tick); /* so the node has the rules before its first request */
 }
 

@@ -38,7 +38,8 @@ struct rules *rules_new(const struct rules_config *config)
 /* For node_config.guard. */
 const struct node_guard *rules_guard(struct rules *rules) __attribute__((returns_nonnull));
 /* Reads FOLDER/rules, or warns that it cannot. Call it before the engine and the peers start. */
-void rules_start(struct rules *rules, struct engine *engine, const char *folder, uint64_t cluster_id);
+void rules_start(struct rules *rules, struct engine *engine, const char *folder, uint64_t cluster_id,
+                 uint64_t member_id);
 /* Saves the last change. Call it after clients and peers are closed, and before the engine stops. */
 void rules_stop(struct rules *rules);
 /* The engine has stopped, and the loops have run their last tasks. */

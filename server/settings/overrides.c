@@ -1,12 +1,16 @@
 #include "server/settings/overrides.h"
 
+#include "base/cstring.h"
 #include "base/memory.h"
 #include "net/loop.h"
 #include "server/log/logging.h"
 #include "server/options/changeable.h"
 
+#include <inttypes.h>
 #include <pthread.h>
 #include <stdlib.h>
+
+enum { MARKS_MAX = 32 }; /* for each setting, since removed members leave theirs behind */
 
 /* One for each row of `changeables`. */
 struct override {
@@ -19,6 +23,7 @@ struct override {
 struct overrides {
     const struct options *own;
     const struct logger *logger;
+    uint64_t member_id;
     struct arena *arena; /* for the rows' texts */
     struct override rows[CHANGEABLE_COUNT];
     struct register_edit logged[CHANGEABLE_COUNT];
@@ -65,38 +70,83 @@ static struct options options_with(const struct options *own, const struct overr
     return options;
 }
 
+/* ---- edits of the members' own configurations ---- */
+
+#define MARK_PREFIX "edited/%s/"
+
+static const char *own_mark(const struct overrides *overrides, const struct changeable *changeable)
+{
+    return arena_printf(overrides->arena, MARK_PREFIX "%" PRIx64, changeable->name, overrides->member_id);
+}
+
+/* Removes a setting's oldest marks until at most `kept` are left. */
+static void trim_marks(struct registers *registers, const struct changeable *changeable, size_t kept,
+                       struct arena *arena)
+{
+    const char *prefix = arena_printf(arena, MARK_PREFIX, changeable->name);
+    for (;;) {
+        const struct register_value *oldest = NULL;
+        size_t count = 0;
+        for (size_t i = 0; i < registers->count; i++) {
+            const struct register_value *value = &registers->values[i];
+            if (!string_starts_with(value->name, prefix)) continue;
+            if (oldest == NULL || value->edit.number < oldest->edit.number) oldest = value;
+            count++;
+        }
+        if (oldest == NULL || count <= kept) return;
+        registers_remove(registers, arena_strdup(arena, oldest->name));
+    }
+}
+
+void overrides_mark_edits(struct overrides *overrides, struct registers *registers, uint64_t member_id)
+{
+    struct arena *arena = overrides->arena;
+    const char *before = buf_string(&registers->note);
+    struct buf note = {0};
+    overrides->member_id = member_id;
+    for (const struct changeable *each = changeables; each < changeables + CHANGEABLE_COUNT; each++) {
+        const char *flag = arena_printf(arena, "--%s=", each->name);
+        const char *line = arena_printf(arena, "%s%s\n", flag, changeable_text(overrides->own, each, arena));
+        buf_append_string(&note, line);
+
+        const char *earlier = strstr(before, flag);
+        if (earlier == NULL || string_starts_with(earlier, line)) continue;
+        registers_set(registers, own_mark(overrides, each), BYTES_LITERAL(""), 0, 0);
+        trim_marks(registers, each, MARKS_MAX, arena);
+    }
+    registers_set_note(registers, arena_take_text(arena, &note));
+}
+
 /* ---- following the registers ---- */
 
-static struct override read_row(const struct options *own, const struct changeable *changeable,
-                                struct registers *registers, struct arena *arena)
+static struct override read_row(const struct overrides *overrides, const struct changeable *changeable,
+                                const struct registers *registers)
 {
-    const char *name = register_name(changeable, arena),
-               *configured = changeable_text(own, changeable, arena);
-    registers_compare_baseline(registers, name, configured);
-    const struct register_value *value = registers_find(registers, name);
+    struct arena *arena = overrides->arena;
+    const struct register_value *value = registers_find(registers, register_name(changeable, arena));
     if (value == NULL) return (struct override){0};
 
     struct override row = {.edit = value->edit, .expires_at = value->expires_at};
-    struct options trial = *own;
+    struct options trial = *overrides->own;
     const char *text = arena_string(arena, buf_bytes(&value->value));
     struct error *error = changeable_set(&trial, changeable, text, arena);
     if (error != NULL)
         row.ignored = arena_strdup(arena, error->text);
-    else if (!value->is_outdated)
+    else if (registers_find(registers, own_mark(overrides, changeable)) == NULL)
         row.text = text;
-    else if (strcmp(text, configured) != 0)
+    else if (strcmp(text, changeable_text(overrides->own, changeable, arena)) != 0)
         row.ignored =
-            arena_printf(arena, "its own configuration was changed after the override to %s, and wins", text);
+            arena_printf(arena, "its own configuration was edited, and wins over the override to %s", text);
     error_free(error);
     return row;
 }
 
-void overrides_read(struct overrides *overrides, struct registers *registers)
+void overrides_read(struct overrides *overrides, const struct registers *registers)
 {
     arena_free(overrides->arena);
     overrides->arena = arena_new();
     for (size_t i = 0; i < CHANGEABLE_COUNT; i++)
-        overrides->rows[i] = read_row(overrides->own, &changeables[i], registers, overrides->arena);
+        overrides->rows[i] = read_row(overrides, &changeables[i], registers);
 }
 
 static void log_row(const struct overrides *overrides, const struct changeable *changeable,
@@ -203,10 +253,10 @@ struct error *overrides_set(const struct overrides *overrides, const Cetcdpb__Se
     for (size_t i = 0; i < plan.count; i++) {
         const struct changeable *changeable = changeable_find(plan.changes[i]->name);
         const char *name = register_name(changeable, arena), *text = plan.rows[changeable - changeables].text;
-        if (text == NULL)
-            registers_remove(registers, name);
-        else
-            registers_set(registers, name, bytes_from_string(text), request->milliseconds, clock_monotonic());
+        registers_remove(registers, name);
+        if (text == NULL) continue;
+        registers_set(registers, name, bytes_from_string(text), request->milliseconds, clock_monotonic());
+        trim_marks(registers, changeable, 0, arena);
     }
     return NULL;
 }
@@ -226,9 +276,7 @@ struct error *overrides_list(const struct overrides *overrides, const Cetcdpb__S
 
         status->source = CETCDPB__SETTING_STATUS__SOURCE__OVERRIDE;
         status->configured = options_text(overrides->own, status->name, arena);
-        status->milliseconds_left =
-            registers_milliseconds_left(&(struct register_value){.expires_at = row->expires_at},
-                                        clock_monotonic());
+        status->milliseconds_left = registers_milliseconds_left(row->expires_at, clock_monotonic());
     }
     return NULL;
 }

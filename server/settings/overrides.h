@@ -1,8 +1,12 @@
 /* overrides: the settings that `etcdctl config set` has changed for the whole cluster (doc/settings.md).
  *
  * An override is a register (rules/registers.h), so it travels and lasts with the rules. Wherever it comes from, it
- * passes options/changeable.h before it counts. When a member first sees one, it notes its own value as the register's
- * baseline. Once it starts with another value, that edit is the later word, and the override no longer counts here.
+ * passes options/changeable.h before it counts.
+ *
+ * An edit of a member's own configuration wins over every override that was made without knowing of it. The member keeps
+ * its configured values as the registers' note. When it starts with another one, it sets a mark: the register
+ * "edited/SETTING/MEMBER". While that exists, it follows no override of this setting. A new override removes the marks
+ * that have reached its writer. So neither clocks nor the order in which news arrives matter.
  *
  * Only overrides_current is for any thread. The others are for the node's, which holds the lock of any registers that
  * it passes. */
@@ -22,8 +26,10 @@ void overrides_free(struct overrides *overrides);
 /* The options in force. Only numbers and booleans follow the overrides; all strings are the member's own. */
 struct options overrides_current(struct overrides *overrides);
 
-/* Reads changed registers, and notes baselines in them. Then call overrides_apply, without the lock: it logs. */
-void overrides_read(struct overrides *overrides, struct registers *registers);
+/* Call it once, with the registers as the member's file has them. They change only if its configuration has. */
+void overrides_mark_edits(struct overrides *overrides, struct registers *registers, uint64_t member_id);
+/* Reads changed registers. Then call overrides_apply, without the lock: it logs. */
+void overrides_read(struct overrides *overrides, const struct registers *registers);
 /* Updates overrides_current and the log's level. */
 void overrides_apply(struct overrides *overrides);
 

@@ -120,7 +120,6 @@ static void drop(struct registers *registers, size_t at)
     assert(has_seen(registers, value->edit)); /* or it would come back */
     see(registers, value->edit, next_number(registers));
     free(value->name);
-    free(value->baseline);
     buf_deinit(&value->value);
     registers->count--;
     memmove(value, value + 1, (registers->count - at) * sizeof(*value));
@@ -132,6 +131,7 @@ void registers_deinit(struct registers *registers)
     while (registers->count > 0) drop(registers, registers->count - 1);
     free(registers->values);
     free(registers->seen);
+    buf_deinit(&registers->note);
 }
 
 const struct register_value *registers_find(const struct registers *registers, const char *name)
@@ -163,22 +163,18 @@ void registers_expire(struct registers *registers, int64_t now)
         if (registers->values[i].expires_at <= now) drop(registers, i);
 }
 
-void registers_compare_baseline(struct registers *registers, const char *name, const char *local)
+void registers_set_note(struct registers *registers, const char *note)
 {
-    for (size_t i = 0; i < registers->count; i++) {
-        struct register_value *value = &registers->values[i];
-        if (value->is_outdated || strcmp(value->name, name) != 0) continue;
-        bool is_new = value->baseline == NULL;
-        if (is_new) value->baseline = mem_strdup(local);
-        value->is_outdated = strcmp(value->baseline, local) != 0;
-        registers->version += is_new || value->is_outdated;
-    }
+    if (bytes_equal(buf_bytes(&registers->note), bytes_from_string(note))) return;
+    buf_clear(&registers->note);
+    buf_append_string(&registers->note, note);
+    registers->version++;
 }
 
-uint64_t registers_milliseconds_left(const struct register_value *value, int64_t now)
+uint64_t registers_milliseconds_left(int64_t expires_at, int64_t now)
 {
-    if (value->expires_at == REGISTERS_NEVER) return 0;
-    return (uint64_t)max_int64(1, (value->expires_at - now) / MILLISECOND);
+    if (expires_at == REGISTERS_NEVER) return 0;
+    return (uint64_t)max_int64(1, (expires_at - now) / MILLISECOND);
 }
 
 /* ---- other copies ---- */
@@ -208,7 +204,7 @@ Cetcdpb__Registers *registers_to_message(const struct registers *registers, int6
         one->name = arena_strdup(arena, value->name);
         one->value = message_binary(arena_copy(arena, buf_bytes(&value->value)));
         one->edit = register_edit_to_message(value->edit, arena);
-        one->milliseconds_left = registers_milliseconds_left(value, now);
+        one->milliseconds_left = registers_milliseconds_left(value->expires_at, now);
         ARRAY_ADD_IN(arena, message->registers, message->n_registers, one);
     }
     return message;
@@ -292,26 +288,6 @@ static uint64_t checksum_of(struct bytes file)
     return crc32c(0, file.data + WALL_AT, file.size - WALL_AT);
 }
 
-static void add_baseline(Cetcdpb__Registers *message, const struct register_value *value, struct arena *arena)
-{
-    if (value->baseline == NULL) return;
-    Cetcdpb__Baseline *baseline = (void *)message_new(&cetcdpb__baseline__descriptor, arena);
-    baseline->edit = register_edit_to_message(value->edit, arena);
-    baseline->configured = value->baseline;
-    baseline->is_outdated = value->is_outdated;
-    ARRAY_ADD_IN(arena, message->baselines, message->n_baselines, baseline);
-}
-
-static void take_baseline(struct register_value *value, const Cetcdpb__Registers *message)
-{
-    for (size_t i = 0; i < message->n_baselines && value->baseline == NULL; i++) {
-        const Cetcdpb__Baseline *baseline = message->baselines[i];
-        if (baseline->edit == NULL || !register_edit_equal(edit_of(baseline->edit), value->edit)) continue;
-        value->baseline = mem_strdup(baseline->configured);
-        value->is_outdated = baseline->is_outdated;
-    }
-}
-
 void registers_encode_file(const struct registers *registers, int64_t now, int64_t wall, struct buf *out)
 {
     struct arena *arena = arena_new();
@@ -320,7 +296,7 @@ void registers_encode_file(const struct registers *registers, int64_t now, int64
     buf_clear(out);
     buf_append(out, header, sizeof(header));
     Cetcdpb__Registers *message = registers_to_message(registers, now, arena);
-    for (size_t i = 0; i < registers->count; i++) add_baseline(message, &registers->values[i], arena);
+    message->note = arena_string(arena, buf_bytes(&registers->note));
     message_pack(out, &message->base);
     be64_put(out->data + CHECKSUM_AT, checksum_of(buf_bytes(out)));
     arena_free(arena);
@@ -335,11 +311,13 @@ struct error *registers_merge_file(struct registers *registers, struct bytes fil
 
     struct arena *arena = arena_new();
     int64_t saved_at = clamp_int64((int64_t)be64_get(file.data + WALL_AT), 0, wall);
-    const void *other =
-        message_unpack(&cetcdpb__registers__descriptor, bytes_skip(file, MESSAGE_AT), arena, NULL);
-    struct error *error = registers_merge(registers, other, now - (wall - saved_at));
-    for (size_t i = 0; error == NULL && i < registers->count; i++)
-        take_baseline(&registers->values[i], other);
+    const Cetcdpb__Registers *other =
+        (void *)message_unpack(&cetcdpb__registers__descriptor, bytes_skip(file, MESSAGE_AT), arena, NULL);
+    /* With only a note, it does not matter which cluster has left the file. */
+    bool is_empty = other != NULL && other->n_seen + other->n_registers == 0;
+    struct error *error = is_empty ? NULL : registers_merge(registers, other, now - (wall - saved_at));
+    if (error == NULL && other->cluster_id == registers->cluster_id)
+        registers_set_note(registers, other->note);
     arena_free(arena);
     if (error == NULL) registers_expire(registers, now);
     return error;

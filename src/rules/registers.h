@@ -41,9 +41,6 @@ struct register_value {
     struct buf value;
     struct register_edit edit;
     int64_t expires_at;
-    /* See registers_compare_baseline. These two are kept in the file, but do not travel. */
-    char *baseline;
-    bool is_outdated;
 };
 
 /* Set the two ids, and leave the rest zero. Callers may read all fields. */
@@ -57,6 +54,7 @@ struct registers {
             rank; /* the number of that edit, or a later one from when a value of this writer was removed */
     } * seen;
     size_t seen_count;
+    struct buf note;  /* a text that is kept in this copy's file, but does not travel */
     uint64_t version; /* grows whenever this copy changes */
 };
 
@@ -69,11 +67,9 @@ void registers_set(struct registers *registers, const char *name, struct bytes v
                    int64_t now);
 void registers_remove(struct registers *registers, const char *name);
 void registers_expire(struct registers *registers, int64_t now);
-/* The first call for a value of this name notes `local` as its baseline. A later call with another text marks the value
- * as outdated, for good. */
-void registers_compare_baseline(struct registers *registers, const char *name, const char *local);
+void registers_set_note(struct registers *registers, const char *note);
 /* At least 1, or 0 if it does not expire. */
-uint64_t registers_milliseconds_left(const struct register_value *value, int64_t now);
+uint64_t registers_milliseconds_left(int64_t expires_at, int64_t now);
 
 Cetcdpb__Edit *register_edit_to_message(struct register_edit edit, struct arena *arena)
     __attribute__((returns_nonnull));

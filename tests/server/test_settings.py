@@ -65,6 +65,21 @@ def test_an_override_reaches_all_members_lasts_and_yields_to_a_later_edit(sandbo
     assert shown(first, QUOTA) == [(str(64 * MIB), "override")] * 3
 
 
+def test_an_edit_wins_over_an_override_that_the_member_has_missed(cluster):
+    first, _, third = cluster
+    file = Path(third.db).parents[1] / "rules"
+    third.stop()
+    saved = file.read_bytes()
+    third.start().stop()
+    assert file.read_bytes() == saved, "it holds the time of its writing"
+
+    config(first, f"set {QUOTA}=8GiB auto-defrag-threshold=7")
+    third.start(f"--{QUOTA}={32 * MIB}").wait_for_log("ignored the override")
+    assert shown(first, QUOTA)[2] == (str(32 * MIB), "flag")
+    assert shown(first, "auto-defrag-threshold") == [("7", "override")] * 3
+    assert "wins over the override to 7" in check(third, "--auto-defrag-threshold=8", status=0)
+
+
 def test_a_lowered_limit_is_not_advised_for_the_others(cluster):
     apart = time.monotonic() + 1.5
     wait_for("starts that can be told apart", lambda: time.monotonic() > apart)

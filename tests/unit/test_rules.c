@@ -173,7 +173,7 @@ static uint64_t left_after(struct bytes file, int64_t wall)
 {
     struct registers read = {.cluster_id = 5};
     assert_null(registers_merge_file(&read, file, 7 * SECOND, wall));
-    uint64_t left = read.count == 0 ? 0 : registers_milliseconds_left(&read.values[0], 7 * SECOND);
+    uint64_t left = read.count == 0 ? 0 : registers_milliseconds_left(read.values[0].expires_at, 7 * SECOND);
     registers_deinit(&read);
     return left;
 }
