@@ -16,7 +16,6 @@
 #include "shell/offline/etcdutl.h"
 #include "shell/offline/remote_copy.h"
 
-#include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -94,9 +93,9 @@ struct restoring {
     struct archive_restore restore;
     struct archive_restored restored;
     struct steps steps;
-    unsigned accepted; /* the kinds of archive_doubt that do not stop the restore */
-    int64_t began;     /* the wall time at which the restore began */
-    char *scratch;     /* a temporary folder, or NULL */
+    unsigned accepted;   /* the kinds of archive_doubt that do not stop the restore */
+    int64_t began;       /* the wall time at which the restore began */
+    const char *scratch; /* a temporary folder, or NULL */
     /* These two are set only for `snapshot restore`. */
     struct stored_input *input;
     struct restore_options *options;
@@ -196,15 +195,9 @@ struct error *etcdutl_make_database(const struct stored_input *input, const stru
 static struct error *restore_into_scratch(struct restoring *restoring, enum archive_purpose purpose)
 {
     struct arena *arena = restoring->steps.shell->arena;
-    char *folder = arena_printf(arena, "%s/etcd-restore-XXXXXX", temporary_folder());
-    restoring->scratch = mkdtemp(folder);
     restoring->restore.purpose = purpose;
-    if (restoring->scratch == NULL)
-        return error_system(errno, "set TMPDIR to a directory with room for the database: create %s", folder);
-    struct error *error = make_database(restoring, arena_printf(arena, "%s/db", folder));
-    return error_is(error, ERROR_NO_SPACE)
-               ? error_wrap(error, "set TMPDIR to a directory with room for the database")
-               : error;
+    TRY(temporary_make_scratch(arena, &restoring->scratch));
+    return temporary_explain(make_database(restoring, arena_printf(arena, "%s/db", restoring->scratch)));
 }
 
 static void remove_scratch(const struct restoring *restoring)

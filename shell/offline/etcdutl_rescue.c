@@ -45,7 +45,7 @@ struct sources {
     struct stored_input input;
     bool has_separate_log; /* the first source has one */
     size_t count;
-    char *folder;        /* a temporary folder; NULL if it could not be made, which rarely matters */
+    const char *folder;  /* a temporary folder; NULL if it could not be made, which rarely matters */
     const char *scratch; /* the path of a database in that folder */
 };
 
@@ -91,9 +91,9 @@ static struct error *open_sources(struct sources *sources, struct shell *shell, 
                                 .line = line,
                                 .items = arena_zalloc(shell->arena, count * sizeof(struct rescue_source *))};
     stored_input_init(&sources->input, shell, NULL);
-    char *folder = arena_printf(shell->arena, "%s/etcdutl-XXXXXX", temporary_folder());
-    sources->folder = mkdtemp(folder);
-    sources->scratch = arena_printf(shell->arena, "%s/db", folder);
+    sources->scratch = call_succeeds(temporary_make_scratch(shell->arena, &sources->folder))
+                           ? arena_printf(shell->arena, "%s/db", sources->folder)
+                           : arena_printf(shell->arena, "%s/etcd-scratch-not-made/db", temporary_folder());
     for (size_t i = 0; i < count; i++) TRY(open_source(sources, i));
     for (size_t i = 0; i < count; i++)
         for (size_t k = 0; k < count; k++) rescue_source_note_removal(sources->items[i], sources->items[k]);

@@ -368,14 +368,11 @@ static struct error *decide(struct job *job, const char *folder)
 
 static struct error *dry_run(struct job *job)
 {
-    char *folder = TEXT("%s/etcd-restore-XXXXXX", temporary_folder());
-    if (mkdtemp(folder) == NULL)
-        return error_system(errno, "set TMPDIR to a directory with room for the database: create %s", folder);
+    const char *folder;
+    TRY(temporary_make_scratch(job->shell->arena, &folder));
     struct error *error = decide(job, folder);
     error_free(fs_remove_tree(fs_real(), folder));
-    if (error_is(error, ERROR_NO_SPACE))
-        return error_wrap(error, "set TMPDIR to a directory with room for the database");
-    if (error != NULL) return error;
+    if (error != NULL) return temporary_explain(error);
 
     if (job->answering[0] != '\0')
         shell_print(job->shell, "\nStop all members first%s%s\n%s", job->site.stop[0] != '\0' ? ": " : ".",

@@ -209,17 +209,15 @@ static struct error *note_result(const char *original, int64_t result, struct ar
 int remote_copy_verify(struct shell *shell, const struct invocation *line,
                        const struct archive_place *originals, remote_copy_check *check)
 {
-    char **words, *folder = arena_printf(shell->arena, "%s/etcd-fetch-XXXXXX", temporary_folder());
-    if (mkdtemp(folder) == NULL)
-        return etcdutl_fail(shell, SHELL_FAILED,
-                            error_system(errno, "set TMPDIR to a directory with room for the copy: create %s",
-                                         folder));
+    char **words;
+    const char *folder;
+    struct error *error = temporary_make_scratch(shell->arena, &folder);
+    if (error != NULL) return etcdutl_fail(shell, SHELL_FAILED, error);
 
     /* Fetch into a subfolder of the private folder, because the command may change its target's
      * permissions. */
     const char *target = arena_printf(shell->arena, "%s/copy", folder);
-    struct error *error =
-        ship_command_words(flag_string(&line->flags, "fetch-command"), target, shell->arena, &words);
+    error = ship_command_words(flag_string(&line->flags, "fetch-command"), target, shell->arena, &words);
     if (error != NULL) {
         rmdir(folder);
         return etcdutl_fail(shell, SHELL_BAD_ARGUMENTS, error_wrap(error, "--fetch-command"));

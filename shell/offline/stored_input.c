@@ -7,7 +7,6 @@
 #include "shell/offline/etcdutl.h"
 #include "tools/source/offline_member.h"
 
-#include <errno.h>
 #include <stdlib.h>
 
 static bool goes_on(void *context, const char *awaited)
@@ -65,11 +64,8 @@ struct error *stored_input_as_file(struct stored_input *input, struct archive_ta
     if (opened->kind == OPENED_SNAPSHOT && (opened->member == NULL || opened->wal[0] == '\0'))
         return unpacked_fs_stat(opened->fs, *path, &(struct stat){0}) == 0 ? NULL : etcdutl_stat(*path);
 
-    char *folder = arena_printf(shell->arena, "%s/etcdutl-XXXXXX", temporary_folder());
-    input->scratch = mkdtemp(folder);
-    if (input->scratch == NULL)
-        return error_system(errno, "set TMPDIR to a directory with room for the database: create %s", folder);
-    *path = arena_printf(shell->arena, "%s/db", folder);
+    TRY(temporary_make_scratch(shell->arena, &input->scratch));
+    *path = arena_printf(shell->arena, "%s/db", input->scratch);
 
     const char *warning;
     if (opened->kind == OPENED_BACKUPS) {

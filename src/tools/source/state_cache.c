@@ -8,7 +8,6 @@
 #include "base/temporary.h"
 #include "net/loop.h"
 
-#include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -21,15 +20,15 @@ enum { TIMES_FILE_MAX = 64 << 20, LOCATED_MAX = 32 /* locating a revision takes 
 static struct error *restore_state(struct state_cache *cache, int64_t revision, struct offline_member *stored)
 {
     struct arena *arena = arena_new();
-    char *folder = arena_printf(arena, "%s/etcd-archive-XXXXXX", temporary_folder());
-    struct error *error = mkdtemp(folder) == NULL ? error_system(errno, "create %s", folder) : NULL;
-    const struct archive_restore restore = {.place = cache->opened.place,
-                                            .target = {.revision = revision},
-                                            .output = arena_printf(arena, "%s/db", folder),
-                                            .purpose = ARCHIVE_FOR_READING};
+    const char *folder;
+    struct error *error = temporary_make_scratch(arena, &folder);
     struct archive_restored restored = {0};
 
     if (error == NULL) {
+        const struct archive_restore restore = {.place = cache->opened.place,
+                                                .target = {.revision = revision},
+                                                .output = arena_printf(arena, "%s/db", folder),
+                                                .purpose = ARCHIVE_FOR_READING};
         error = archive_restore_to_read(restore, arena, &restored);
         const struct opened file = {fs_real(), OPENED_SNAPSHOT, .path = restore.output};
         if (error == NULL) error = offline_member_open(&file, stored);
@@ -40,9 +39,7 @@ static struct error *restore_state(struct state_cache *cache, int64_t revision, 
     for (size_t i = 0; error == NULL && i < restored.notes.count; i++)
         buf_printf(&stored->warning, "%s%s", i == 0 ? "" : "; ", restored.notes.texts[i]);
     arena_free(arena);
-    return error_is(error, ERROR_NO_SPACE)
-               ? error_wrap(error, "set TMPDIR to a directory with room for the database")
-               : error;
+    return temporary_explain(error);
 }
 
 static struct error *open_state(struct state_cache *cache, int64_t revision, struct cached_state *state)
