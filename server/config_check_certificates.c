@@ -4,8 +4,9 @@
 #include "base/duration.h"
 #include "cluster/url.h"
 #include "server/security.h"
+#include "tls/tls_files.h"
+#include "tls/tls_names.h"
 
-#include <openssl/pem.h>
 #include <openssl/x509v3.h>
 #include <time.h>
 
@@ -14,23 +15,20 @@ enum { SOON_DAYS = 30 };
 /* All but the chain, since clients may trust a CA that the member does not know. */
 static struct error *check_served(const char *path, const char *host)
 {
-    BIO *file = BIO_new_file(path, "r");
-    X509 *certificate = file == NULL ? NULL : PEM_read_bio_X509(file, NULL, NULL, NULL);
+    STACK_OF(X509) *chain = NULL;
+    TRY(tls_certificates_read(path, &chain));
+    X509 *certificate = sk_X509_value(chain, 0);
     struct error *error = NULL;
-    if (certificate == NULL)
-        error = error_new(ERROR_TLS, "%s has no certificate", path);
-    else if (X509_cmp_current_time(X509_get0_notAfter(certificate)) < 0)
+    if (X509_cmp_current_time(X509_get0_notAfter(certificate)) < 0)
         error = error_new(ERROR_TLS, "%s has expired; renew it", path);
     else if (X509_cmp_current_time(X509_get0_notBefore(certificate)) > 0)
         error = error_new(ERROR_TLS, "%s is not valid yet; check the clocks", path);
     else if ((X509_get_extended_key_usage(certificate) & (XKU_SSL_SERVER | XKU_ANYEKU)) == 0)
         error = error_new(ERROR_TLS, "%s lacks the usage serverAuth; issue it again", path);
-    else if (X509_check_ip_asc(certificate, host, 0) != 1 &&
-             X509_check_host(certificate, host, 0, X509_CHECK_FLAG_NEVER_CHECK_SUBJECT, NULL) != 1)
+    else if (!call_succeeds(tls_names_check(certificate, host)))
         error = error_new(ERROR_TLS, "%s is not valid for %s; issue it with that name, or correct the URL",
                           path, host);
-    X509_free(certificate);
-    BIO_free(file);
+    sk_X509_pop_free(chain, X509_free);
     return error;
 }
 

@@ -7,6 +7,8 @@
 #include "base/permission.h"
 #include "bolt/bolt.h"
 #include "cluster/cluster.h"
+#include "fs/files.h"
+#include "member/buckets.h"
 #include "member/datadir.h"
 #include "net/loop.h"
 #include "server/options/changeable.h"
@@ -39,12 +41,10 @@ static struct error *check_writable(const char *folder, struct arena *arena)
 static const Etcdserverpb__Metadata *read_ids(const char *folder, struct arena *arena)
 {
     struct wal_source source = {0};
-    char **names;
-    size_t count;
-    error_free(fs_list(fs_real(), folder, &names, &count));
-    for (size_t i = 0; i < count; i++)
-        if (string_ends_with(names[i], ".wal")) source.path = arena_printf(arena, "%s/%s", folder, names[i]);
-    fs_names_free(names, count);
+    struct fs_listing files;
+    error_free(fs_list_in(fs_real(), folder, arena, &files));
+    for (size_t i = 0; i < files.count; i++)
+        if (string_ends_with(files.names[i], ".wal")) source.path = arena_strdup(arena, files.paths[i]);
     if (source.path == NULL || !call_succeeds(fs_open(fs_real(), source.path, FS_READ, &source.file)))
         return NULL;
 
@@ -61,32 +61,25 @@ static const Etcdserverpb__Metadata *read_ids(const char *folder, struct arena *
     return ids;
 }
 
-static struct error *find_owner(const struct bolt_tx *tx, const char *id, struct cluster_member *owner)
+struct database {
+    const char *owner_id;
+    struct cluster_member owner;
+    uint64_t size;
+};
+
+static struct error *read_database(const struct backend_reader *reader, void *context)
 {
+    struct database *database = context;
     struct bolt_bucket members;
     struct bytes json;
     bool found;
-    TRY(bolt_bucket(tx, BYTES_LITERAL("members"), &members, &found));
-    if (found) TRY(bolt_get(&members, bytes_from_string(id), &json, &found));
-    return found ? cluster_member_parse(json, owner)
+    database->size = bolt_size(reader->tx);
+    TRY(bolt_bucket(reader->tx, BYTES_LITERAL("members"), &members, &found));
+    if (found) TRY(bolt_get(&members, bytes_from_string(database->owner_id), &json, &found));
+    return found ? cluster_member_parse(json, &database->owner)
                  : error_new(ERROR_NOT_FOUND,
-                             "it does not list its member %s, which is very new or was removed", id);
-}
-
-static struct error *read_database(const char *path, const char *id, uint64_t *size,
-                                   struct cluster_member *owner)
-{
-    struct bolt *database;
-    struct bolt_tx *tx;
-    TRY(bolt_open(fs_real(), path, &(struct bolt_options){.read_only = true}, &database));
-    struct error *error = bolt_begin_read(database, &tx);
-    if (error == NULL) {
-        *size = bolt_size(tx);
-        error = find_owner(tx, id, owner);
-        bolt_end_read(tx);
-    }
-    error_free(bolt_close(database));
-    return error;
+                             "it does not list its member %s, which is very new or was removed",
+                             database->owner_id);
 }
 
 static void check_owner(struct config_check *check, const struct cluster_member *owner)
@@ -108,7 +101,8 @@ static void check_owner(struct config_check *check, const struct cluster_member 
 }
 
 /* Returns the options that would be in force, and tells how the stored overrides bear on them. */
-static struct options with_overrides(struct config_check *check, const char *folder, const Etcdserverpb__Metadata *ids)
+static struct options with_overrides(struct config_check *check, const char *folder,
+                                     const Etcdserverpb__Metadata *ids)
 {
     struct overrides *overrides = overrides_new(check->options, &log_discard);
     struct registers registers = {.cluster_id = ids->clusterid};
@@ -166,15 +160,14 @@ void config_check_data(struct config_check *check)
     if (!config_check_expect(check, "--data-dir", check_writable(options.data_dir, check->arena))) return;
 
     struct datadir datadir;
-    struct cluster_member owner = {0};
-    uint64_t size = NEW_DATABASE_BYTES;
+    struct database database = {.size = NEW_DATABASE_BYTES};
     datadir_init(&datadir, options.data_dir, options.wal_dir);
     const Etcdserverpb__Metadata *ids = read_ids(datadir.wal, check->arena);
     if (ids != NULL) {
+        database.owner_id = arena_printf(check->arena, "%" PRIx64, ids->nodeid);
         config_check_warn(check, datadir.database,
-                          read_database(datadir.database, arena_printf(check->arena, "%" PRIx64, ids->nodeid),
-                                        &size, &owner));
-        check_owner(check, &owner);
+                          buckets_read_file(fs_real(), datadir.database, read_database, &database));
+        check_owner(check, &database.owner);
         options = with_overrides(check, datadir.member, ids);
     } else if (access(datadir.database, F_OK) == 0) {
         config_check_expect(check, "--wal-dir",
@@ -195,7 +188,7 @@ void config_check_data(struct config_check *check)
         config_check_expect(check, "--initial-cluster", check_initial_cluster(&options));
     }
 
-    config_check_expect(check, "--quota-backend-bytes", changeable_check_quota(&options, size));
-    cluster_member_deinit(&owner);
+    config_check_expect(check, "--quota-backend-bytes", changeable_check_quota(&options, database.size));
+    cluster_member_deinit(&database.owner);
     datadir_deinit(&datadir);
 }

@@ -57,13 +57,6 @@ static struct error *set_level(struct options *options, const char *text, struct
     return error_new(ERROR_INVALID, "it must be debug, info, warn or error");
 }
 
-static struct error *set_window(struct options *options, const char *text, struct arena *arena)
-{
-    (void)arena;
-    options->auto_defrag_window = text;
-    return NULL;
-}
-
 const struct changeable changeables[] = {
     {"quota-backend-bytes", .least = QUOTA_MIN, .most = TEBIBYTE,
      .allowed = "1MiB to 1TiB; a plain number counts bytes"},
@@ -71,7 +64,7 @@ const struct changeable changeables[] = {
     {"log-level", .set = set_level},
     {"auto-defrag-threshold", .most = 100, .allowed = "a number from 0 to 100"},
     {"auto-defrag-min-bytes", .most = TEBIBYTE, .allowed = "at most 1TiB"},
-    {"auto-defrag-window", .set = set_window},
+    {.name = "auto-defrag-window"},
     {"auto-disarm-nospace", .allowed = "true or false"},
     {"backup-interval", .least = MINUTE, .most = LONGEST, .allowed = "1m to 366d", .needs_backups = true},
     {"backup-keep", .most = 10000, .allowed = "0 to 10000", .needs_backups = true},
@@ -98,8 +91,8 @@ struct error *changeable_refuse(const char *name)
                      name);
 }
 
-static struct error *set_scalar(struct options *options, const struct changeable *changeable,
-                                const char *text)
+static struct error *set_by_type(struct options *options, const struct changeable *changeable,
+                                 const char *text)
 {
     const struct option *option = option_find(bytes_from_string(changeable->name));
     union option_value value = {0};
@@ -110,10 +103,12 @@ static struct error *set_scalar(struct options *options, const struct changeable
         TRY(quantity_parse_duration(text, 0, &value.integer));
     else if (option->type == OPTION_BOOL)
         is_valid = text_parse_bool(text, &value.boolean, NULL);
+    else if (option->type == OPTION_STRING)
+        value.string = text;
     else
         is_valid = text_parse_int64(text, 10, &value.integer, NULL);
 
-    if (option->type != OPTION_BOOL)
+    if (changeable->most > 0)
         is_valid &= value.integer >= changeable->least && value.integer <= changeable->most;
     if (!is_valid) return error_new(ERROR_INVALID, "it must be %s", changeable->allowed);
     option_store(options, option, value);
@@ -129,7 +124,7 @@ struct error *changeable_set(struct options *options, const struct changeable *c
         return error_new(ERROR_INVALID, "this member makes no backups; restart it with --backup-dir first");
 
     TRY(changeable->set != NULL ? changeable->set(&changed, text, arena)
-                                : set_scalar(&changed, changeable, text));
+                                : set_by_type(&changed, changeable, text));
     TRY(options_complete_changeable(&changed));
     *options = changed;
     return NULL;

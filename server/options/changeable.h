@@ -19,7 +19,7 @@ struct changeable {
     int64_t least, most; /* of a number */
     const char *allowed; /* the same in words */
     bool needs_backups;
-    /* For an option that is neither a number nor a boolean. */
+    /* For an option whose type does not say how to read it. */
     struct error *(*set)(struct options *options, const char *text, struct arena *arena);
 };
 

@@ -226,10 +226,8 @@ static int fail_at(struct shell *shell, const char *member, const char *what, st
 /* A negative quota means none, and so comes out as larger than any other. */
 static uint64_t quota_in(const Cetcdpb__RulesResponse *response)
 {
-    for (size_t i = 0; i < response->n_settings; i++)
-        if (strcmp(response->settings[i]->name, QUOTA) == 0)
-            return strtoull(response->settings[i]->value, NULL, 10);
-    return 0;
+    const Cetcdpb__SettingStatus *quota = setting_find(response, QUOTA);
+    return quota == NULL ? 0 : strtoull(quota->value, NULL, 10);
 }
 
 /* One member whose database exceeds its quota stops all writes. So a quota may fall only at a moment when every member
@@ -311,8 +309,8 @@ static int run_change(struct shell *shell, const struct invocation *line)
 
     rule_wait_until_saved(shell, &members);
     for (size_t i = 0; i < members.count; i++) {
-        ((Cetcdpb__RulesResponse *)members.responses[i])->n_settings =
-            0; /* the rehearsal's must not pass for real */
+        /* If the call fails, the rehearsal's settings must not pass for real. */
+        ((Cetcdpb__RulesResponse *)members.responses[i])->n_settings = 0;
         client_error_free(rule_ask_one(shell, &members, i, CLIENT_SETTING_LIST, EMPTY_REQUEST));
     }
     return show(shell, &members, &line->words, false);
