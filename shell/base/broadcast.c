@@ -138,6 +138,13 @@ struct broadcast broadcast_call(struct blocking_client *client, const struct bro
     return broadcast;
 }
 
+const char *broadcast_explain(const struct broadcast_failure *failure, const char *too_old)
+{
+    if (failure->code == GRPC_PERMISSION_DENIED)
+        return "etcdserver: permission denied: this needs the root role";
+    return failure->code == GRPC_UNIMPLEMENTED ? too_old : failure->text;
+}
+
 const char *broadcast_member_name(const struct broadcast *broadcast, uint64_t id, struct arena *arena)
 {
     const Etcdserverpb__Member *member = members_with_id(broadcast->members, id);

@@ -37,6 +37,8 @@ struct broadcast {
 /* Blocks until both rounds end. The result has at least one response or failure. */
 struct broadcast broadcast_call(struct blocking_client *client, const struct broadcast_options *options,
                                 struct arena *arena);
+/* The cause of a failure, for a method that needs the root role. `too_old` is for members that lack the method. */
+const char *broadcast_explain(const struct broadcast_failure *failure, const char *too_old);
 /* The member's name, or else its id. */
 const char *broadcast_member_name(const struct broadcast *broadcast, uint64_t id, struct arena *arena);
 

@@ -153,14 +153,13 @@ static const struct presentation presentation = {
 
 /* ---- the command ---- */
 
+static const char too_old[] = "it is upstream etcd or an earlier release, and does not report its CAs";
+
 static void take_answers(struct shell *shell, const struct broadcast *broadcast, struct ca_rotation *rotation)
 {
-    static const char too_old[] = "it is upstream etcd or an earlier release, and does not report its CAs";
-    for (size_t i = 0; i < broadcast->failure_count; i++) {
-        const struct broadcast_failure *failure = &broadcast->failures[i];
-        shell_print_error(shell, "Failed to query %s (%s)\n", failure->endpoint,
-                          failure->code == GRPC_UNIMPLEMENTED ? too_old : failure->text);
-    }
+    for (size_t i = 0; i < broadcast->failure_count; i++)
+        shell_print_error(shell, "Failed to query %s (%s)\n", broadcast->failures[i].endpoint,
+                          broadcast_explain(&broadcast->failures[i], too_old));
 
     for (size_t i = 0; broadcast->members != NULL && i < broadcast->members->n_members; i++) {
         uint64_t id = broadcast->members->members[i]->id;
@@ -205,6 +204,10 @@ static int run_status(struct shell *shell, const struct invocation *line)
                                               .timeout = shell->command_timeout,
                                               .asks_past_unimplemented = true};
     const struct broadcast broadcast = broadcast_call(shell->client, &options, shell->arena);
+    if (broadcast.count == 0)
+        return shell_fail(shell, SHELL_FAILED, "%s: %s", broadcast.failures[0].endpoint,
+                          broadcast_explain(&broadcast.failures[0], too_old));
+
     struct ca_rotation rotation = {.kept = flag_string(&line->flags, "keep")};
     take_answers(shell, &broadcast, &rotation);
     if (rotation.count == 0) return shell_fail(shell, SHELL_FAILED, "no member has reported its CAs");

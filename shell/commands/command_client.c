@@ -34,13 +34,8 @@ enum { ASKED_LEAST = 1000 };
 
 /* ---- asking ---- */
 
-static const char *explain(const struct broadcast_failure *failure)
-{
-    if (failure->code == GRPC_UNIMPLEMENTED)
-        return "this server does not track its clients: it is upstream etcd, or an earlier release";
-    return failure->code == GRPC_PERMISSION_DENIED ? "etcdserver: permission denied: this needs the root role"
-                                                   : failure->text;
-}
+static const char too_old[] =
+    "this server does not track its clients: it is upstream etcd, or an earlier release";
 
 /* Sends the request to all members. Fails if none answers, and otherwise warns about those that did not. */
 static int ask(struct shell *shell, const struct invocation *line, enum client_rpc rpc,
@@ -57,10 +52,11 @@ static int ask(struct shell *shell, const struct invocation *line, enum client_r
                                                             .only_given = !flag_bool(&line->flags, "cluster"),
                                                             .asks_past_unimplemented = true},
                                 shell->arena);
-    if (broadcast->count == 0) return shell_fail(shell, SHELL_FAILED, "%s", explain(&broadcast->failures[0]));
+    if (broadcast->count == 0)
+        return shell_fail(shell, SHELL_FAILED, "%s", broadcast_explain(&broadcast->failures[0], too_old));
     for (size_t i = 0; i < broadcast->failure_count; i++)
         shell_print_error(shell, "Failed to query %s (%s)\n", broadcast->failures[i].endpoint,
-                          explain(&broadcast->failures[i]));
+                          broadcast_explain(&broadcast->failures[i], too_old));
     return SHELL_OK;
 }
 

@@ -12,14 +12,7 @@
 
 /* ---- asking the members ---- */
 
-static const char *explain(const struct broadcast_failure *failure)
-{
-    if (failure->code == GRPC_UNIMPLEMENTED)
-        return "it is upstream etcd, or an earlier release, and has no rules";
-    if (failure->code == GRPC_PERMISSION_DENIED)
-        return "etcdserver: permission denied: this needs the root role";
-    return failure->text;
-}
+static const char too_old[] = "it is upstream etcd, or an earlier release, and has no rules";
 
 int rule_ask_members(struct shell *shell, const struct invocation *line, enum client_rpc rpc,
                      struct broadcast *members)
@@ -39,7 +32,7 @@ int rule_ask_members(struct shell *shell, const struct invocation *line, enum cl
     if (members->count > 0) return SHELL_OK;
     if (rpc == CLIENT_SETTING_LIST && members->failures[0].code == GRPC_UNIMPLEMENTED) return SHELL_OK;
     return shell_fail(shell, SHELL_FAILED, "%s: %s", members->failures[0].endpoint,
-                      explain(&members->failures[0]));
+                      broadcast_explain(&members->failures[0], too_old));
 }
 
 /* Replaces the member's response, unless the call fails. */
@@ -80,7 +73,7 @@ static void warn_of_members(struct shell *shell, const struct broadcast *members
                   failure->code == GRPC_UNIMPLEMENTED
                       ? "does not enforce rules"
                       : "did not answer, and may have other rules until the rest reach it",
-                  explain(failure));
+                  broadcast_explain(failure, too_old));
     }
     for (size_t i = 0; i < members->count; i++) {
         const Cetcdpb__RulesResponse *response = members->responses[i];

@@ -2,7 +2,7 @@
 
 #include "base/array.h"
 #include "base/iso_time.h"
-#include "fs/fs.h"
+#include "fs/files.h"
 #include "fs/output_file.h"
 #include "tls/certificate.h"
 #include "tls/pem.h"
@@ -18,10 +18,8 @@
 #include <sys/param.h>
 #include <unistd.h>
 
-enum { AUTHORITY_DAYS = 3650 };
-enum {
-    CLOCK_ALLOWANCE = 3600
-}; /* seconds by which certificates are backdated, for hosts whose clocks are behind */
+/* Certificates are backdated by CLOCK_ALLOWANCE seconds, for hosts whose clocks are behind. */
+enum { AUTHORITY_DAYS = 3650, CLOCK_ALLOWANCE = 3600 };
 
 #define PATH(folder, format, ...) arena_printf((folder)->arena, "%s/" format, (folder)->path, ##__VA_ARGS__)
 
@@ -112,6 +110,38 @@ static struct error *make_authority(struct cert_folder *folder, const char *path
     return write_trusted(folder, PATH(folder, "ca.crt"));
 }
 
+/* ---- opening ---- */
+
+/* Passes over an entry of the folder that is no holder. */
+static struct error *read_issued(struct cert_folder *folder, const char *name)
+{
+    const char *path = PATH(folder, "%s/tls.crt", name);
+    STACK_OF(X509) *chain = NULL;
+    if (access(path, F_OK) != 0 && errno != EACCES) return NULL;
+    TRY(tls_certificates_read(path, &chain));
+    X509 *certificate = sk_X509_value(chain, 0);
+    char *common_name = tls_names_common(certificate);
+    struct cert_issued issued = {.holder.name = name,
+                                 .common_name =
+                                     common_name == NULL ? NULL : arena_strdup(folder->arena, common_name),
+                                 .is_current =
+                                     certificate_is_signed_by(certificate, folder->current.certificate)};
+
+    struct tls_names hosts = {0};
+    tls_names_read(certificate, &hosts);
+    for (size_t i = 0; i < hosts.dns_count; i++)
+        cert_holder_add_host(&issued.holder, hosts.dns[i], folder->arena);
+    for (size_t i = 0; i < hosts.ip_count; i++)
+        cert_holder_add_host(&issued.holder, hosts.ip[i], folder->arena);
+    tls_names_deinit(&hosts);
+    free(common_name);
+    sk_X509_pop_free(chain, X509_free);
+    if (issued.common_name == NULL)
+        return error_new(ERROR_INVALID, "%s has no common name; move its directory away", path);
+    ARRAY_ADD_IN(folder->arena, folder->issued, folder->issued_count, issued);
+    return NULL;
+}
+
 struct error *cert_folder_open(struct cert_folder *folder, bool creates)
 {
     const char *key = PATH(folder, "ca.key");
@@ -122,16 +152,9 @@ struct error *cert_folder_open(struct cert_folder *folder, bool creates)
     if (flock(folder->lock, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK)
         return error_new(ERROR_LOCKED, "another command is changing %s; try again", folder->path);
 
-    char **names = NULL;
-    size_t count = 0;
-    TRY(fs_list(fs_real(), folder->path, &names, &count));
-    for (size_t i = 0; i < count; i++)
-        if (cert_folder_has(folder, names[i]))
-            ARRAY_ADD_IN(folder->arena, folder->holders, folder->holder_count,
-                         arena_strdup(folder->arena, names[i]));
-    fs_names_free(names, count);
-
-    if (creates && count > 0)
+    struct fs_listing entries;
+    TRY(fs_list_in(fs_real(), folder->path, folder->arena, &entries));
+    if (creates && entries.count > 0)
         return error_new(ERROR_EXISTS,
                          "%s is not empty: name a new directory, or use `cert add` or `cert renew`",
                          folder->path);
@@ -146,6 +169,7 @@ struct error *cert_folder_open(struct cert_folder *folder, bool creates)
     TRY(read_authority(folder, key, &folder->current));
     if (folder->current.certificate == NULL)
         return error_new(ERROR_INVALID, "%s fits no certificate in ca.crt beside it", key);
+    for (size_t i = 0; i < entries.count; i++) TRY(read_issued(folder, entries.names[i]));
     TRY(read_authority(folder, PATH(folder, "next-ca.key"), &folder->next));
     return read_authority(folder, PATH(folder, "old-ca.key"), &folder->old);
 }
@@ -161,42 +185,11 @@ void cert_folder_close(struct cert_folder *folder)
 
 /* ---- holders ---- */
 
-bool cert_folder_has(const struct cert_folder *folder, const char *holder)
+const struct cert_issued *cert_folder_find(const struct cert_folder *folder, const char *name)
 {
-    return access(PATH(folder, "%s/tls.crt", holder), F_OK) == 0 || errno == EACCES;
-}
-
-/* What a holder's present certificate says. */
-struct issued {
-    struct cert_holder holder;
-    const char *common_name;
-    bool is_current; /* the current CA has signed it */
-};
-
-static struct error *read_issued(struct cert_folder *folder, const char *name, struct issued *issued)
-{
-    STACK_OF(X509) *chain = NULL;
-    TRY(tls_certificates_read(PATH(folder, "%s/tls.crt", name), &chain));
-    X509 *certificate = sk_X509_value(chain, 0);
-    char *common_name = tls_names_common(certificate);
-    *issued =
-        (struct issued){.holder.name = name,
-                        .common_name = arena_strdup(folder->arena, common_name == NULL ? "" : common_name),
-                        .is_current = certificate_is_signed_by(certificate, folder->current.certificate)};
-
-    struct tls_names hosts = {0};
-    tls_names_read(certificate, &hosts);
-    for (size_t i = 0; i < hosts.dns_count; i++)
-        cert_holder_add_host(&issued->holder, hosts.dns[i], folder->arena);
-    for (size_t i = 0; i < hosts.ip_count; i++)
-        cert_holder_add_host(&issued->holder, hosts.ip[i], folder->arena);
-    tls_names_deinit(&hosts);
-    free(common_name);
-    sk_X509_pop_free(chain, X509_free);
-    return *issued->common_name != '\0'
-               ? NULL
-               : error_new(ERROR_INVALID, "%s has no common name; move its directory away",
-                           PATH(folder, "%s/tls.crt", name));
+    for (size_t i = 0; i < folder->issued_count; i++)
+        if (strcmp(folder->issued[i].holder.name, name) == 0) return &folder->issued[i];
+    return NULL;
 }
 
 /* Updates the holder's files that are copies of others. */
@@ -206,12 +199,14 @@ static struct error *hand_out(struct cert_folder *folder, const struct cert_hold
     return holder->host_count == 0 ? NULL : cert_setup_installer(folder->path, holder->name, folder->arena);
 }
 
-static struct error *issue(struct cert_folder *folder, const struct cert_holder *holder,
-                           const char *common_name, bool wants_new_key)
+struct error *cert_folder_issue(struct cert_folder *folder, const struct cert_holder *holder,
+                                bool wants_new_key)
 {
+    const struct cert_issued *before = cert_folder_find(folder, holder->name);
+    const char *usual_name = holder->host_count > 0 ? CERT_MEMBER_NAME : holder->name;
     struct certificate_order order = {
         .kind = holder->host_count > 0 ? CERTIFICATE_FOR_MEMBER : CERTIFICATE_FOR_CLIENT,
-        .name = common_name,
+        .name = before != NULL ? before->common_name : usual_name,
         .hosts = holder->hosts,
         .host_count = holder->host_count,
         .since = time(NULL) - CLOCK_ALLOWANCE,
@@ -235,31 +230,11 @@ static struct error *issue(struct cert_folder *folder, const struct cert_holder 
     return error != NULL ? error : hand_out(folder, holder);
 }
 
-struct error *cert_folder_add(struct cert_folder *folder, const struct cert_holder *holder)
-{
-    return issue(folder, holder, holder->host_count > 0 ? CERT_MEMBER_NAME : holder->name, false);
-}
-
-struct error *cert_folder_renew(struct cert_folder *folder, const struct cert_holder *holder,
-                                bool wants_new_key)
-{
-    struct issued issued;
-    TRY(read_issued(folder, holder->name, &issued));
-    if (holder->host_count > 0 && issued.holder.host_count == 0)
-        return error_new(ERROR_INVALID, "%s is a client, so it has no hosts", holder->name);
-    if (holder->host_count > 0) TRY(cert_setup_move(folder->path, holder, folder->arena));
-    return issue(folder, holder->host_count > 0 ? holder : &issued.holder, issued.common_name, wants_new_key);
-}
-
 /* ---- rotation ---- */
 
 static struct error *hand_out_all(struct cert_folder *folder)
 {
-    for (size_t i = 0; i < folder->holder_count; i++) {
-        struct issued issued;
-        TRY(read_issued(folder, folder->holders[i], &issued));
-        TRY(hand_out(folder, &issued.holder));
-    }
+    for (size_t i = 0; i < folder->issued_count; i++) TRY(hand_out(folder, &folder->issued[i].holder));
     return NULL;
 }
 
@@ -290,8 +265,8 @@ struct error *cert_folder_reissue(struct cert_folder *folder)
         folder->next = (struct cert_authority){0};
     }
 
-    for (size_t i = 0; i < folder->holder_count; i++)
-        TRY(cert_folder_renew(folder, &(struct cert_holder){.name = folder->holders[i]}, false));
+    for (size_t i = 0; i < folder->issued_count; i++)
+        TRY(cert_folder_issue(folder, &folder->issued[i].holder, false));
     return NULL;
 }
 
@@ -300,13 +275,10 @@ struct error *cert_folder_drop(struct cert_folder *folder)
     if (folder->next.key != NULL || folder->old.certificate == folder->current.certificate)
         return out_of_turn("reissue");
     if (folder->old.key == NULL) return out_of_turn("trust");
-    for (size_t i = 0; i < folder->holder_count; i++) {
-        struct issued issued;
-        TRY(read_issued(folder, folder->holders[i], &issued));
-        if (!issued.is_current)
+    for (size_t i = 0; i < folder->issued_count; i++)
+        if (!folder->issued[i].is_current)
             return error_wrap(out_of_turn("reissue"), "%s has a certificate of another CA",
-                              folder->holders[i]);
-    }
+                              folder->issued[i].holder.name);
 
     X509 *old = folder->old.certificate;
     if (old != NULL) {

@@ -15,6 +15,13 @@
 
 #include <openssl/x509.h>
 
+/* What a holder's certificate said when the folder was opened. Its hosts are in no particular order. */
+struct cert_issued {
+    struct cert_holder holder;
+    const char *common_name;
+    bool is_current; /* the current CA has signed it */
+};
+
 /* Set the first three fields, and zero the others. */
 struct cert_folder {
     struct arena *arena;
@@ -27,19 +34,18 @@ struct cert_folder {
         EVP_PKEY *key;     /* NULL: its file does not exist */
         X509 *certificate; /* borrowed from `trusted`; NULL: it is not there */
     } current, next, old;
-    const char **holders;
-    size_t holder_count;
+    struct cert_issued *issued;
+    size_t issued_count;
 };
 
 /* Locks and reads the folder. `creates`: it must be new or empty, and gets a CA. Close it even after an error. */
 struct error *cert_folder_open(struct cert_folder *folder, bool creates) __attribute__((warn_unused_result));
 void cert_folder_close(struct cert_folder *folder);
 
-bool cert_folder_has(const struct cert_folder *folder, const char *holder);
-struct error *cert_folder_add(struct cert_folder *folder, const struct cert_holder *holder)
-    __attribute__((warn_unused_result));
-/* Issues a holder's certificate again. Without hosts, it keeps those that it has. */
-struct error *cert_folder_renew(struct cert_folder *folder, const struct cert_holder *holder,
+/* NULL: nobody of this name has a certificate. */
+const struct cert_issued *cert_folder_find(const struct cert_folder *folder, const char *name);
+/* Makes or replaces a holder's certificate, for exactly these hosts. */
+struct error *cert_folder_issue(struct cert_folder *folder, const struct cert_holder *holder,
                                 bool wants_new_key) __attribute__((warn_unused_result));
 
 /* The steps of a rotation. Each refuses to run out of turn. */

@@ -4,12 +4,14 @@
 #include "base/array.h"
 #include "base/command_line.h"
 #include "base/cstring.h"
+#include "base/error_combine.h"
 #include "base/text.h"
 #include "fs/fs.h"
 #include "fs/output_file.h"
 #include "tls/pem.h"
 #include "tls/tls_names.h"
 
+#include <arpa/inet.h>
 #include <errno.h>
 #include <limits.h>
 #include <stdlib.h>
@@ -62,10 +64,24 @@ static const char *check_host(const char *host, size_t index)
                                        : "each host must be an IP address, or a DNS name without a final dot";
 }
 
-void cert_holder_add_host(struct cert_holder *holder, const char *host, struct arena *arena)
+bool cert_host_equal(const char *one, const char *other)
+{
+    struct in6_addr a, b;
+    if (inet_pton(AF_INET6, one, &a) == 1 && inet_pton(AF_INET6, other, &b) == 1)
+        return IN6_ARE_ADDR_EQUAL(&a, &b);
+    return strcasecmp(one, other) == 0;
+}
+
+bool cert_holder_has_host(const struct cert_holder *holder, const char *host)
 {
     for (size_t i = 0; i < holder->host_count; i++)
-        if (strcasecmp(holder->hosts[i], host) == 0) return;
+        if (cert_host_equal(holder->hosts[i], host)) return true;
+    return false;
+}
+
+void cert_holder_add_host(struct cert_holder *holder, const char *host, struct arena *arena)
+{
+    if (cert_holder_has_host(holder, host)) return;
     ARRAY_ADD_IN(arena, holder->hosts, holder->host_count, arena_strdup(arena, host));
 }
 
@@ -167,6 +183,7 @@ struct error *cert_setup_environment(const char *folder, const struct cert_holde
 
 struct member_environment {
     const char *path, *text, *peer_urls;
+    bool exists;
 };
 
 static struct error *read_member(const char *folder, const char *member, struct arena *arena,
@@ -180,17 +197,17 @@ static struct error *read_member(const char *folder, const char *member, struct 
     command_line_read_variables(arena, file->text, &variables);
     const char *urls = command_line_variable(&variables, "ETCD_INITIAL_ADVERTISE_PEER_URLS");
     file->peer_urls = urls != NULL ? urls : "";
-    return error;
+    file->exists = error == NULL;
+    return error_ignore(ERROR_NOT_FOUND, error);
 }
 
 struct error *cert_setup_move(const char *folder, const struct cert_holder *member, struct arena *arena)
 {
     struct member_environment file;
-    struct error *error = read_member(folder, member->name, arena, &file);
-    if (error != NULL && error->kind != ERROR_NOT_FOUND) return error;
+    TRY(read_member(folder, member->name, arena, &file));
     const char *url = url_of(member->hosts[0], PEER_PORT, arena);
     size_t before_port = (size_t)(strrchr(url, ':') + 1 - url);
-    if (!call_succeeds(error) || strncmp(file.peer_urls, url, before_port) == 0) return NULL;
+    if (!file.exists || strncmp(file.peer_urls, url, before_port) == 0) return NULL;
 
     struct buf text = {0};
     struct words urls = {0};
@@ -210,9 +227,8 @@ struct error *cert_setup_check_joiner(const char *folder, const char *member, co
     struct member_environment file;
     const char *mistake = check_name(member, true, arena), *word = arena_shell_word(arena, folder);
     if (mistake != NULL) return error_new(ERROR_INVALID, "%s", mistake);
-    struct error *error = read_member(folder, member, arena, &file);
-    if (error != NULL && error->kind != ERROR_NOT_FOUND) return error;
-    if (!call_succeeds(error))
+    TRY(read_member(folder, member, arena, &file));
+    if (!file.exists)
         return error_new(ERROR_NOT_FOUND, "there is no %s; `etcdutl cert add %s %s=HOST` makes it", file.path,
                          word, member);
     if (strcmp(file.peer_urls, peer_urls) == 0) return NULL;

@@ -20,6 +20,9 @@ struct cert_holder {
 /* Parses "USER" or "MEMBER=HOST,HOST...". A member also gets localhost and 127.0.0.1. */
 struct error *cert_holder_parse(const char *word, struct arena *arena, struct cert_holder *holder)
     __attribute__((warn_unused_result));
+/* Whether two names or addresses are the same, however they are spelled. */
+bool cert_host_equal(const char *one, const char *other);
+bool cert_holder_has_host(const struct cert_holder *holder, const char *host);
 /* Adds a copy, unless the holder has this host. */
 void cert_holder_add_host(struct cert_holder *holder, const char *host, struct arena *arena);
 

@@ -14,7 +14,7 @@ struct job {
     size_t count;
 };
 
-static const struct command cert_init, cert_rotate;
+static const struct command cert_init, cert_renew, cert_rotate;
 
 static struct error *take_holder(struct job *job, const char *word)
 {
@@ -26,7 +26,7 @@ static struct error *take_holder(struct job *job, const char *word)
         if (is_same && other->host_count + holder.host_count == 0) return NULL;
         if (is_same) return error_new(ERROR_INVALID, "the name %s is used twice", holder.name);
         if (other->host_count > 0 && holder.host_count > 0 &&
-            strcasecmp(other->hosts[0], holder.hosts[0]) == 0)
+            cert_host_equal(other->hosts[0], holder.hosts[0]))
             return error_new(ERROR_INVALID, "%s and %s are both at %s; begin each with a host of its own",
                              other->name, holder.name, holder.hosts[0]);
     }
@@ -60,35 +60,41 @@ static struct error *take_line(struct job *job)
     return error_new(ERROR_INVALID, "write each member as NAME=HOST, such as m1=10.0.0.1");
 }
 
-static int run(struct shell *shell, const struct invocation *line, struct error *(*work)(struct job *job))
-{
-    struct job job = {.shell = shell, .line = line};
-    struct error *error = take_line(&job);
-    if (error != NULL) return etcdutl_fail(shell, SHELL_BAD_ARGUMENTS, error);
-    error = cert_folder_open(&job.folder, line->command == &cert_init);
-    if (error == NULL) error = work(&job);
-    cert_folder_close(&job.folder);
-    return error == NULL ? SHELL_OK : etcdutl_fail(shell, SHELL_FAILED, error);
-}
-
 static const char *directory_of(const struct job *job, const struct cert_holder *holder)
 {
     return arena_shell_word(job->shell->arena,
                             arena_printf(job->shell->arena, "%s/%s", job->folder.path, holder->name));
 }
 
+/* Members may share a host, such as a load balancer's, but none may take another's for its URLs. */
+static struct error *check_address(const struct job *job, const struct cert_holder *holder)
+{
+    for (size_t i = 0; holder->host_count > 0 && i < job->folder.issued_count; i++) {
+        const struct cert_holder *other = &job->folder.issued[i].holder;
+        if (cert_holder_has_host(other, holder->hosts[0]))
+            return error_new(
+                ERROR_EXISTS,
+                "%s is a host of %s; begin %s with one of its own. If that member has moved, "
+                "renew it with its present hosts and --drop-hosts; if it is gone, move its directory away",
+                holder->hosts[0], directory_of(job, other), holder->name);
+    }
+    return NULL;
+}
+
 static struct error *add(struct job *job)
 {
-    for (size_t i = 0; i < job->count; i++)
-        if (cert_folder_has(&job->folder, job->holders[i].name))
+    for (size_t i = 0; i < job->count; i++) {
+        if (cert_folder_find(&job->folder, job->holders[i].name) != NULL)
             return error_new(ERROR_EXISTS, "%s has a certificate; `cert renew` replaces it",
                              directory_of(job, &job->holders[i]));
+        TRY(check_address(job, &job->holders[i]));
+    }
 
     size_t founders = job->line->command == &cert_init ? job->count : 0;
     for (size_t i = 0; i < job->count; i++) {
         const struct cert_holder *holder = &job->holders[i];
         TRY(cert_setup_environment(job->folder.path, holder, job->holders, founders, job->shell->arena));
-        TRY(cert_folder_add(&job->folder, holder));
+        TRY(cert_folder_issue(&job->folder, holder, false));
         shell_print(job->shell, "Made %s: %s\n", directory_of(job, holder),
                     holder->host_count == 0 ? "a client; etcdctl.env sets up a shell"
                     : founders > 0          ? "a member; install.sh sets up its host"
@@ -97,20 +103,49 @@ static struct error *add(struct job *job)
     return NULL;
 }
 
+static struct error *check_renewal(const struct job *job, const struct cert_holder *holder)
+{
+    const struct cert_issued *before = cert_folder_find(&job->folder, holder->name);
+    if (before == NULL)
+        return error_new(ERROR_NOT_FOUND, "%s has no certificate; `cert add` makes one",
+                         directory_of(job, holder));
+    if (holder->host_count == 0 || cert_holder_has_host(&before->holder, holder->hosts[0])) return NULL;
+    if (before->holder.host_count == 0)
+        return error_new(ERROR_INVALID, "%s is a client, so it has no hosts", holder->name);
+    return check_address(job, holder);
+}
+
+/* The running member may still be reached at a host that was not named, so that goes only on request. */
+static struct error *renew_one(struct job *job, struct cert_holder *holder)
+{
+    struct arena *arena = job->shell->arena;
+    const struct cert_holder *before = &cert_folder_find(&job->folder, holder->name)->holder;
+    bool has_hosts = holder->host_count > 0, drops = has_hosts && flag_bool(&job->line->flags, "drop-hosts");
+    struct cert_holder unnamed = {0};
+    for (size_t i = 0; i < before->host_count; i++) {
+        if (!cert_holder_has_host(holder, before->hosts[i]))
+            cert_holder_add_host(&unnamed, before->hosts[i], arena);
+        if (!drops) cert_holder_add_host(holder, before->hosts[i], arena);
+    }
+
+    if (has_hosts) TRY(cert_setup_move(job->folder.path, holder, arena));
+    TRY(cert_folder_issue(&job->folder, holder, flag_bool(&job->line->flags, "new-keys")));
+    shell_print(job->shell, "Renewed %s\n", directory_of(job, holder));
+    if (has_hosts && unnamed.host_count > 0)
+        shell_print(job->shell,
+                    drops ? "It is no longer valid for %s\n"
+                          : "It stays valid for %s, unless you add --drop-hosts\n",
+                    arena_escape_line(arena, arena_join(arena, unnamed.hosts, unnamed.host_count, ", ")));
+    return NULL;
+}
+
 static struct error *renew(struct job *job)
 {
-    for (size_t i = 0; job->line->words.count == 1 && i < job->folder.holder_count; i++)
+    for (size_t i = 0; job->line->words.count == 1 && i < job->folder.issued_count; i++)
         ARRAY_ADD_IN(job->shell->arena, job->holders, job->count,
-                     (struct cert_holder){.name = job->folder.holders[i]});
-    for (size_t i = 0; i < job->count; i++)
-        if (!cert_folder_has(&job->folder, job->holders[i].name))
-            return error_new(ERROR_NOT_FOUND, "%s has no certificate; `cert add` makes one",
-                             directory_of(job, &job->holders[i]));
-
-    for (size_t i = 0; i < job->count; i++) {
-        TRY(cert_folder_renew(&job->folder, &job->holders[i], flag_bool(&job->line->flags, "new-keys")));
-        shell_print(job->shell, "Renewed %s\n", directory_of(job, &job->holders[i]));
-    }
+                     (struct cert_holder){.name = job->folder.issued[i].holder.name});
+    for (size_t i = 0; i < job->count; i++) TRY(check_renewal(job, &job->holders[i]));
+    for (size_t i = 0; i < job->count; i++) TRY(renew_one(job, &job->holders[i]));
     return NULL;
 }
 
@@ -135,19 +170,18 @@ static struct error *rotate(struct job *job)
     return error_new(ERROR_INVALID, "the step must be trust, reissue or drop");
 }
 
-static int run_add(struct shell *shell, const struct invocation *line)
+static int run(struct shell *shell, const struct invocation *line)
 {
-    return run(shell, line, add);
-}
-
-static int run_renew(struct shell *shell, const struct invocation *line)
-{
-    return run(shell, line, renew);
-}
-
-static int run_rotate(struct shell *shell, const struct invocation *line)
-{
-    return run(shell, line, rotate);
+    struct job job = {.shell = shell, .line = line};
+    struct error *error = take_line(&job);
+    if (error != NULL) return etcdutl_fail(shell, SHELL_BAD_ARGUMENTS, error);
+    error = cert_folder_open(&job.folder, line->command == &cert_init);
+    if (error == NULL)
+        error = line->command == &cert_rotate  ? rotate(&job)
+                : line->command == &cert_renew ? renew(&job)
+                                               : add(&job);
+    cert_folder_close(&job.folder);
+    return error == NULL ? SHELL_OK : etcdutl_fail(shell, SHELL_FAILED, error);
 }
 
 static const struct flag cert_flags[] = {
@@ -155,6 +189,7 @@ static const struct flag cert_flags[] = {
     {0},
 };
 static const struct flag renew_flags[] = {
+    {"drop-hosts", 0, FLAG_BOOL, "false", "With member=host,host: drop the member's other hosts", NULL},
     {"new-keys", 0, FLAG_BOOL, "false", "Replace the private keys, too", NULL},
     {0},
 };
@@ -164,25 +199,25 @@ static const struct command cert_init = {
     .usage = "<directory> <member=host,host | client>...",
     .summary = "Makes a new cluster's CA, each member's certificate and settings, and the client root",
     .takes = {WORD_FILE},
-    .run = run_add};
+    .run = run};
 static const struct command cert_add = {.name = "add",
                                         .usage = "<directory> <member=host,host | client>...",
                                         .summary = "Makes the files for more members or clients",
                                         .takes = {WORD_FILE},
-                                        .run = run_add};
+                                        .run = run};
 static const struct command cert_renew = {.name = "renew",
                                           .usage = "<directory> [name | member=host,host]...",
                                           .summary =
                                               "Renews some certificates or all, or changes a member's hosts",
                                           .flags = renew_flags,
                                           .takes = {WORD_FILE},
-                                          .run = run_renew};
+                                          .run = run};
 static const struct command cert_rotate = {
     .name = "rotate",
     .usage = "<directory> <trust | reissue | drop>",
     .summary = "Takes one step of replacing the CA; `etcdctl cert status` says which is safe",
     .takes = {WORD_FILE},
-    .run = run_rotate};
+    .run = run};
 
 static const struct command *const cert_children[] = {&cert_init, &cert_add, &cert_renew, &cert_rotate, NULL};
 

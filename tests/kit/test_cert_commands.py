@@ -74,7 +74,7 @@ def test_a_new_cluster_takes_few_commands_and_admits_only_its_own(sandbox, hosts
     assert [hosts.type(curl + rest, status=None).returncode == 0
             for rest in (f":2379/version {root}", ":2379/version", f":2380/version {root}")] == [True, False, False]
     hosts.follow("More clients and members")
-    assert "permission denied" in hosts.type(". certificates/web/etcdctl.env; etcdctl cert status", status=1).stderr
+    assert hosts.type(". certificates/web/etcdctl.env; etcdctl cert status", status=1).stderr.endswith("needs the root role\n")
 
     settings = sandbox.path("etc1/default/etcd")
     settings.write_text(edited := settings.read_text() + "ETCD_LOG_LEVEL=warn\n")
@@ -135,6 +135,7 @@ def contents(folder):
 @pytest.mark.quick
 def test_a_mistake_is_named_and_changes_nothing(tmp_path):
     cert(tmp_path, "init", "pki", "m1=[fd00::1], one.example.com", "José O'Neil")
+    cert(tmp_path, "add", "pki", "m2=two,one.example.com")
     before = contents(tmp_path)
     assert b"ETCD_INITIAL_CLUSTER=m1=https://[fd00::1]:2380\n" in before[tmp_path / "pki/m1/etcd.env"]
     assert {path.stat().st_mode & 0o777 for path, text in before.items() if b"PRIVATE KEY" in text} == {0o600}
@@ -146,7 +147,8 @@ def test_a_mistake_is_named_and_changes_nothing(tmp_path):
         "init new m1=10.0.0.256": "IP address", "init new m1=": "IP address", "init new m1=0.0.0.0": "others reach",
         "init new m1=[[::1]]": "only names and addresses", "init new m1=a --days=0": "--days", "add pki web m1=a": "cert renew",
         "add pki ../web": "slash", "add pki etcd-member": "no client", "add pki/m1 web": "cert init", "renew pki m1 m9": "cert add",
-        "renew pki root=a": "is a client", "rotate pki drop": "`trust` must", "rotate pki reissue": "`trust` must", "rotate pki next": "must be trust",
+        "add pki web m3=FD00:0::1": "host of pki/m1", "renew pki root m1=Two": "host of pki/m2",
+        "renew pki m1 root=a": "is a client", "rotate pki drop": "`trust` must", "rotate pki reissue": "`trust` must", "rotate pki next": "must be trust",
     }.items():
         done = cert(tmp_path, *line.split(), status=None)
         assert done.returncode != 0 and says in done.stderr, line
@@ -163,6 +165,22 @@ def test_a_new_first_host_changes_only_the_urls_in_the_settings(tmp_path):
     cert(tmp_path, "renew", "pki", "m1=10.0.0.1")
     assert sorted(settings.read_text().split()) == sorted(edited.replace("URLS=https://10.0.0.11", "URLS=https://10.0.0.1").split())
     assert settings.read_text() in (tmp_path / "pki/m1/install.sh").read_text()
+
+
+def test_a_host_leaves_a_certificate_only_on_request(tmp_path):
+    def hosts():
+        return run(installed("openssl"), "x509", "-in", tmp_path / "pki/m1/tls.crt", "-noout", "-ext", "subjectAltName").stdout
+
+    cert(tmp_path, "init", "pki", "m1=10.0.0.1")
+    assert "stays valid for 10.0.0.1," in cert(tmp_path, "renew", "pki", "m1=one").stdout
+    cert(tmp_path, "renew", "pki", "--drop-hosts")
+    assert "10.0.0.1" in hosts() and "DNS:one" in hosts()
+    assert "--drop-hosts" in cert(tmp_path, "add", "pki", "m2=10.0.0.1", status=1).stderr
+    assert "no longer valid for 10.0.0.1\n" in cert(tmp_path, "renew", "pki", "m1=one", "--drop-hosts").stdout
+    assert "10.0.0.1" not in hosts()
+    cert(tmp_path, "add", "pki", "m2=10.0.0.1")
+    (tmp_path / "pki/m2").rename(tmp_path / "gone")
+    cert(tmp_path, "add", "pki", "m3=10.0.0.1")
 
 
 def test_a_folder_from_openssl_is_renewed_and_rotated_twice(tmp_path):
