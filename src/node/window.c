@@ -21,9 +21,10 @@
 #include "base/array.h"
 #include "base/number.h"
 
-#define QUEUE_DELAY (6 * MILLISECOND)
+#define QUEUE_DELAY (9 * MILLISECOND)
 #define LONE_DELAY  (50 * MILLISECOND)
 #define LONE_AFTER  (3 * SECOND)
+#define ANSWER_TIME (8 * MICROSECOND) /* to send one response */
 
 enum {
     SAMPLE_ROUNDS = 4,
@@ -65,6 +66,8 @@ static void end_round(struct node *node)
     learn_idle_latency(window, latency,
                        met <= 2 * limits->window_least * (int64_t)cluster_member_count(node->cluster));
 
+    /* The timing ends at applying, but a client also waits for the responses that are sent before its own. */
+    latency += (int64_t)(window->end - window->first) * ANSWER_TIME;
     int64_t delay = node->now - window->company_at > LONE_AFTER ? LONE_DELAY : QUEUE_DELAY;
     int64_t target = 2 * window->idle_latency + delay, size = window->size;
     window->fast_rounds = latency < target * 2 / 3 ? window->fast_rounds + 1 : 0;
