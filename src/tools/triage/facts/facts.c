@@ -10,8 +10,8 @@
 enum { TEXT_MAX = 2 * MODEL_TEXT - 48, FIELDS = 13 };
 
 static const struct fact_type types[FACT_KINDS] = {
-    {"", LAYER_CONTEXT, "", UNIT_NONE, 0, ""},
-#define FACT(name, layer, source, unit, ...) {#name, LAYER_##layer, #source, UNIT_##unit, __VA_ARGS__},
+    {"", LAYER_CONTEXT, "", .sentence = ""},
+#define FACT(name, layer, source, unit, ...) {#name, LAYER_##layer, #source, UNIT_##unit, .traits = __VA_ARGS__},
 #include "tools/triage/facts/facts.def"
 #undef FACT
 };
@@ -36,6 +36,24 @@ enum fact_kind fact_kind_named(struct bytes name)
             bytes_equal(name, bytes_from_string(types[kind].name)))
             return kind;
     return F_NONE;
+}
+
+enum standing fact_standing(enum fact_kind kind)
+{
+    unsigned traits = fact_type(kind)->traits;
+    if ((traits & FORECAST) != 0) return STANDING_FORECAST;
+    if ((traits & INFERRED) != 0) return STANDING_INFERRED;
+    return (traits & RECORDED) != 0 ? STANDING_RECORDED : STANDING_MEASURED;
+}
+
+bool fact_contradicts(const struct fact *seen, const struct fact *claim)
+{
+    const struct fact_type *type = fact_type(claim->kind);
+    bool is_there = seen->subject == claim->subject || seen->subject == FACTS_CLUSTER ||
+                    ((type->traits & IN_TRANSIT) != 0 && claim->others == facts_bit(seen->subject));
+    for (size_t i = 0; is_there && i < FACT_AGAINST_MAX; i++)
+        if (type->against[i] == seen->kind) return true;
+    return false;
 }
 
 struct facts *facts_new(struct arena *arena)

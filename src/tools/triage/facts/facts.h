@@ -5,6 +5,9 @@
  * fact of a kind. Thresholds are applied where facts are gathered (gather.h), so the judge asks only whether a fact
  * exists.
  *
+ * Not all facts weigh the same. Each kind declares its standing and what would contradict it, and the present and the
+ * past are judged by these alike.
+ *
  * Judging needs no model, clock or network. Facts can be written as text and read again, which is how evidence from
  * the local host is recorded and how tests replay a fault. Any thread.
  */
@@ -78,11 +81,24 @@ enum fact_trait {
     CONFIRMS = 1 << 1,    /* the fact shows where calls spend their time, so its cause ranks first */
     IN_TRANSIT = 1 << 2,  /* the fact is about the link to `others`, so either end can explain it */
     FALLS = 1 << 4,       /* a lower value is worse */
+    RECORDED = 1 << 5,    /* this and the next two set the fact's standing; without them it is measured */
+    INFERRED = 1 << 6,
+    FORECAST = 1 << 7,
                           /* The remaining traits are for the facts of past.def. */
     CALLS_FAIL = 1 << 8,  /* the subject's clients fail while the fact holds */
     MEMBER_DOWN = 1 << 9, /* the fact's subject is not running */
     BY_LINES = 1 << 10,   /* each line of the log is one occurrence */
 };
+
+/* The order of evidence, strongest first. */
+enum standing {
+    STANDING_RECORDED, /* a member or its host says that it happened: a stop, a freeze, an alarm, a new member */
+    STANDING_MEASURED, /* a time or a count that is bad in itself: a slow sync, a call that failed */
+    STANDING_INFERRED, /* concluded from rates or from silence, which may have other reasons */
+    STANDING_FORECAST, /* harm that may come. It is never an incident */
+};
+
+enum { FACT_AGAINST_MAX = 4 };
 
 enum fact_kind {
     F_NONE,
@@ -99,6 +115,7 @@ struct fact_type {
     enum fact_unit unit;
     unsigned traits;
     const char *sentence; /* the evidence to show, as a template of judge/phrase.h; "" hides it */
+    enum fact_kind against[FACT_AGAINST_MAX]; /* what contradicts it */
 };
 
 struct fact {
@@ -123,6 +140,10 @@ struct facts;
 const struct fact_type *fact_type(enum fact_kind kind) __attribute__((returns_nonnull));
 /* Returns the kind with this name, or F_NONE. */
 enum fact_kind fact_kind_named(struct bytes name);
+enum standing fact_standing(enum fact_kind kind);
+/* Whether `claim` must be dropped if `seen` holds at the same time: it is against the claim, and is about the same
+ * member, the cluster, or the only other end of the claim's link. */
+bool fact_contradicts(const struct fact *seen, const struct fact *claim);
 
 /* The facts and their texts live as long as the arena. */
 struct facts *facts_new(struct arena *arena) __attribute__((returns_nonnull));

@@ -132,6 +132,9 @@ static bool explains(const struct judge_roles *roles, const struct match *cause,
     uint64_t here = facts_bit(cause->subject), there = facts_bit(effect->subject);
     bool is_partner = (cause->lead->others & there) != 0;
     if ((cause->row->explains & layer) == 0 || is_unrelated(cause, effect)) return false;
+    if (fact_standing(cause->lead->kind) >= STANDING_INFERRED &&
+        fact_standing(effect->lead->kind) == STANDING_RECORDED)
+        return false;
     if (cause->subject == effect->subject || (is_partner && (cause->row->traits & COVERS) != 0)) return true;
 
     /* A fact about a link, or a warning about a peer, can be caused by the member at the other end. */
@@ -227,6 +230,13 @@ static bool is_guess(const struct match *match)
 static double urgency_of(const struct match *match)
 {
     return is_guess(match) && match->hurts ? MODEL_WARNING : match->severity;
+}
+
+int judge_compare(struct judge_rank a, struct judge_rank b)
+{
+    if (a.harm != b.harm) return a.harm > b.harm ? -1 : 1;
+    if (a.severity != b.severity) return a.severity > b.severity ? -1 : 1;
+    return a.is_guess != b.is_guess ? a.is_guess - b.is_guess : (int)a.standing - (int)b.standing;
 }
 
 static int compare_ranks(const void *first, const void *second)

@@ -3,8 +3,7 @@
  *   1. verdict.c       decides whether clients can write and read, and adds its conclusions to the facts.
  *   2. judge.c         tries every row of the catalogue on every subject, and keeps the likeliest match for each fact.
  *                      A match that is the effect of another match becomes evidence for that cause. The remaining
- *                      matches are ranked: by severity, by whether they affect clients, by whether the calls' measured
- *                      waits confirm them, and by how close they are to a root cause.
+ *                      matches are ranked by judge_compare, and then by how close they are to a root cause.
  *   3. finding_text.c  writes each match as a finding, and fits its advice and command to the state of the cluster.
  *   4. invariants.c    checks the verdict and the findings against the facts.
  */
@@ -40,8 +39,27 @@ struct judge_roles {
 /* Returns the likeliest row of the catalogue for a fact, which must be the lead fact of some row. */
 const struct row *judge_best_row(const struct facts *facts, const struct fact *lead)
     __attribute__((returns_nonnull));
-/* Whether `cause`, interpreted by the catalogue's `row`, can have led to `effect`. */
+/* Whether `cause`, interpreted by the catalogue's `row`, can have led to `effect`. What is inferred explains
+ * nothing that was recorded, and a refusal that names its reason is explained by that reason alone. */
 bool judge_explains(const struct judge_roles *roles, const struct row *row, const struct fact *cause,
                     const struct fact *effect);
+
+/* A cause starts before its effect. Returns the seconds by which it may still seem to start later: records are dated
+ * as well as clocks agree, but a silence or a rate takes time to show. */
+static inline int judge_lateness(enum fact_kind cause)
+{
+    return fact_standing(cause) == STANDING_RECORDED ? 2 : 10;
+}
+
+/* What a finding or an episode is ranked by, in this order. */
+struct judge_rank {
+    double harm; /* to clients; 0: none. Any measure that is the same for all, such as seconds of failed calls */
+    enum model_severity severity;
+    bool is_guess;
+    enum standing standing; /* of the cause */
+};
+
+/* Negative if `a` comes first, positive if `b` does, and 0 for a tie. */
+int judge_compare(struct judge_rank a, struct judge_rank b);
 
 #endif
