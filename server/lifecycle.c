@@ -1,5 +1,6 @@
 /* Reacts to the events in a running member's life: it is ready for clients, it was removed from the cluster, a
  * signal has arrived, or its storage has failed. Also connects the engine's outputs to the peers and the services. */
+#include "base/log_code.h"
 #include "rescue/startup_repair.h"
 #include "server/server_internal.h"
 
@@ -60,7 +61,7 @@ static void stop_for_good(struct server *server, int64_t delay)
     server->dismissed_at = clock_monotonic() + delay;
     if (server->is_stopping) return;
     log_info(server->logger, "the member has been permanently removed from the cluster",
-             LOG_HEX("local-member-id", server->member.id));
+             LOG_HEX("local-member-id", server->member.id), LOG_CODE(REMOVED));
     begin_stop(server);
 }
 
@@ -150,7 +151,7 @@ static void on_signal(uv_signal_t *handle, int number)
     if (server->signal_number != 0) return;
     server->signal_number = number;
     log_info(server->logger, "received signal; shutting down",
-             LOG_STRING("signal", number == SIGTERM ? "terminated" : "interrupt"));
+             LOG_STRING("signal", number == SIGTERM ? "terminated" : "interrupt"), LOG_CODE(STOPS));
     begin_stop(server);
 }
 

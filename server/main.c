@@ -1,6 +1,7 @@
 /* The main program: parses the configuration, opens the log and runs the server. */
 #include "api/release.h"
 #include "base/arena.h"
+#include "base/log_code.h"
 #include "base/memory.h"
 #include "base/optional_call.h"
 #include "base/permission.h"
@@ -78,9 +79,10 @@ static int refuse(const struct options_parsed *parsed, struct error *error)
     if (parsed->failure == OPTIONS_CONFLICT)
         LOG_AT(logger, LOG_FATAL, error->text, LOG_STRING("environment-variable", parsed->conflict));
     else if (parsed->failure == OPTIONS_ADVERTISE_URLS_UNSET)
-        log_warn(logger, "advertise client URLs are not set", LOG_STRING("error", error->text));
+        log_warn(logger, "advertise client URLs are not set", LOG_STRING("error", error->text),
+                 LOG_CODE(BAD_FLAGS));
     else
-        log_warn(logger, "failed to verify flags", LOG_STRING("error", error->text));
+        log_warn(logger, "failed to verify flags", LOG_STRING("error", error->text), LOG_CODE(BAD_FLAGS));
     error_free(error);
     return EXIT_CONFIGURATION;
 }
@@ -107,7 +109,7 @@ static void log_arguments(const struct logger *logger, struct arena *memory, int
     const char **words = arena_alloc(memory, (size_t)argc * sizeof(*words));
     for (int i = 0; i < argc; i++)
         words[i] = secret_mask_word(memory, i > 0 && argv[i - 1][0] == '-' ? argv[i - 1] : "", argv[i]);
-    log_info(logger, "Running: ", LOG_STRINGS("args", words, (size_t)argc));
+    log_info(logger, "Running: ", LOG_STRINGS("args", words, (size_t)argc), LOG_CODE(STARTS));
 }
 
 static void log_notes(const struct logger *logger, const struct options_parsed *parsed)

@@ -4,6 +4,7 @@
 
 #include "base/container.h"
 #include "base/duration.h"
+#include "base/log_code.h"
 #include "server/process/descriptors.h"
 #include "server/startup.h"
 
@@ -234,7 +235,7 @@ void ports_serve_clients(struct server *server)
         loop_post(server->io[i].loop, &server->io[i].open);
     }
     accept_clients(server);
-    log_info(server->logger, "ready to serve client requests");
+    log_info(server->logger, "ready to serve client requests", LOG_CODE(SERVES));
     for (size_t i = 0; i < server->bound_count; i++)
         if (server->bound[i].traffic >= TRAFFIC_GRPC_HTTP) log_serving_clients(server, &server->bound[i]);
 }

@@ -5,6 +5,7 @@
 #include "base/clock.h"
 #include "base/container.h"
 #include "base/duration.h"
+#include "base/log_code.h"
 #include "server/server_internal.h"
 #include "wal/wal_scrub.h"
 
@@ -49,7 +50,8 @@ static struct error *read_log(struct scrubber *scrubber)
 
     metric_add(&server->metrics.log_repairs, 1);
     log_warn(server->logger, "the WAL is damaged; renewing it from this member's database",
-             LOG_STRING("error", error->text), LOG_STRING("advice", "check the disk that holds this file"));
+             LOG_STRING("error", error->text), LOG_STRING("advice", "check the disk that holds this file"),
+             LOG_CODE(LOG_DAMAGED));
     return error;
 }
 

@@ -1,3 +1,4 @@
+#include "base/log_code.h"
 #include "server/scrubber.h"
 #include "server/server_internal.h"
 
@@ -416,7 +417,8 @@ static struct error *wait_for_member(struct server *server, const struct member_
         int64_t now = clock_monotonic();
         if (now >= tell_at) {
             log_info(server->logger, "db file is flocked by another process, or taking too long",
-                     LOG_STRING("error", error->text), LOG_DURATION("took", now - began));
+                     LOG_STRING("error", error->text), LOG_DURATION("took", now - began),
+                     LOG_CODE(LOCKED_OUT));
             if (!is_told) vitals_tell_wait(server->options, server->security.dial, error);
             is_told = true;
             tell_at = now + LOCK_TELL_INTERVAL;
@@ -677,7 +679,7 @@ static void log_serving(struct server *server)
              LOG_STRING("listen-peer-urls", options->listen_peer_urls),
              LOG_STRING("advertise-client-urls", options->advertise_client_urls),
              LOG_STRING("listen-client-urls", options->listen_client_urls),
-             LOG_STRING("listen-metrics-urls", options->listen_metrics_urls));
+             LOG_STRING("listen-metrics-urls", options->listen_metrics_urls), LOG_CODE(SETTINGS));
     ports_log(server, TRAFFIC_PEER, "serving peer traffic");
     ports_log(server, TRAFFIC_METRICS, "serving metrics");
 }

@@ -1,4 +1,5 @@
 #include "server/vitals.h"
+#include "base/log_code.h"
 #include "server/confinement.h"
 
 #include "api/message.h"
@@ -132,7 +133,8 @@ static void check_disks(struct server *server)
             error = check_database(&server->vitals, paths[i]);
 
         if (error != NULL && may_warn) {
-            log_warn(server->logger, "cannot find the member's files", LOG_STRING("error", error->text));
+            log_warn(server->logger, "cannot find the member's files", LOG_STRING("error", error->text),
+                     LOG_CODE(FILES_GONE));
             server->vitals.warned_at = now;
         }
 

@@ -1,5 +1,6 @@
 #include "server/http/health.h"
 
+#include "base/log_code.h"
 #include "base/memory.h"
 #include "server/engine/rpc.h"
 #include "server/http/http_endpoints.h"
@@ -98,7 +99,7 @@ static void answer_health(struct http_exchange *exchange, const char *reason)
     if (!healthy) {
         http_add_header(exchange, "X-Content-Type-Options", "nosniff");
         log_warn(endpoints->logger, "/health error", LOG_BYTES("output", bytes_of(body.data, body.size - 1)),
-                 LOG_INT("status-code", 503));
+                 LOG_INT("status-code", 503), LOG_CODE(UNHEALTHY));
     }
     http_respond(exchange, healthy ? 200 : 503, TEXT_PLAIN, buf_bytes(&body));
     buf_deinit(&body);
@@ -111,7 +112,7 @@ static void health_read(struct health_read *read, const char *reason)
     if (*reason != '\0') {
         buf_printf(&text, "RANGE ERROR:%s", reason);
         log_warn(endpoints_of(exchange)->logger, "serving /health false; Range fails",
-                 LOG_STRING("error", reason));
+                 LOG_STRING("error", reason), LOG_CODE(UNHEALTHY));
     }
     answer_health(exchange, buf_string(&text));
     buf_deinit(&text);
@@ -139,10 +140,11 @@ static void serve_health(struct http_exchange *exchange)
     if (unfit != NULL) {
         answer_health(exchange, unfit);
     } else if (alarm != NULL) {
-        log_warn(logger, "serving /health false due to an alarm", LOG_STRING("alarm", alarm));
+        log_warn(logger, "serving /health false due to an alarm", LOG_STRING("alarm", alarm),
+                 LOG_CODE(ALARM_REFUSES));
         answer_health(exchange, alarm);
     } else if (!serializable && metric_gauge_read(&node_of(exchange)->expects_leader) == 0) {
-        log_warn(logger, "serving /health false; no leader");
+        log_warn(logger, "serving /health false; no leader", LOG_CODE(UNHEALTHY));
         answer_health(exchange, "RAFT NO LEADER");
     } else {
         start_read(exchange, serializable, health_read, http_exchange_ref(exchange));
@@ -181,7 +183,7 @@ static void answer_probe(struct probe *probe)
         buf_append_byte(&probe->report, '\n');
         log_warn(endpoints_of(exchange)->logger, "Health check error",
                  LOG_STRING("path", probe->kind == HEALTH_LIVEZ ? "/livez" : "/readyz"),
-                 LOG_BYTES("reason", buf_bytes(&probe->report)));
+                 LOG_BYTES("reason", buf_bytes(&probe->report)), LOG_CODE(UNHEALTHY));
     } else if (!http_query(exchange, "verbose", 0, &value)) {
         buf_clear(&probe->report);
     }

@@ -3,6 +3,7 @@
 #include "api/message.h"
 #include "base/container.h"
 #include "base/duration.h"
+#include "base/log_code.h"
 #include "cluster/maintainer.h"
 #include "server/engine/defragmentation.h"
 #include "server/engine/rpc.h"
@@ -165,7 +166,8 @@ static void is_defragmented(struct defragmentation *defragmentation, struct erro
 static void defragment(struct auto_maintenance *maintenance, const struct maintainer_view *view)
 {
     log_info(maintenance->config.logger, "defragmenting, because much of the database is free",
-             LOG_UINT("free-bytes", view->size - view->in_use), LOG_SIZE("free", view->size - view->in_use));
+             LOG_UINT("free-bytes", view->size - view->in_use), LOG_SIZE("free", view->size - view->in_use),
+             LOG_CODE(DEFRAGMENTS));
     maintenance->is_defragmenting = true;
     maintenance->defragmentation = (struct defragmentation){
         .engine = maintenance->config.engine,

@@ -5,6 +5,7 @@
 #include "api/release.h"
 #include "base/buf.h"
 #include "base/duration.h"
+#include "base/log_code.h"
 #include "base/memory.h"
 #include "base/parallel.h"
 #include "base/secret.h"
@@ -210,6 +211,7 @@ void options_log(const struct options *options, const struct logger *logger, boo
     show_cluster(shown);
     for (size_t i = 0; i < option_count; i++)
         if (!shown->seen[i] && options_is_logged(&option_table[i])) show_option(shown, &option_table[i]);
+    show(shown, LOG_CODE(STARTS));
     log_emit(logger, LOG_INFO, __FILE__, __LINE__, "starting an etcd server", shown->fields, shown->count);
     for (size_t i = 0; i < shown->list_count; i++) cluster_urls_deinit(&shown->lists[i]);
     buf_deinit(&member_directory);

@@ -1,6 +1,7 @@
 #include "server/peer/bootstrap.h"
 
 #include "base/duration.h"
+#include "base/log_code.h"
 #include "base/text.h"
 #include "cluster/json_reader.h"
 #include "net/address.h"
@@ -181,7 +182,7 @@ static bool take_member_list(void *context, const struct answer *answer)
     if (failure != NULL) {
         if (members->tells_failures)
             log_warn(members->bootstrap->logger, "failed to get cluster response",
-                     LOG_STRING("address", answer->url), LOG_STRING("error", failure));
+                     LOG_STRING("address", answer->url), LOG_STRING("error", failure), LOG_CODE(PEER_FAILS));
         members_free(items, count);
         error_free(error);
         return false;
@@ -573,7 +574,7 @@ static char *resolve(const struct bootstrap *bootstrap, const char *url, int64_t
     char *address, *resolved = NULL;
     while ((address = look_up(host, port)) == NULL && clock_monotonic() < deadline) {
         log_warn(bootstrap->logger, "failed to resolve URL Host", LOG_STRING("url", url),
-                 LOG_STRING("host", host), LOG_DURATION("retry-interval", SECOND));
+                 LOG_STRING("host", host), LOG_DURATION("retry-interval", SECOND), LOG_CODE(NAME_UNKNOWN));
         sleep(1);
     }
     if (address != NULL)

@@ -4,6 +4,7 @@
 #include "base/arena.h"
 #include "base/container.h"
 #include "base/duration.h"
+#include "base/log_code.h"
 #include "mvcc/store.h"
 #include "server/engine/rpc.h"
 
@@ -147,8 +148,9 @@ static void raise_alarms(struct corruption_monitor *monitor, Etcdserverpb__HashK
 
 /* ---- logging ---- */
 
-static void log_difference(struct corruption_monitor *monitor, enum log_level level, const char *message,
-                           const struct corruption_hash *own, const struct corruption_answer *answer)
+static void log_difference(struct corruption_monitor *monitor, enum log_level level, enum log_code code,
+                           const char *message, const struct corruption_hash *own,
+                           const struct corruption_answer *answer)
 {
     LOG_AT(monitor->logger, level, message, LOG_HEX("local-member-id", monitor->config.member_id),
            LOG_INT("local-member-revision", own->revision),
@@ -156,15 +158,15 @@ static void log_difference(struct corruption_monitor *monitor, enum log_level le
            LOG_UINT("local-member-hash", own->hash), LOG_HEX("remote-peer-id", answer->member_id),
            LOG_INT("remote-peer-revision", answer->hash.current_revision),
            LOG_INT("remote-peer-compact-revision", answer->hash.compact_revision),
-           LOG_UINT("remote-peer-hash", answer->hash.hash));
+           LOG_UINT("remote-peer-hash", answer->hash.hash), log_code_field(code));
 }
 
 static void log_not_compared(struct corruption_monitor *monitor, const struct corruption_hash *own,
                              const struct corruption_answer *answer)
 {
     if (answer->reply == CORRUPTION_ANSWERED)
-        log_difference(monitor, LOG_WARN, "found different compact revision values from remote peer", own,
-                       answer);
+        log_difference(monitor, LOG_WARN, LOG_CODE_NONE,
+                       "found different compact revision values from remote peer", own, answer);
     else
         log_warn(monitor->logger, "cannot fetch hash from remote peer",
                  LOG_HEX("local-member-id", monitor->config.member_id),
@@ -194,7 +196,8 @@ static void compare_initially(void *context, const struct corruption_answer *ans
         if (finding == CORRUPTION_NOT_COMPARED) log_not_compared(monitor, own, &answers[i]);
         if (finding != CORRUPTION_HASH_DIFFERS) continue;
         different++;
-        log_difference(monitor, LOG_WARN, "found different hash values from remote peer", own, &answers[i]);
+        log_difference(monitor, LOG_WARN, LOG_CODE_DATA_DIFFER,
+                       "found different hash values from remote peer", own, &answers[i]);
     }
     if (different > 0)
         error = error_new(ERROR_CORRUPT, "%" PRIx64 " found data inconsistency with peers",
@@ -256,7 +259,8 @@ static void compare_periodically(struct corruption_monitor *monitor, Etcdserverp
     size_t checked = 0;
     if (corruption_compare_leader(&monitor->before, &after) == CORRUPTION_HASH_DIFFERS) {
         struct corruption_answer self = {.member_id = monitor->config.member_id, .hash = after};
-        log_difference(monitor, LOG_WARN, "found hash mismatch", &monitor->before, &self);
+        log_difference(monitor, LOG_WARN, LOG_CODE_DATA_DIFFER, "found hash mismatch", &monitor->before,
+                       &self);
         monitor->alarms[monitor->alarm_count++] = monitor->config.member_id;
     }
     for (size_t i = 0; i < monitor->answer_count; i++) {
@@ -264,7 +268,7 @@ static void compare_periodically(struct corruption_monitor *monitor, Etcdserverp
         const char *text = finding_text(corruption_compare_follower(&monitor->before, &after, answer));
         checked += answer->reply == CORRUPTION_ANSWERED;
         if (text == NULL) continue;
-        log_difference(monitor, LOG_WARN, text, &monitor->before, answer);
+        log_difference(monitor, LOG_WARN, LOG_CODE_DATA_DIFFER, text, &monitor->before, answer);
         if (monitor->alarm_count == 0) monitor->alarms[monitor->alarm_count++] = answer->member_id;
     }
     log_info(monitor->logger, "finished peer corruption check", LOG_UINT("number-of-peers-checked", checked));
@@ -340,10 +344,10 @@ static void log_verdict(struct corruption_monitor *monitor, const struct corrupt
             log_error(monitor->logger,
                       "Detected compaction hash mismatch but cannot identify the corrupted members, so "
                       "intentionally set the memberID as 0",
-                      LOG_INT("compact-revision", monitor->before.revision));
+                      LOG_INT("compact-revision", monitor->before.revision), LOG_CODE(DATA_DIFFER));
         for (size_t i = 0; i < monitor->answer_count; i++)
-            log_difference(monitor, LOG_ERROR, "Detected compaction hash mismatch", &monitor->before,
-                           &monitor->answers[i]);
+            log_difference(monitor, LOG_ERROR, LOG_CODE_DATA_DIFFER, "Detected compaction hash mismatch",
+                           &monitor->before, &monitor->answers[i]);
     }
 }
 

@@ -1,6 +1,7 @@
 #include "server/peer/discovery.h"
 
 #include "base/duration.h"
+#include "base/log_code.h"
 #include "base/secret.h"
 #include "base/text.h"
 #include "cluster/url.h"
@@ -282,7 +283,8 @@ static void take_record(struct dns_search *search, const char *scheme, const str
     const char *host = arena_string(search->memory, bytes_of(record->target, strlen(record->target) - 1));
     const char *address = resolve(search->memory, host, port);
     if (*address == '\0') {
-        log_warn(logger, "failed to resolve a member found in DNS", LOG_STRING("host", host));
+        log_warn(logger, "failed to resolve a member found in DNS", LOG_STRING("host", host),
+                 LOG_CODE(NAME_UNKNOWN));
         return;
     }
     bool own = is_own(search, scheme, address, &mismatch);

@@ -1,6 +1,7 @@
 #include "server/peer/peer_internal.h"
 
 #include "base/container.h"
+#include "base/log_code.h"
 #include "cluster/url.h"
 #include "server/engine/rpc.h"
 #include "server/peer/proxy_environment.h"
@@ -280,7 +281,7 @@ void peer_became_active(struct peer *peer, const char *why)
     report_active(peer);
     peer_prober_hurry(peer);
     log_info(peer->peers->logger, "peer became active", LOG_STRING("peer-id", peer->id_text),
-             LOG_STRING("reason", why));
+             LOG_STRING("reason", why), LOG_CODE(PEER_UP));
 }
 
 void peer_became_inactive(struct peer *peer, const char *why)
@@ -294,7 +295,7 @@ void peer_became_inactive(struct peer *peer, const char *why)
     peer_prober_forget(peer);
     log_warn(peer->peers->logger, "peer became inactive (message send to peer failed)",
              LOG_STRING("peer-id", peer->id_text), LOG_DURATION("active-for", active_for),
-             LOG_STRING("error", why));
+             LOG_STRING("error", why), LOG_CODE(PEER_DOWN));
 }
 
 bool peers_lack_member(const struct peers *peers, uint64_t id)
@@ -377,7 +378,8 @@ void peers_were_removed(struct peers *peers, uint64_t by)
     log_error(peers->logger, "the member has been permanently removed from the cluster",
               LOG_HEX("local-member-id", peers->config.member_id), LOG_HEX("told-by", by),
               LOG_STRING("hint", "if nobody removed it, that member was started with --force-new-cluster: "
-                                 "keep this data directory, which may have newer writes"));
+                                 "keep this data directory, which may have newer writes"),
+              LOG_CODE(REMOVED));
     peers->config.on_removed(peers->config.context);
 }
 
@@ -474,8 +476,8 @@ static void update_peer(struct peer *peer, const struct cluster_urls *urls)
     peer_prober_moved(peer);
     peer_forward_stop(peer);
     log_info(peer->peers->logger, "updated remote peer", LOG_STRING("remote-peer-id", peer->id_text),
-             LOG_STRINGS("updated-remote-peer-urls", (const char *const *)peer->urls.items,
-                         peer->urls.count));
+             LOG_STRINGS("updated-remote-peer-urls", (const char *const *)peer->urls.items, peer->urls.count),
+             LOG_CODE(PEER_URL));
 }
 
 /* ---- all members ---- */
@@ -532,7 +534,8 @@ void peers_add_remote(struct peers *peers, uint64_t id, const struct cluster_url
     if (remotes == PEER_REMOTES_MAX) return;
     peer = add_peer(peers, id, urls);
     log_info(peers->logger, "added remote peer", LOG_STRING("remote-peer-id", peer->id_text),
-             LOG_STRINGS("remote-peer-urls", (const char *const *)peer->urls.items, peer->urls.count));
+             LOG_STRINGS("remote-peer-urls", (const char *const *)peer->urls.items, peer->urls.count),
+             LOG_CODE(PEER_URL));
 }
 
 /* ---- outgoing messages ---- */

@@ -5,6 +5,7 @@
 
 #include "api/message.h"
 #include "base/container.h"
+#include "base/log_code.h"
 #include "base/secret.h"
 #include "server/conditions/conditions.h"
 #include "server/conditions/tcp_counters.h"
@@ -349,7 +350,8 @@ static void serve_report(struct http_exchange *exchange)
             log_warn(peers->logger, "another member has stopped on an error",
                      LOG_HEX("remote-peer-id", report->member_id),
                      LOG_STRING("error", arena_printf(http_exchange_arena(exchange), "%.64s: %.400s",
-                                                      report->name, report->last_words)));
+                                                      report->name, report->last_words)),
+                     LOG_CODE(PEER_ENDED));
         conditions_hear(report);
         http_respond(exchange, 204, NULL, BYTES_EMPTY);
     }

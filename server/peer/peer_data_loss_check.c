@@ -7,6 +7,7 @@
 #include "server/peer/peer_internal.h"
 
 #include "base/container.h"
+#include "base/log_code.h"
 #include "base/text.h"
 
 #include <stdlib.h>
@@ -56,7 +57,8 @@ static void fail(struct peer *peer, const char *why)
                  gives_up ? "cannot reach a member that reaches this one; accepting its messages without "
                             "asking whether this member has run before"
                           : "failed to ask a peer whether this member has run before",
-                 LOG_HEX("remote-peer-id", peer->id), LOG_STRING("error", why));
+                 LOG_HEX("remote-peer-id", peer->id), LOG_STRING("error", why),
+                 gives_up ? LOG_CODE(PEER_FAILS) : LOG_CODE(NONE));
     report(peer, gives_up ? &(const struct node_peer_view){.is_unasked = true} : NULL);
 }
 

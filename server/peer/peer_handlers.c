@@ -7,6 +7,7 @@
 #include "base/duration.h"
 #include "base/iso_time.h"
 #include "base/json_writer.h"
+#include "base/log_code.h"
 #include "base/text.h"
 #include "base/wire.h"
 #include "raft/codec.h"
@@ -73,7 +74,8 @@ static void refuse_with_advice(struct http_exchange *exchange, int status, const
     log_warn(peers_of(exchange)->logger, "refused a request from a remote peer",
              LOG_BYTES("remote-peer-id", from), LOG_STRING("remote-addr", http_exchange_peer(exchange)),
              LOG_BYTES("path", http_request(exchange)->path), LOG_STRING("error", text),
-             advice != NULL ? LOG_STRING("advice", advice) : (struct log_field){.kind = LOG_FIELD_ABSENT});
+             advice != NULL ? LOG_STRING("advice", advice) : (struct log_field){.kind = LOG_FIELD_ABSENT},
+             LOG_CODE(PEER_FAILS));
     http_error(exchange, status, text);
 }
 

@@ -5,6 +5,7 @@
 #include "api/version.h"
 #include "base/container.h"
 #include "base/duration.h"
+#include "base/log_code.h"
 #include "server/peer/json_fields.h"
 
 #include <stdio.h>
@@ -45,7 +46,7 @@ static void round_failed(struct peer_prober *prober, const char *why)
     if (strncmp(prober->failure, why, sizeof(prober->failure) - 1) != 0)
         log_warn(prober->peer->peers->logger, "prober detected unhealthy status",
                  LOG_STRING("remote-peer-id", prober->peer->id_text), LOG_DURATION("rtt", prober->smoothed),
-                 LOG_STRING("error", why));
+                 LOG_STRING("error", why), LOG_CODE(PEER_FAILS));
     snprintf(prober->failure, sizeof(prober->failure), "%s", why);
     metric_set(&prober->peer->metrics->clock, 0);
     prober->url++;
@@ -121,7 +122,7 @@ static void probing_done(struct http1_client_request *request, const struct erro
     if (drifts && !prober->told_drift)
         log_warn(peer->peers->logger, "prober found high clock drift",
                  LOG_STRING("remote-peer-id", peer->id_text), LOG_DURATION("clock-drift", drift),
-                 LOG_DURATION("rtt", prober->smoothed));
+                 LOG_DURATION("rtt", prober->smoothed), LOG_CODE(CLOCK_DRIFT));
     prober->told_drift = drifts;
     prober->failure[0] = '\0';
     next_round(prober);

@@ -10,6 +10,7 @@
 
 #include "base/background.h"
 #include "base/container.h"
+#include "base/log_code.h"
 #include "base/wire.h"
 #include "fs/space.h"
 #include "member/image.h"
@@ -173,7 +174,7 @@ static void fail(struct peer_receiving *receiving, int status, const char *text)
     log_warn(receiving->peers->logger, "failed to save incoming database snapshot",
              LOG_HEX("local-member-id", receiving->peers->config.member_id),
              LOG_HEX("remote-snapshot-sender-id", receiving->message.from),
-             LOG_UINT("incoming-snapshot-index", index), LOG_STRING("error", text));
+             LOG_UINT("incoming-snapshot-index", index), LOG_STRING("error", text), LOG_CODE(SNAPSHOT_FAILS));
     http_error(receiving->exchange, status, text);
     discard_when_idle(receiving);
 }

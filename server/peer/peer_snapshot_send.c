@@ -11,6 +11,7 @@
 #include "base/background.h"
 #include "base/container.h"
 #include "base/duration.h"
+#include "base/log_code.h"
 #include "base/wire.h"
 #include "bolt/bolt.h"
 #include "raft/codec.h"
@@ -81,7 +82,7 @@ static void log_end(const struct peer_sending *sending, const char *failure)
     else
         log_warn(logger, "failed to send database snapshot", LOG_UINT("snapshot-index", index),
                  LOG_STRING("remote-peer-id", sending->peer->id_text), LOG_UINT("bytes", sending->size),
-                 LOG_SIZE("size", sending->size), LOG_STRING("error", failure));
+                 LOG_SIZE("size", sending->size), LOG_STRING("error", failure), LOG_CODE(SNAPSHOT_FAILS));
 }
 
 /* Reports the result. `failure` is NULL if the other member has the snapshot. */

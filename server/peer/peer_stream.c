@@ -4,6 +4,7 @@
 #include "server/peer/peer_internal.h"
 
 #include "base/container.h"
+#include "base/log_code.h"
 #include "base/text.h"
 #include <assert.h>
 #include <inttypes.h>
@@ -88,7 +89,7 @@ static void writer_lost(struct peer_writer *writer, const char *why)
     log_warn(peer->peers->logger, "lost TCP streaming connection with remote peer",
              LOG_STRING("stream-writer-type", stream_names[writer->stream]),
              LOG_STRING("local-member-id", peer->peers->member_id_text),
-             LOG_STRING("remote-peer-id", peer->id_text), LOG_STRING("error", why));
+             LOG_STRING("remote-peer-id", peer->id_text), LOG_STRING("error", why), LOG_CODE(STREAM_LOST));
     peer_became_inactive(peer, why);
     peer_report_unreachable(peer);
     peer_streams_judge(peer);
@@ -139,7 +140,7 @@ bool peer_writer_put(struct peer_writer *writer, struct node_peer_message *messa
         log_warn(peer->peers->logger,
                  "dropped internal Raft message since sending buffer is full (overloaded network)",
                  LOG_STRING("remote-peer-id", peer->id_text),
-                 LOG_STRING("remote-peer-name", stream_names[writer->stream]));
+                 LOG_STRING("remote-peer-name", stream_names[writer->stream]), LOG_CODE(DROPS));
         peer_message_free(message);
         peer_report_unreachable(peer);
     } else {
@@ -305,7 +306,8 @@ static void on_done(struct http1_client_request *request, const struct error *er
     if (reader->attached)
         log_warn(peer->peers->logger, "lost TCP streaming connection with remote peer",
                  LOG_STRING("stream-reader-type", stream_names[reader->stream]),
-                 LOG_STRING("remote-peer-id", peer->id_text), LOG_STRING("error", why));
+                 LOG_STRING("remote-peer-id", peer->id_text), LOG_STRING("error", why),
+                 LOG_CODE(STREAM_LOST));
     /* The other member ends a stream normally when it is replaced by a newer one. */
     bool orderly = reader->is_replaced || (reader->attached && error == NULL);
     if (reader->stream == PEER_STREAM_MESSAGE && !reader->is_replaced) note_dial_error(peer, why);

@@ -1,5 +1,7 @@
 #include "server/process/descriptors.h"
 
+#include "base/log_code.h"
+
 #include <dirent.h>
 #include <fcntl.h>
 #include <sys/resource.h>
@@ -54,6 +56,6 @@ void descriptors_check(const struct logger *logger)
 {
     uint64_t used = descriptors_used(), limit = descriptors_limit();
     if (used >= limit / 5 * 4)
-        log_warn(logger, "80% of file descriptors are used", LOG_UINT("used", used),
-                 LOG_UINT("limit", limit));
+        log_warn(logger, "80% of file descriptors are used", LOG_UINT("used", used), LOG_UINT("limit", limit),
+                 LOG_CODE(FEW_DESCRIPTORS));
 }

@@ -4,6 +4,7 @@
 #include "base/crc32c.h"
 #include "base/cstring.h"
 #include "base/duration.h"
+#include "base/log_code.h"
 
 #include <inttypes.h>
 
@@ -29,8 +30,8 @@ static const char *const milestones[] = {
 
 static const char *const harmless_texts[] = {
     /* what happened; "response" holds only counts */
-    "error", "reason", "cause", "signal", "alarm", "prefix", "response", "response type", "too-many",
-    "system-call",
+    LOG_CODE_KEY, "error", "reason", "cause", "signal", "alarm", "prefix", "response", "response type",
+    "too-many", "system-call",
     /* files */
     "path", "data-dir", "wal-dir", "cert-file", "disk", "kept-data-dir", "kept-wal-dir",
     /* clients */

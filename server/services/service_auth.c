@@ -14,6 +14,7 @@
  * Names and passwords are any bytes, so they are read from the encoded request and not from C strings.
  */
 #include "base/duration.h"
+#include "base/log_code.h"
 #include "server/services/service.h"
 
 #include "api/canonical.h"
@@ -328,7 +329,7 @@ static void compare_password(struct auth_call *auth)
 static void warn_of_login(const struct auth_call *auth, enum api_error error)
 {
     log_warn(auth->service->logger, "invalid authentication was requested", LOG_BYTES("user", auth->name),
-             LOG_STRING("error", api_error_text(error)));
+             LOG_STRING("error", api_error_text(error)), LOG_CODE(REFUSED_CALL));
 }
 
 static void password_compared(struct auth_call *auth)

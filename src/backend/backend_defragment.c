@@ -11,6 +11,7 @@
  */
 #include "backend/backend_internal.h"
 #include "base/array.h"
+#include "base/log_code.h"
 #include "base/memory.h"
 #include "fs/space.h"
 
@@ -208,7 +209,8 @@ static void log_outcome(const struct backend *backend, const struct bolt_stats *
              LOG_UINT("current-db-size-bytes", after->size), LOG_SIZE("current-db-size", after->size),
              LOG_INT("current-db-size-in-use-bytes-diff", (int64_t)(after->in_use - before->in_use)),
              LOG_UINT("current-db-size-in-use-bytes", after->in_use),
-             LOG_SIZE("current-db-size-in-use", after->in_use), LOG_DURATION("took", took));
+             LOG_SIZE("current-db-size-in-use", after->in_use), LOG_DURATION("took", took),
+             LOG_CODE(DEFRAGMENTS));
 }
 
 static void stats_of(struct backend *backend, struct bolt_stats *stats)
@@ -257,7 +259,7 @@ struct error *backend_defragment(struct backend *backend, bool *is_fatal)
     log_info(backend->logger, "defragmenting", LOG_STRING("path", backend->path),
              LOG_UINT("current-db-size-bytes", before.size), LOG_SIZE("current-db-size", before.size),
              LOG_UINT("current-db-size-in-use-bytes", before.in_use),
-             LOG_SIZE("current-db-size-in-use", before.in_use));
+             LOG_SIZE("current-db-size-in-use", before.in_use), LOG_CODE(DEFRAGMENTS));
     char *target = fs_follow_links(backend->fs, backend->path), *path = mem_printf("%s.tmp.defrag", target);
     bool again = false;
     pthread_mutex_lock(&backend->write_lock);

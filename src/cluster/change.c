@@ -1,5 +1,6 @@
 /* Configuration changes, which add, promote, remove and update members. */
 #include "base/json_writer.h"
+#include "base/log_code.h"
 #include "base/memory.h"
 #include "cluster/cluster_internal.h"
 
@@ -166,7 +167,7 @@ static void note(const struct cluster *cluster, const struct cluster_change *cha
     case CLUSTER_ADD_LEARNER:
         log_info(logger, "added member", cluster_id, local_id, LOG_HEX("added-peer-id", member->id),
                  LOG_STRINGS("added-peer-peer-urls", urls, count),
-                 LOG_BOOL("added-peer-is-learner", member->is_learner));
+                 LOG_BOOL("added-peer-is-learner", member->is_learner), LOG_CODE(MEMBER_ADDED));
         break;
     case CLUSTER_PROMOTE:
         log_info(logger, "promote member", cluster_id, local_id, LOG_HEX("promoted-member-id", member->id));
@@ -175,13 +176,13 @@ static void note(const struct cluster *cluster, const struct cluster_change *cha
         log_info(logger, "removed member", cluster_id, local_id,
                  LOG_HEX("removed-remote-peer-id", member->id),
                  LOG_STRINGS("removed-remote-peer-urls", urls, count),
-                 LOG_BOOL("removed-remote-peer-is-learner", member->is_learner));
+                 LOG_BOOL("removed-remote-peer-is-learner", member->is_learner), LOG_CODE(MEMBER_REMOVED));
         break;
     case CLUSTER_UPDATE:
         log_info(logger, "updated member", cluster_id, local_id,
                  LOG_HEX("updated-remote-peer-id", member->id),
                  LOG_STRINGS("updated-remote-peer-urls", urls, count),
-                 LOG_BOOL("updated-remote-peer-is-learner", member->is_learner));
+                 LOG_BOOL("updated-remote-peer-is-learner", member->is_learner), LOG_CODE(PEER_URL));
         break;
     }
 }

@@ -3,6 +3,7 @@
 #include "base/array.h"
 #include "base/cstring.h"
 #include "base/error_combine.h"
+#include "base/log_code.h"
 #include "base/wire.h"
 #include "fs/content.h"
 #include "fs/files.h"
@@ -316,7 +317,7 @@ static struct error *decide(const struct site *site, const char *reason)
 {
     log_warn(site->options->logger, "the WAL is damaged; starting over with a copy from the other members",
              LOG_STRING("error", reason), LOG_STRING("kept-data-dir", site->kept_data),
-             LOG_STRING("kept-wal-dir", site->kept_log));
+             LOG_STRING("kept-wal-dir", site->kept_log), LOG_CODE(LOG_DAMAGED));
     const char *const former[] = {site->kept_data, site->kept_log};
     for (size_t i = 0; i < ARRAY_COUNT(former); i++) {
         TRY(fs_remove_tree(site->fs, former[i]));

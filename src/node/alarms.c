@@ -3,6 +3,7 @@
 #include "node/node_internal.h"
 
 #include "api/message.h"
+#include "base/log_code.h"
 #include "base/wire.h"
 
 static void encode_row(const struct alarm *alarm, struct buf *row)
@@ -71,7 +72,7 @@ static void activate(struct node *node, const struct alarm *alarm, struct buf *r
     node->alarms[node->alarm_count++] = *alarm;
     log_warn(node->logger, "alarm raised",
              LOG_STRING("alarm", alarm->type == ETCDSERVERPB__ALARM_TYPE__NOSPACE ? "NOSPACE" : "CORRUPT"),
-             LOG_HEX("from", alarm->member_id));
+             LOG_HEX("from", alarm->member_id), LOG_CODE(ALARM_RAISED));
 }
 
 static void deactivate(struct node *node, const struct alarm *alarm, struct buf *response)
@@ -88,7 +89,7 @@ static void deactivate(struct node *node, const struct alarm *alarm, struct buf 
             (node->alarm_count - position) * sizeof(node->alarms[0]));
     log_info(node->logger, "alarm disarmed",
              LOG_STRING("alarm", alarm->type == ETCDSERVERPB__ALARM_TYPE__NOSPACE ? "NOSPACE" : "CORRUPT"),
-             LOG_HEX("from", alarm->member_id));
+             LOG_HEX("from", alarm->member_id), LOG_CODE(ALARM_DISARMED));
 }
 
 void node_alarm_apply(struct node *node, const Etcdserverpb__AlarmRequest *request, struct buf *response)
@@ -127,7 +128,7 @@ uint64_t node_alarm_no_space(struct node *node)
     log_warn(node->logger, "message exceeded backend quota; raising alarm",
              LOG_UINT("quota-size-bytes", node->config.limits.quota_bytes),
              LOG_SIZE("quota-size", node->config.limits.quota_bytes),
-             LOG_STRING("error", api_error_text(API_ERROR_NO_SPACE)));
+             LOG_STRING("error", api_error_text(API_ERROR_NO_SPACE)), LOG_CODE(ALARM_REFUSES));
     return node_alarm_raise(node, ETCDSERVERPB__ALARM_TYPE__NOSPACE);
 }
 

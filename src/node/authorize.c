@@ -18,6 +18,7 @@
 
 #include "api/message.h"
 #include "base/duration.h"
+#include "base/log_code.h"
 
 #include <stdlib.h>
 
@@ -78,7 +79,7 @@ static void warn_of_token(struct node *node, const struct node_identity *shown)
     if (node->now < refusals->warn_at) return;
 
     log_warn(node->logger, "invalid auth token", LOG_STRING("error", auth_token_fault_text(fault)),
-             LOG_UINT("refused-since-last-warning", refusals->count));
+             LOG_UINT("refused-since-last-warning", refusals->count), LOG_CODE(REFUSED_CALL));
     *refusals = (struct node_token_refusals){.warn_at = node->now + MINUTE};
 }
 

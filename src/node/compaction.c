@@ -1,6 +1,8 @@
 /* Removes the rows of compacted revisions a few at a time, and answers the requests that wait for that. */
 #include "node/node_internal.h"
 
+#include "base/log_code.h"
+
 static void log_compaction(struct node *node, int64_t revision, uint64_t took)
 {
     struct mvcc_hash hashes[MVCC_STORED_HASHES_MAX];
@@ -12,7 +14,8 @@ static void log_compaction(struct node *node, int64_t revision, uint64_t took)
              has_hash ? LOG_UINT("hash", hashes[count - 1].hash)
                       : (struct log_field){.kind = LOG_FIELD_ABSENT},
              LOG_UINT("current-db-size-bytes", size), LOG_SIZE("current-db-size", size),
-             LOG_UINT("current-db-size-in-use-bytes", in_use), LOG_SIZE("current-db-size-in-use", in_use));
+             LOG_UINT("current-db-size-in-use-bytes", in_use), LOG_SIZE("current-db-size-in-use", in_use),
+             LOG_CODE(COMPACTS));
 }
 
 /* A node that is stopping compacts no further, because the next start resumes the compaction. */

@@ -13,6 +13,7 @@
 #include "node/node_internal.h"
 
 #include "base/digest.h"
+#include "base/log_code.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -159,7 +160,8 @@ static void compare_with_all(struct node *node)
                             ? "a majority disagrees with it, and etcd's corruption checks are in charge"
                             : "no majority shows which is right"),
              LOG_STRING("advice", "save a snapshot of each member, and compare them with \"etcdctl diff\". "
-                                  "Then stop the wrong one, move its member/snap/db away, and start it"));
+                                  "Then stop the wrong one, move its member/snap/db away, and start it"),
+             LOG_CODE(DATA_DIFFER));
 }
 
 void node_compare(struct node *node)

@@ -12,6 +12,7 @@
 
 #include "base/digest.h"
 #include "base/error_combine.h"
+#include "base/log_code.h"
 
 #include <assert.h>
 #include <sys/param.h>
@@ -44,7 +45,7 @@ static void log_unfit(const struct node *node, enum node_fitness cause, const ch
     log_error(node->logger, "this member is unfit, and has stopped serving clients",
               LOG_STRING("cause", node_fitness_name(cause)), LOG_STRING("error", evidence),
               LOG_STRING("path", backend_path(node->backend)),
-              LOG_HEX("local-member-id", node->config.member_id));
+              LOG_HEX("local-member-id", node->config.member_id), LOG_CODE(UNFIT));
 }
 
 void node_become_unfit(struct node *node, enum node_fitness cause, const char *evidence)
@@ -78,7 +79,7 @@ void node_become_fit(struct node *node)
     if (node->soft.role == RAFT_LEADER && node->applied_term == node->term)
         lessor_promote(node->lessor, node_election_timeout(node), node->now);
     log_info(node->logger, "this member is fit again", LOG_HEX("local-member-id", node->config.member_id),
-             LOG_DURATION("took", node->now - node->condition.unfit_since));
+             LOG_DURATION("took", node->now - node->condition.unfit_since), LOG_CODE(FIT));
 }
 
 struct error *node_notice_damage(struct node *node, struct error *error)

@@ -23,6 +23,7 @@
 #include "node/node_internal.h"
 
 #include "base/array.h"
+#include "base/log_code.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -156,7 +157,8 @@ static void begin(struct node *node, const char *evidence)
              LOG_HEX("local-member-id", node->config.member_id), LOG_STRING("evidence", evidence),
              LOG_STRING("advice",
                         "unless its data directory was emptied or replaced by an old copy on purpose, "
-                        "check that its volume is mounted and that the disk keeps synced writes"));
+                        "check that its volume is mounted and that the disk keeps synced writes"),
+             LOG_CODE(LOG_LOST));
 }
 
 void node_healing_begin(struct node *node, const char *evidence)
@@ -313,7 +315,8 @@ static void warn_of_waiting(struct node *node)
                    "start all other members, and check that they reach this one at its peer URL. If this is "
                    "a copy of a member that runs elsewhere, stop and delete it. If members are permanently "
                    "lost and there is no leader, stop the rest, let \"etcdutl doctor\" compare their data "
-                   "directories, and start the most up-to-date one with --force-new-cluster"));
+                   "directories, and start the most up-to-date one with --force-new-cluster"),
+        LOG_CODE(LOG_LOST));
     buf_deinit(&silent);
     raft_ids_deinit(&voters);
 }

@@ -2,6 +2,7 @@
 #include "node/node_internal.h"
 
 #include "api/message.h"
+#include "base/log_code.h"
 #include "base/wire.h"
 #include "raft/codec.h"
 
@@ -107,7 +108,7 @@ void node_set_attributes(struct node *node, const struct raft_entry *entry, uint
     log_info(node->logger, "published local member to cluster through raft", LOG_HEX("local-member-id", id),
              LOG_STRING("local-member-attributes", buf_string(&attributes)),
              LOG_HEX("cluster-id", node->config.cluster_id),
-             LOG_DURATION("publish-timeout", node->request_timeout));
+             LOG_DURATION("publish-timeout", node->request_timeout), LOG_CODE(SETTINGS));
     buf_deinit(&attributes);
 }
 
@@ -229,7 +230,7 @@ enum node_hand_over node_hand_over(struct node *node)
     if (best.id == RAFT_NONE) return NODE_HAND_OVER_NOBODY;
     log_info(node->logger, "leadership transfer starting", LOG_HEX("local-member-id", node->config.member_id),
              LOG_HEX("current-leader-member-id", node->config.member_id),
-             LOG_HEX("transferee-member-id", best.id));
+             LOG_HEX("transferee-member-id", best.id), LOG_CODE(TRANSFER));
     raft_transfer_leader(node->raft, best.id);
     return NODE_HANDING_OVER;
 }

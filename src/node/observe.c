@@ -5,6 +5,7 @@
 #include "api/describe.h"
 #include "api/errors.h"
 #include "base/duration.h"
+#include "base/log_code.h"
 #include "mvcc/kv_check.h"
 
 uint64_t node_clock(const struct node *node)
@@ -35,7 +36,8 @@ static void warn(struct node *node, const struct node_observation *observation, 
              failed ? LOG_STRING("error", api_error_text(observation->status))
                     : (struct log_field){.kind = LOG_FIELD_ABSENT},
              caller.size > 0 ? LOG_STRING("client", buf_string(&caller))
-                             : (struct log_field){.kind = LOG_FIELD_ABSENT});
+                             : (struct log_field){.kind = LOG_FIELD_ABSENT},
+             LOG_CODE(SLOW_CALL));
     buf_deinit(&caller);
     buf_deinit(&request);
     buf_deinit(&response);
@@ -171,7 +173,8 @@ void node_observe_heartbeat(struct node *node, uint64_t to)
              "leader failed to send out heartbeat on time; took too long, leader is overloaded likely from "
              "slow disk",
              LOG_HEX("to", to), LOG_DURATION("heartbeat-interval", node->config.tick),
-             LOG_DURATION("expected-duration", most), LOG_DURATION("exceeded-duration", took - most));
+             LOG_DURATION("expected-duration", most), LOG_DURATION("exceeded-duration", took - most),
+             LOG_CODE(LATE_HEARTBEAT));
 }
 
 /* The buckets are those of etcd, in nanoseconds. */

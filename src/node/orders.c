@@ -1,6 +1,7 @@
 /* Commands of an operator to the whole cluster: MoveLeader and Downgrade. */
 #include "node/node_internal.h"
 
+#include "base/log_code.h"
 #include "base/wire.h"
 
 #include <stdio.h>
@@ -27,7 +28,8 @@ void node_move_leader(struct node *node, struct node_request *request)
         return;
     }
     log_info(node->logger, "leadership transfer starting", LOG_HEX("local-member-id", node->config.member_id),
-             LOG_HEX("current-leader-member-id", node->soft.lead), LOG_HEX("transferee-member-id", target));
+             LOG_HEX("current-leader-member-id", node->soft.lead), LOG_HEX("transferee-member-id", target),
+             LOG_CODE(TRANSFER));
     raft_transfer_leader(node->raft, target);
     node_queue_put(&node->transfers, request);
 }

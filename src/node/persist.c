@@ -5,6 +5,8 @@
  */
 #include "node/node_internal.h"
 
+#include "base/log_code.h"
+
 #include <assert.h>
 #include <stdlib.h>
 
@@ -53,7 +55,7 @@ void node_leave_hung_disk(struct node *node)
     bool others_go_on = node->committed > raft_memory_storage_last_index(node->log);
     if (node_log_waits(node) < patience || !others_go_on || node->now < node->leave_again_at) return;
     log_warn(node->logger, "the disk of the log hangs; another member should take over as leader",
-             LOG_DURATION("without-progress", node_log_waits(node)));
+             LOG_DURATION("without-progress", node_log_waits(node)), LOG_CODE(SLOW_SYNC));
     node_hand_over(node);
     node->leave_again_at = node->now + patience;
 }

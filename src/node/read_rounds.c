@@ -13,6 +13,7 @@
 #include "node/node_internal.h"
 
 #include "base/duration.h"
+#include "base/log_code.h"
 
 #define READ_RETRY   (500 * MILLISECOND)
 #define LONG_ROUND   (700 * MICROSECOND)
@@ -110,7 +111,7 @@ static bool is_overdue(const struct node *node, const struct node_request *reque
 static void fail_overdue(struct node *node)
 {
     log_warn(node->logger, "timed out waiting for read index response (local node might have slow network)",
-             LOG_DURATION("timeout", node->request_timeout));
+             LOG_DURATION("timeout", node->request_timeout), LOG_CODE(FAILED_CALL));
     metric_add(&node->metrics.read_indexes_failed, 1);
     while (is_overdue(node, TAILQ_FIRST(&node->reads_asked)))
         fail(node, TAILQ_FIRST(&node->reads_asked), API_ERROR_TIMEOUT);
@@ -121,7 +122,7 @@ static void ask_again(struct node *node)
     log_warn(node->logger, "waiting for ReadIndex response took too long, retrying",
              LOG_UINT("sent-request-id",
                       node->rounds.ask_count == 0 ? 0 : node->rounds.asks[node->rounds.ask_count - 1].id),
-             LOG_DURATION("retry-timeout", READ_RETRY));
+             LOG_DURATION("retry-timeout", READ_RETRY), LOG_CODE(SLOW_CALL));
     metric_add(&node->metrics.slow_read_indexes, 1);
     ask(node);
 }

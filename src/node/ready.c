@@ -1,6 +1,8 @@
 /* Processes raft's output (struct raft_ready): changes of leader and term, confirmed reads, and messages. */
 #include "node/node_internal.h"
 
+#include "base/log_code.h"
+
 #include <stdio.h>
 
 static void leader_changed(struct node *node)
@@ -23,7 +25,7 @@ static void log_leader(struct node *node, uint64_t lead, uint64_t term)
     else
         snprintf(text, sizeof(text), "raft.node: %llx changed leader from %llx to %llx at term %llu", self,
                  before, now, at);
-    log_info(&node->raft_logger, text);
+    log_info(&node->raft_logger, text, lead == RAFT_NONE ? LOG_CODE(NO_LEADER) : LOG_CODE(LEADER));
 }
 
 static void take_soft_state(struct node *node, const struct raft_soft_state *state, uint64_t term)

@@ -15,6 +15,8 @@
  */
 #include "node/node_internal.h"
 
+#include "base/log_code.h"
+
 #include <assert.h>
 #include <sys/param.h>
 
@@ -76,7 +78,7 @@ void node_repair_end(struct node *node)
              LOG_STRING("cause", node_fitness_name(node->condition.fitness)),
              LOG_STRING("disk", disk_of(node)), LOG_STRING("path", backend_path(node->backend)),
              LOG_UINT("index", node_data_index(node)),
-             LOG_STRING("advice", "check the disk and the memory of its host"));
+             LOG_STRING("advice", "check the disk and the memory of its host"), LOG_CODE(FIT));
     node_become_fit(node);
 }
 

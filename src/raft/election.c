@@ -57,7 +57,8 @@ void raft_hup(struct raft *raft, enum raft_campaign_kind kind)
                   raft->id, raft->term);
         return;
     }
-    note_info(raft->logger, HEX " is starting a new election at term " DEC, raft->id, raft->term);
+    RAFT_NOTE(raft->logger, LOG_INFO, NO_LEADER, HEX " is starting a new election at term " DEC, raft->id,
+              raft->term);
     raft_start_campaign(raft, kind);
 }
 

@@ -137,7 +137,7 @@ void raft_become_leader(struct raft *raft)
     bool appended = raft_append_entries(raft, &empty);
     assert(appended); /* an empty entry never exceeds the limit */
     raft_entries_deinit(&empty);
-    note_info(raft->logger, HEX " became leader at term " DEC, raft->id, raft->term);
+    RAFT_NOTE(raft->logger, LOG_INFO, LEADER, HEX " became leader at term " DEC, raft->id, raft->term);
 }
 
 struct raft_hard_state raft_hard_state_now(const struct raft *raft)

@@ -27,7 +27,8 @@ enum raft_result raft_step_candidate(struct raft *raft, const struct raft_messag
 {
     switch (message->type) {
     case RAFT_PROP:
-        note_info(raft->logger, HEX " no leader at term " DEC "; dropping proposal", raft->id, raft->term);
+        RAFT_NOTE(raft->logger, LOG_INFO, NO_LEADER, HEX " no leader at term " DEC "; dropping proposal",
+                  raft->id, raft->term);
         return RAFT_PROPOSAL_DROPPED;
     case RAFT_APP:
     case RAFT_HEARTBEAT:

@@ -201,7 +201,8 @@ static enum raft_result forward_to_leader(struct raft *raft, const struct raft_m
 static enum raft_result handle_proposal(struct raft *raft, const struct raft_message *message)
 {
     if (raft->lead == RAFT_NONE) {
-        note_info(raft->logger, HEX " no leader at term " DEC "; dropping proposal", raft->id, raft->term);
+        RAFT_NOTE(raft->logger, LOG_INFO, NO_LEADER, HEX " no leader at term " DEC "; dropping proposal",
+                  raft->id, raft->term);
         return RAFT_PROPOSAL_DROPPED;
     }
     if (raft->config.disable_proposal_forwarding) {
@@ -238,7 +239,8 @@ enum raft_result raft_step_follower(struct raft *raft, const struct raft_message
     case RAFT_TRANSFER_LEADER:
     case RAFT_READ_INDEX:
         if (raft->lead == RAFT_NONE) {
-            note_info(raft->logger, HEX " no leader at term " DEC "; dropping %s", raft->id, raft->term,
+            RAFT_NOTE(raft->logger, LOG_INFO, NO_LEADER, HEX " no leader at term " DEC "; dropping %s",
+                      raft->id, raft->term,
                       message->type == RAFT_READ_INDEX ? "index reading msg" : "leader transfer msg");
             return RAFT_OK;
         }
@@ -247,7 +249,7 @@ enum raft_result raft_step_follower(struct raft *raft, const struct raft_message
         handle_forget_leader(raft);
         return RAFT_OK;
     case RAFT_TIMEOUT_NOW:
-        note_info(raft->logger,
+        RAFT_NOTE(raft->logger, LOG_INFO, TRANSFER,
                   HEX " [term " DEC "] received MsgTimeoutNow from " HEX
                       " and starts an election to get leadership.",
                   raft->id, raft->term, message->from);

@@ -351,8 +351,8 @@ static void handle_transfer(struct raft *raft, const struct raft_message *messag
         raft_shortcuts_release(raft);
         return;
     }
-    note_info(raft->logger, HEX " [term " DEC "] starts to transfer leadership to " HEX, raft->id, raft->term,
-              transferee);
+    RAFT_NOTE(raft->logger, LOG_INFO, TRANSFER, HEX " [term " DEC "] starts to transfer leadership to " HEX,
+              raft->id, raft->term, transferee);
     raft->election_elapsed = 0; /* the transferee has one election timeout to catch up */
     raft->lead_transferee = transferee;
     if (progress->match == raft_log_last_index(&raft->log)) {
@@ -368,7 +368,8 @@ static void handle_transfer(struct raft *raft, const struct raft_message *messag
 static void check_quorum(struct raft *raft)
 {
     if (!raft_members_quorum_active(&raft->members)) {
-        note_warn(raft->logger, HEX " stepped down to follower since quorum is not active", raft->id);
+        RAFT_NOTE(raft->logger, LOG_WARN, NO_LEADER,
+                  HEX " stepped down to follower since quorum is not active", raft->id);
         raft_become_follower(raft, raft->term, RAFT_NONE);
     }
     for (size_t i = 0; i < raft->members.count; i++) {

@@ -425,8 +425,9 @@ struct error *tls_new(const struct tls_config *config, struct tls **out)
     tls->minimum = config->minimum;
     tls->maximum = config->maximum;
     tls->server_name = string_is_set(config->server_name) ? mem_strdup(config->server_name) : NULL;
-    tls->message =
-        mem_printf("rejected connection on %s endpoint", config->kind == NULL ? "client" : config->kind);
+    const char *kind = config->kind == NULL ? "client" : config->kind;
+    tls->message = mem_printf("rejected connection on %s endpoint", kind);
+    tls->code = strcmp(kind, "peer") == 0 ? LOG_CODE_REJECTS_PEER : LOG_CODE_REJECTS_CLIENT;
     tls->handshake_timeout =
         config->handshake_timeout != 0 ? config->handshake_timeout : DEFAULT_HANDSHAKE_TIMEOUT;
     tls->logger = config->logger == NULL ? &log_discard : config->logger;

@@ -12,6 +12,7 @@
 #ifndef TLS_TLS_INTERNAL_H
 #define TLS_TLS_INTERNAL_H
 
+#include "base/log_code.h"
 #include "tls/tls.h"
 #include "tls/tls_files.h"
 
@@ -33,8 +34,9 @@ struct tls {
     bool require_certificate, check_address, skip_verify;
     enum tls_alpn alpn;
     enum tls_version minimum, maximum;
-    char *server_name; /* NULL: the host of each server's address */
-    char *message;     /* "rejected connection on KIND endpoint" */
+    char *server_name;  /* NULL: the host of each server's address */
+    char *message;      /* "rejected connection on KIND endpoint" */
+    enum log_code code; /* of that message */
     int64_t handshake_timeout;
     const struct logger *logger;
     struct transport_security security, http1_security;

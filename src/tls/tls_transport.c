@@ -128,7 +128,7 @@ static void log_rejected(const struct secure *secure, const struct error *error)
     X509 *certificate = secure->handshake.certificate;
     if (certificate == NULL && secure->ssl != NULL) certificate = SSL_get0_peer_certificate(secure->ssl);
     struct tls_names names = {0};
-    struct log_field fields[5];
+    struct log_field fields[6];
     size_t count = 0;
     fields[count++] = LOG_STRING("remote-addr", transport_peer_address(&secure->transport));
     fields[count++] = LOG_STRING("server-name", server_name == NULL ? "" : server_name);
@@ -138,6 +138,7 @@ static void log_rejected(const struct secure *secure, const struct error *error)
         fields[count++] = LOG_STRINGS("dns-names", (const char *const *)names.dns, names.dns_count);
     }
     fields[count++] = LOG_STRING("error", error->text);
+    fields[count++] = log_code_field(tls->code);
     /* Port scans and health checks connect without sending anything. */
     enum log_level level = strcmp(error->text, "EOF") == 0 ? LOG_DEBUG : LOG_WARN;
     if (log_wants(tls->logger, level))

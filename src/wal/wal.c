@@ -3,6 +3,7 @@
 
 #include "base/cstring.h"
 #include "base/duration.h"
+#include "base/log_code.h"
 #include "base/memory.h"
 #include "raft/codec.h"
 #include "wal/wal_files.h"
@@ -179,7 +180,7 @@ static struct error *write_and_sync(struct wal *wal)
     wal->unsynced_time = 0;
     if (took > SLOW_SYNC_NANOSECONDS)
         log_warn(wal->options.logger, "slow fdatasync", LOG_DURATION("took", took),
-                 LOG_DURATION("expected-duration", SLOW_SYNC_NANOSECONDS));
+                 LOG_DURATION("expected-duration", SLOW_SYNC_NANOSECONDS), LOG_CODE(SLOW_SYNC));
     if (wal->options.metrics != NULL) observe(wal, &wal->options.metrics->fsync_duration, took);
     wal->unsynced = false;
     wal->usual_sync += (wal->written - wal->synced) / 8 - wal->usual_sync / 8;

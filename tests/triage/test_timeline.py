@@ -181,6 +181,24 @@ def test_every_row_has_a_story():
     assert set(re.findall(r'ROW\("([^"]+)"', (SOURCE / "src/tools/triage/judge/past.def").read_text())) == set(STORIES)
 
 
+def test_every_code_of_the_server_has_a_meaning():
+    read = re.findall(r"^MESSAGE\((\w+)", (SOURCE / "src/tools/triage/past/messages.def").read_text(), re.M)
+    assert set(re.findall(r"^CODE\((\w+)", (SOURCE / "src/base/log_code.def").read_text(), re.M)) == set(read) - {"NONE"}
+
+
+def test_our_records_are_read_by_their_codes_and_older_ones_by_their_words(sandbox):
+    member = sandbox.member("--quota-backend-bytes=100000").start()
+    member.ctl("put", "k", input="v" * 200000, status=None)
+    member.stop()
+    member.start().stop()
+
+    def told(text):
+        return [(episode["code"], episode["begin"], episode["end"]) for episode in timeline("-", input=text)["episodes"]]
+    reworded = re.sub(r'"msg":"[^"]*"(?=.*"msg-code")(?!.*LEADER)', '"msg":"slow fdatasync"', member.log())
+    assert told(reworded) == told(member.log()) == told(re.sub(r',"msg-code":"\w+"', "", member.log()))
+    assert "no-space.past" in [code for code, *_ in told(reworded)]
+
+
 @pytest.mark.parametrize("code", STORIES)
 def test_a_story_is_told_however_its_logs_come(code, tmp_path):
     blamed, lines, *missing = STORIES[code]

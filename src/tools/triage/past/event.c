@@ -2,6 +2,7 @@
 
 #include "base/array.h"
 #include "base/duration.h"
+#include "base/log_code.h"
 #include "base/memory.h"
 #include "base/secret.h"
 #include "base/text.h"
@@ -27,13 +28,14 @@ enum {
 #define REQUEST_TIMEOUT (7 * SECOND)
 
 static const struct message {
+    enum log_code code;
     enum event_kind kind;
     enum event_clue clue;
     const char *patterns;
-    enum sign sign;
+    enum sign patterns_of, sign;
 } messages[] = {
-#define OF_SIGN(name)             NULL, .sign = SIGN_##name
-#define MESSAGE(what, tells, ...) {.kind = EVENT_##what, .clue = CLUE_##tells, .patterns = __VA_ARGS__},
+#define OF_SIGN(name)                  NULL, .patterns_of = SIGN_##name
+#define MESSAGE(code, kind, clue, ...) {LOG_CODE_##code, EVENT_##kind, CLUE_##clue, .patterns = __VA_ARGS__},
 #include "tools/triage/past/messages.def"
 #undef MESSAGE
 };
@@ -87,15 +89,20 @@ static uint64_t key_of(const char *text, unsigned salt)
     return key;
 }
 
-/* Returns the row of messages.def that matches the text, or NULL. */
-static const struct message *find_message(struct classifier *classifier, const char *text)
+/* Returns the row of messages.def for the line, or NULL. */
+static const struct message *find_message(struct classifier *classifier, const struct log_line *line)
 {
+    enum log_code code = log_code_named(log_line_field(line, LOG_CODE_KEY, &classifier->field));
+    for (size_t i = 0; code != LOG_CODE_NONE && i < MESSAGES; i++)
+        if (messages[i].code == code) return &messages[i];
+
+    const char *text = line->message;
     uint64_t key = key_of(text, 0);
     struct cached *cached = &classifier->cache[(key >> 32) % CACHE_SIZE];
     if (cached->key != key) {
         const struct message *row = messages;
         while (row < messages + MESSAGES &&
-               !has(text, row->patterns != NULL ? row->patterns : sign_entry(row->sign)->patterns))
+               !has(text, row->patterns != NULL ? row->patterns : sign_entry(row->patterns_of)->patterns))
             row++;
         *cached = (struct cached){key, (unsigned)(row - messages)};
     }
@@ -262,17 +269,6 @@ static void read_leader(const struct log_line *line, struct event *event)
     event->value = number_after(line->message, " at term ");
 }
 
-/* Classifies an alarm line. A "raised" alarm holds until it is disarmed, since releases that log one log both. */
-static void read_alarm(struct classifier *classifier, const struct log_line *line, struct event *event)
-{
-    bool is_corrupt = event->kind == EVENT_CORRUPT || has(FIELD(line->message, "alarm"), "CORRUPT");
-    if (has(line->message, "disarmed"))
-        event->kind = is_corrupt ? EVENT_CORRUPT_ENDS : EVENT_QUOTA_ENDS;
-    else
-        event->kind = is_corrupt ? EVENT_CORRUPT : EVENT_QUOTA;
-    event->is_state = has(line->message, " raised");
-}
-
 static void read_details(struct classifier *classifier, const struct log_line *line, const char *error,
                          struct event *event)
 {
@@ -294,16 +290,15 @@ static void read_details(struct classifier *classifier, const struct log_line *l
         event->is_mild = false;
         break;
     case EVENT_QUOTA:
-    case EVENT_CORRUPT:
-        read_alarm(classifier, line, event);
+    case EVENT_QUOTA_ENDS:
+        if (has(FIELD(line->message, "alarm"), "CORRUPT"))
+            event->kind = event->kind == EVENT_QUOTA ? EVENT_CORRUPT : EVENT_CORRUPT_ENDS;
         break;
     case EVENT_UNFIT:
         event->sign = find_sign(classifier, AT_PAST, FIELD("", "cause"));
         break;
     case EVENT_FAILS:
-        if (has(line->message, sign_entry(SIGN_RUN_HEARS_END)->patterns))
-            event->peer_id = peer_of(classifier, line);
-        event->sign = sign_of_end(classifier, line, error);
+        if (event->sign == SIGN_NONE) event->sign = sign_of_end(classifier, line, error);
         break;
     case EVENT_LEADER:
     case EVENT_NO_LEADER:
@@ -312,7 +307,6 @@ static void read_details(struct classifier *classifier, const struct log_line *l
         break;
     case EVENT_DIAL_FAILS:
     case EVENT_PEER_CLOSES:
-        event->is_state = event->kind == EVENT_PEER_CLOSES && !has(line->message, "lost TCP");
         read_peer_failure(classifier, error, event);
         if (event->kind != EVENT_ERROR) event->peer_id = peer_of(classifier, line);
         break;
@@ -344,6 +338,7 @@ static void read_details(struct classifier *classifier, const struct log_line *l
         event->peer_id = peer_of(classifier, line);
         break;
     case EVENT_ERROR:
+        if (event->sign != SIGN_NONE) break;
         event->sign = find_sign(classifier, AT_SYSTEM | AT_END | AT_MESSAGE | AT_PAST, line->message);
         if (event->sign == SIGN_NONE) event->kind = EVENT_NONE;
         break;
@@ -383,10 +378,15 @@ static void read_unknown(struct classifier *classifier, const struct log_line *l
 static enum event_clue read_member(struct classifier *classifier, const struct log_line *line,
                                    struct event *event)
 {
-    const struct message *message = find_message(classifier, line->message);
+    const struct message *message = find_message(classifier, line);
     event->kind = line->level == LOG_FATAL ? EVENT_FAILS : message != NULL ? message->kind : EVENT_NONE;
-    if (message != NULL && message->clue == CLUE_PEER_URL) event->peer_id = peer_of(classifier, line);
-    if (event->kind == EVENT_NONE && message != NULL) return message->clue;
+    if (message != NULL) {
+        if (message->clue == CLUE_PEER_URL || message->code == LOG_CODE_PEER_ENDED)
+            event->peer_id = peer_of(classifier, line);
+        if (event->kind == EVENT_NONE) return message->clue;
+        if (event->kind == message->kind) event->sign = message->sign;
+        event->is_state = message->code == LOG_CODE_ALARM_RAISED || message->code == LOG_CODE_PEER_DOWN;
+    }
     if (event->kind == EVENT_NONE && line->level == LOG_DEBUG) return CLUE_NONE;
 
     const char *error =
