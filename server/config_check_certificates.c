@@ -75,6 +75,16 @@ static void check_expiry(void *check, const char *path, int64_t expiry)
                           error_new(ERROR_TLS, "a certificate in it has less than %d days left", SOON_DAYS));
 }
 
+/* A member starts without its revocation list, but then refuses every handshake. */
+static struct error *check_revocations(const char *path)
+{
+    if (*path == '\0') return NULL;
+    struct tls_crl_file *list = tls_crl_open(path, &log_discard);
+    struct error *error = tls_crl_check(list, NULL);
+    tls_crl_free(list);
+    return error;
+}
+
 void config_check_certificates(struct config_check *check)
 {
     const struct options *given = check->options;
@@ -92,11 +102,13 @@ void config_check_certificates(struct config_check *check)
         for (struct bytes rest = bytes_from_string(given->advertise_client_urls); rest.size > 0;)
             check_url(check, &security, &given->client_tls, bytes_split(&rest, ','));
         tls_visit_files(security.client, check_expiry, check);
+        config_check_expect(check, "--client-crl-file", check_revocations(given->client_tls.crl_file));
     }
     if (is_loaded && security.peer != NULL) {
         for (struct bytes rest = bytes_from_string(given->initial_advertise_peer_urls); rest.size > 0;)
             check_url(check, &security, &given->peer_tls, bytes_split(&rest, ','));
         tls_visit_files(security.peer, check_expiry, check);
+        config_check_expect(check, "--peer-crl-file", check_revocations(given->peer_tls.crl_file));
     }
     security_deinit(&security);
 }

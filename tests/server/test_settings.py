@@ -1,5 +1,6 @@
 """An operator sees and changes settings with `etcdctl config`, and checks them with `etcd --check-config`."""
 import json
+import re
 import time
 from pathlib import Path
 
@@ -189,6 +190,11 @@ def test_a_configuration_is_checked_beside_its_member(sandbox, certificates, tmp
     assert str(10 * MIB) in check(member, "--max-request-bytes=10")
     assert "periodic" in check(member, "--auto-compaction-mode=revision", "--auto-compaction-retention=1h", status=0)
     assert "match" in check(member, f"--key-file={certificates.client.key}")
+
+    files = re.findall(r"^ *(--[a-z-]*(?:cert|key|trusted-ca|crl)-file)\b", run(OURS.etcd, "--help").stdout, re.M)
+    assert len(files) >= 12
+    for flag in files:
+        assert "Error" in check(member, f"{flag}={tmp_path}/never-copied"), flag
 
     issue, here = certificates.authority.issue, "IP:127.0.0.1"
     for side, pair, cause in (
