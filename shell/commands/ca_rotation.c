@@ -100,3 +100,14 @@ void ca_rotation_judge(struct ca_rotation *rotation)
         rotation->done += MIN(rotation->members[i].needs[CA_CLIENT], rotation->members[i].needs[CA_PEER]) >
                           MIN(rotation->next, CA_DROP);
 }
+
+bool ca_rotation_admits(const Cetcdpb__Trust *member, const struct trust *joiner)
+{
+    for (size_t i = 0; i < member->n_signers; i++) {
+        bool is_trusted = member->signers[i] == 0;
+        for (size_t k = 0; k < joiner->count; k++)
+            is_trusted = is_trusted || joiner->authorities[k].id == member->signers[i];
+        if (!is_trusted) return false;
+    }
+    return member->n_authorities == 0 || ca_rotation_find(member, joiner->signer) != NULL;
+}

@@ -4,6 +4,8 @@
 #ifndef SHELL_COMMANDS_CA_ROTATION_H
 #define SHELL_COMMANDS_CA_ROTATION_H
 
+#include "tls/trust.h"
+
 #include "clients.pb-c.h"
 
 #include <stdbool.h>
@@ -36,5 +38,7 @@ bool ca_rotation_is_old(const struct ca_rotation *rotation, enum ca_side side,
                         const Cetcdpb__Authority *authority);
 /* NULL: this CA is not trusted. */
 const Cetcdpb__Authority *ca_rotation_find(const Cetcdpb__Trust *trust, uint64_t id);
+/* Whether a member and a new one trust each other's signers, as far as the member knows its own. */
+bool ca_rotation_admits(const Cetcdpb__Trust *member, const struct trust *joiner);
 
 #endif

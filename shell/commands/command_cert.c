@@ -8,6 +8,7 @@
 #include "shell/base/broadcast.h"
 #include "shell/commands/ca_rotation.h"
 #include "shell/commands/commands.h"
+#include "shell/commands/member.h"
 #include "shell/present/text_table.h"
 
 #include <inttypes.h>
@@ -155,6 +156,33 @@ static const struct presentation presentation = {
 
 static const char too_old[] = "it is upstream etcd or an earlier release, and does not report its CAs";
 
+static struct broadcast ask_for_trust(struct shell *shell)
+{
+    Cetcdpb__ClientListRequest request = CETCDPB__CLIENT_LIST_REQUEST__INIT;
+    request.trust = true;
+    const struct broadcast_options options = {.rpc = CLIENT_CLIENT_LIST,
+                                              .request = &request.base,
+                                              .timeout = shell->command_timeout,
+                                              .asks_past_unimplemented = true};
+    return broadcast_call(shell->client, &options, shell->arena);
+}
+
+struct error *member_check_trust(struct shell *shell, const struct trust *joiner)
+{
+    const struct broadcast broadcast = ask_for_trust(shell);
+    for (size_t i = 0; i < broadcast.count; i++) {
+        const Cetcdpb__ClientListResponse *answer = broadcast.responses[i];
+        if (answer->peer_trust == NULL || ca_rotation_admits(answer->peer_trust, joiner)) continue;
+        const char *name =
+            broadcast_member_name(&broadcast, response_header(&answer->base)->member_id, shell->arena);
+        return error_new(ERROR_TLS,
+                         "%s and the new member would not trust each other; is this an old copy of the "
+                         "directory? `etcdctl cert status` shows the cluster's CAs",
+                         arena_escape_line(shell->arena, name));
+    }
+    return NULL;
+}
+
 static void take_answers(struct shell *shell, const struct broadcast *broadcast, struct ca_rotation *rotation)
 {
     for (size_t i = 0; i < broadcast->failure_count; i++)
@@ -197,13 +225,7 @@ static int run_status(struct shell *shell, const struct invocation *line)
     int status = shell_open(shell, line);
     if (status != SHELL_OK) return status;
 
-    Cetcdpb__ClientListRequest request = CETCDPB__CLIENT_LIST_REQUEST__INIT;
-    request.trust = true;
-    const struct broadcast_options options = {.rpc = CLIENT_CLIENT_LIST,
-                                              .request = &request.base,
-                                              .timeout = shell->command_timeout,
-                                              .asks_past_unimplemented = true};
-    const struct broadcast broadcast = broadcast_call(shell->client, &options, shell->arena);
+    const struct broadcast broadcast = ask_for_trust(shell);
     if (broadcast.count == 0)
         return shell_fail(shell, SHELL_FAILED, "%s: %s", broadcast.failures[0].endpoint,
                           broadcast_explain(&broadcast.failures[0], too_old));

@@ -559,6 +559,15 @@ static int check_urls(struct replacement *replacement)
     return shell_fail(shell, SHELL_FAILED, "nothing was changed; if the URL is right, add --skip-url-check");
 }
 
+static struct error *check_certificates(const struct replacement *replacement)
+{
+    struct arena *arena = replacement->shell->arena;
+    struct trust trust;
+    TRY(cert_setup_check_joiner(replacement->certificates, replacement->name, replacement->peer_urls, arena));
+    TRY(cert_setup_read_trust(replacement->certificates, replacement->name, arena, &trust));
+    return member_check_trust(replacement->shell, &trust);
+}
+
 static int choose_form(struct replacement *replacement)
 {
     struct shell *shell = replacement->shell;
@@ -601,9 +610,7 @@ static int run(struct shell *shell, const struct invocation *line)
         status = job == &replacing ? plan_replacement(&replacement) : plan_addition(&replacement);
     if (status == SHELL_OK && replacement.id == 0) status = check_urls(&replacement);
     if (status == SHELL_OK && replacement.certificates[0] != 0)
-        status =
-            report_certificates(shell, cert_setup_check_joiner(replacement.certificates, replacement.name,
-                                                               replacement.peer_urls, shell->arena));
+        status = report_certificates(shell, check_certificates(&replacement));
     return status == SHELL_OK ? proceed(&replacement) : status;
 }
 

@@ -3,6 +3,7 @@
 #define SHELL_COMMANDS_MEMBER_H
 
 #include "shell/base/shell.h"
+#include "tls/trust.h"
 
 enum { MEMBER_PEER_URLS_MAX = 64 };
 
@@ -17,6 +18,9 @@ int member_read_peer_urls(struct shell *shell, const char *text, struct member_p
  * place of those of `owner`, which may be NULL. */
 bool member_warn_of_urls(struct shell *shell, const struct member_peer_urls *urls,
                          const Etcdserverpb__MemberListResponse *list, const Etcdserverpb__Member *owner);
+/* Fails if a member that reports its CAs could not connect with a new one. */
+struct error *member_check_trust(struct shell *shell, const struct trust *joiner)
+    __attribute__((warn_unused_result));
 
 extern const struct command command_member_grow, command_member_replace, command_member_move,
     command_member_ok_to_stop;

@@ -9,6 +9,7 @@
 #include "fs/fs.h"
 #include "fs/output_file.h"
 #include "tls/pem.h"
+#include "tls/tls.h"
 #include "tls/tls_names.h"
 
 #include <arpa/inet.h>
@@ -318,6 +319,21 @@ static struct error *write_script(const char *target, const char *folder, const 
 struct error *cert_setup_installer(const char *folder, const char *member, struct arena *arena)
 {
     return write_script(arena_printf(arena, "%s/%s/install.sh", folder, member), folder, member, "", arena);
+}
+
+struct error *cert_setup_read_trust(const char *folder, const char *member, struct arena *arena,
+                                    struct trust *trust)
+{
+    struct tls *tls = NULL;
+    const struct tls_config files = {.role = TLS_SERVER,
+                                     .certificate_file = arena_printf(arena, "%s/%s/tls.crt", folder, member),
+                                     .key_file = arena_printf(arena, "%s/%s/tls.key", folder, member),
+                                     .authorities_file = arena_printf(arena, "%s/%s/ca.crt", folder, member)};
+    TRY(tls_new(&files, &tls));
+    *trust = trust_of(tls);
+    trust->connections = "peer";
+    tls_free(tls);
+    return NULL;
 }
 
 const char *cert_setup_joiner_path(const char *folder, const char *member, struct arena *arena)

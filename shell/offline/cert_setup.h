@@ -5,6 +5,7 @@
 
 #include "base/arena.h"
 #include "base/error.h"
+#include "tls/trust.h"
 
 /* The common name by which members know each other. */
 #define CERT_MEMBER_NAME "etcd-member"
@@ -41,6 +42,9 @@ struct error *cert_setup_installer(const char *folder, const char *member, struc
 /* Returns why the member's files do not fit these peer URLs. */
 struct error *cert_setup_check_joiner(const char *folder, const char *member, const char *peer_urls,
                                       struct arena *arena) __attribute__((warn_unused_result));
+/* Finds out whom the member would trust, and who has signed its certificate. */
+struct error *cert_setup_read_trust(const char *folder, const char *member, struct arena *arena,
+                                    struct trust *trust) __attribute__((warn_unused_result));
 /* Writes an installer that also refuses old data, and sets the member up to join `cluster`, an --initial-cluster. */
 struct error *cert_setup_joiner(const char *folder, const char *member, const char *cluster,
                                 struct arena *arena) __attribute__((warn_unused_result));

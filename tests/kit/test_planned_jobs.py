@@ -172,6 +172,7 @@ def grow(admin):
     admin.do(commands, Slip(command, "cert add"), Slip(command.replace("https", "http"), "use https", before=1),
              Slip(command.replace("2380", "2379"), "client port", before=1),
              Slip(command.replace("0.0.4", "0.0.5"), "correct --peer-urls", before=1),
+             Slip(f"{command} --certificates=other", "not trust each other", 1, "etcdutl cert init other m4=10.0.0.4"),
              Slip(join.replace("0.0.4", "0.0.1"), "this host is m1", before=2))
 
 
