@@ -269,6 +269,42 @@ static void a_proved_cause_ranks_above_a_guess(void **state)
     assert_string_equal(judgement.findings[1].code, "member-hangs");
 }
 
+static void nothing_outranks_the_alarm_that_alone_refuses_writes(void **state)
+{
+    (void)state;
+    const struct row *alarm = catalogue_find("alarm-left");
+    for (size_t i = 0; i < present_rows(); i++) {
+        const struct row *row = catalogue_row(i);
+        if (AMONG(row->needs[0], F_CORRUPT, F_QUOTA_FULL, F_SPLIT, F_TWINS, F_HOST_APART)) continue;
+        struct scene scene = {.voters = 3, .size = 3};
+        draw(&scene, alarm, 0);
+        draw(&scene, row, 2);
+        note(&scene, 2, F_FAILING);
+        judge_scene(&scene, alarm, row);
+        if (judgement.verdict.reads == MODEL_YES) assert_string_equal(judgement.findings[0].id, "alarm-left");
+        if (row->needs[0] == F_QUORUM_LOST) assert_string_not_equal(judgement.findings[0].id, "alarm-left");
+    }
+}
+
+static void no_forecast_outranks_harm_and_no_contradicted_cause_is_named(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < present_rows(); i++) {
+        const struct row *row = catalogue_row(i);
+        enum fact_kind against = fact_type(row->needs[0])->against[0];
+        if (against == F_NONE && fact_standing(row->needs[0]) != STANDING_FORECAST) continue;
+        struct scene scene = {.voters = 3, .size = 3};
+        draw(&scene, row, 2);
+        scene.notes[0].degree = 1;
+        note(&scene, 2, against != F_NONE ? against : F_SLOW);
+        judge_scene(&scene, row, row);
+        if (against != F_NONE)
+            assert_false(has_code(row->code));
+        else
+            assert_string_equal(judgement.findings[0].id, "unexplained");
+    }
+}
+
 static void a_load_explains_only_the_refusals_that_it_provokes(void **state)
 {
     (void)state;
@@ -455,6 +491,8 @@ int main(void)
         cmocka_unit_test(no_pair_of_rows_breaks_an_invariant),
         cmocka_unit_test(a_cause_takes_the_symptoms_that_it_can_have),
         cmocka_unit_test(a_proved_cause_ranks_above_a_guess),
+        cmocka_unit_test(nothing_outranks_the_alarm_that_alone_refuses_writes),
+        cmocka_unit_test(no_forecast_outranks_harm_and_no_contradicted_cause_is_named),
         cmocka_unit_test(a_load_explains_only_the_refusals_that_it_provokes),
         cmocka_unit_test(no_step_is_advised_that_would_fail_or_surprise),
         cmocka_unit_test(a_command_for_each_member_leaves_none_out),

@@ -613,8 +613,8 @@ static void a_full_disk_does_not_hide_the_error_of_another(void **state)
     finding_of_logged(model, "rebuilt", CETCDPB__RESOURCE__DISK, 20);
     told[2].disk_space = 1e8;
     refresh(model);
-    assert_first(model, "disk-full");
-    assert_string_equal(model->findings[1].code, "errors-reported.storage");
+    assert_first(model, "errors-reported.storage");
+    assert_string_equal(model->findings[1].code, "disk-full");
     model_free(model);
 }
 
@@ -692,10 +692,9 @@ static void a_symptom_without_a_cause_is_a_finding(void **state)
     told[2].read = 900 * MILLISECOND;
     refresh(model);
     assert_int_equal(model->verdict.health, MODEL_HEALTHY); /* once is an accident */
-    told[2].odd = 500;
     for (int i = 0; i < 10; i++) refresh(model);
     assert_int_equal(model->verdict.health, MODEL_DEGRADED);
-    assert_true(shows(&model->findings[0], "odd_things"));
+    assert_true(shows(&model->findings[0], "the disk of m3"));
     finds(model, "unexplained.member", 3);
 }
 
@@ -721,6 +720,35 @@ static void one_look_lasts_until_growth_can_be_predicted(void **state)
     while ((unsigned)rounds <= model->patience);
     assert_int_equal(model->finding_count, 1);
     finds(model, "quota-high.history", 1);
+}
+
+static void a_bulk_load_is_a_note_that_ends_with_it(void **state)
+{
+    (void)state;
+    struct model *model = new_cluster();
+    for (int second = 1; second < 120; second++) {
+        for (size_t i = 0; i < MEMBERS; i++) {
+            told[i].growth = second < 15; /* the metrics then have the size */
+            if (second < 15) told[i].size = told[i].in_use = second;
+        }
+        refresh(model);
+        assert_int_equal(model->verdict.health, MODEL_HEALTHY);
+        assert_int_equal(model->finding_count, second > 3 && second < 15);
+    }
+    model_free(model);
+}
+
+static void a_backup_is_no_large_read_and_a_pool_is_no_churn(void **state)
+{
+    (void)state;
+    struct model *model = new_cluster();
+    told[0].sent = 50e6;
+    told[0].ranges = told[0].snapshots = 1;
+    told[1].opened = told[1].kept = 100;
+    for (int i = 0; i < 3; i++) refresh(model);
+    assert_first(model, "none");
+    told[1].kept = 0;
+    finds(model, "connection-churn", 2);
 }
 
 static void a_deposed_leader_is_no_second_one(void **state)
@@ -912,6 +940,8 @@ int main(void)
         cmocka_unit_test(a_symptom_without_a_cause_is_a_finding),
         cmocka_unit_test(a_slow_status_is_a_clue_only_if_it_accounts_for_the_reads),
         cmocka_unit_test(one_look_lasts_until_growth_can_be_predicted),
+        cmocka_unit_test(a_bulk_load_is_a_note_that_ends_with_it),
+        cmocka_unit_test(a_backup_is_no_large_read_and_a_pool_is_no_churn),
         cmocka_unit_test(a_deposed_leader_is_no_second_one),
         cmocka_unit_test(a_fault_explains_only_the_symptoms_that_it_can_cause),
         cmocka_unit_test(no_member_may_fail_if_the_followers_do_not_reach_each_other),

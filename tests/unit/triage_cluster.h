@@ -38,11 +38,11 @@ static struct told {
     int64_t read;           /* how long a linearizable read takes; 0: none is made */
     int64_t status;         /* how long the status takes */
     double refused;         /* calls per second, and as many succeed */
-    double odd;             /* a metric that no rule knows */
+    double opened, kept;    /* connections per second, and how many of those stay open */
     const char *name, *url; /* in the member list; NULL: the usual ones; "": none */
     bool is_closed;         /* its certificate has expired, and only old connections still work */
     double clock_ahead, certificate_days, started, leader_changes, sent, ranges, slow_watchers, disk_space,
-        log_wait, leader_moves, keys, defragmenting, puts, logins, locked, compactions, grants;
+        log_wait, leader_moves, keys, defragmenting, puts, logins, locked, compactions, grants, snapshots;
 } told[MEMBERS];
 
 static struct histogram syncs[MEMBERS]; /* counted since the start, as in a member's metrics */
@@ -125,9 +125,13 @@ static inline void tell_metrics(struct model *model, size_t i)
         model_fail_metrics(model, i + 1, (struct model_failure){MODEL_OTHER_TROUBLE, "HTTP status 404"});
         return;
     }
-    char page[100];
-    snprintf(page, sizeof(page), "# TYPE odd_things gauge\nodd_things %g\n", told[i].odd);
-    scrape_read(&scrape, bytes_from_string(page), now);
+    scrape_read(&scrape, BYTES_EMPTY, now);
+    if (told[i].opened > 0) {
+        wait_sample_take(&scrape.waits, BYTES_LITERAL(WAIT_CALLS_METRIC " 0"), told[i].opened * rounds);
+        wait_sample_take(&scrape.waits, BYTES_LITERAL(WAIT_CONNECTIONS_METRIC " 0"), told[i].opened * rounds);
+        scrape.open_files = told[i].kept * rounds;
+    }
+    scrape.methods[SCRAPE_SNAPSHOT].started = told[i].snapshots;
     for (size_t k = 0; k < MEMBERS; k++)
         if (k != i)
             scrape.peers[scrape.peer_count++] =

@@ -79,26 +79,11 @@ double clients_sent_to_dashboards(const struct model_member *member)
     return (double)per_minute / 60;
 }
 
-static void derive_gains(struct model_clients *clients, const Cetcdpb__Client *before, unsigned gains)
-{
-    enum { CONNECTIONS_MANY = 10 };
-    const Cetcdpb__Client *most = NULL;
-    for (size_t i = 0; clients->now != NULL && i < clients->now->n_clients; i++)
-        if (clients->now->clients[i]->connection_count >
-            (most == NULL ? CONNECTIONS_MANY : most->connection_count))
-            most = clients->now->clients[i];
-    clients->most_connected = most;
-    if (most != NULL && before != NULL && strcmp(most->id, before->id) == 0 &&
-        most->connection_count >= before->connection_count)
-        clients->gains = (uint8_t)(gains << 1 | (most->connection_count > before->connection_count));
-}
-
 void clients_derive(struct model *model)
 {
     struct model_clients *clients = &model->clients;
     Cetcdpb__ClientListResponse *answers[MODEL_MEMBERS_MAX];
     size_t count = 0;
-    const struct model_clients last = *clients;
     arena_free(clients->before_arena);
     *clients = (struct model_clients){.before = clients->now,
                                       .before_arena = clients->now_arena,
@@ -109,6 +94,5 @@ void clients_derive(struct model *model)
             answers[count++] = (void *)message_copy(&member->last_clients->base, clients->now_arena);
     }
     if (count > 0) clients->now = summary_of_clients(answers, count, clients->now_arena);
-    derive_gains(clients, last.most_connected, last.gains);
     derive_rules(model);
 }

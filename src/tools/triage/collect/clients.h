@@ -17,8 +17,6 @@ struct model_member;
 struct model_clients {
     const Cetcdpb__ClientListResponse *now, *before; /* the sums at the last two refreshes */
     struct arena *now_arena, *before_arena;
-    const Cetcdpb__Client *most_connected; /* points into `now`; NULL if none has many connections */
-    uint8_t gains; /* bit i: that client gained connections i refreshes ago; a loss clears all */
     /* The operator's rules at any member, with the sums of their counts; in now_arena. */
     Cetcdpb__RuleStatus *rules;
     size_t rule_count;

@@ -2,6 +2,7 @@
 #include "base/duration.h"
 #include "tools/triage/collect/links.h"
 #include "tools/triage/collect/model_internal.h"
+#include "tools/triage/collect/trend.h"
 #include "tools/triage/units.h"
 
 #include <inttypes.h>
@@ -131,7 +132,6 @@ static void derive_metrics(struct model *model, struct model_member *member)
     member->range_rate =
         scrape_rate(last->ranges, now->ranges, span) - scrape_rate(last->own_reads, now->own_reads, span);
     if (member->range_rate < 0) member->range_rate = 0;
-    metric_outliers_history_add(&member->levels, &first->all, &now->all, now->at - first->at, now->at);
 
     member->delete_rate = scrape_rate(last->deletes, now->deletes, span);
     member->txn_rate = scrape_rate(last->txns, now->txns, span);
@@ -202,40 +202,30 @@ static void add_change_events(struct model *model, struct model_member *member)
     member->was_slow = is_slow;
 }
 
-/* Computes the database's growth over the last scrapes, but only if it is steady: a short burst does not predict
- * when the quota will be reached. */
-static void derive_recent_growth(struct model_member *member)
-{
-    size_t steps = 0, pauses = 0, oldest = 0;
-    for (size_t age = 1; member->has_metrics && age < member->scrape_count && pauses <= steps; age++) {
-        double more = model_scrape(member, age - 1)->db_size - model_scrape(member, age)->db_size;
-        if (!(more >= 0)) break;
-        *(more > 0 ? &steps : &pauses) += 1;
-        if (more > 0) oldest = age;
-    }
-    if (steps < GROWTH_STEPS_LEAST) return;
-
-    const struct scrape *first = model_scrape(member, oldest), *now = model_scrape(member, 0);
-    double growth = scrape_rate(first->db_size, now->db_size, now->at - first->at);
-    if (isnan(growth) || growth <= 2 * member->growth) return;
-    member->growth = growth;
-    member->growth_span = now->at - first->at;
-}
-
-/* Computes the database's growth since it last shrank. Uses the recent growth instead if that is much faster. */
+/* Computes the database's growth since it last shrank, unless it has rested for longer than it grew, as after a bulk
+ * load. Uses the trend of the last scrapes instead if that is much faster. */
 static void derive_growth(struct model *model, struct model_member *member)
 {
     if (!member->is_fresh) return;
-    if (member->grown_since == 0 || member->db_size < member->grown_to) {
-        member->grown_since = model->now;
+    if (member->db_size > member->grown_to) member->grown_at = model->now;
+    if (member->grown_since == 0 || member->db_size < member->grown_to ||
+        member->db_size == member->grown_from) {
+        member->grown_since = member->grown_at = model->now;
         member->grown_from = member->db_size;
     }
     member->grown_to = member->db_size;
     member->growth_span = model->now - member->grown_since;
-    double seconds = (double)member->growth_span / 1e9;
+
+    int64_t grew_for = member->grown_at - member->grown_since;
+    bool goes_on = grew_for >= GROWTH_LEAST_SECONDS * SECOND && model->now - member->grown_at < grew_for;
     member->growth =
-        seconds < GROWTH_LEAST_SECONDS ? NAN : (double)(member->grown_to - member->grown_from) / seconds;
-    derive_recent_growth(member);
+        goes_on ? scrape_rate((double)member->grown_from, (double)member->grown_to, member->growth_span)
+                : NAN;
+
+    const struct trend recent = TREND(member, db_size, 0);
+    if (recent.steps < GROWTH_STEPS_LEAST || recent.rate <= 2 * member->growth) return;
+    member->growth = recent.rate;
+    member->growth_span = recent.span;
 }
 
 /* Decides whether the last report is current. The limit allows an extra second for reports relayed by a peer. */

@@ -142,7 +142,6 @@ struct model_member {
 
     double starts[MODEL_STARTS_MAX]; /* of its process, as seen here, newest first; seconds since 1970 */
     size_t start_count;
-    struct series_history levels; /* of all its metrics */
 
     /* What the member last said about itself, to us or to another member; etcd itself says nothing. */
     struct model_fetch conditions;      /* our own question */
@@ -181,17 +180,17 @@ struct model_member {
     double put_rate; /* keys written per second, also in transactions; the same on all members that keep up */
     double range_rate, delete_rate, txn_rate, failure_rate, proposal_rate, cpu; /* per second */
     double event_rate;                                                          /* to watchers, per second */
-    double sent_rate;             /* bytes per second to clients */
-    double grant_rate;            /* leases per second */
-    double growth;                /* of the database, bytes per second */
-    int64_t growth_span;          /* for how long that has been observed */
-    int64_t grown_since;          /* monotonic */
-    int64_t grown_from, grown_to; /* bytes */
-    double fsync, commit, range;  /* 99th percentiles, in seconds */
-    double fsync_typical;         /* median, in seconds; NAN also if there were too few syncs */
-    struct waits waits;           /* over the window */
-    double quota_used;            /* fraction */
-    int64_t down_since;           /* wall; 0: it is up, or was never seen up */
+    double sent_rate;              /* bytes per second to clients */
+    double grant_rate;             /* leases per second */
+    double growth;                 /* of the database, bytes per second */
+    int64_t growth_span;           /* for how long that has been observed */
+    int64_t grown_since, grown_at; /* monotonic; when it began to grow, and last did */
+    int64_t grown_from, grown_to;  /* bytes */
+    double fsync, commit, range;   /* 99th percentiles, in seconds */
+    double fsync_typical;          /* median, in seconds; NAN also if there were too few syncs */
+    struct waits waits;            /* over the window */
+    double quota_used;             /* fraction */
+    int64_t down_since;            /* wall; 0: it is up, or was never seen up */
     bool was_up, was_slow;
     bool has_lapsed; /* in a glance: it has failed to answer, though it ran before or took the connection */
     /* One value for each refresh, in seconds: model.wall_history has the times. */

@@ -286,13 +286,10 @@ void scrape_read(struct scrape *scrape, struct bytes page, int64_t at)
     *scrape = (struct scrape){.at = at, .rpc_failures = NAN, .file_days = NAN};
     for (size_t i = 0; i < NUMBERS; i++) *(double *)(void *)((char *)scrape + numbers[i].at) = NAN;
     struct metrics_line line;
-    struct series_reader reader;
-    metric_outliers_begin(&reader, &scrape->all);
-    for (struct bytes before = page; metrics_text_next(&page, &line); before = page) {
+    while (metrics_text_next(&page, &line)) {
         take_line(scrape, &line);
         wait_sample_take(&scrape->waits, bytes_of(line.name.data, (size_t)(page.data - line.name.data)),
                          line.value);
-        metric_outliers_take(&reader, bytes_of(before.data, (size_t)(line.name.data - before.data)), &line);
     }
 }
 

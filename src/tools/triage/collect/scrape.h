@@ -6,7 +6,6 @@
 #include "base/bytes.h"
 #include "base/grpc_code.h"
 #include "tools/triage/collect/histogram.h"
-#include "tools/triage/collect/metric_outliers.h"
 
 #include <stdbool.h>
 
@@ -111,7 +110,6 @@ struct scrape {
     struct histogram write; /* from request to answer; etcd 3.5 needs --metrics=extensive for it */
     bool write_is_of_grpc;
     struct wait_sample waits;
-    struct series all;
 };
 
 /* Returns NULL if the page does not mention the peer. */

@@ -132,35 +132,15 @@ static void gather_time(const struct gathering *on)
                                         : (struct fact_client){0});
 }
 
-/* Finds the metric that differs most from the other members', or else from a minute ago. */
-static void gather_outlier(const struct gathering *on)
-{
-    const struct series_levels *usual[MODEL_MEMBERS_MAX] = {&on->member->levels.earlier};
-    size_t count = 0;
-    EACH_MEMBER (each, on)
-        if (each != on && each->now != NULL) usual[count++] = &each->member->levels.now;
-
-    struct series_outlier outlier =
-        metric_outliers_find(&on->member->levels.now, usual, count > 0 ? count : 1);
-    if (outlier.name != NULL)
-        ADD_FACT(on, OUTLIER,
-                 .text = TEXT("%s is %.3g%s at %s, and %.3g%s %s", outlier.name, outlier.level, outlier.unit,
-                              LABEL(on->member), outlier.usual, outlier.unit,
-                              count > 0 ? "elsewhere" : "a minute ago"));
-}
-
 /* If clients wait at most of the members, the leader is the suspect, since every call goes through it. */
 void gather_shared_slowness(const struct gathering *on)
 {
     const struct gathering *leader = gather_by_id(on, on->model->leader);
     uint64_t slow = MEMBERS_WITH(on, SLOW);
     size_t count = (size_t)mask_count(slow);
-    if (!gather_has_symptoms(on)) return;
-    EACH_MEMBER (each, on) {
-        if (each->now == NULL) continue;
-        if (slow != 0) gather_time(each);
-        gather_outlier(each);
-    }
+    if (slow == 0) return;
+    EACH_MEMBER (each, on)
+        if (each->now != NULL) gather_time(each);
     if (leader != on && HAS(leader, SLOW) && count > 1 && 2 * count > on->model->voters &&
         (HAS(leader, CANNOT_READ) || MEMBERS_WITH(on, CANNOT_READ) == 0))
         ADD_FACT(leader, ALL_SLOW, .others = slow, .text = FACT_OF(leader, SLOW)->text);

@@ -11,7 +11,8 @@ enum { TEXT_MAX = 2 * MODEL_TEXT - 48, FIELDS = 13 };
 
 static const struct fact_type types[FACT_KINDS] = {
     {"", LAYER_CONTEXT, "", .sentence = ""},
-#define FACT(name, layer, source, unit, ...) {#name, LAYER_##layer, #source, UNIT_##unit, .traits = __VA_ARGS__},
+#define FACT(name, layer, source, unit, ...)                                                                 \
+    {#name, LAYER_##layer, #source, UNIT_##unit, .traits = __VA_ARGS__},
 #include "tools/triage/facts/facts.def"
 #undef FACT
 };
@@ -115,6 +116,27 @@ struct fact *facts_add(struct facts *facts, struct fact fact)
     if (fact.subject < FACTS_CLUSTER && fact.subject >= facts->member_count)
         facts->member_count = fact.subject + 1;
     return stored;
+}
+
+static bool is_contradicted(const struct facts *facts, const struct fact *claim)
+{
+    for (size_t i = 0; i < FACT_AGAINST_MAX; i++)
+        for (size_t subject = 0; subject < FACTS_SUBJECTS; subject++) {
+            const struct fact *seen = facts_own(facts, subject, types[claim->kind].against[i]);
+            if (seen != NULL && fact_contradicts(seen, claim)) return true;
+        }
+    return false;
+}
+
+void facts_drop_contradicted(struct facts *facts)
+{
+    for (enum fact_kind kind = F_NONE + 1; kind < FACT_KINDS; kind++)
+        for (size_t subject = 0; types[kind].against[0] != F_NONE && subject < FACTS_SUBJECTS; subject++) {
+            const struct fact *claim = facts_own(facts, subject, kind);
+            if (claim == NULL || !is_contradicted(facts, claim)) continue;
+            facts->of[subject][kind] = NULL;
+            facts->having[kind] &= ~facts_bit(subject);
+        }
 }
 
 const struct fact *facts_own(const struct facts *facts, size_t subject, enum fact_kind kind)

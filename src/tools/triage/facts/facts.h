@@ -76,15 +76,14 @@ enum layer {
 enum fact_unit { UNIT_NONE, UNIT_COUNT, UNIT_EXACT, UNIT_BYTES, UNIT_SECONDS, UNIT_AGE, UNIT_SHARE };
 
 enum fact_trait {
-    OF_CLUSTER = 1 << 3,  /* the fact's subject is always the cluster */
-    UNSOUND = 1 << 0,     /* a member with this fact cannot be counted on if others fail */
-    CONFIRMS = 1 << 1,    /* the fact shows where calls spend their time, so its cause ranks first */
-    IN_TRANSIT = 1 << 2,  /* the fact is about the link to `others`, so either end can explain it */
-    FALLS = 1 << 4,       /* a lower value is worse */
-    RECORDED = 1 << 5,    /* this and the next two set the fact's standing; without them it is measured */
+    OF_CLUSTER = 1 << 3, /* the fact's subject is always the cluster */
+    UNSOUND = 1 << 0,    /* a member with this fact cannot be counted on if others fail */
+    CONFIRMS = 1 << 1,   /* the fact shows where calls spend their time, so its cause ranks first */
+    IN_TRANSIT = 1 << 2, /* the fact is about the link to `others`, so either end can explain it */
+    FALLS = 1 << 4,      /* a lower value is worse */
+    RECORDED = 1 << 5,   /* this and the next two set the fact's standing; without them it is measured */
     INFERRED = 1 << 6,
     FORECAST = 1 << 7,
-                          /* The remaining traits are for the facts of past.def. */
     CALLS_FAIL = 1 << 8,  /* the subject's clients fail while the fact holds */
     MEMBER_DOWN = 1 << 9, /* the fact's subject is not running */
     BY_LINES = 1 << 10,   /* each line of the log is one occurrence */
@@ -151,6 +150,8 @@ struct facts *facts_new(struct arena *arena) __attribute__((returns_nonnull));
  * is cut in the middle, since an error ends with its cause. The caller may change the result's numbers and
  * `sign`. */
 struct fact *facts_add(struct facts *facts, struct fact fact) __attribute__((returns_nonnull));
+/* Removes each fact that another one contradicts. */
+void facts_drop_contradicted(struct facts *facts);
 /* Returns the subject's own fact, or NULL. No subject has a fact of the kind F_NONE. */
 const struct fact *facts_own(const struct facts *facts, size_t subject, enum fact_kind kind);
 /* Returns the subject's own fact, or else the cluster's, or else NULL. */

@@ -4,12 +4,14 @@
 #include "accounting/summary.h"
 #include "api/errors.h"
 #include "base/cstring.h"
+#include "tools/triage/collect/trend.h"
 #include "tools/triage/facts/gather_internal.h"
 
 #define BUSY_SHARE       0.2   /* the share of a member's time that makes it busy */
 #define CALL_EXPENSIVE   1e-3  /* seconds of the node's time */
 #define READ_HIGH        5e6   /* bytes to one client */
 #define READ_LARGE       200e3 /* bytes of an answer */
+#define EVENT_LARGE      20e3  /* bytes */
 #define SENT_HIGH        20e6  /* bytes to all clients */
 #define RECEIVED_HIGH    5e6
 #define HOT_BYTES        500e3 /* bytes written to one key */
@@ -22,6 +24,9 @@ enum {
     EXPIRIES_MANY = 50,
     LOGINS_MANY = 3,
     CONNECTIONS_MANY = 15,
+    OPEN_SOME = 10, /* connections of one client at one member */
+    OPEN_MANY = 200,
+    LEAK_STEPS = 5,
     CALLS_MANY = 1000,
     EVENTS_MANY = 10000,
     SLOW_WATCHERS_MANY = 100,
@@ -138,35 +143,63 @@ static bool keeps_failing(const struct gathering *on, const Cetcdpb__RequestKind
 
 /* ---- At one member ---- */
 
-/* Counts the most recent consecutive scrapes in which the member gained many watchers. */
-static size_t watchers_grow(const struct model_member *member)
+/* Whether a rise has lasted too long for a client that starts or reconnects. Any rise is worth watching. */
+static bool is_leak(const struct gathering *on, struct trend trend)
 {
-    size_t age = 0;
-    for (; age + 1 < member->scrape_count; age++) {
-        const struct scrape *now = model_scrape(member, age), *before = model_scrape(member, age + 1);
-        if (!(now->watchers - before->watchers > WATCHERS_GAINED * (double)(now->at - before->at) / 1e9))
-            break;
-    }
-    return age;
+    if (trend.steps > 0) ADD_FACT(on, AWAIT_LOAD, .value = PATIENCE_MOST);
+    return trend.steps >= LEAK_STEPS;
 }
 
-/* Reports leaked and slow watchers. A leak must show in several scrapes, since the number of watchers also jumps when
- * clients reconnect after a restart. */
+/* Returns the client in another list, or NULL. */
+static const Cetcdpb__Client *same_client(const Cetcdpb__ClientListResponse *list,
+                                          const Cetcdpb__Client *client)
+{
+    EACH_CLIENT (each, list)
+        if (strcmp((*each)->id, client->id) == 0) return *each;
+    return NULL;
+}
+
+static bool has_new_connection(const struct model_clients *clients, const Cetcdpb__Client *client)
+{
+    const Cetcdpb__Client *before = same_client(clients->before, client);
+    for (size_t i = 0; i < client->n_connections; i++)
+        if (client->connections[i]->age_seconds <= 3) return true;
+    return before != NULL && client->connection_count > before->connection_count;
+}
+
+/* The accounts see a connection only from its first call on, so they tell whose it is, but not when it was opened.
+ * The member's descriptors do. */
+static void gather_connections(const struct gathering *on)
+{
+    const struct model_clients *clients = &on->model->clients;
+    const struct trend open = TREND(on->member, open_files, 0);
+    uint64_t most = OPEN_SOME;
+    EACH_CLIENT (each, clients->now) {
+        const Cetcdpb__Client *here = same_client(on->member->last_clients, *each);
+        if (here == NULL || here->connection_count <= most || !has_new_connection(clients, *each) ||
+            !is_leak(on, open))
+            continue;
+        most = here->connection_count;
+        ADD_FACT(on, CONNECTIONS_GROW, .value = (double)most, .text = units_count(open.rate).text,
+                 .degree = most > OPEN_MANY,
+                 .client = gather_blamed(on, (struct suspect){*each, 1}, MEASURE_OPEN));
+    }
+}
+
+/* Reports leaked and slow watchers. */
 static void gather_watchers(const struct gathering *on)
 {
-    enum { STEPS_LEAST = 5 };
-    size_t steps = watchers_grow(on->member);
-    const struct scrape *now = on->now, *first = model_scrape(on->member, steps);
-    if (steps >= STEPS_LEAST && now->watchers >= WATCHERS_MANY)
+    const struct scrape *now = on->now;
+    const struct trend watchers = TREND(on->member, watchers, WATCHERS_GAINED);
+    if (is_leak(on, watchers) && now->watchers >= WATCHERS_MANY)
         ADD_FACT(on, WATCHERS_GROW, .value = now->watchers, .client = gather_heaviest(on, MEASURE_WATCHERS),
-                 .text = units_count(scrape_rate(first->watchers, now->watchers, now->at - first->at)).text);
-    else if (steps > 0)
-        ADD_FACT(on, AWAIT_LOAD, .value = PATIENCE_MOST);
+                 .text = units_count(watchers.rate).text);
 
-    /* Slow watchers must be many or persist, since etcd takes a moment to send a new watcher its history. */
-    if (on->model->clients.now == NULL && (now->slow_watchers >= SLOW_WATCHERS_MANY ||
-                                           (now->slow_watchers > 0 && on->first->slow_watchers > 0 &&
-                                            now->pending_events >= SLOW_WATCHERS_MANY)))
+    /* Slow watchers must persist, since etcd takes a moment to send a new watcher its history. */
+    if (on->model->clients.now != NULL || now == on->first) return;
+    double slow = fmin(now->slow_watchers, model_scrape(on->member, 1)->slow_watchers);
+    if (slow >= SLOW_WATCHERS_MANY ||
+        (slow > 0 && on->first->slow_watchers > 0 && now->pending_events >= SLOW_WATCHERS_MANY))
         ADD_FACT(on, WATCHERS_SLOW, .value = now->slow_watchers,
                  .text = TEXT(", and %s events are pending", units_count(now->pending_events).text));
 }
@@ -210,6 +243,7 @@ void gather_member_load(const struct gathering *on)
     gather_refusals(on);
     if (on->now == NULL) return;
     gather_watchers(on);
+    gather_connections(on);
 
     bool hurts = MEMBERS_WITH(on, SLOW) != 0,
          is_strained = hurts || HAS(on, CPU_HIGH) || member->waits.of[WAIT_ADMISSION] >= 0.5;
@@ -222,12 +256,14 @@ void gather_member_load(const struct gathering *on)
     const Cetcdpb__Client *client = suspect_find(on->model->clients.now, knocks, 0, on->arena).client;
     if (!hurts && client != NULL && gather_is_throttled(on, client)) return;
 
+    /* Connections that stay open are a pool or a leak. Only those that are closed again are churn. */
+    double closed =
+        member->waits.connections - fmax(0, (on->now->open_files - on->first->open_files) / gather_span(on));
     if ((logins >= LOGINS_MANY && is_strained) || (waiting >= LOGINS_MANY && logins > 0))
         ADD_FACT(on, LOGINS, .value = logins, .text = waiting > 0 ? TEXT("%.0f", waiting) : NULL,
                  .client = gather_heaviest(on, MEASURE_ADMISSION));
-    else if (member->waits.connections >= CONNECTIONS_MANY &&
-             member->waits.connections >= member->waits.calls / 4 &&
-             (is_strained || member->waits.connections >= 4 * CONNECTIONS_MANY))
+    else if (closed >= fmax(member->waits.calls / 4, member->waits.connections / 2) &&
+             closed >= (is_strained ? CONNECTIONS_MANY : 4 * CONNECTIONS_MANY))
         ADD_FACT(on, HANDSHAKES, .value = member->waits.connections,
                  .text = units_count(member->waits.calls).text,
                  .client = gather_cause(on, MEASURE_CONNECTIONS, member->waits.connections));
@@ -239,11 +275,9 @@ void gather_member_load(const struct gathering *on)
  * backlog shrinks. */
 static bool keeps_lagging(const struct model_clients *clients, const Cetcdpb__Client *client)
 {
-    EACH_CLIENT (before, clients->before)
-        if (strcmp((*before)->id, client->id) == 0)
-            return (*before)->load->slow_watchers > 0 && client->load->slow_watchers > 0 &&
-                   client->load->backlog_revisions >= (*before)->load->backlog_revisions;
-    return false;
+    const Cetcdpb__Client *before = same_client(clients->before, client);
+    return before != NULL && before->load->slow_watchers > 0 && client->load->slow_watchers > 0 &&
+           client->load->backlog_revisions >= before->load->backlog_revisions;
 }
 
 /* Adds the fact at the member that the client loads, unless another client causes a higher value there. */
@@ -329,27 +363,20 @@ static void gather_client(const struct gathering *on, const Cetcdpb__Client *cli
         load->awaited_revision == clients->before->load->awaited_revision)
         blame(on, client, MEASURE_WATCHERS,
               (struct fact){.kind = F_WATCH_AHEAD, .value = (double)load->awaited_revision});
-
-    if (client != clients->most_connected) return;
-    enum { GAINS_LEAST = 4, USUAL_MOST = 200 };
-    bool has_new = clients->gains != 0;
-    for (size_t i = 0; i < client->n_connections; i++) has_new |= client->connections[i]->age_seconds <= 3;
-
-    if (__builtin_popcount(clients->gains) >= GAINS_LEAST)
-        blame(on, client, MEASURE_OPEN,
-              (struct fact){.kind = F_CONNECTIONS_GROW,
-                            .value = (double)client->connection_count,
-                            .degree = client->connection_count > USUAL_MOST});
-    else if (has_new)
-        ADD_FACT(on, AWAIT_LOAD, .value = PATIENCE_MOST);
 }
 
-/* The metrics do not tell answers from events. The member's accounts do, if it has them. */
+/* The metrics do not tell answers from events or snapshots. The member's accounts do; without them, the bytes count
+ * only if neither can account for them. */
 static double sent_to_readers(const struct gathering *on)
 {
     const Cetcdpb__ClientListResponse *list = on->member->last_clients;
-    if (list == NULL || !model_is_fresh(on->model, &on->member->clients)) return on->member->sent_rate;
-    return fmin(on->member->sent_rate, large_reads(list->requests, list->n_requests).bytes);
+    double sent = on->member->sent_rate;
+    if (list != NULL && model_is_fresh(on->model, &on->member->clients))
+        return fmin(sent, large_reads(list->requests, list->n_requests).bytes);
+
+    bool sends_snapshot =
+        on->now->methods[SCRAPE_SNAPSHOT].started > on->first->methods[SCRAPE_SNAPSHOT].handled;
+    return sends_snapshot || RATE(on, watch_events) * EVENT_LARGE > sent ? 0 : sent;
 }
 
 static struct fact_client reader_of(const struct gathering *on, double bytes)

@@ -14,6 +14,8 @@ enum {
     RESTARTS_WINDOW = 600,
     RESTARTS_RAPID = 120, /* the window for orderly stops, and for etcd, which reports no reasons */
     FAILURE_NEWS = 60,    /* how long a failed run remains a warning */
+    YOUTH = 10,
+    RUN_SHORT = 20,
     CRASHES_MANY = 3,
     STOPS_MANY = 4,
     STALLS_WINDOW = 10,
@@ -72,7 +74,7 @@ static void gather_end(const struct gathering *on, const Cetcdpb__Report *last)
 }
 
 struct restarts {
-    size_t crashes, rapid;
+    size_t all, crashes, rapid;
     double span; /* seconds since the first restart that was counted */
 };
 
@@ -83,6 +85,7 @@ static struct restarts told_restarts(const Cetcdpb__Report *report, double uptim
         double age = (double)report->started + uptime -
                      (double)(i == 0 ? report->started : report->runs[i - 1]->started);
         if (age > RESTARTS_WINDOW) break;
+        restarts.all++;
         restarts.crashes += report->runs[i]->end != CETCDPB__RUN__END__STOPPED;
         restarts.rapid += age <= RESTARTS_RAPID;
         restarts.span = age;
@@ -91,7 +94,7 @@ static struct restarts told_restarts(const Cetcdpb__Report *report, double uptim
 }
 
 /* Counts restarts from the start times that we have observed. The earliest start also counts as a restart if another
- * member was already running then. */
+ * member was already running then, and that run was short. */
 static struct restarts seen_restarts(const struct gathering *on)
 {
     const struct model_member *member = on->member;
@@ -102,8 +105,10 @@ static struct restarts seen_restarts(const struct gathering *on)
             oldest = fmin(oldest, each->member->starts[each->member->start_count - 1]);
     for (size_t i = 0; i < member->start_count; i++) {
         double age = on->wall - member->starts[i];
-        if (age > RESTARTS_RAPID || (i + 1 == member->start_count && member->starts[i] < oldest + 3)) break;
-        restarts.rapid++;
+        bool is_ordinary = member->starts[i] < oldest + 3 ||
+                           (i > 0 && member->starts[i - 1] - member->starts[i] > RUN_SHORT);
+        if (age > RESTARTS_RAPID || (i + 1 == member->start_count && is_ordinary)) break;
+        restarts.rapid = ++restarts.all;
         restarts.span = age;
     }
     return restarts;
@@ -126,7 +131,7 @@ static void gather_restarts(const struct gathering *on)
         report == NULL ? model_uptime(on->model, member) : (double)report->uptime / 1e3 + on->report_age;
 
     const struct restarts restarts = report != NULL ? told_restarts(report, uptime) : seen_restarts(on);
-    double count = (double)(restarts.crashes > restarts.rapid ? restarts.crashes : restarts.rapid);
+    double count = (double)restarts.all;
     bool are_many = report == NULL ? restarts.rapid >= 2 && member->start_count >= 2
                                    : restarts.crashes >= CRASHES_MANY || restarts.rapid >= STOPS_MANY;
     bool has_reason = run != NULL && restarts.crashes > 0 && run->end >= CETCDPB__RUN__END__FAILED;
@@ -204,6 +209,7 @@ void gather_process(const struct gathering *on)
     if (!member->is_up && is_member && member->last_report != NULL && !HAS(on, WAITING))
         gather_end(on, member->last_report);
     if (report != NULL && report->is_stopping) ADD_FACT(on, NOT_SERVING);
+    if (model_uptime(on->model, member) < YOUTH) ADD_FACT(on, YOUNG);
     gather_restarts(on);
     gather_descriptors(on);
 

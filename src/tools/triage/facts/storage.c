@@ -7,6 +7,7 @@
 #define WITHOUT_SYNC    1.5  /* seconds; must not exceed the silence after which a link is blamed */
 #define BUSY_SHARE      0.2  /* the share of time spent defragmenting that matters */
 #define QUOTA_NEARLY    0.95
+#define QUOTA_LITTLE    0.20
 #define REQUEST_LARGEST (1.5 * MIB)
 #define FREE_MUCH       0.30        /* the free share of the file that is worth a finding */
 #define FREE_WORTH      0.10        /* the free share at which defragmenting helps without a compaction */
@@ -21,6 +22,7 @@ enum {
     INODES_LOW = 10000,     /* applies only below a twentieth of all inodes */
     INODES_LAST = 10,
     /* The remaining limits are in seconds. */
+    BULK_LOAD_LONGEST = 300,
     FULL_SOON = 600,
     ARCHIVE_LAG_MAX = 30,
     ARCHIVE_GAP_NEWS = 3600,
@@ -336,8 +338,12 @@ static void gather_quota(const struct gathering *on, bool is_refusing)
         gather_remedies(on, with_room, filler.held);
     } else if (used >= MODEL_QUOTA_HIGH || is_soon) {
         const struct filler filler = gather_filler(on, is_soon);
+        /* A flood begins like a bulk load, so it is only a note until it has lasted, or has taken much room. */
+        bool may_end = used < QUOTA_LITTLE && member->growth_span < BULK_LOAD_LONGEST * SECOND;
+        if (may_end) ADD_FACT(on, AWAIT_GROWTH, .value = PATIENCE_MOST);
         ADD_FACT(on, QUOTA_HIGH, .value = used, .text = sizes,
-                 .degree = used >= QUOTA_NEARLY || (is_soon && left < HOUR), .client = filler.client);
+                 .degree = may_end ? -1 : used >= QUOTA_NEARLY || (is_soon && left < HOUR),
+                 .client = filler.client);
         if (is_soon)
             ADD_FACT(on, FILLS, .value = (double)left / 1e9, .text = units_bytes(member->growth * 60).text);
         /* While the database grows, a remedy helps only if it frees a large part of the database. */

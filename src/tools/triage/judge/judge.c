@@ -117,12 +117,15 @@ static bool is_shaky(const struct judge_state *state)
            2 * mask_count(faulty & HAVING(VOTER)) >= mask_count(HAVING(VOTER));
 }
 
-/* Whether calls are refused for a specific reason that the load in `cause` cannot explain. */
+/* Whether calls are refused for a specific reason that `cause` cannot explain. A load provokes at most one. A delay
+ * lets leases expire, and history be compacted. */
 static bool is_unrelated(const struct match *cause, const struct match *effect)
 {
     enum sign sign = effect->key->sign;
-    return (layer_of(cause) == LAYER_LOAD || layer_of(cause) == LAYER_FLOOD) &&
-           (sign_entry(sign)->places & AT_CALL) != 0 && sign != SIGN_OVERLOAD && sign != SIGN_RATE_LIMIT &&
+    if ((sign_entry(sign)->places & AT_CALL) == 0 || sign == SIGN_OVERLOAD) return false;
+    if (layer_of(cause) == LAYER_PROCESSOR || layer_of(cause) == LAYER_DISK)
+        return sign != SIGN_LEASE_GONE && sign != SIGN_COMPACTED;
+    return (layer_of(cause) == LAYER_LOAD || layer_of(cause) == LAYER_FLOOD) && sign != SIGN_RATE_LIMIT &&
            sign != cause->row->provokes;
 }
 
@@ -204,19 +207,27 @@ static void explain(struct judge_state *state)
 
 /* ---- Ranking the findings ---- */
 
+/* Whether writes would work but for an alarm. Then no other fault is to blame for their failure. */
+static bool is_only_alarmed(const struct judge_state *state)
+{
+    const struct facts *facts = state->facts;
+    return HOLDS(ALARMED) && state->verdict->reads == MODEL_YES && !verdict_is_split(facts);
+}
+
 /* Raises the severity of a match that affects clients, according to the cluster's verdict. */
 static void weigh(const struct judge_state *state, struct match *match)
 {
     const struct model_verdict *verdict = state->verdict;
+    bool may_block = verdict->writes != MODEL_YES && !is_only_alarmed(state);
     match->hurts |=
         verdict->health == MODEL_UNKNOWN && match->severity == MODEL_ALERT && match->row->brief != NULL;
     match->hurts |= verdict->writes == MODEL_NO && (match->row->explains & LAYER(FAILS)) != 0 &&
-                    (match->severity == MODEL_ALERT || (fact_type(match->lead->kind)->traits & UNSOUND) != 0);
+                    (match->severity == MODEL_ALERT ||
+                     (may_block && (fact_type(match->lead->kind)->traits & UNSOUND) != 0));
     if (!match->hurts) return;
     bool leaves_no_spare = verdict->spare == 0 && is_absent(state->facts, match->subject);
-    match->severity = verdict->writes != MODEL_YES || leaves_no_spare || match->severity == MODEL_ALERT
-                          ? MODEL_ALERT
-                          : MODEL_WARNING;
+    match->severity =
+        may_block || leaves_no_spare || match->severity == MODEL_ALERT ? MODEL_ALERT : MODEL_WARNING;
 }
 
 /* A finding about the cluster never ranks as a guess: a missing leader is certain even if the reason is not. */
@@ -225,11 +236,26 @@ static bool is_guess(const struct match *match)
     return (match->row->traits & GUESS) != 0 && match->subject != FACTS_CLUSTER;
 }
 
-/* Returns the severity used for ranking. A guess that affects clients ranks as a warning, so that it cannot outrank
- * a proven cause that affects them. */
-static double urgency_of(const struct match *match)
+static struct judge_rank rank_of(const struct judge_state *state, const struct match *match)
 {
-    return is_guess(match) && match->hurts ? MODEL_WARNING : match->severity;
+    enum { HARM_NONE, HARM_SOME, HARM_GRAVE, HARM_ALL_WRITES };
+    struct judge_rank rank = {HARM_NONE, match->severity, is_guess(match), fact_standing(match->lead->kind)};
+    /* A guess that affects clients ranks as a warning, so that it cannot outrank a proven cause that affects them. */
+    if (rank.is_guess && match->hurts) rank.severity = MODEL_WARNING;
+
+    /* An alarm cannot be dealt with before the quorum is back. Wrong data harms clients though no call fails. */
+    if ((fact_type(match->lead->kind)->traits & CALLS_FAIL) != 0)
+        rank.harm = is_only_alarmed(state) ? HARM_ALL_WRITES : HARM_SOME;
+    else if (match->hurts)
+        rank.harm = rank.severity == MODEL_ALERT ? HARM_GRAVE : HARM_SOME;
+    else if (rank.severity == MODEL_ALERT && rank.standing != STANDING_FORECAST)
+        rank.harm = HARM_SOME;
+
+    /* The calls' measured waits can prove what was inferred, and a guess is inferred whatever it rests on. */
+    if (rank.standing == STANDING_INFERRED && match->is_confirmed) rank.standing = STANDING_MEASURED;
+    if (rank.standing < STANDING_INFERRED && (match->row->traits & GUESS) != 0)
+        rank.standing = STANDING_INFERRED;
+    return rank;
 }
 
 int judge_compare(struct judge_rank a, struct judge_rank b)
@@ -244,9 +270,7 @@ static int compare_ranks(const void *first, const void *second)
     const struct match *a = first, *b = second;
     const double keys[][2] = {
         {a->is_explained, b->is_explained},
-        {-urgency_of(a), -urgency_of(b)},
-        {!a->hurts, !b->hurts},
-        {is_guess(a), is_guess(b)},
+        {judge_compare(a->rank, b->rank), 0},
         {-(double)a->severity, -(double)b->severity},
         {layer_of(a) >= LAYER_SHARED, layer_of(b) >= LAYER_SHARED},
         {!a->is_confirmed, !b->is_confirmed},
@@ -270,7 +294,10 @@ static bool are_alike(const struct match *a, const struct match *b)
 static void write_findings(struct judge_state *state, struct judgement *judgement)
 {
     struct match *end = state->matches + state->count;
-    for (struct match *match = state->matches; match < end; match++) weigh(state, match);
+    for (struct match *match = state->matches; match < end; match++) {
+        weigh(state, match);
+        match->rank = rank_of(state, match);
+    }
     if (state->count > 1) qsort(state->matches, state->count, sizeof(state->matches[0]), compare_ranks);
     for (struct match *match = state->matches; match < end && judgement->finding_count < MODEL_FINDINGS_MAX;
          match++) {
@@ -321,6 +348,7 @@ static void conclude(const struct judge_state *state, struct judgement *judgemen
 void judge(struct facts *facts, struct judgement *judgement)
 {
     struct judge_state state = {.facts = facts, .verdict = &judgement->verdict};
+    facts_drop_contradicted(facts);
     judgement->verdict = verdict_of(facts);
     judgement->finding_count = judgement->patience = 0;
     judgement->awaited[0] = 0;

@@ -1,4 +1,4 @@
-/* judge: from facts to a verdict and findings. It is a pure function of the facts.
+/* judge: from facts to a verdict and findings. It is a pure function of the facts that nothing contradicts.
  *
  *   1. verdict.c       decides whether clients can write and read, and adds its conclusions to the facts.
  *   2. judge.c         tries every row of the catalogue on every subject, and keeps the likeliest match for each fact.
@@ -40,7 +40,7 @@ struct judge_roles {
 const struct row *judge_best_row(const struct facts *facts, const struct fact *lead)
     __attribute__((returns_nonnull));
 /* Whether `cause`, interpreted by the catalogue's `row`, can have led to `effect`. What is inferred explains
- * nothing that was recorded, and a refusal that names its reason is explained by that reason alone. */
+ * nothing that was recorded, and a refusal that names its reason is not blamed on a load or a delay. */
 bool judge_explains(const struct judge_roles *roles, const struct row *row, const struct fact *cause,
                     const struct fact *effect);
 
@@ -53,7 +53,8 @@ static inline int judge_lateness(enum fact_kind cause)
 
 /* What a finding or an episode is ranked by, in this order. */
 struct judge_rank {
-    double harm; /* to clients; 0: none. Any measure that is the same for all, such as seconds of failed calls */
+    double
+        harm; /* to clients; 0: none. Any measure that is the same for all, such as seconds of failed calls */
     enum model_severity severity;
     bool is_guess;
     enum standing standing; /* of the cause */

@@ -16,6 +16,7 @@ struct match {
     size_t subject;
     const struct fact *lead, *key; /* the first and the last of the facts that the row needs */
     enum model_severity severity;
+    struct judge_rank rank;
     bool is_explained, hurts, is_confirmed;
     uint64_t subjects; /* all members whose equal matches were merged into this one */
     const struct fact *symptoms[MATCH_SYMPTOMS_MAX]; /* effects of this cause, shown as evidence */
