@@ -4,6 +4,7 @@
 #include "base/duration.h"
 #include "tests/unit/scratch_folder.h"
 #include "tools/host/host_internal.h"
+#include "tools/host/log_finder.h"
 #include "tools/logs/log_reader.h"
 
 /* Times are seconds after START. `records FIRST LAST`; `file NAME FIRST LAST [FILTER]`. */
@@ -76,6 +77,31 @@ static void rotated_files_are_read_but_not_those_of_a_neighbour(void **state)
     check(member_with_file(), 3, "3,4,5,6,7,8,", 140, "6,7,8,");
 }
 
+static void assert_last_line(const char *message)
+{
+    struct member_log log = {0};
+    struct host_member member = member_with_file();
+    member.user.id = geteuid();
+    member_log_read(&log, &(struct host){.root = scratch_folder}, &member);
+    assert_true(log.count > 0);
+    assert_string_equal(log.lines[log.count - 1].message, message);
+    member_log_deinit(&log);
+    arena_free(member.arena);
+}
+
+static void the_last_lines_are_found_after_any_rotation(void **state)
+{
+    (void)state;
+    scratch_run(TOOLS "file etcd.log-20260102 1 2");
+    assert_last_line("2");
+    scratch_run(TOOLS "file etcd.log.2.gz 3 50000 gzip; touch etcd.log.1 etcd.log");
+    assert_last_line("50000");
+    scratch_run(TOOLS ": | gzip >etcd.log.1.gz");
+    assert_last_line("50000");
+    scratch_run(TOOLS "file etcd.log 50001 50002; touch etcd.log.2.gz");
+    assert_last_line("50002");
+}
+
 static void a_large_file_is_entered_by_time(void **state)
 {
     (void)state;
@@ -116,6 +142,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         IN_SCRATCH_FOLDER(rotated_files_are_read_but_not_those_of_a_neighbour),
+        IN_SCRATCH_FOLDER(the_last_lines_are_found_after_any_rotation),
         IN_SCRATCH_FOLDER(a_large_file_is_entered_by_time),
         IN_SCRATCH_FOLDER(the_journal_adds_what_the_file_lacks),
         IN_SCRATCH_FOLDER(a_running_container_leads_to_those_before_it),

@@ -19,7 +19,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-enum { FILE_MAX = 1024 * 1024, JOURNAL_MAX = 4 * 1024 * 1024, CHUNK = 16 * 1024, JOURNAL_WORDS_MAX = 16 };
+enum { FILE_MAX = 1024 * 1024, CHUNK = 16 * 1024, JOURNAL_WORDS_MAX = 16 };
 
 #define JOURNAL_TICK (25 * MILLISECOND)
 
@@ -121,20 +121,6 @@ struct words host_read_lines(struct arena *arena, const char *path)
     return host_split(arena, host_read(arena, path), '\n');
 }
 
-int host_read_tail(int file, size_t most, struct buf *tail)
-{
-    struct stat status;
-    if (file < 0) return errno;
-    bool is_cut =
-        fstat(file, &status) == 0 && status.st_size > (off_t)most && lseek(file, -(off_t)most, SEEK_END) > 0;
-    int failure = host_read_rest(file, most, tail);
-
-    const uint8_t *end = is_cut ? bytes_find_byte(buf_bytes(tail), '\n') : NULL;
-    if (end != NULL) buf_consume(tail, (size_t)(end + 1 - tail->data));
-    if (tail->size > 0 && tail->data[tail->size - 1] != '\n') buf_append_byte(tail, '\n');
-    return failure;
-}
-
 const char *host_read_link(struct arena *arena, const char *path)
 {
     char target[PATH_MAX];
@@ -227,8 +213,8 @@ static pid_t start_journalctl(const struct host *host, const char *const *argume
     return failure == 0 ? child : 0;
 }
 
-bool host_journal_stream(const struct host *host, const char *const *arguments, int64_t timeout,
-                         bool (*take)(void *context, struct bytes text), void *context)
+bool host_journal(const struct host *host, const char *const *arguments, int64_t timeout,
+                  bool (*take)(void *context, struct bytes text), void *context)
 {
     int ends[2];
     if (pipe2(ends, O_CLOEXEC) != 0) return false;
@@ -253,22 +239,6 @@ bool host_journal_stream(const struct host *host, const char *const *arguments, 
     while (waitpid(child, NULL, 0) < 0 && errno == EINTR) {
     }
     return size == 0;
-}
-
-static bool keep_text(void *context, struct bytes text)
-{
-    struct buf *kept = context;
-    buf_append_bytes(kept, text);
-    return kept->size < JOURNAL_MAX;
-}
-
-bool host_journal(const struct host *host, const char *const *arguments, int64_t timeout, struct buf *out)
-{
-    struct buf text = {0};
-    bool is_whole = host_journal_stream(host, arguments, timeout, keep_text, &text);
-    buf_append_bytes(out, buf_bytes(&text));
-    buf_deinit(&text);
-    return is_whole;
 }
 
 const char *host_beside(struct arena *arena, const char *path, const char *name)

@@ -41,9 +41,6 @@ const char *host_read_text(struct arena *arena, const char *path);
 struct words host_read_lines(struct arena *arena, const char *path);
 /* Appends the rest of an open file, stopping after about `most` bytes, and closes it. Returns 0 or an errno. */
 int host_read_rest(int file, size_t most, struct buf *out);
-/* Fills the empty buffer `tail` with the whole lines in the last `most` bytes of a host_open result, and closes the
- * file. Returns 0 or an errno. */
-int host_read_tail(int file, size_t most, struct buf *tail);
 /* Returns the target of a symbolic link, or "" if the path is no link or may not be read. */
 const char *host_read_link(struct arena *arena, const char *path);
 /* Whether `path`, which may be NULL, leads to the file with this status. */
@@ -58,25 +55,18 @@ const struct document_value *host_yaml_entry(const struct document_value *block,
 const char *host_yaml_text(const struct document_value *block, const char *key);
 /* Call this after a failed read. If errno is EACCES, it records the path in host->denied. */
 void host_note_denied(struct host *host, const char *path);
-/* Runs journalctl with the NULL-terminated `arguments`, and appends its output. Returns false if the output is
- * incomplete, as after a timeout. */
-bool host_journal(const struct host *host, const char *const *arguments, int64_t timeout, struct buf *out);
-/* Passes journalctl's output to the callback `take` until it returns false. While journalctl is silent, `take` is
- * called periodically with empty text. */
-bool host_journal_stream(const struct host *host, const char *const *arguments, int64_t timeout,
-                         bool (*take)(void *context, struct bytes text), void *context);
+/* Runs journalctl with the NULL-terminated `arguments`, and passes its output to `take` until that returns false. While
+ * journalctl is silent, `take` is called periodically with empty text. Returns false if the output is incomplete. */
+bool host_journal(const struct host *host, const char *const *arguments, int64_t timeout,
+                  bool (*take)(void *context, struct bytes text), void *context);
 /* Splits the text at the separator, trims each part, and drops the empty ones. */
 struct words host_split(struct arena *arena, struct bytes text, char separator);
 bool host_has_word(const struct words *words, const char *word);
 
-/* ---- member_log.c ---- */
-
-#define HOST_NO_LOG "cannot find the log: it goes to a terminal or pipe, or only root can locate it"
+/* ---- privileges.c ---- */
 
 /* Turns an errno from host_member_open into a message for the user. */
 const char *host_log_failure(struct arena *arena, const char *path, int failure);
-
-/* ---- privileges.c ---- */
 
 /* Returns the user who ran this program through sudo, or 0. */
 uid_t host_sudoer(void);

@@ -5,14 +5,12 @@
 #include "base/duration.h"
 #include "base/secret.h"
 #include "tools/host/host_internal.h"
+#include "tools/host/log_finder.h"
 #include "tools/logs/log_reader.h"
 #include "tools/logs/loose_json.h"
 
 #include <ctype.h>
-#include <errno.h>
 #include <stdlib.h>
-#include <sys/stat.h>
-#include <unistd.h>
 
 enum {
     TAIL_SIZE = 512 * 1024,
@@ -52,7 +50,21 @@ static void take_fields(struct member_log *log, const struct log_line *read, str
 struct collector {
     struct member_log *log;
     size_t limit;
+    struct classifier *classifier;
 };
+
+/* All lines here are about this member, whatever its unit or its program is called. */
+static void classify(struct classifier *classifier, struct log_line line, struct event *event)
+{
+    if (line.author == LOG_AUTHOR_SYSTEMD) {
+        event->sign = sign_of(AT_UNIT, line.message);
+        if (event->sign == SIGN_NONE) event->sign = sign_of(AT_EXIT, line.message);
+        if (event->sign != SIGN_NONE) event->kind = EVENT_EXITS;
+        return;
+    }
+    line.author = LOG_AUTHOR_MEMBER;
+    (void)classifier_read(classifier, &line, event);
+}
 
 static void take_line(void *context, const struct log_line *read)
 {
@@ -70,16 +82,11 @@ static void take_line(void *context, const struct log_line *read)
                   : read->is_bare                    ? MEMBER_LOG_PRINTED
                                                      : MEMBER_LOG_LOGGED;
     take_fields(log, read, &line);
+    classify(collector->classifier, *read, &line.event);
 
     if (line.wall == 0 && log->count > 0) line.wall = log->lines[log->count - 1].wall;
     line.first_wall = line.wall;
     ARRAY_ADD(log->lines, log->count, line);
-}
-
-/* A zero byte ends a line, too. Zeros appear where an open file was truncated, or a crash lost some data. */
-static bool ends_line(uint8_t byte)
-{
-    return byte == '\n' || byte == 0;
 }
 
 void member_log_parse(struct member_log *log, struct bytes text)
@@ -87,12 +94,13 @@ void member_log_parse(struct member_log *log, struct bytes text)
     if (log->arena == NULL) log->arena = arena_new();
     size_t at = text.size;
     for (size_t lines = 0; at > 0; at--)
-        if (ends_line(text.data[at - 1]) && at < text.size && text.data[at] != 0 &&
+        if (text.data[at - 1] == '\n' && at < text.size && text.data[at] != '\n' &&
             ++lines == MEMBER_LOG_LINES_MAX)
             break;
 
-    struct collector collector = {log, log->count + MEMBER_LOG_LINES_MAX};
+    struct collector collector = {log, log->count + MEMBER_LOG_LINES_MAX, classifier_new()};
     log_read_text(bytes_skip(text, at), 0, take_line, &collector);
+    classifier_free(collector.classifier);
 }
 
 /* ---- Folding ---- */
@@ -150,18 +158,12 @@ void member_log_fold(struct member_log *log)
 
 /* ---- Sources ---- */
 
-/* Adds the lines of one source and frees `text`. If the log has lines already, only later ones are added: what the
- * process printed as it died, a start that failed before it could log, and systemd's messages. Trailing lines without
- * a timestamp get the time `written`. Returns whether any line was added. */
-static bool add_source(struct member_log *log, const char *name, struct buf *text, int64_t written)
+/* Adds the lines that are later than those in the log: what the process printed as it died, a start that failed before
+ * it could log, and systemd's messages. Trailing lines without a timestamp get the time `written`, unless that is 0. */
+static void add_later_lines(struct member_log *log, struct bytes text, int64_t written)
 {
     size_t first = log->count, kept = first;
-    struct buf masked = {0}; /* etcd logs its command line and its variables, which may hold passwords */
-    secret_mask_text(&masked, buf_bytes(text));
-    buf_deinit(text);
-
-    member_log_parse(log, buf_bytes(&masked));
-    buf_deinit(&masked);
+    member_log_parse(log, text);
     for (size_t i = log->count; written != 0 && i-- > first && log->lines[i].author != MEMBER_LOG_LOGGED;)
         log->lines[i].wall = log->lines[i].first_wall = written;
 
@@ -173,18 +175,6 @@ static bool add_source(struct member_log *log, const char *name, struct buf *tex
             log->lines[kept++] = *line;
     }
     log->count = kept;
-
-    if (kept > first && name != NULL)
-        log->source =
-            arena_printf(log->arena, "%s%s%s", first > 0 ? log->source : "", first > 0 ? ", " : "", name);
-    return kept > first;
-}
-
-/* Returns the file's modification time, or 0 if it does not exist. */
-static int64_t time_of(const char *path)
-{
-    struct stat status;
-    return stat(path, &status) != 0 ? 0 : status.st_mtim.tv_sec * SECOND + status.st_mtim.tv_nsec;
 }
 
 /* Filters the shared log of k3s or k0s, in which most lines come from Kubernetes. */
@@ -199,97 +189,36 @@ static void keep_lines_of_etcd(struct arena *arena, struct buf *text)
     }
 }
 
-const char *host_log_failure(struct arena *arena, const char *path, int failure)
+struct reading {
+    struct log_finder finder;
+    struct member_log *log;
+    size_t earlier;   /* the number of lines from earlier sources */
+    const char *name; /* the last part that has added lines */
+};
+
+static void take_part(void *context, struct bytes text)
 {
-    if (failure == EACCES) return arena_printf(arena, "%s needs sudo", path);
-    if (failure == EPERM) return arena_printf(arena, "%s is not for the member's user to read", path);
-    return arena_printf(arena, "%s: %s", path, strerror(failure));
-}
+    struct reading *reading = context;
+    struct member_log *log = reading->log;
+    const struct log_part *part = &reading->finder.part;
+    log->is_cut |= part->source == SOURCE_JOURNAL && part->problem != NULL;
+    if (log->problem == NULL) log->problem = part->problem;
 
-enum file_kind { FILE_OWN, FILE_SHARED, FILE_FRAMED /* a container's log: each line has a time */ };
-
-/* Adds the tail of `file`, the result of opening `path`. Returns whether any line was added. */
-static bool read_file(struct member_log *log, int file, const char *path, enum file_kind kind)
-{
-    struct buf text = {0};
-    int failure = host_read_tail(file, TAIL_SIZE, &text);
-    if (log->problem == NULL || failure == EACCES)
-        log->problem = failure != 0 ? host_log_failure(log->arena, path, failure)
-                                    : arena_printf(log->arena, "%s is empty", path);
-    if (kind == FILE_SHARED) keep_lines_of_etcd(log->arena, &text);
-    return kind == FILE_FRAMED ? add_source(log, NULL, &text, 0)
-                               : add_source(log, path, &text, time_of(path));
-}
-
-static void read_own_file(struct member_log *log, const struct host_member *member, const char *path)
-{
-    enum file_kind kind = member->has_shared_log && path != member->log_file ? FILE_SHARED : FILE_OWN;
-    if (path[0] == 0 || read_file(log, host_member_open(member, path), path, kind) || log->count > 0) return;
-    /* logrotate leaves an empty file behind, so try the rotated one. */
-    const char *rotated = arena_printf(log->arena, "%s.1", path);
-    int file = host_member_open(member, rotated);
-    if (file >= 0) (void)read_file(log, file, rotated, kind);
-}
-
-/* Reads the container's two newest log files. Each start creates a file, so the older one shows how the previous run
- * ended. */
-static void read_container(struct member_log *log, const struct host *host, const char *pattern)
-{
-    struct words paths = host_glob(host, log->arena, pattern);
-    struct {
-        const char *path;
-        int64_t written;
-    } newest = {NULL, 0}, before = newest;
-
-    for (size_t i = 0; i < paths.count; i++) {
-        __typeof__(newest) file = {word_string(&paths, i), time_of(word_string(&paths, i))};
-        if (file.written > 0 && file.written >= newest.written)
-            before = newest, newest = file;
-        else if (file.written > 0 && file.written >= before.written)
-            before = file;
-    }
-
-    if (newest.path == NULL) {
-        log->problem = arena_printf(log->arena, "%s%s %s", host->root, pattern,
-                                    geteuid() == 0 ? "matches no file" : "needs sudo");
-        return;
-    }
-
-    size_t own = log->count;
-    if (before.path != NULL) (void)read_file(log, host_open(before.path), before.path, FILE_FRAMED);
     size_t first = log->count;
-    if (own == 0) log->problem = NULL;
-    /* If the newest container logged nothing, the previous one's lines must not be mistaken for its own. */
-    if (!read_file(log, host_open(newest.path), newest.path, FILE_FRAMED)) {
-        log->count = own;
-        return;
+    struct buf masked = {0}; /* etcd logs its command line and its variables, which may hold passwords */
+    secret_mask_text(&masked, text);
+    if (reading->finder.member->has_shared_log &&
+        (part->source == SOURCE_OUTPUT || part->source == SOURCE_JOURNAL))
+        keep_lines_of_etcd(log->arena, &masked);
+    add_later_lines(log, buf_bytes(&masked), part->source <= SOURCE_OUTPUT ? part->modified : 0);
+    buf_deinit(&masked);
+
+    if (log->count > first) {
+        reading->name = part->name;
+        log->lines[first].begins_container = part->begins_container && reading->earlier == 0;
+    } else if (part->begins_container) {
+        log->count = reading->earlier; /* the previous container's lines must not pass for this one's */
     }
-
-    log->lines[first].begins_container = own == 0;
-    log->source = own == 0 ? newest.path : arena_printf(log->arena, "%s, %s", log->source, newest.path);
-}
-
-/* Reads the journal by unit or, if there is none (as in a user's session), by pid. */
-static void read_journal(struct member_log *log, const struct host *host, const struct host_member *member,
-                         int64_t timeout)
-{
-    struct buf text = {0};
-    bool has_unit = member->unit[0] != 0;
-    const char *match = has_unit ? arena_printf(log->arena, "--unit=%s", member->unit)
-                                 : arena_printf(log->arena, "_PID=%d", member->last_pid);
-    const char *const arguments[] = {match, arena_printf(log->arena, "--lines=%d", MEMBER_LOG_LINES_MAX),
-                                     has_unit ? NULL : "--boot", NULL};
-    log->is_cut = !host_journal(host, arguments, timeout, &text);
-    if (member->has_shared_log) keep_lines_of_etcd(log->arena, &text);
-
-    const char *name =
-        arena_printf(log->arena, "journalctl %s%s", has_unit ? "-u " : "", has_unit ? member->unit : match);
-    if (has_unit && log->problem == NULL)
-        log->problem = arena_printf(log->arena, "%s %s", name,
-                                    log->is_cut      ? "is too slow"
-                                    : geteuid() == 0 ? "has no lines"
-                                                     : "needs sudo, or has no lines");
-    (void)add_source(log, name, &text, 0);
 }
 
 void member_log_read(struct member_log *log, const struct host *host, const struct host_member *member)
@@ -300,23 +229,27 @@ void member_log_read(struct member_log *log, const struct host *host, const stru
 void member_log_read_within(struct member_log *log, const struct host *host, const struct host_member *member,
                             int64_t timeout)
 {
-    log->arena = arena_new();
-    log->source = "";
-    read_own_file(log, member, member->log_file);
+    *log = (struct member_log){.arena = arena_new(), .source = ""};
+    struct reading reading = {{host, member, log->arena, .limit = TAIL_SIZE, .wants_tail = true,
+                               .tail_timeout = timeout, .on_end = take_part, .context = &reading},
+                              .log = log};
 
     /* For a running member, stop at the first source that has lines. */
-    bool has_ended = member->pid == 0;
-    if ((has_ended || log->count == 0) && strcmp(member->output_file, member->log_file) != 0)
-        read_own_file(log, member, member->output_file);
-    if ((has_ended || log->count == 0) && member->log_pattern[0] != 0)
-        read_container(log, host, member->log_pattern);
-    if (member->unit[0] != 0 ? has_ended || log->count == 0 : member->last_pid != 0 && log->count == 0)
-        read_journal(log, host, member, timeout);
+    for (enum log_source source = 0; source < SOURCE_KERNEL && (member->pid == 0 || log->count == 0);
+         source++) {
+        reading.earlier = log->count;
+        log_finder_read(&reading.finder, source);
+        if (source == SOURCE_JOURNAL && member->unit[0] != 0)
+            reading.name = arena_printf(log->arena, "journalctl -u %s", member->unit);
+        if (log->count > reading.earlier)
+            log->source = arena_printf(log->arena, "%s%s%s", log->source, reading.earlier > 0 ? ", " : "",
+                                       reading.name);
+    }
 
     if (log->count > 0)
         log->problem = NULL;
     else if (log->problem == NULL)
-        log->problem = HOST_NO_LOG;
+        log->problem = reading.finder.absence != NULL ? reading.finder.absence : HOST_NO_LOG;
 }
 
 void member_log_deinit(struct member_log *log)

@@ -10,7 +10,7 @@
 #include "base/buf.h"
 #include "base/log.h"
 #include "tools/host/host.h"
-#include "tools/logs/log_line.h"
+#include "tools/triage/past/event.h"
 
 enum { MEMBER_LOG_LINES_MAX = 2000 }; /* lines kept from each source */
 
@@ -24,6 +24,7 @@ struct member_log_line {
     int64_t wall; /* nanoseconds since 1970; 0: not known */
     enum log_level level;
     enum member_log_author author;
+    struct event event; /* what the line means; it has no quote */
     bool begins_container;
     const char *message;
     const char *error;   /* the record's "error" field, or "" */

@@ -6,7 +6,7 @@
 #include "net/loop.h"
 #include "tools/host/host_internal.h"
 #include "tools/host/installer.h"
-#include "tools/host/member_log.h"
+#include "tools/host/log_finder.h"
 #include "tools/host/run_end.h"
 #include "tools/host/survey.h"
 #include "tools/triage/collect/failure.h"
@@ -108,23 +108,27 @@ static bool read_kmsg(const struct check *check, struct kill *kill)
     return true;
 }
 
+static void take_kernel_log(void *log, struct bytes text)
+{
+    member_log_parse(log, text);
+}
+
 /* Describes the OOM kill that ended the last run, or returns NULL. Earlier kills are ignored. */
 static const char *find_kill(const struct check *check)
 {
     struct kill kill = {NULL, 0};
-    if (!read_kmsg(check, &kill)) {
-        struct buf text = {0};
-        struct member_log log = {0};
-        (void)host_read_tail(host_open(host_path(check->host, check->arena, "/var/log/kern.log")),
-                             KERNEL_LOG_MAX, &text);
-        (void)host_journal(check->host, (const char *const[]){"--dmesg", "--lines=1000", NULL},
-                           HOST_JOURNAL_TIMEOUT, &text);
-        member_log_parse(&log, buf_bytes(&text));
-        for (size_t i = 0; i < log.count; i++)
-            take_kill(check, log.lines[i].message, log.lines[i].wall, &kill);
-        member_log_deinit(&log);
-        buf_deinit(&text);
-    }
+    struct member_log log = {0};
+    struct log_finder finder = {check->host,
+                                check->member,
+                                check->arena,
+                                .limit = KERNEL_LOG_MAX,
+                                .wants_tail = true,
+                                .tail_timeout = HOST_JOURNAL_TIMEOUT,
+                                .on_end = take_kernel_log,
+                                .context = &log};
+    if (!read_kmsg(check, &kill)) log_finder_read(&finder, SOURCE_KERNEL);
+    for (size_t i = 0; i < log.count; i++) take_kill(check, log.lines[i].message, log.lines[i].wall, &kill);
+    member_log_deinit(&log);
 
     int64_t alive = 0; /* when the member itself has last written a line */
     for (size_t i = check->run; i < check->log.count; i++)

@@ -161,3 +161,10 @@ const char *host_unpinned(struct arena *arena, const char *path)
     const char *target = string_starts_with(path, "/proc/self/fd/") ? host_read_link(arena, path) : "";
     return target[0] == '/' ? target : path;
 }
+
+const char *host_log_failure(struct arena *arena, const char *path, int failure)
+{
+    if (failure == EACCES) return arena_printf(arena, "%s needs sudo", path);
+    if (failure == EPERM) return arena_printf(arena, "%s is not for the member's user to read", path);
+    return arena_printf(arena, "%s: %s", path, strerror(failure));
+}

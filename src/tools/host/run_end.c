@@ -6,16 +6,11 @@
 /* Lines that are further apart than this are not about the same event. */
 #define SAME_EVENT (2 * SECOND)
 
-static enum sign step_of(const struct member_log_line *line)
-{
-    return line->author == MEMBER_LOG_SYSTEMD ? SIGN_NONE : sign_of(AT_LINE, line->message);
-}
-
 const char *run_end_quote(struct arena *arena, const struct member_log_line *line)
 {
     if (line->error[0] == 0) return line->message;
     /* etcd uses one message for every failure to start, so only the error is informative. */
-    if (step_of(line) == SIGN_RUN_FAILS_TO_START) return line->error;
+    if (sign_of(AT_LINE, line->message) == SIGN_RUN_FAILS_TO_START) return line->error;
     return arena_printf(arena, "%s: %s", line->message, line->error);
 }
 
@@ -25,12 +20,12 @@ static bool begins_run(const struct member_log *log, size_t index)
 {
     const struct member_log_line *line = &log->lines[index];
     if (line->begins_container) return true;
-    if (line->author != MEMBER_LOG_SYSTEMD) return step_of(line) == SIGN_RUN_BEGINS;
+    if (line->author != MEMBER_LOG_SYSTEMD) return line->event.kind == EVENT_STARTS;
     /* "Started" does not always begin a run: for a unit that reports readiness, systemd logs "Starting" first and
      * "Started" in the middle of the run. */
     if (string_starts_with(line->message, "Started "))
         return line[-1].author == MEMBER_LOG_SYSTEMD && !string_starts_with(line[-1].message, "Starting ");
-    enum sign sign = sign_of(AT_UNIT, line->message);
+    enum sign sign = line->event.sign;
     return string_starts_with(line->message, "Starting ") || sign == SIGN_NOT_STARTED ||
            sign == SIGN_DEPENDENCY;
 }
@@ -43,136 +38,91 @@ size_t run_first_line(const struct member_log *log, size_t end)
 
 bool run_has_served(const struct member_log *log, size_t start, size_t end)
 {
-    while (start < end && step_of(&log->lines[start]) != SIGN_RUN_SERVES) start++;
+    while (start < end && log->lines[start].event.kind != EVENT_SERVES) start++;
     return start < end;
 }
 
 /* ---- Evidence about the end ---- */
 
-struct run {
-    const struct member_log_line *lines;
-    size_t count;
-    struct arena *arena;
-};
-
-static struct run_end end_from_line(const struct run *run, enum run_end_kind kind, enum sign sign,
-                                    const struct member_log_line *line)
+/* Rates how much an event says about the end of its writer's run; 0: nothing. */
+static int event_end_weight(const struct event *event)
 {
-    /* If the line has no error field, quote its other fields, which may say what the message is about. */
-    bool needs_details = kind != RUN_END_STOP && line->error[0] == 0 && line->details[0] != 0;
-    return (struct run_end){.kind = kind,
-                            .sign = sign,
-                            .cause = needs_details
-                                         ? arena_printf(run->arena, "%s (%s)", line->message, line->details)
-                                         : run_end_quote(run->arena, line),
-                            .line = line};
+    if (event->kind == EVENT_EXITS) return (sign_entry(event->sign)->places & AT_UNIT) != 0 ? 6 : 1;
+    if (event->kind == EVENT_STOPS) return 2;
+    if (event->kind != EVENT_FAILS && event->kind != EVENT_PANICS) return 0;
+    return event->sign == SIGN_FAILED ? 3 : event->sign == SIGN_CRASHED ? 4 : 5;
 }
 
-/* Returns how the run ended according to systemd's lines. If several lines match, the earliest row of error_signatures.def
- * wins. */
-static struct run_end ask_systemd(const struct run *run, enum sign_place place)
+/* Whether `line` tells more about the end than the earlier line `best`, which may be NULL. */
+static bool tells_more(const struct member_log_line *line, const struct member_log_line *best)
 {
-    struct run_end best = {.sign = SIGN_NONE};
-    for (const struct member_log_line *line = run->lines; line != NULL && line < run->lines + run->count;
-         line++) {
-        enum sign sign = line->author == MEMBER_LOG_SYSTEMD ? sign_of(place, line->message) : SIGN_NONE;
-        bool is_stop = sign == SIGN_STOPPED || sign == SIGN_EXIT_SUCCESS,
-             is_abrupt = sign == SIGN_SIGNALED || sign == SIGN_EXIT_FAILURE;
-        if (sign != SIGN_NONE && (best.sign == SIGN_NONE || sign < best.sign))
-            best = end_from_line(run,
-                                 is_stop     ? RUN_END_STOP
-                                 : is_abrupt ? RUN_END_ABRUPT
-                                             : RUN_END_ERROR,
-                                 sign, line);
-    }
-    return best;
+    int weight = line->event.peer_id == 0 ? event_end_weight(&line->event) : 0;
+    if (weight == 0 || best == NULL) return weight > 0;
+    /* Of two errors the later one counts, unless it is Go's copy of a logged panic, which lacks the fields. */
+    if (line->event.kind == EVENT_FAILS && best->event.kind == EVENT_FAILS)
+        return line->author == MEMBER_LOG_LOGGED || strstr(line->message, best->message) == NULL;
+    if (best->event.kind == EVENT_STOPS && line->event.sign == SIGN_CRASHED) return true;
+    /* Among equals, the earlier row of error_signatures.def is the more specific. */
+    int other = event_end_weight(&best->event);
+    return weight != other ? weight > other : line->event.sign < best->event.sign;
 }
 
-/* Whether the line can have ended the process. Ordinary warnings and errors are common in a running member. */
-static bool is_fatal(const struct member_log_line *line)
+static struct run_end end_at(const struct member_log_line *line, enum sign sign, struct arena *arena)
 {
-    return line->level == LOG_FATAL || sign_of(AT_END, line->error) == SIGN_REMOVED ||
-           step_of(line) == SIGN_RUN_IS_DOOMED;
+    struct run_end ending = {RUN_END_ERROR, sign, run_end_quote(arena, line), .line = line};
+    bool is_status = line->event.kind == EVENT_EXITS && (sign == SIGN_SIGNALED || sign == SIGN_EXIT_FAILURE);
+    if (is_status || sign == SIGN_PRINTED) ending.kind = RUN_END_ABRUPT;
+    if (sign == SIGN_STOPPED || sign == SIGN_EXIT_SUCCESS)
+        ending.kind = RUN_END_STOP;
+    else if (line->error[0] == 0 && line->details[0] != 0) /* the other fields may say what it is about */
+        ending.cause = arena_printf(arena, "%s (%s)", line->message, line->details);
+    return ending;
 }
 
-/* Returns the newest fatal line, or NULL. Go repeats a logged panic on stderr without its fields, so the logged copy
- * is preferred. */
-static const struct member_log_line *find_error(const struct run *run)
+/* Takes a line as the member's last words. If they are unknown, they get the sign `otherwise`, and come with the
+ * warning just before them, which is looked for back to `first`. */
+static struct run_end end_with_words(const struct member_log_line *first, const struct member_log_line *last,
+                                     enum sign otherwise, struct arena *arena)
 {
-    const struct member_log_line *found = NULL;
-    for (size_t i = run->count; i-- > 0;) {
-        const struct member_log_line *line = &run->lines[i];
-        if (line->author == MEMBER_LOG_SYSTEMD || (found != NULL && line->author != MEMBER_LOG_LOGGED))
-            continue;
-        if (found != NULL)
-            return is_fatal(line) && strstr(found->message, line->message) != NULL ? line : found;
-        if (is_fatal(line)) found = line;
-        if (found != NULL && found->author == MEMBER_LOG_LOGGED) break;
-    }
-    return found;
-}
-
-/* Returns the last line that is not from systemd, or NULL. */
-static const struct member_log_line *find_last(const struct run *run)
-{
-    size_t end = run->count;
-    while (end > 0 && run->lines[end - 1].author == MEMBER_LOG_SYSTEMD) end--;
-    return end > 0 ? &run->lines[end - 1] : NULL;
-}
-
-static const struct member_log_line *find_stop(const struct run *run)
-{
-    for (size_t i = run->count; i-- > 0;)
-        if (run->lines[i].author == MEMBER_LOG_LOGGED && step_of(&run->lines[i]) == SIGN_RUN_STOPS)
-            return &run->lines[i];
-    return NULL;
-}
-
-/* Returns a warning shortly before `last` whose error `last` does not repeat, or NULL. */
-static const struct member_log_line *find_prelude(const struct run *run, const struct member_log_line *last)
-{
-    for (const struct member_log_line *line = last;
-         line-- > run->lines && last->wall - line->wall <= SAME_EVENT;)
-        if (line->level >= LOG_WARN && line->error[0] != 0 && strstr(last->error, line->error) == NULL)
-            return line;
-    return NULL;
-}
-
-/* Classifies a line. Unknown text gets `otherwise`: SIGN_FAILED, or SIGN_PRINTED if it need not be an error. */
-static struct run_end classify_line(const struct run *run, const struct member_log_line *line,
-                                    enum sign otherwise)
-{
-    enum sign sign = sign_of(AT_SYSTEM | AT_END, run_end_quote(run->arena, line));
-    if (sign != SIGN_NONE) return end_from_line(run, RUN_END_ERROR, sign, line);
-    struct run_end ending =
-        end_from_line(run, otherwise == SIGN_FAILED ? RUN_END_ERROR : RUN_END_ABRUPT, otherwise, line);
-    ending.prelude = find_prelude(run, line);
+    enum sign sign = sign_of(AT_SYSTEM | AT_END, run_end_quote(arena, last));
+    struct run_end ending = end_at(last, sign != SIGN_NONE ? sign : otherwise, arena);
+    for (const struct member_log_line *line = first; sign == SIGN_NONE && line < last; line++)
+        if (line->level >= LOG_WARN && last->wall - line->wall <= SAME_EVENT &&
+            strstr(last->error, line->error) == NULL)
+            ending.prelude = line;
     return ending;
 }
 
 struct run_end run_end_of(const struct member_log *log, size_t start, size_t end, struct arena *arena)
 {
-    const struct run run = {start < end ? log->lines + start : NULL, end - start, arena};
-    struct run_end imposed = ask_systemd(&run, AT_UNIT), seen = ask_systemd(&run, AT_EXIT);
-    if (imposed.line != NULL) return imposed;
+    const struct member_log_line *best = NULL, *last = NULL;
+    bool has_exited = false, has_failed = false;
+    for (size_t i = start; i < end; i++) {
+        const struct member_log_line *line = &log->lines[i];
+        if (tells_more(line, best)) best = line;
+        if (line->author != MEMBER_LOG_SYSTEMD) last = line;
+        has_exited |= line->event.kind == EVENT_EXITS;
+        has_failed |= line->event.sign == SIGN_EXIT_FAILURE || line->event.sign == SIGN_CONTROL_FAILED;
+    }
+    const struct event event = best != NULL ? best->event : (struct event){0};
+    if (event.kind == EVENT_EXITS && (sign_entry(event.sign)->places & AT_UNIT) != 0)
+        return end_at(best, event.sign, arena);
 
-    const struct member_log_line *error = find_error(&run), *last = find_last(&run), *stop = find_stop(&run);
-    bool is_printed = last != NULL && last->author == MEMBER_LOG_PRINTED;
     /* Output that follows an error at once is only its stack trace or the usage text. */
-    if (error != NULL && (!is_printed || last->wall - error->wall <= SAME_EVENT))
-        return classify_line(&run, error, SIGN_FAILED);
+    bool is_printed = last != NULL && last->author == MEMBER_LOG_PRINTED;
+    if (event.kind == EVENT_FAILS && (!is_printed || last->wall - best->wall <= SAME_EVENT))
+        return end_with_words(log->lines + start, best, SIGN_FAILED, arena);
 
-    bool has_failed = seen.sign == SIGN_EXIT_FAILURE || seen.sign == SIGN_CONTROL_FAILED;
     /* A last warning explains the exit only if the member never served; after that, warnings are common. */
     bool is_refusal = last != NULL && last->level >= LOG_WARN && !run_has_served(log, start, end);
-    if (has_failed && (is_printed || is_refusal)) return classify_line(&run, last, SIGN_FAILED);
-    if (is_printed && seen.line == NULL) return classify_line(&run, last, SIGN_PRINTED);
-    if (stop != NULL && seen.kind != RUN_END_ERROR)
-        return end_from_line(&run, RUN_END_STOP, SIGN_STOPPED, stop);
+    if (has_failed ? is_printed || is_refusal : is_printed && !has_exited)
+        return end_with_words(log->lines + start, last, has_failed ? SIGN_FAILED : SIGN_PRINTED, arena);
+    if (event.kind == EVENT_STOPS) return end_at(best, SIGN_STOPPED, arena);
 
-    seen.prelude = last;
-    if (seen.line != NULL) return seen;
-    return (struct run_end){.sign = SIGN_SILENT_END, .cause = "", .prelude = last};
+    struct run_end ending = best != NULL ? end_at(best, event.sign, arena)
+                                         : (struct run_end){.sign = SIGN_SILENT_END, .cause = ""};
+    ending.prelude = last;
+    return ending;
 }
 
 struct run_end run_end_before(const struct member_log *log, size_t start, struct arena *arena)

@@ -1,4 +1,4 @@
-/* run_end: works out from a member's log how one run of its process ended. No I/O.
+/* run_end: picks the line that shows how one run of a member ended, by the events of its log (event.h). No I/O.
  *
  * Only the lines of that run count. The evidence is tried in this order: systemd, if it prevented or cut short the
  * run; the member's own fatal error; what the process printed outside its log format; a signal that it logged; and

@@ -88,8 +88,7 @@ static void survey_start(const struct survey *survey)
     struct stat process;
     int64_t started = INT64_MAX;
 
-    if (run < log->count && log->lines[run].wall != 0 &&
-        sign_of(AT_LINE, log->lines[run].message) == SIGN_RUN_BEGINS)
+    if (run < log->count && log->lines[run].wall != 0 && log->lines[run].event.kind == EVENT_STARTS)
         started = log->lines[run].wall;
     else if (stat(TEXT("%s/proc/%d", survey->host->root, survey->member->pid), &process) == 0)
         started = (process.st_mtime + 1) * SECOND;
