@@ -103,6 +103,15 @@ def take_pictures(sandbox, folder):
     take("triage")
     top.send("J").wait("log  m3", "etcd.log")
     take("log")
+    cluster[2].start()
+    make_waves(30)
+    leader = cluster.leader()
+    leader.kill()
+    top.pump(10)
+    leader.start()
+    top.pump(10)
+    top.send("H").wait("x down")
+    take("timeline")
 
 
 def take_pictures_of_values(sandbox, folder):

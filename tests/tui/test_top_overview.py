@@ -135,6 +135,7 @@ def test_it_uses_no_more_colours_than_it_may(etcdtop, variables, colours):
 def test_a_finding_is_explained_and_its_next_command_runs(degraded):
     degraded.send("t").wait(like(r"triage  \d finding"), "evidence", "connect: connection", "likely", "who reaches whom",
                             "next      etcdctl member list -w table", "from here down", "DEGRADED")
+    degraded.wait(like(r"^ +likely [\s\S]*^ +do [\s\S]*^ +next [\s\S]*^ +evidence "))
     degraded.send("y").wait("copied the whole report")
     assert b"next      etcdctl member list -w table" in degraded.clipboard()
     degraded.send(ENTER).wait(":member list -w table", "PEER ADDRS", "m1")
@@ -146,6 +147,8 @@ def test_triage_says_that_nothing_is_wrong(etcdtop, member):
     top = etcdtop(on=member.address)
     top.wait("● HEALTHY", "all is well")
     top.send("t").wait("triage  0 findings", "nothing is wrong that can be seen from here")
+    top.wait("no link is lost", absent=("its peers", "new leases/s"))
+    top.send("F").wait("its peers", "new leases/s", absent="no link is lost")
 
 
 def test_a_note_leaves_the_charts_on_a_small_screen(etcdtop, sandbox):

@@ -19,7 +19,7 @@ def own(etcdtop, member):
 
 
 def test_every_view_leads_to_every_other_and_back(top):
-    top.wait("Overview triage Keys W:clients raft watches leases members database users M J", "q quit")
+    top.wait("Overview triage Keys W:clients raft watches leases members database users H M J", "q quit")
     for first in TITLES:
         top.send(first).wait(TITLES[first], "q back")
         for second in TITLES:
@@ -53,7 +53,7 @@ def test_watches_are_counted(top, server, sandbox):
     top.send("w").wait("0 watchers", "No watcher is behind")
     watcher = sandbox.spawn(*server.ctl_command("watch", "--prefix", "a"))
     top.wait("1 watcher ", like("m1 +1 +1 +0 +0"))
-    top.send("t").wait(like("sent +1 watcher "))
+    top.send("t", "F").wait(like("sent +1 watcher "))
     top.send("w")
     watcher.kill()
     top.wait("0 watchers")

@@ -33,7 +33,7 @@ static int place_tabs(struct app *app, struct bar_form form)
         app->tabs[app->tab_count++] = tab;
         x = tab.end + form.gap;
     }
-    return x - form.gap + 1;
+    return x - form.gap + (form.gap > 1);
 }
 
 /* Chooses the most readable form that fits. If none does, scrolls the bar to the visible view's tab. */

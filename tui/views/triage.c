@@ -1,5 +1,6 @@
-/* The triage view lists the findings, one for each cause. The selected one is shown in full, with evidence, likely
- * cause and next steps. Below them are the connections between members and the sources of load. */
+/* The triage view lists the findings, one for each cause. The selected one is shown in full, with its cause, what to do,
+ * and the evidence. Below are the certificates, the links and the load, each folded into a line unless it matters. */
+#include "base/array.h"
 #include "tools/triage/collect/host_report.h"
 #include "tools/triage/collect/links.h"
 #include "tools/triage/report/report.h"
@@ -19,7 +20,20 @@ struct triage_view {
     /* Identifies the selected finding. Its row number would change when other findings appear above it. */
     char id[sizeof(((struct model_finding *)NULL)->id)]; /* "" if nothing is selected */
     uint64_t subject;
+    bool is_unfolded;
 };
+
+static void write_folded(struct page *page, const char *title, const char *summary)
+{
+    page_note(page, STYLE_DIM, "%s %s: %s", page->glyphs->closed, title, summary);
+}
+
+static bool has_finding_about(const struct model *model, Cetcdpb__Resource resource)
+{
+    for (size_t i = 0; i < model->finding_count; i++)
+        if (model->findings[i].resource == resource) return true;
+    return false;
+}
 
 /* ---- Findings ---- */
 
@@ -42,13 +56,13 @@ static void write_finding(struct page *page, const struct model *model, const st
     /* If the finding's text was cut off in its row, repeat it in full. */
     if (strlen(finding->text) + 14 > (size_t)page->width)
         page_paragraph(page, "", STYLE_NORMAL, finding->text);
-    for (size_t i = 0; i < finding->evidence_count; i++)
-        page_paragraph(page, i == 0 ? "evidence" : "", STYLE_NORMAL, finding->evidence[i]);
     page_paragraph(page, finding->is_guess ? "maybe" : "likely", STYLE_NORMAL, finding->cause);
     page_paragraph(page, "do", STYLE_NORMAL, finding->advice);
     page_paragraph(page, "next", STYLE_ACCENT, buf_string(&next));
     buf_deinit(&next);
     page_paragraph(page, "then", STYLE_DIM, finding->check);
+    for (size_t i = 0; i < finding->evidence_count; i++)
+        page_paragraph(page, i == 0 ? "evidence" : "", STYLE_NORMAL, finding->evidence[i]);
 }
 
 static void write_host(struct page *page, const struct model *model)
@@ -58,7 +72,21 @@ static void write_host(struct page *page, const struct model *model)
     if (line.size > 0) page_note(page, STYLE_DIM, "%s", buf_string(&line));
     const char *withheld = report_withheld(model);
     if (withheld != NULL) page_note(page, STYLE_DIM, "%s", withheld);
+    buf_deinit(&line);
+}
 
+static bool certificates_matter(const struct model *model)
+{
+    for (size_t i = 0; model->host != NULL && i < model->host->certificate_count; i++)
+        if (model->host->certificates[i].is_needed &&
+            model->host->certificates[i].state > CERTIFICATE_NOT_CHECKED)
+            return true;
+    return has_finding_about(model, CETCDPB__RESOURCE__CERTIFICATES);
+}
+
+static void write_certificates(struct page *page, const struct model *model)
+{
+    struct buf line = {0};
     for (size_t i = 0; model->host != NULL && i < model->host->certificate_count; i++) {
         const struct model_certificate *row = &model->host->certificates[i];
         enum style style = !row->is_needed                         ? STYLE_DIM
@@ -88,6 +116,7 @@ static void write_all_findings(struct page *page, const struct model *model)
         write_finding(page, model, &model->findings[i]);
     }
     write_host(page, model);
+    write_certificates(page, model);
 }
 
 void view_triage_print(const struct model *model, struct canvas *canvas, int width,
@@ -126,6 +155,18 @@ static bool say_peers(const struct model *model, const struct model_member *memb
     }
     if (out->size == 0) buf_append_string(out, model->member_list.answered != 0 ? "none" : "?");
     return any_is_lost;
+}
+
+/* A link whose state is not known is not taken for whole. */
+static bool links_matter(const struct model *model)
+{
+    for (size_t i = 0; i < model->member_count; i++) {
+        const struct model_member *member = model->members[i];
+        if (!member->is_up || member->is_foreign) return true;
+        for (size_t k = 0; k < model->member_count; k++)
+            if (k != i && link_of(model, member, model->members[k]).state != LINK_WHOLE) return true;
+    }
+    return model->member_count == 0 || has_finding_about(model, CETCDPB__RESOURCE__LINK);
 }
 
 static void write_reachability(struct page *page, const struct model *model)
@@ -172,6 +213,16 @@ static void write_rows(struct page *page, const char *label, const struct traffi
                       units_bytes(top[i]->bytes / seconds).text, units_whole(top[i]->writes / seconds).text);
         canvas_middle(page->canvas, x + 41, y, page->width - 44, STYLE_ACCENT, traffic_row_key(top[i]));
     }
+}
+
+static bool load_matters(const struct model *model)
+{
+    static const Cetcdpb__Resource strained[] = {CETCDPB__RESOURCE__CLIENTS, CETCDPB__RESOURCE__DISK,
+                                                 CETCDPB__RESOURCE__PROCESSOR, CETCDPB__RESOURCE__MEMORY,
+                                                 CETCDPB__RESOURCE__DATA};
+    for (size_t i = 0; i < ARRAY_COUNT(strained); i++)
+        if (has_finding_about(model, strained[i])) return true;
+    return false;
 }
 
 static void write_load(struct page *page, const struct model *model)
@@ -257,10 +308,21 @@ static void write_page(const struct sheet *sheet, struct page *page, const struc
         page_note(page, STYLE_GOOD, "%s nothing is wrong that can be seen from here", page->glyphs->good);
     for (size_t i = 0; i < model->finding_count; i++) write_finding(page, model, &model->findings[i]);
     write_host(page, model);
-    page_note(page, STYLE_DIM, "H shows what has happened before");
     page_aside(page);
-    write_reachability(page, model);
-    write_load(page, model);
+
+    bool all = ((const struct triage_view *)sheet)->is_unfolded;
+    bool shows_certificates = all || certificates_matter(model), shows_links = all || links_matter(model),
+         shows_load = all || load_matters(model);
+    if (shows_certificates) write_certificates(page, model);
+    if (shows_links) write_reachability(page, model);
+    if (shows_load) write_load(page, model);
+
+    if (page->at > 0) (void)page_line(page);
+    if (!shows_certificates && model->host != NULL && model->host->certificate_count > 0)
+        write_folded(page, "certificates on this host", "none in use ends soon");
+    if (!shows_links) write_folded(page, "who reaches whom", "every member answers, and no link is lost");
+    if (!shows_load) write_folded(page, "who causes the load", "no finding points to it");
+    page_note(page, STYLE_DIM, "H shows the timeline of what has happened before");
     write_events(page, model);
 }
 
@@ -305,10 +367,17 @@ static void run_copy(struct view *view, struct app *app)
     buf_deinit(&text);
 }
 
+static void run_fold(struct view *view, struct app *app)
+{
+    (void)app;
+    ((struct triage_view *)view)->is_unfolded ^= true;
+}
+
 static const char *hint(const struct view *view, const struct model *model, const struct binding *binding)
 {
     size_t selected = ((const struct sheet *)view)->selected;
     bool has_next = selected < model->finding_count && model->findings[selected].command[0] != 0;
+    if (binding->run == run_fold && !((const struct triage_view *)view)->is_unfolded) return "unfold";
     return binding->run == run_next && !has_next ? NULL : binding->label;
 }
 
@@ -319,6 +388,12 @@ static const struct binding bindings[] = {
      "run the next command of the selected finding; what changes something asks first",
      BINDING_BOTTOM,
      run_next},
+    {{'F'},
+     "F",
+     "fold",
+     "show or fold what is healthy: certificates, links and load",
+     BINDING_BOTTOM,
+     run_fold},
     LIST_COPY("copy the whole report as text for a ticket", run_copy),
     SHEET_BINDINGS,
 };

@@ -152,6 +152,16 @@ struct span timeline_surroundings(const struct episode *episode)
     return (struct span){episode->span.begin - margin, episode->span.end + margin};
 }
 
+void timeline_chart_lane(const struct timeline *timeline, size_t member, struct span span,
+                         enum timeline_state *cells, size_t count)
+{
+    int64_t before = timeline->members[member].seen.begin - span.begin,
+            width = span_length(span) / (int64_t)count + 1;
+    timeline_lane(timeline, member, span, cells, count);
+    for (size_t i = 0; i < count && (int64_t)i < before / width; i++)
+        if (cells[i] != TIMELINE_DOWN && cells[i] != TIMELINE_LEADS) cells[i] = TIMELINE_UNSEEN;
+}
+
 /* ---- The full report ---- */
 
 struct page {
@@ -224,7 +234,7 @@ static void write_lanes(struct page *page, const struct episode *episode)
     end_line(page);
     for (size_t i = 0; i < timeline->member_count; i++) {
         enum timeline_state cells[LANE_WIDTH];
-        timeline_lane(timeline, i, span, cells, LANE_WIDTH);
+        timeline_chart_lane(timeline, i, span, cells, LANE_WIDTH);
         buf_append_string(&page->line, "    ");
         for (size_t k = 0; k < LANE_WIDTH; k++)
             buf_append_byte(&page->line, (uint8_t)TIMELINE_GLYPHS[cells[k]]);
