@@ -3,6 +3,7 @@
 #include "base/array.h"
 #include "base/cstring.h"
 #include "base/duration.h"
+#include "base/log_code.h"
 #include "base/secret.h"
 #include "tools/host/host_internal.h"
 #include "tools/host/log_finder.h"
@@ -23,8 +24,9 @@ enum {
 
 static bool is_detail(struct bytes name)
 {
-    static const char *const shown_apart[] = {"level",  "ts",         "msg",   "caller",
-                                              "logger", "stacktrace", "error", "local-member-id"};
+    static const char *const shown_apart[] = {"level",     "ts",         "msg",   "caller",
+                                              "logger",    "stacktrace", "error", "local-member-id",
+                                              LOG_CODE_KEY};
     for (size_t i = 0; i < ARRAY_COUNT(shown_apart); i++)
         if (bytes_equal(name, bytes_from_string(shown_apart[i]))) return false;
     return true;
