@@ -70,7 +70,7 @@ def take_pictures(sandbox, folder):
     top.resize(100, 26)
     top.send("K").wait("/config/")
     top.send(ENTER).wait("limits")
-    top.send(DOWN, DOWN).wait('"burst": 50')
+    top.send("g", DOWN, DOWN).wait('"burst": 50')
     take("keys")
     top.send("g", "w").wait("no changes to these keys yet", absent="opening")
     client.put(b"/config/limits", b'{"rps":800,"burst":50}')

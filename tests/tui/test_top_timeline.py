@@ -53,4 +53,6 @@ def test_a_member_is_not_drawn_before_it_existed(etcdtop, sandbox):
     flight.wait_for_samples(cluster.join(learner=True), 2)
     top = etcdtop(on=cluster[0].address)
     top.wait("m3")
-    top.send("H").wait(like("^  m2 .*xxx"), like("^  m3 +─*$"))
+    top.send("H").wait(like("^  m2 .*xx"), "x down")
+    lanes = {line[2:4]: line[4:] for line in top.text().splitlines()}
+    assert lanes["m3"][:lanes["m2"].rindex("x")].strip() == "", top.text()

@@ -215,11 +215,13 @@ static void write_rows(struct page *page, const char *label, const struct traffi
     }
 }
 
+/* Load may also be behind a finding whose resource is not known, such as slow calls. */
 static bool load_matters(const struct model *model)
 {
-    static const Cetcdpb__Resource strained[] = {CETCDPB__RESOURCE__CLIENTS, CETCDPB__RESOURCE__DISK,
-                                                 CETCDPB__RESOURCE__PROCESSOR, CETCDPB__RESOURCE__MEMORY,
-                                                 CETCDPB__RESOURCE__DATA};
+    static const Cetcdpb__Resource strained[] = {
+        CETCDPB__RESOURCE__CLIENTS,    CETCDPB__RESOURCE__DISK, CETCDPB__RESOURCE__PROCESSOR,
+        CETCDPB__RESOURCE__MEMORY,     CETCDPB__RESOURCE__DATA, CETCDPB__RESOURCE__DESCRIPTORS,
+        CETCDPB__RESOURCE__UNSPECIFIED};
     for (size_t i = 0; i < ARRAY_COUNT(strained); i++)
         if (has_finding_about(model, strained[i])) return true;
     return false;
