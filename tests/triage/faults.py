@@ -2,7 +2,7 @@
 
 A fault is a function of a Scene and a victim. It returns the members that a diagnosis may blame, if that is not the victim
 alone; an empty list means that no member is at fault. `needs` tells what the cluster must be started with. Scene.mend() undoes
-what is in `repairs`, and all changes to the members' settings and links."""
+what is in `repairs`, and all changes to the members' settings and links. A repair outside etcd is in `outside`, too."""
 import collections
 import contextlib
 import os
@@ -36,18 +36,24 @@ class Scene:
         self.over, self.threads = threading.Event(), []
         self.ids = {member: member.id() for member in cluster}
         self.settings = {member: (list(member.flags), dict(member.env), list(member.wrapper)) for member in cluster}
-        self.repairs = []
+        self.repairs, self.outside = [], []
+
+    def needs_repair(self, repair):
+        self.repairs.append(repair)
+        self.outside.append(repair)
 
     def repeat(self, *steps):
         """Each step is a function and the seconds to wait after it."""
         def work():
-            while not self.over.is_set():
+            while not self.over.is_set() and not ended.is_set():
                 for step, pause in steps:
                     with contextlib.suppress(grpc.RpcError, ProcessLookupError):
                         step()
                     self.over.wait(pause)
-        self.threads.append(threading.Thread(target=work))
-        self.threads[-1].start()
+        ended, thread = threading.Event(), threading.Thread(target=work)
+        self.threads.append(thread)
+        self.outside += ended.set, thread.join
+        thread.start()
 
     def end(self):
         self.over.set()
@@ -98,6 +104,7 @@ def addresses(members):
 def cut(scene, victim):
     others, blamed = scene.some_others(victim)
     scene.cluster.cut(victim, others)
+    scene.outside.append(scene.cluster.heal)
     return blamed
 
 
@@ -105,36 +112,37 @@ def cut(scene, victim):
 def cut_one_way(scene, victim):
     others, blamed = scene.some_others(victim)
     scene.cluster.cut(victim, others, ways=scene.rng.choice([1, -1]))
+    scene.outside.append(scene.cluster.heal)
     return blamed
 
 
 @fault("link", "one-way")
 def peer_port_blocked(scene, victim):
-    scene.repairs.append(firewall(victim, "input", f"tcp dport {victim.peer_port} {scene.rng.choice(['drop', 'reject with tcp reset'])}"))
+    scene.needs_repair(firewall(victim, "input", f"tcp dport {victim.peer_port} {scene.rng.choice(['drop', 'reject with tcp reset'])}"))
 
 
 @fault("link", "gone")
 def client_port_blocked(scene, victim):
-    scene.repairs.append(firewall(victim, "input", f"tcp dport {victim.port} drop"))
+    scene.needs_repair(firewall(victim, "input", f"tcp dport {victim.port} drop"))
 
 
 @fault("link", "gone")
 def host_gone(scene, victim):
-    scene.repairs.append(firewall(victim, "input", "drop"))
-    scene.repairs.append(firewall(victim, "output", "drop"))
+    scene.needs_repair(firewall(victim, "input", "drop"))
+    scene.needs_repair(firewall(victim, "output", "drop"))
 
 
 @fault("link", "lossy")
 def packets_lost(scene, victim):
     share = scene.rng.randint(15, 40)
     others = addresses(scene.cluster.others(victim))
-    scene.repairs.append(firewall(victim, "input", f"ip saddr {others} numgen random mod 100 < {share} drop"))
+    scene.needs_repair(firewall(victim, "input", f"ip saddr {others} numgen random mod 100 < {share} drop"))
 
 
 @fault("link", "slow", "delay")
 def link_slow(scene, victim):
     victim.place.delay(scene.rng.randint(130, 350))
-    scene.repairs.append(lambda: victim.place.delay(0))
+    scene.needs_repair(lambda: victim.place.delay(0))
 
 
 @fault("link", "now and then")
@@ -161,22 +169,22 @@ def inject(member, effect):
 
 @fault("disk", "slow")
 def disk_slow(scene, victim):
-    scene.repairs.append(inject(victim, f"delay_exit={scene.rng.randint(80, 700)}ms"))
+    scene.needs_repair(inject(victim, f"delay_exit={scene.rng.randint(80, 700)}ms"))
 
 
 @fault("disk", "now and then")
 def disk_stumbles(scene, victim):
-    scene.repairs.append(inject(victim, f"delay_exit={scene.rng.randint(900, 1800)}ms:when=1+{scene.rng.randint(3, 6)}"))
+    scene.needs_repair(inject(victim, f"delay_exit={scene.rng.randint(900, 1800)}ms:when=1+{scene.rng.randint(3, 6)}"))
 
 
 @fault("disk", "gone")
 def disk_hangs(scene, victim):
-    scene.repairs.append(inject(victim, "delay_exit=100s"))
+    scene.needs_repair(inject(victim, "delay_exit=100s"))
 
 
 @fault("disk", "gone", "ours")
 def stop_waits_for_disk(scene, victim):
-    scene.repairs.append(inject(victim, "delay_exit=100s"))
+    scene.needs_repair(inject(victim, "delay_exit=100s"))
     victim.wait_for_log("request stats", times=2 + victim.log().count("request stats"))
     victim.process.terminate()
     scene.repairs.append(victim.kill)
@@ -184,14 +192,14 @@ def stop_waits_for_disk(scene, victim):
 
 @fault("disk", "wrong")
 def disk_fails(scene, victim):
-    scene.repairs.append(inject(victim, "error=EIO"))
+    scene.needs_repair(inject(victim, "error=EIO"))
 
 
 @fault("disk", "gone", "volume")
 def disk_full(scene, victim):
     used = shutil.disk_usage(victim.data).used
     scene.sandbox.small_disk(victim.data, used // MIB + 1)
-    scene.repairs.append(lambda: scene.sandbox.small_disk(victim.data, 1000))
+    scene.needs_repair(lambda: scene.sandbox.small_disk(victim.data, 1000))
     with contextlib.suppress(grpc.RpcError):  # a leader may end on this very write
         scene.cluster.others(victim)[0].client.put(b"large", os.urandom(MIB + MIB // 4))
 
@@ -232,6 +240,7 @@ def connections_left_open(scene, victim):
         idle = socket.create_connection((victim.host, victim.port))
         idle.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\4\0\0\0\0\0\0\0\0\4\1\0\0\0\0")
         scene.sandbox.defer(idle.close)
+        scene.outside.append(idle.close)
 
 
 @fault("descriptors", "wrong")
@@ -246,6 +255,7 @@ def clock_wrong(scene, victim):
     library, seconds = scene.sandbox.path("clock.so"), scene.rng.choice([-1, 1]) * scene.rng.choice([5, 90, 7200])
     run(installed("cc"), "-shared", "-fPIC", f"-DSHIFT={seconds}", "-x", "c", "-", "-o", library, "-ldl", input=CLOCK_SHIFT)
     victim.env["LD_PRELOAD"] = str(library)
+    scene.outside += victim.env.clear, lambda: scene.restart(victim)  # only a restart sets this clock
     scene.restart(victim)
 
 
@@ -272,6 +282,7 @@ def peer_certificate_wrong(scene, victim):
         lambda: scene.authority.issue("expired", names=names, start="200101000000Z", end="210101000000Z"),
         lambda: scene.authority.issue("elsewhere", names="IP:192.0.2.1"),
         lambda: type(scene.authority)(scene.sandbox.path("stranger"), "stranger").issue("strange", names=names)])()
+    scene.outside.append(lambda: wrong.replace(scene.authority.issue("renewed", names=names)))
     scene.restart(victim, f"--peer-cert-file={wrong.certificate}", f"--peer-key-file={wrong.key}")
 
 
@@ -310,6 +321,7 @@ def proxy_in_environment(scene, victim):
 def stop_and_keep_copy(scene, victim):
     victim.kill()
     kept = victim.data.with_suffix(".kept")
+    shutil.rmtree(kept, ignore_errors=True)
     kept.mkdir()
     run("cp", "-a", "--sparse=always", victim.data / "member", kept)
 
@@ -349,6 +361,18 @@ def log_damaged(scene, victim):
             file.seek(16)
             file.write(scene.rng.randbytes(8192))
     victim.spawn(*["--self-heal=false"] * victim.release.ours)
+
+
+def emptied_while_down(scene, victim):
+    empty_directory(scene, victim)
+
+
+def removed(scene, victim):
+    scene.cluster.change(lambda client: client.member_remove(ID=scene.ids[victim]), on=scene.cluster.others(victim)[0])
+
+
+# After these, a mere start can found a second cluster. They are drawn only where the advice is followed.
+TRAPS = [Fault("data", "gone", emptied_while_down, set()), Fault("settings", "gone", removed, {"all members"})]
 
 
 # ---- The process ----

@@ -82,8 +82,11 @@ def test_one_quota_is_smaller(cluster):
     use_up_quota(victim.client, [b"data/%d" % number for number in range(100)])
     finding = first_is("no-space", cluster)
     assert (finding["member"], finding["resource"]) == (victim.name, "settings")
-    victim.stop()
-    victim.start(finding["advice"].split()[-1])
+    if victim.release.ours:
+        run_next(finding, victim)
+    else:
+        victim.stop()
+        victim.start(next(word for word in finding["advice"].split() if word.startswith("--quota")))
     run_next(first_is("alarm-left", cluster), victim)
     victim.client.put(b"key")
 

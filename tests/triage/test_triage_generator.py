@@ -1,6 +1,8 @@
 """Draws a resource, a way to harm it, a victim, and sometimes a second fault. A client at each member measures the truth, and
 `diagnose` is judged by it. Each draw prints a line; `--seed=N -s` repeats one. The soak needs strace and nftables.
-RECORD_FACTS names a folder for the facts of each draw, such as recorded/, which a unit test replays."""
+RECORD_FACTS names a folder for the facts of each draw, such as recorded/, which a unit test replays.
+
+Other draws follow the advice (on_call.py) until the cluster is healthy. TRIAGE_TOOLS names a folder with another etcdctl for them."""
 import collections
 import concurrent.futures
 import functools
@@ -15,12 +17,13 @@ from pathlib import Path
 
 import pytest
 from diagnosis import BUSY, Overload, diagnose_starved
-from faults import FAULTS, Scene
+from faults import FAULTS, TRAPS, Scene
 from harness import options
 from harness.certificates import Authority, Security
 from harness.client import Client, grpc
-from harness.programs import ETCD35, OPTIMIZED, OURS, run
+from harness.programs import ETCD35, OPTIMIZED, OURS, Release, run
 from harness.sandbox import Sandbox
+from on_call import OnCall
 
 SETTLE = 7  # seconds between the fault and the diagnosis; etcd takes five to give up a connection
 SLOW = 0.5  # well above the 0.2 s of triage, so that a busy machine does not put the two on different sides
@@ -129,6 +132,15 @@ def judge(report, shares, blamed, resources, is_overloaded):
             "passed_over": found[:1] != report["findings"][:1]}
 
 
+def clear_away(scene):
+    scene.end()
+    for process in reversed(scene.sandbox.processes):
+        if process.process is not None:
+            process.process.kill()
+    for process in reversed(scene.sandbox.processes):
+        process.kill()
+
+
 def play(sandbox, release, seed, faults=None, starved=False):
     rng = random.Random(seed)
     faults = faults or draw_faults(rng, release)
@@ -167,12 +179,7 @@ def play(sandbox, release, seed, faults=None, starved=False):
         result = judge(report, shares, blamed, {fault.resource for fault in faults}, overload.since(begin - SETTLE))
         result["proved"] = not result["may_fail"] or prove_may_fail(scene, result["may_fail"], victims[:len(faults)])
     finally:
-        scene.end()
-        for process in reversed(sandbox.processes):
-            if process.process is not None:
-                process.process.kill()
-        for process in reversed(sandbox.processes):
-            process.kill()
+        clear_away(scene)
     result["honest"] = not (result["suffering"] and result["health"] == "HEALTHY")
     print("\ndraw", json.dumps({"seed": seed, "faults": [fault.harm.__name__ for fault in faults], "blamed": blamed,
                                 "leader": scene.leader.name, "size": size, "starved": starved, **result}))
@@ -235,3 +242,114 @@ def test_each_fault_beside_another(release, fault):
     seed = options.first_seed() + FAULTS.index(fault)
     others = [other for other in faults_of(release) if other is not fault and "all members" not in fault.needs & other.needs]
     check([draw(release, seed, [fault, random.Random(seed).choice(others)])], ["honest", "harmless", "proved"])
+
+
+# ---- Following the advice ----
+
+STEPS_MAX = 5
+AFTERMATH = 75  # seconds for which a finding may outlast its cause
+Broken = collections.namedtuple("Broken", "resource member repairs")
+
+
+def try_clients(person):
+    """Returns the members at which a new client can write and finds the old data, and those that serve without that data."""
+    def attempt(member):
+        ctl = functools.partial(person.ctl, None, f"--endpoints={member.endpoint}", "--dial-timeout=3s", "--command-timeout=3s")
+        read = ctl("get", "precious")
+        return read.returncode == 0 and ("apart" if not read.stdout else ctl("put", "probe", "x").returncode == 0 and "works")
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        found = dict(zip(person.cluster, pool.map(attempt, person.cluster), strict=True))
+    return [{member for member in found if found[member] == state} for state in ("works", "apart")]
+
+
+def is_worse(person, before, victim):
+    """Whether there is a new second cluster, or a bystander has stopped working for longer than an election takes."""
+    waiting = before[0] - {victim}
+    for _ in range(5):
+        working, apart = try_clients(person)
+        waiting -= working
+        if apart - before[1] or not waiting:
+            return bool(apart - before[1])
+    return True
+
+
+def end_incident(person, fault, victim, overload):
+    """A diagnosis that repeats advice which was already followed is waited out, and is no step."""
+    scene = person.scene
+    scene.outside = []
+    blamed = fault.harm(scene, victim)
+    broken = Broken(fault.resource, victim, scene.outside)
+    time.sleep(SETTLE)
+    result, at, seen, last = {"steps": [], "ended": False, "harmless": True}, None, set(), time.monotonic()
+
+    while len(result["steps"]) <= STEPS_MAX and time.monotonic() < last + AFTERMATH:
+        report = person.diagnose(at)
+        is_busy = overload.since(time.monotonic() - 60)
+        found = [each for each in report["findings"] if each["severity"] != "note" and not (
+            is_busy and each["id"] in (*BUSY, "leader-flaps") and not (broken.repairs and each["member"] in (victim.name, None)))]
+        first = found[0] if found else collections.defaultdict(str)
+        is_right = first["member"] in [member.name for member in blamed or [victim]] or fault.resource == "clients"
+        result.setdefault("named", is_right and first["resource"] == fault.resource)
+        result["left"] = first["code"], first["text"], first["advice"]
+        print(fault.harm.__name__, at, report["health"], [each["code"] for each in report["findings"]])
+        if not found and at is None and len(try_clients(person)[0]) == len(scene.cluster.members):
+            result.update(ended=True, health=report["health"])
+            break
+
+        key = at, first["code"], first["member"], (first["next"] or "").split()[:1] == ["rule"]
+        if not found or key in seen:
+            at = None
+            time.sleep(2)  # between two looks
+            continue
+        seen.add(key)
+        before = try_clients(person)
+        done = person.follow(first, at, [broken])
+        is_sent = not done or re.search("diagnose`? on its host", first["advice"])
+        result["steps"].append([at and at.name, first["code"], *done])
+        at = next(iter(person.named(f"{first['member']} {first['text']}")), None) if at is None and is_sent else None
+        if done:
+            time.sleep(2 * SETTLE if at is None else 0)  # findings look back ten seconds
+            result["harmless"] &= not is_worse(person, before, victim)
+        last = time.monotonic()
+    return {**result, "quick": result["ended"] and len(result["steps"]) <= 3}
+
+
+def follow_advice(release, seed, faults=None):
+    """By default two faults in a row: the second meets what the first and its advice have left."""
+    rng, results, folder = random.Random(seed), [], os.environ.get("TRIAGE_TOOLS")
+    faults = faults or rng.sample(faults_of(release) + TRAPS, 2)
+    with Sandbox(in_memory=True) as sandbox:
+        cluster, authority = start_cluster(sandbox, release, 3, set().union(*(fault.needs for fault in faults)))
+        scene = Scene(cluster, rng, authority)
+        person = OnCall(scene, Release("other", lambda: Path(folder)) if folder else OURS)
+        cluster[0].client.put(b"precious", b"data")
+        overload = Overload(scene.over)
+        scene.threads += [overload, Witness(cluster[0], scene.over), Witness(cluster[1], scene.over)]
+        try:
+            time.sleep(1.5)  # the members have told each other of themselves
+            for fault in faults:
+                victim = cluster.leader() if rng.random() < 0.4 else rng.choice(cluster.followers())
+                scene.ids[victim] = victim.id()
+                if fault in TRAPS or rng.random() < 0.3:
+                    victim.initial_cluster = None  # as on kubeadm's first node
+                results.append(end_incident(person, fault, victim, overload))
+                print("\nincident", json.dumps({"seed": seed, "fault": fault.harm.__name__, "victim": victim.name, **results[-1]}))
+                if not results[-1]["ended"]:
+                    break
+        finally:
+            clear_away(scene)
+    return results
+
+
+@pytest.mark.timed
+def test_the_advice_brings_back_a_first_member():
+    with concurrent.futures.ThreadPoolExecutor(2) as pool:
+        check(list(pool.map(lambda fault: follow_advice(OPTIMIZED, 1, [fault])[0], TRAPS)), ["harmless", "ended"])
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize("release", [OPTIMIZED, ETCD35])
+def test_the_advice_ends_two_faults_in_a_row(release):
+    results = [result for seed in options.seeds([1]) for result in follow_advice(release, seed)]
+    check(results, ["harmless"])
+    check(results, ["quick"], 0.9)

@@ -342,6 +342,54 @@ static void no_step_is_advised_that_would_fail_or_surprise(void **state)
     }
 }
 
+static void each_step_has_words_and_none_starts_a_member_without_data(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < present_rows(); i++) {
+        const struct row *row = catalogue_row(i);
+        struct scene scene = {.voters = 3, .size = 3};
+        draw(&scene, row, 2);
+        note(&scene, 2, F_HOST_DATA_NONE);
+        note(&scene, 2, F_REPLACE_AT);
+        note(&scene, 2, F_HOST_REPLACE);
+        note(&scene, 2, F_START_HINT);
+        scene.notes[scene.note_count - 1].text = "start it";
+        judge_scene(&scene, row, row);
+        for (size_t k = 0; k < judgement.finding_count; k++) {
+            const char *advice = judgement.findings[k].advice, *start = strcasestr(advice, " start it");
+            const char *flag = strstr(advice, "--initial-cluster-state=existing");
+            bool is_down = judgement.findings[k].member == 3 && scene.silent == facts_bit(2);
+            if (has_gap(advice) || (is_down && start != NULL && (flag == NULL || flag > start)))
+                fail_msg("%s: %s", row->code, advice);
+        }
+    }
+}
+
+static void the_advice_fits_the_role_and_the_server(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *code;
+        size_t at;
+        bool is_original;
+        const char *command, *advice;
+    } cases[] = {
+        {"disk-slow", 0, false, "--endpoints=m1 move-leader m2", "disk"},
+        {"disk-slow", 1, false, "", "disk"},
+        {"no-space.smaller", 1, false, "config set quota-backend-bytes=words", "config set"},
+        {"no-space.smaller", 1, true, "", "--quota-backend-bytes=words"},
+        {"syncs-off", 1, false, "", "member ok-to-stop"},
+    };
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        const struct row *row = catalogue_find(cases[i].code);
+        struct scene scene = {.voters = 3, .size = 3, .is_original = cases[i].is_original};
+        draw(&scene, row, cases[i].at);
+        judge_scene(&scene, row, row);
+        assert_string_equal(judgement.findings[0].command, cases[i].command);
+        assert_non_null(strstr(judgement.findings[0].advice, cases[i].advice));
+    }
+}
+
 static void a_command_for_each_member_leaves_none_out(void **state)
 {
     (void)state;
@@ -495,6 +543,8 @@ int main(void)
         cmocka_unit_test(no_forecast_outranks_harm_and_no_contradicted_cause_is_named),
         cmocka_unit_test(a_load_explains_only_the_refusals_that_it_provokes),
         cmocka_unit_test(no_step_is_advised_that_would_fail_or_surprise),
+        cmocka_unit_test(each_step_has_words_and_none_starts_a_member_without_data),
+        cmocka_unit_test(the_advice_fits_the_role_and_the_server),
         cmocka_unit_test(a_command_for_each_member_leaves_none_out),
         cmocka_unit_test(only_the_ending_of_a_file_name_counts),
         cmocka_unit_test(a_long_text_keeps_its_first_sentences_or_else_its_end),

@@ -89,7 +89,7 @@ static void write_advice(const struct phrase *phrase, const struct model_verdict
     const struct facts *facts = phrase->facts;
     const struct fact missing = {.others = verdict_missing(facts)};
     unsigned effects =
-        row->effects | (strstr(row->advice, "{remedy") != NULL ? sign_entry(phrase->key->sign)->effects : 0);
+        row->effects | phrase_write(finding->advice, sizeof(finding->advice), phrase, row->advice);
     bool is_needed = phrase->subject == FACTS_CLUSTER ||
                      (HAVING(VOTER) & ~missing.others & facts_bit(phrase->subject)) != 0;
 
@@ -112,6 +112,10 @@ static void write_advice(const struct phrase *phrase, const struct model_verdict
         condition = "first fix what would keep a member from coming back after a restart; then ";
     else if ((effects & STOPS_MEMBER) != 0 && mask_count(HAVING(VOTER)) == 2 && is_needed)
         condition = "plan for an outage, since two voters cannot spare one; then ";
+    /* A member whose links are at fault would never get a yes. */
+    else if ((effects & STOPS_MEMBER) != 0 && mask_count(HAVING(VOTER)) > 2 && is_needed &&
+             verdict->reads == MODEL_YES && (fact_type(row->needs[0])->traits & IN_TRANSIT) == 0)
+        condition = "stop no member before `etcdctl member ok-to-stop --wait=1m` on its host says yes; ";
 
     phrase_write(finding->advice, MODEL_TEXT, &(struct phrase){.facts = facts, .key = &missing}, condition);
     size_t used = strlen(finding->advice);
@@ -148,6 +152,17 @@ static bool write_target(struct buf *out, const struct facts *facts, enum next_t
     return true;
 }
 
+/* Returns a sound voter to take over if the member at fault leads. Otherwise FACTS_CLUSTER, which has no id. */
+static size_t successor_of(const struct phrase *phrase)
+{
+    const struct facts *facts = phrase->facts;
+    uint64_t sound = HAVING(VOTER) & HAVING(ANSWERS);
+    for (enum fact_kind kind = F_NONE + 1; kind < FACT_KINDS; kind++)
+        if (fact_type(kind)->layer <= LAYER_LINK || (fact_type(kind)->traits & UNSOUND) != 0)
+            sound &= ~facts_having(facts, kind);
+    return sound != 0 && (HAVING(LEADER) & phrase->subjects) != 0 ? mask_first(sound) : FACTS_CLUSTER;
+}
+
 static void write_command(const struct phrase *phrase, const struct model_verdict *verdict, enum next next,
                           const struct fact_client *client, struct model_finding *finding)
 {
@@ -155,10 +170,13 @@ static void write_command(const struct phrase *phrase, const struct model_verdic
     if (client != NULL && client->rule[0] != 0) next = NEXT_RULE;
     if (next == NEXT_NONE && phrase->client != NULL) next = NEXT_CLIENT;
     if (next == NEXT_DEFRAG && HOLDS(DEFRAG_ENDPOINTS)) next = NEXT_DEFRAG_SOME;
+    if (next == NEXT_QUOTA && HAVING(ORIGINAL) != 0) next = NEXT_NONE;
     const struct next_entry *entry = catalogue_next(next);
     char words[sizeof(finding->command)];
     struct buf line = {0};
-    phrase_write_command(words, sizeof(words), phrase, entry->words);
+    struct phrase about = *phrase;
+    if (next == NEXT_HAND_OVER) about.subject = successor_of(phrase);
+    phrase_write_command(words, sizeof(words), &about, entry->words);
     if (next == NEXT_RULE && client != NULL) {
         size_t used = strlen(finding->advice);
         snprintf(words, sizeof(words), "%s %s", entry->words, client->rule);

@@ -1,5 +1,6 @@
 #include "tools/triage/judge/phrase.h"
 
+#include "base/array.h"
 #include "tools/triage/units.h"
 
 #include <assert.h>
@@ -10,7 +11,20 @@ struct writer {
     const struct phrase *phrase;
     struct buf text;
     bool has_gap, has_odd_word;
+    unsigned effects;
 };
+
+static const struct step {
+    const char *name;
+    unsigned effects;
+    const char *sentence;
+    enum fact_kind needs[2];
+} steps[] = {
+#define STEP(name, effects, sentence, ...) {">" #name, effects, sentence, {__VA_ARGS__}},
+#include "tools/triage/judge/steps.def"
+};
+
+static void expand(struct writer *writer, const char *sentence);
 
 bool phrase_is_word(const char *text)
 {
@@ -80,13 +94,9 @@ static void append_value(struct buf *out, const struct phrase *phrase, struct by
         append_names(out, phrase->facts, phrase->subjects | facts_bit(phrase->subject));
         return;
     }
-    if (is(name, "meaning") || is(name, "remedy")) {
-        buf_append_string(out, is(name, "meaning") ? sign_entry(fact->sign)->meaning
-                                                   : sign_entry(fact->sign)->remedy);
-        return;
-    }
-    if (is(name, "client")) {
-        buf_append_string(out, phrase->client == NULL ? "" : phrase->client);
+    if (is(name, "meaning") || is(name, "client")) {
+        const char *text = is(name, "meaning") ? sign_entry(fact->sign)->meaning : phrase->client;
+        buf_append_string(out, text == NULL ? "" : text);
         return;
     }
 
@@ -108,6 +118,25 @@ static void append_value(struct buf *out, const struct phrase *phrase, struct by
         buf_append_string(out, fact->text);
 }
 
+static bool holds(const struct phrase *phrase, enum fact_kind kind)
+{
+    if (kind == F_NONE || phrase->key == NULL) return kind == F_NONE;
+    if (kind == F_ORIGINAL) return facts_having(phrase->facts, kind) != 0;
+    return facts_get(phrase->facts, phrase->subject, kind) != NULL;
+}
+
+/* Returns the step of this name that fits the facts. A sign's remedy is a step, too. Without one, `sentence` is NULL. */
+static struct step find_step(const struct phrase *phrase, struct bytes name)
+{
+    for (const struct step *step = steps; name.data[0] == '>' && step < steps + ARRAY_COUNT(steps); step++)
+        if (is(name, step->name) && holds(phrase, step->needs[0]) && holds(phrase, step->needs[1]))
+            return *step;
+    if (!is(name, "remedy") || phrase->key == NULL)
+        return (struct step){.sentence = name.data[0] == '>' ? "" : NULL};
+    const struct sign_entry *sign = sign_entry(phrase->key->sign);
+    return (struct step){.effects = sign->effects, .sentence = sign->remedy};
+}
+
 /* Expands one placeholder. `at` follows its opening brace, and the closing brace is returned. */
 static const char *append_placeholder(struct writer *writer, const char *at)
 {
@@ -119,7 +148,11 @@ static const char *append_placeholder(struct writer *writer, const char *at)
     struct bytes name = bytes_of(at, strcspn(at, "|}"));
     size_t start = text->size;
     bool has_default = at[name.size] == '|';
-    if (writer->phrase->key != NULL)
+    const struct step step = find_step(writer->phrase, name);
+    writer->effects |= step.effects;
+    if (step.sentence != NULL)
+        expand(writer, step.sentence);
+    else if (writer->phrase->key != NULL)
         append_value(text, writer->phrase, name);
     else if (!has_default)
         append_for_manual(text, name);
@@ -146,11 +179,12 @@ static void expand(struct writer *writer, const char *sentence)
             writer->has_gap = false;
         } else if (writer->has_gap) {
             writer->text.size = optional;
+            writer->has_gap = false;
         }
     }
 }
 
-void phrase_write(char *out, size_t size, const struct phrase *phrase, const char *sentence)
+unsigned phrase_write(char *out, size_t size, const struct phrase *phrase, const char *sentence)
 {
     struct writer writer = {.phrase = phrase};
     expand(&writer, sentence);
@@ -162,6 +196,7 @@ void phrase_write(char *out, size_t size, const struct phrase *phrase, const cha
     }
     memcpy(out, buf_string(&writer.text), writer.text.size + 1);
     buf_deinit(&writer.text);
+    return writer.effects;
 }
 
 void phrase_write_command(char *out, size_t size, const struct phrase *phrase, const char *words)

@@ -5,7 +5,7 @@
  *     {others}   the other members of the lead fact         {client}   the id of the client
  *     {meaning}  of its sign                                {remedy}   of its sign
  *     {KIND} {#KIND} {@KIND}     the text, value or others of another fact of the subject
- *     {$a}       `a` in a command: empty unless it is one plain word
+ *     {$a}       `a` in a command: empty unless it is one plain word          {>NAME}    a step of steps.def
  *     {a|words}  the words if `a` is empty                  [...]      left out if a placeholder in it is empty
  */
 #ifndef TOOLS_TRIAGE_JUDGE_PHRASE_H
@@ -22,8 +22,8 @@ struct phrase {
     const struct fact *lead; /* the source of {others}; NULL means `key` */
 };
 
-/* Expands a sentence into `out`. What does not fit is cut off with "...". */
-void phrase_write(char *out, size_t size, const struct phrase *phrase, const char *sentence);
+/* Expands a sentence into `out`. What does not fit is cut off with "...". Returns its steps' and remedies' effects. */
+unsigned phrase_write(char *out, size_t size, const struct phrase *phrase, const char *sentence);
 /* Expands a command into `out`. If a placeholder is empty or not a plain word, `out` becomes empty. */
 void phrase_write_command(char *out, size_t size, const struct phrase *phrase, const char *words);
 /* Expands the fact's sentence from facts.def into `out`. */

@@ -1,0 +1,135 @@
+"""Somebody on call who knows nothing about etcd. They read the first finding, and run its commands and edit its settings in the
+printed order. They repair a thing outside etcd only if the finding names that thing and its member. One finding is one step."""
+import contextlib
+import json
+import re
+import shlex
+import shutil
+from pathlib import Path
+
+from harness.programs import run
+from hosts import Host
+
+# The words with which advice names a thing outside etcd.
+OUTSIDE = {"link": "network|firewall|nft |mtr |ping ", "disk": "disk|volume|iostat", "processor": "CPU|cpu.stat", "memory": "memory",
+           "descriptors": "LimitNOFILE", "clock": "timedatectl", "certificates": "--peer-cert-file", "process": "liveness probe|dmesg",
+           "clients": "client"}
+ONLY_SHOWS = re.compile(r"\b(endpoint|list|du|slowlog|get|timetolive|status|snapshot|dry-run|diagnose|SIZE)\b")
+INSTRUCTION = re.compile("|".join([
+    r"`(?P<quoted>.*?)`", r"(?P<bare>systemctl restart \S+service|kill -(CONT|KILL) \d+)",
+    r"it needs (?P<state>--\S+) and --initial-cluster=(?P<members>\S+)[.,] ",
+    r"\bset (?P<flag>--[\w-]+=\w+)", r"add (?P<url>\S+) to its (?P<urls>--[\w-]+)", r"(unset|without) (?P<variables>\w+_PROXY and \w+)",
+    r"(?P<differs>--\S+) is \S+ there, and (?P<usual>\S+) elsewhere"]))
+
+
+class Machine(Host):
+    """A member's host under systemd, as the tools see it."""
+
+    def __init__(self, member):
+        super().__init__(member.sandbox.path(f"host-{member.name}"))
+        self.member = member
+        self.path(str(member.data.parent)).symlink_to(member.data.parent)
+
+    def words(self):
+        return ["/usr/bin/etcd", *map(str, self.member.command()[len(self.member.wrapper) + 1:])]
+
+    def setting(self, flag):
+        return [word.partition("=")[2] for word in self.words() if word.startswith(f"{flag}=")][-1]
+
+    def refresh(self):
+        self.write("/etc/systemd/system/etcd.service", f"[Service]\nExecStart={' '.join(self.words())}\n")
+        self.journal(self.member.log())
+        shutil.rmtree(self.root / "proc", ignore_errors=True)
+        if (process := self.member.process) and process.poll() is None:
+            self.process(process.pid, self.words(), group="/system.slice/etcd.service")
+            with contextlib.suppress(OSError):
+                self.write(f"/proc/{process.pid}/status", Path(f"/proc/{process.pid}/status").read_text())
+
+
+class OnCall:
+    def __init__(self, scene, tools):
+        self.scene, self.cluster, self.tools = scene, scene.cluster, tools
+        self.machines = {member: Machine(member) for member in self.cluster}
+        self.desk, self.place = Host(scene.sandbox.path("desk")), self.cluster.network.place()
+        self.printed, self.done = "", []
+
+    def ctl(self, at, *words):
+        """On that member's host, or with None at a desk that has all endpoints."""
+        if at is not None:
+            self.machines[at].refresh()
+        where = [] if at or words[0].startswith("--endpoints") else [f"--endpoints={self.cluster.endpoints}"]
+        return run(*(at or self).place.command, self.tools.etcdctl, *where, *words, env=self.machines.get(at, self.desk).env, status=None)
+
+    def diagnose(self, at=None):
+        report = json.loads(self.ctl(at, "diagnose", "-w", "json").stdout)
+        assert report["broken_invariant"] is None, report
+        return report
+
+    def named(self, text):
+        """The members that a text names, in its order."""
+        found = {member: re.search(rf"\b({member.name}|{re.escape(member.host)})\b", text) for member in self.cluster}
+        return sorted(filter(found.get, found), key=lambda member: found[member].start())
+
+    def type(self, at, command):
+        """Returns whether it has succeeded."""
+        program, *words = shlex.split(command)
+        if program == "etcdctl" and not ONLY_SHOWS.search(command):
+            done = self.ctl(at, *words)
+            self.printed = done.stdout + done.stderr
+            assert not re.search("unknown (flag|command)|Usage:|conflicting", self.printed), done
+            self.done.append(command if done.returncode == 0 else f"{command}: {self.printed}")
+            return done.returncode == 0
+        if program == "systemctl" and words[0] in ("start", "stop", "restart"):
+            if words[0] != "start" or not at.running:
+                at.kill()
+            if words[0] != "stop" and not at.running:
+                at.spawn()
+        elif program == "mv":
+            assert all(Path(word).is_relative_to(at.data) for word in words), command
+            run(program, *words)
+        elif program == "kill":
+            assert int(words[1]) == at.pid, command
+            run("sh", "-c", command)
+        else:
+            return True
+        self.done.append(command)
+        return True
+
+    def edit(self, member, found):
+        self.done.append(found[0])
+        if found["state"]:
+            members = re.search(r"--initial-cluster (\S+)", self.printed)[1].strip("'") if found["members"] == "LIST" else found["members"]
+            member.flags += found["state"], f"--initial-cluster={members}"
+        elif found["url"]:
+            member.flags.append(f"{found['urls']}={self.machines[member].setting(found['urls'])},{found['url']}")
+        elif found["variables"]:
+            member.env = {name: value for name, value in member.env.items() if name not in found["variables"].split()}
+        else:
+            member.flags.append(found["flag"] or f"{found['differs']}={found['usual']}")
+
+    def repair_outside(self, finding, broken):
+        named = self.named(f"{finding['member']} {finding['text']}")
+        for thing in broken:
+            is_named = thing.resource == "clients" or thing.member in named
+            if thing.repairs and is_named and re.search(OUTSIDE[thing.resource], finding["advice"]):
+                self.done.append(f"repaired: {thing.resource}")
+                while thing.repairs:
+                    thing.repairs.pop(0)()
+
+    def follow(self, finding, at, broken):
+        """Takes one step, and returns what was done. A command that fails ends it."""
+        self.done, command, advice = [], finding["next"] or "", finding["advice"]
+        if command:
+            self.type(at, f"etcdctl {command}")
+        if "rule " not in command:  # a rule must end the trouble without the client's help
+            self.repair_outside(finding, broken)
+
+        for found in INSTRUCTION.finditer(advice if at else ""):
+            if not (line := found["quoted"] or found["bare"]):
+                self.edit(at, found)
+                continue
+            other = re.search(r"n the host of ([^,]+), (run )?$", advice[:found.start()])
+            where = [*self.named(other[1]), *self.cluster.others(at)][0] if other else at
+            if not all(self.type(where, part) for part in line.split(" && ")):
+                break
+        return self.done
