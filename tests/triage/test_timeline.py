@@ -8,7 +8,7 @@ import re
 
 import pytest
 from harness import options
-from harness.programs import OURS, SOURCE, run
+from harness.programs import ETCD35, OURS, SOURCE, run
 from harness.waiting import wait_for
 
 BEGIN = datetime.datetime(2026, 3, 4, 3, 0, tzinfo=datetime.timezone.utc)
@@ -80,6 +80,8 @@ def added(member):
 
 STALL = (lasting("m1", "slow fdatasync", AT + 4, took="4s") + slow("m2", error="context deadline exceeded") + elected("m2", AT + 9, 3) +
          lasting("m1", "/health error", AT + 5, 20) + restarts("m1", AT + 30, 20))
+
+FROZEN = "member-hangs.past-frozen"  # only a flight recorder shows it
 
 # The code of the worst episode: the members at fault, the lines, and the members whose logs are missing.
 STORIES = {
@@ -178,7 +180,7 @@ def seconds(episode):
 
 
 def test_every_row_has_a_story():
-    assert set(re.findall(r'ROW\("([^"]+)"', (SOURCE / "src/tools/triage/judge/past.def").read_text())) == set(STORIES)
+    assert set(re.findall(r'ROW\("([^"]+)"', (SOURCE / "src/tools/triage/judge/past.def").read_text())) == {*STORIES, FROZEN}
 
 
 def test_every_code_of_the_server_has_a_meaning():
@@ -252,6 +254,71 @@ def test_what_counts_as_an_incident(lines, told, tmp_path):
 def test_a_state_that_began_before_the_wanted_span_is_told(lines):
     (episode,) = timeline("-", "--since=2026-03-04 03:25", "--until=2026-03-04 03:26", input="".join(logs_of(lines)["m1"]))["episodes"]
     assert seconds(episode) == 200
+
+
+def incidents(folder, lines, *missing):
+    episodes = timeline(save(folder / "logs", logs_of(lines, *missing), random.Random(1)))["episodes"]
+    return [episode for episode in episodes if episode["severity"] != "note"]
+
+
+def test_an_outage_without_a_cause_ranks_above_a_cause_without_harm(tmp_path):
+    lines = line("m3", 200, "slow fdatasync", took="1.5s") + slow("m2", error="context deadline exceeded")
+    assert [episode["id"] for episode in incidents(tmp_path, lines)] == ["unexplained", "disk-slow"]
+
+
+def test_a_stop_does_not_explain_what_began_before_it(tmp_path):
+    first = incidents(tmp_path, slow("m2", error="context deadline exceeded") + restarts("m1", AT + 8, 40))[0]
+    assert first["code"] == "unexplained.past-failures"
+
+
+def test_members_that_are_all_down_log_no_failure_and_yet_calls_fail(tmp_path):
+    lines = [one for member in THREE for one in line(member, AT, "received signal; shutting down") + starts(member, AT + 66)]
+    assert incidents(tmp_path, lines)[0]["failed_seconds"] == 67
+
+
+def test_a_member_that_complains_only_afterwards_was_not_seen_to_run(tmp_path):
+    wakes = lasting("m3", "prober detected unhealthy status", AT + 30, 10, remote_peer_id=IDS["m1"], error=TIMEOUT)
+    (episode,) = incidents(tmp_path, missed("m3", TIMEOUT) + wakes)
+    assert (episode["members"], episode["is_guess"]) == (["m3"], True)
+
+
+def test_a_leaders_own_stall_contradicts_a_partition(tmp_path):
+    wakes = line("m1", AT + 30, "leader failed to send out heartbeat on time", exceeded_duration="30s")
+    (episode,) = incidents(tmp_path, campaigns("m3") + wakes)
+    assert (episode["code"], episode["members"]) == ("unexplained.past-leader", ["m1"])
+
+
+def test_when_nothing_fits_the_errors_that_are_new_are_quoted(tmp_path):
+    usual = [one for at in range(20, END, 5) for one in line("m2", at, "failed to wind the clock", error=f"spring {at} is loose")]
+    new = line("m2", AT - 4, "failed to frobnicate", error="it is Tuesday") + line("m1", AT + 1, "failed to apply request", error="moon is full")
+    first = incidents(tmp_path, usual + new + slow("m2", error="context deadline exceeded"))[0]
+    said = " ".join(step["text"] for step in first["steps"])
+    assert "nothing that was seen shows the cause" in first["cause"]
+    assert "it is Tuesday" in said and "moon is full" in said and "spring" not in said
+
+
+@pytest.mark.parametrize("release", [OURS, ETCD35], ids=str)
+def test_no_head_or_tail_of_a_healthy_start_is_an_incident(sandbox, release):
+    (member,) = sandbox.cluster([release]).start()
+    lines = [text for text in member.log().splitlines(keepends=True) if '"took"' not in text]  # this host may be slow
+    for cut in range(1, len(lines)):
+        for part in lines[:cut], lines[cut:]:
+            assert [episode for episode in timeline("-", input="".join(part))["episodes"] if episode["severity"] != "note"] == []
+
+
+def test_a_founder_that_starts_late_was_neither_added_nor_down():
+    lines = (added("m3") + lasting("m1", "prober detected unhealthy status", AT + 5, 10, remote_peer_id=IDS["m3"], error=REFUSED) +
+             elected("m1", AT + 8, 2) + line("m1", AT + 9, "ready to serve client requests"))
+    diagnose("-", input="".join(text for text in logs_of(lines)["m1"] if "T03:16:" in text), status=0)
+
+
+def test_a_recorded_freeze_is_a_cause_and_harms_clients():
+    """The recorders of three idle members. m1 ended for good; then m2 and m3 were paused in turn, for 12 seconds each."""
+    episodes = timeline(SOURCE / "tests/triage/recorded/freezes.tgz")["episodes"]
+    assert "link" not in [episode["resource"] for episode in episodes]
+    for member in "m2", "m3":
+        (episode,) = [episode for episode in episodes if episode["members"] == [member]]
+        assert (episode["code"], episode["severity"]) == (FROZEN, "critical") and 10 <= episode["failed_seconds"] <= 15
 
 
 def test_a_kill_counts_only_if_the_member_falls_silent():

@@ -6,6 +6,7 @@
 #include "base/number.h"
 #include "tools/playback/sample_to_model.h"
 #include "tools/triage/collect/links.h"
+#include "tools/triage/facts/facts.h"
 #include "tools/triage/judge/refresh.h"
 
 #include <math.h>
@@ -342,6 +343,19 @@ static int64_t covered(const struct playback *playback, int64_t most)
     return longest;
 }
 
+/* Adds a fact for each member whose next sample is overdue. A live diagnosis could only infer this. */
+static void note_freezes(const struct playback *playback)
+{
+    for (size_t i = 0; i < playback->model->member_count; i++) {
+        const struct player *player = player_of(playback, playback->model->members[i]);
+        if (player == NULL || player->presence != STALLED || player->sample->report->is_stopping) continue;
+        int64_t due = player->point->record.wall + SECOND, late = player->point[1].record.wall - due;
+        const struct fact freeze = {F_STOOD_STILL, i, (double)late / 1e9,
+                                    .age = (double)(playback->tick - due) / 1e9};
+        if (late >= OVERDUE) facts_add((struct facts *)playback->model->facts, freeze);
+    }
+}
+
 void playback_run(struct recorder_data *recorders, struct span span, const struct model_intent *intent,
                   playback_fn *take, void *context)
 {
@@ -354,6 +368,7 @@ void playback_run(struct recorder_data *recorders, struct span span, const struc
         int64_t step = tick - playback.tick;
         if (!advance(&playback, tick)) continue;
         model_refresh(playback.model, tick, tick);
+        note_freezes(&playback);
         if (tick >= span.begin && !take(context, playback.model, covered(&playback, step))) break;
     }
     model_free(playback.model);

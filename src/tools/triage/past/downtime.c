@@ -248,6 +248,19 @@ int64_t downtime_within(const struct history *history, size_t member, struct spa
     return sum;
 }
 
+int64_t downtime_of_quorum(const struct history *history, struct span span)
+{
+    size_t down = 0;
+    for (size_t i = 0; i < history->writers.member_count; i++) {
+        /* A member that is not heard of again may have been removed. */
+        if (history->writers.members[i].seen.end < span.end - START_USUAL) continue;
+        if (downtime_within(history, i, (struct span){span.begin, span.begin}, 0) < 0) continue;
+        span.end = span.begin + downtime_within(history, i, span, 0);
+        down++;
+    }
+    return 2 * down > history->writers.member_count ? span_length(span) : 0;
+}
+
 /* Infers a peer's downtime from a closed or refused connection, at a time for which its own log is missing. */
 static void note_missing(const struct history *history, const struct event *event, struct absence_list *found)
 {
@@ -263,9 +276,13 @@ static void note_missing(const struct history *history, const struct event *even
     /* Ignore failed connections just after a start, since members do not all start at the same instant. */
     const struct event *up = history_first(history, EVENT_PEER_UP, event->member, event->peer, span.begin,
                                            span.end + PROBE_PERIOD);
-    if (up != NULL && event->kind != EVENT_PEER_CLOSES && up->end > span.end - PROBE_PERIOD &&
-        history_has(history, EVENT_STARTS, event->member, up->end - START_USUAL, span.begin))
-        return;
+    const struct event *elected = history_last(history, EVENT_LEADER, event->member, ANY_MEMBER,
+                                               span.end - PROBE_PERIOD, span.end + PROBE_PERIOD);
+    bool is_young = elected != NULL && elected->value <= FIRST_TERM && span_length(span) < START_USUAL &&
+                    history_last(history, EVENT_PEER_UP, event->member, event->peer, 0, span.begin) == NULL;
+    bool is_early = up != NULL && up->end > span.end - PROBE_PERIOD &&
+                    history_has(history, EVENT_STARTS, event->member, up->end - START_USUAL, span.begin);
+    if (event->kind != EVENT_PEER_CLOSES && (is_young || is_early)) return;
 
     if (up != NULL && up->end > span.end - START_BURST) span.end = up->end;
     const struct absence absence = {span, event->peer, ABSENCE_UNSEEN, .has_ended = up != NULL,
@@ -306,22 +323,12 @@ static void find_unseen(struct history *history)
 /* Whether a downtime looks planned. A stop after a failed health check does not: the check probably caused it. */
 static bool may_be_planned(const struct history *history, const struct absence *absence)
 {
-    int64_t stopped = absence->span.begin;
+    int64_t stopped = absence->span.begin, middle = stopped + span_length(absence->span) / 2;
+    bool is_shared = history->writers.member_count > 1 &&
+                     downtime_of_quorum(history, (struct span){middle, absence->span.end}) > 0;
     return (absence->kind == ABSENCE_STOPPED || absence->kind == ABSENCE_UNSEEN) && absence->has_ended &&
-           !absence->is_shared && span_length(absence->span) < RESTART_GAP &&
+           !is_shared && span_length(absence->span) < RESTART_GAP &&
            !history_has(history, EVENT_UNHEALTHY, absence->member, stopped - MINUTE, stopped - SECOND);
-}
-
-static void mark_shared(struct absence_list *absences)
-{
-    struct absence *longest = NULL;
-    EACH_IN (absence, *absences) {
-        if (absence->kind != ABSENCE_STOPPED || span_length(absence->span) > RESTART_GAP) continue;
-        if (longest != NULL && longest->member != absence->member &&
-            2 * span_overlap(longest->span, absence->span) > span_length(absence->span))
-            longest->is_shared = absence->is_shared = true;
-        if (longest == NULL || absence->span.end > longest->span.end) longest = absence;
-    }
 }
 
 /* Counts the absences at the end of the array that form a rolling restart: different members, one after another. */
@@ -358,7 +365,7 @@ static void conclude(struct history *history, const struct absence *absence, enu
         (absence->kind == ABSENCE_UNSEEN && absence->event->kind == EVENT_PEER_CLOSES))
         timed->context = F_UNCONFIRMED;
     else if (absence->kind == ABSENCE_UNSEEN && added != NULL && added->peer_id == absence->event->peer_id &&
-             !history_has(history, EVENT_STARTS, added->member, added->begin - START_BURST, added->begin))
+             !history_is_of_start(history, added))
         timed->context = F_JUST_ADDED;
     else if (absence->kind == ABSENCE_STOPPED && may_be_planned(history, absence) &&
              span_length(absence->span) < 10 * SECOND)
@@ -373,12 +380,16 @@ void downtime_conclude(struct history *history)
         [ABSENCE_VANISHED] = F_WAS_KILLED, [ABSENCE_UNSEEN] = F_WAS_MISSED};
     struct absence_list all = {0};
     follow_runs(history);
+    EACH_IN (timed, history->facts)
+        if (timed->fact.kind == F_STOOD_STILL)
+            add_absence(history, (struct absence){timed->span, timed->fact.subject, .kind = ABSENCE_FROZEN});
+    for (size_t i = 0; i < MODEL_MEMBERS_MAX; i++) SORT_BY_SPAN(history->absences[i]);
     find_unseen(history);
     for (size_t i = 0; i < MODEL_MEMBERS_MAX; i++)
-        EACH_IN (absence, history->absences[i]) ARRAY_ADD(all.items, all.count, *absence);
+        EACH_IN (absence, history->absences[i])
+            if (absence->kind != ABSENCE_FROZEN) ARRAY_ADD(all.items, all.count, *absence);
     SORT_BY_SPAN(all);
 
-    mark_shared(&all);
     const struct absence *absences = all.items;
     for (size_t left = all.count, rolling = 0; left > 0; left--) {
         if (rolling == 0) rolling = count_rolling(history, absences, left);

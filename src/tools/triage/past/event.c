@@ -1,6 +1,7 @@
 #include "tools/triage/past/event.h"
 
 #include "base/array.h"
+#include "base/crc32c.h"
 #include "base/duration.h"
 #include "base/log_code.h"
 #include "base/memory.h"
@@ -87,6 +88,16 @@ static uint64_t key_of(const char *text, unsigned salt)
         key = digits > 3 ? before_number : (key ^ (uint8_t)*text) * UINT64_C(0x100000001b3);
     }
     return key;
+}
+
+/* Hashes the words of a text, except for those with digits or slashes, such as IDs, addresses and keys. */
+static uint32_t topic_of(uint32_t topic, const char *text)
+{
+    for (size_t size; *text != 0; text += size + (text[size] != 0)) {
+        size = strcspn(text, " ");
+        if (strcspn(text, " /0123456789") == size) topic = crc32c(topic, text, size);
+    }
+    return topic;
 }
 
 /* Returns the row of messages.def for the line, or NULL. */
@@ -393,6 +404,10 @@ static enum event_clue read_member(struct classifier *classifier, const struct l
         field_of(line, (const char *const[]){"error", NULL}, &classifier->error, line->message);
     (event->kind == EVENT_NONE ? read_unknown : read_details)(classifier, line, error, event);
     if (event->kind == EVENT_SNAPSHOT_FAILS) read_shortage(classifier, error, event);
+    bool is_unknown =
+        event->kind == EVENT_NONE && event->sign == SIGN_NONE && (message == NULL || error != line->message);
+    if (event->kind == EVENT_OTHER_ERROR || (is_unknown && line->level >= LOG_WARN))
+        event->topic = topic_of(topic_of(1, line->message), error);
     /* Add the repetitions that a flight recorder has counted but not stored. */
     if (line->number == 0) event->count += (uint32_t)strtoul(FIELD("0", "repeated"), NULL, 10);
     return message != NULL ? message->clue : CLUE_NONE;

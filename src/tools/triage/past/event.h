@@ -10,7 +10,8 @@
 enum event_kind {
     EVENT_NONE,
     /* The first kinds happen at a single instant. */
-    EVENT_STARTS, /* `value` is the seconds since the previous line, or 0 without one */
+    EVENT_NEW_ERROR, /* a complaint that fits no rule, and was not made for a while */
+    EVENT_STARTS,    /* `value` is the seconds since the previous line, or 0 without one */
     EVENT_SERVES,
     EVENT_STOPS,  /* an orderly stop on a signal */
     EVENT_FAILS,  /* a fatal error, logged or sent to a peer */
@@ -71,6 +72,7 @@ struct event {
     uint64_t peer_id;   /* the peer that the event is about, or 0 */
     uint64_t line;      /* the number of the line with the longest delay, or else of the first */
     char *quote;        /* the message and error of that line */
+    uint32_t topic;     /* for a complaint that fits no rule: a hash of its words; otherwise 0 */
     uint32_t writer;
     uint8_t member, peer; /* member indexes, set by history_close; FACTS_CLUSTER if none or unknown */
 };

@@ -103,6 +103,7 @@ static bool are_alike(const struct event *a, const struct event *b)
 {
     return a->sign == b->sign && a->peer_id == b->peer_id && a->is_mild == b->is_mild &&
            a->is_state == b->is_state && a->is_loose == b->is_loose &&
+           (a->kind != EVENT_NEW_ERROR || a->topic == b->topic) &&
            (a->kind != EVENT_LEADER || a->value == b->value);
 }
 
@@ -171,6 +172,18 @@ static void read_loose(struct history *history, const struct log_line *line, str
     event->is_loose = true;
 }
 
+static void add_if_new(struct history *history, struct event event, const struct log_line *line)
+{
+    int64_t *last = &history->last_said[event.topic % HISTORY_TOPICS];
+    bool is_new = *last == 0 || llabs(line->wall - *last) > HISTORY_LEAD_IN;
+    *last = line->wall;
+    event.is_mild = event.kind != EVENT_OTHER_ERROR;
+    event.kind = EVENT_NEW_ERROR;
+    event.peer_id = 0;
+    if (is_new && history->events[event.kind].count < EVENTS_OF_KIND_MAX / 2)
+        add_event(history, &event, line);
+}
+
 void history_add_line(struct history *history, const struct log_line *line)
 {
     struct event event;
@@ -196,14 +209,15 @@ void history_add_line(struct history *history, const struct log_line *line)
     /* Keep state changes outside the wanted span too: a state may begin long before it, and end long after. */
     bool is_edge = (event.kind < EVENT_FIRST_REPEATING || event.is_state) &&
                    history->events[event.kind].count < EVENTS_OF_KIND_MAX / 4;
-    bool is_wanted = is_edge || span_overlap(span_of(&event), history->wanted) >= -margin;
-    if (event.kind == EVENT_NONE || !is_wanted) return;
+    bool is_near = span_overlap(span_of(&event), history->wanted) >= -margin;
+    event.writer = (uint32_t)(writer - history->writers.items);
+    if (event.topic != 0 && is_near) add_if_new(history, event, line);
+    if (event.kind == EVENT_NONE || !(is_edge || is_near)) return;
     /* etcd 3.4 logs raft's lines in whole seconds, so borrow the fraction from the preceding line. */
     if (line->wall % SECOND == 0 && writer->last / SECOND == line->wall / SECOND) {
         event.begin += writer->last - line->wall;
         event.end = writer->last;
     }
-    event.writer = (uint32_t)(writer - history->writers.items);
     if (event.kind == EVENT_STARTS && writer->before_pause != 0)
         event.value = (double)(line->wall - writer->before_pause) / 1e9;
     if (event.kind == EVENT_REJECTS || event.kind == EVENT_REJECTS_PEER)
@@ -455,6 +469,16 @@ struct span history_outage(const struct history *history, const struct event *ev
 bool history_is_complete(const struct history *history, size_t member)
 {
     return member < history->writers.member_count && history->writers.members[member].is_complete;
+}
+
+bool history_is_of_start(const struct history *history, const struct event *event)
+{
+    const struct event *start =
+        history_last(history, EVENT_STARTS, event->member, ANY_MEMBER, 0, event->end + SAME_MOMENT);
+    if (start != NULL) return !history_has(history, EVENT_SERVES, event->member, start->end, event->end - 1);
+    const struct event *serves =
+        history_first(history, EVENT_SERVES, event->member, ANY_MEMBER, event->end, event->end + MINUTE);
+    return serves != NULL && !history_has(history, EVENT_STARTS, event->member, event->end, serves->end);
 }
 
 int64_t history_next_sign_of_life(const struct history *history, size_t member, struct span span)

@@ -10,7 +10,9 @@
 #include "tools/triage/past/history.h"
 #include "tools/triage/past/timeline.h"
 
-enum { HISTORY_OPEN_EVENTS = 1024, ANY_MEMBER = FACTS_SUBJECTS };
+enum { HISTORY_OPEN_EVENTS = 1024, HISTORY_TOPICS = 16381, ANY_MEMBER = FACTS_SUBJECTS };
+
+enum { FIRST_TERM = 2 }; /* in which a new cluster elects its first leader */
 
 /* Loops over a list, which is a struct with `items` and `count`. The list must not grow meanwhile. */
 #define EACH_IN(item, list)                                                                                  \
@@ -34,7 +36,7 @@ struct timed_fact {
     /* For a fact from a recorder: the row and the texts of its finding at that time. */
     const struct row *row;
     const char *title, *cause, *advice, *evidence;
-    bool names_client;
+    bool names_client, is_contradicted;
 };
 
 /* A time in which a member's process did not run, or was starting. */
@@ -46,12 +48,12 @@ struct absence {
         ABSENCE_FAILED,
         ABSENCE_REMOVED,
         ABSENCE_KILLED,
+        ABSENCE_FROZEN,
         ABSENCE_VANISHED, /* the member started again, and nothing shows when it had ended */
         ABSENCE_UNSEEN    /* only the logs of its peers show the downtime */
     } kind;
     int64_t silence; /* after an unlogged end: the time from the last line to the next start */
     bool has_ended;
-    bool is_shared; /* another member was stopped at the same time */
     const struct event *event;
 };
 
@@ -74,6 +76,7 @@ struct history {
     int64_t longest[EVENT_KINDS]; /* the longest duration of an event, which bounds searches by time */
     size_t event_count, events_dropped;
     uint32_t open[HISTORY_OPEN_EVENTS]; /* hashed indexes of the events that a line may extend */
+    int64_t last_said[HISTORY_TOPICS];  /* when an error that fits no rule was last logged, by its topic */
     size_t loose_lines;
     bool has_member_lines, lacks_year, is_closed;
 
@@ -112,6 +115,8 @@ bool history_has(const struct history *history, enum event_kind kind, size_t mem
 struct span history_outage(const struct history *history, const struct event *event);
 /* Whether the member's starts and stops are visible, so that a quiet log means that it ran. */
 bool history_is_complete(const struct history *history, size_t member);
+/* Whether the event's member had yet to serve in its run. A log that lacks the start still shows when it served. */
+bool history_is_of_start(const struct history *history, const struct event *event);
 /* The first time in the span at which the member logs something while it runs; INT64_MAX: there is none. */
 int64_t history_next_sign_of_life(const struct history *history, size_t member, struct span span);
 /* Whether the member's own log shows that it ran in the middle of the span, unless an absence says otherwise. */
@@ -133,6 +138,8 @@ void coverage_describe(struct history *history, struct timeline *timeline);
 /* Returns how long the member was down within the span, with each absence widened by `margin` at both ends. Negative
  * if no absence touches the span. */
 int64_t downtime_within(const struct history *history, size_t member, struct span span, int64_t margin);
+/* Returns for how long, from the beginning of the span, the members that were down left no quorum. */
+int64_t downtime_of_quorum(const struct history *history, struct span span);
 /* Whether a rejected connection came from a peer. Before 3.6, etcd does not log the port. */
 bool link_faults_is_of_peer(const struct history *history, const struct event *rejection);
 /* Returns the last leader elected by this time, or FACTS_CLUSTER if none is known. */

@@ -18,26 +18,29 @@ static bool is_transfer(const struct history *history, int64_t time)
 }
 
 /* Whether the member has not had a leader since a recent start. */
-static bool is_starting(const struct history *history, size_t member, int64_t time)
+static bool is_starting(const struct history *history, const struct event *event, int64_t time)
 {
+    size_t member = event->member;
     const struct event *start =
         history_last(history, EVENT_STARTS, history_is_complete(history, member) ? member : ANY_MEMBER,
                      ANY_MEMBER, time - START_TAKES, time);
-    return start != NULL && !history_has(history, EVENT_LEADER, member, start->end, time - 1);
+    if (start != NULL) return !history_has(history, EVENT_LEADER, member, start->end, time - 1);
+    return time - history->seen.begin < START_TAKES && history_is_of_start(history, event);
 }
 
 static void conclude_elections(struct history *history)
 {
     const struct event *former = NULL;
     EACH_IN (event, history->events[EVENT_LEADER]) {
-        bool is_first = is_starting(history, event->member, event->end);
+        bool is_first = is_starting(history, event, event->end);
         if (event->peer == FACTS_CLUSTER || (former != NULL && event->value <= former->value && !is_first))
             continue;
 
         /* Without an earlier leader, only a rising term shows that this is an election, and not a reconnection. */
         const struct event *lost = history_last(history, EVENT_NO_LEADER, event->member, ANY_MEMBER,
                                                 event->end - CAMPAIGN_PAUSE, event->end);
-        bool is_election = former != NULL ? event->value > former->value : lost != NULL;
+        bool is_election =
+            former != NULL ? event->value > former->value : lost != NULL && event->value > FIRST_TERM;
         if (is_election && !(is_first && (former == NULL || former->peer == event->peer))) {
             struct timed_fact *timed =
                 history_conclude(history, is_transfer(history, event->end) ? F_HANDED_OVER : F_WAS_ELECTION,
@@ -60,7 +63,9 @@ static void conclude_leaderless(struct history *history, const struct event *eve
     if (is_brief &&
         (is_transfer(history, event->begin) || leaders_at(history, event->begin - SECOND) != found->peer))
         return;
-    if (found != NULL && is_starting(history, event->member, span.end)) return;
+    bool is_young = event->value < FIRST_TERM && event->value > 0 && span_length(span) < START_TAKES;
+    bool may_be_routine = found != NULL || span_length(span) < TRANSFER_TAKES; /* a log may end amid it */
+    if (may_be_routine && (is_young || is_starting(history, event, span.end))) return;
     if (found == NULL && downtime_within(history, event->member, span, TRANSFER_TAKES) >= span_length(span))
         return;
 

@@ -125,8 +125,9 @@ static void join(struct group *group, const struct complaint *complaint)
     group->partners[complaint->accused] |= facts_bit(complaint->other);
     group->partners[complaint->other] |= facts_bit(complaint->accused);
     group->writers |= facts_bit(event->member);
-    if (event->kind == EVENT_NO_LEADER || complaint->span.end - event->end > LASTING ||
-        span_length(span_of(event)) > ECHO)
+    /* A member that was paused complains too, but only when it wakes up. */
+    bool lasts = complaint->span.end - event->end > LASTING || span_length(span_of(event)) > ECHO;
+    if (event->kind == EVENT_NO_LEADER || (lasts && event->begin < group->span.begin + LASTING))
         group->awake |= facts_bit(event->member);
     group->has_dial |= event->kind == EVENT_DIAL_FAILS;
 }
@@ -157,8 +158,7 @@ static void conclude(struct history *history, enum fact_kind kind, struct group 
     if (kind == F_PORT_REFUSED && group->accusers[blamed] == 0) kind = F_LINK_FAILED;
 
     /* The network is at fault only if both ends are known to have run. */
-    bool is_heard = group->accusers[blamed] == 0 || (group->awake & facts_bit(blamed)) != 0 ||
-                    (group->has_dial && history_covers(history, blamed, group->span));
+    bool is_heard = group->accusers[blamed] == 0 || (group->awake & facts_bit(blamed)) != 0;
     bool is_sure = is_heard && (group->writers & group->partners[blamed]) != 0;
     if (kind == F_LINK_FAILED && !is_heard) kind = F_WAS_SILENT;
 
@@ -176,21 +176,15 @@ static void conclude(struct history *history, enum fact_kind kind, struct group 
     *group = (struct group){0};
 }
 
-/* Drops recorded network faults that a downtime explains. For a second or two, a restart looks like a cut link. */
-static void drop_recorded_absences(struct history *history)
+/* A downtime at one end contradicts a recorder's network fault: for a moment, a restart looks like a cut link. */
+static bool lacks_an_end(const struct history *history, const struct timed_fact *timed)
 {
-    size_t kept = 0;
-    EACH_IN (timed, history->facts) {
-        const struct fact *fact = &timed->fact;
-        bool is_of_reach =
-            timed->event == NULL &&
-            ((LAYER(LINK) | LAYER(PATH) | LAYER(SILENCE)) >> fact_type(fact->kind)->layer & 1) != 0;
-        size_t other = mask_count(fact->others) == 1 ? mask_first(fact->others) : fact->subject;
-        if (!is_of_reach || !(is_of_absence(history, fact->subject, timed->span) ||
-                              is_of_absence(history, other, timed->span)))
-            history->facts.items[kept++] = *timed;
-    }
-    history->facts.count = kept;
+    enum layer layer = fact_type(timed->fact.kind)->layer;
+    if (layer != LAYER_LINK && layer != LAYER_PATH && layer != LAYER_SILENCE) return false;
+    bool is_alone = timed->fact.others != 0;
+    for (uint64_t left = timed->fact.others; left != 0; left &= left - 1)
+        is_alone &= is_of_absence(history, mask_first(left), timed->span);
+    return is_alone || is_of_absence(history, timed->fact.subject, timed->span);
 }
 
 void link_faults_conclude(struct history *history)
@@ -202,7 +196,7 @@ void link_faults_conclude(struct history *history)
                                            F_NAME_FAILED,  F_PORT_REFUSED,   F_PEER_TLS_FAILED,
                                            F_LINK_FAILED,  F_CLOCKS_DIFFERED};
     struct complaint_list complaints = {0};
-    drop_recorded_absences(history);
+    EACH_IN (timed, history->facts) timed->is_contradicted = lacks_an_end(history, timed);
     for (size_t i = 0; i < ARRAY_COUNT(heard); i++)
         EACH_IN (event, history->events[heard[i]]) add_complaint(history, event, &complaints);
     EACH_IN (event, history->events[EVENT_REJECTS])

@@ -53,25 +53,23 @@ static void describe(const struct step *step, const struct fact *fact, const str
     timed->advice = arena_strdup(arena, finding->advice);
 }
 
-static bool is_much_worse(const struct fact *fact, double before)
-{
-    if ((fact_type(fact->kind)->traits & FALLS) != 0) return 1.5 * fact->value < before;
-    return fact->value > 0 && fact->value > 1.5 * before;
-}
-
 static void record(const struct step *step, const struct fact *fact, const struct model_finding *finding)
 {
     struct history *history = step->history;
+    bool falls = (fact_type(fact->kind)->traits & FALLS) != 0, has_run_out = falls && fact->degree > 0;
+    if (fact_standing(fact->kind) == STANDING_FORECAST && !has_run_out) return;
+
     size_t subject = subject_of(step, fact->subject), count = history->facts.count;
     for (size_t i = 0; i < history->ongoing_count; i++) {
         struct timed_fact *timed = &history->facts.items[history->ongoing[i]];
         if (timed->fact.kind != fact->kind || timed->fact.subject != subject) continue;
+        if (fact->kind == F_STOOD_STILL && fact->value != timed->fact.value) continue; /* another freeze */
         timed->span.end = step->span.end;
         bool is_surer = finding != NULL &&
                         (timed->row == NULL || ((timed->row->traits & GUESS) != 0 && !finding->is_guess));
         bool names_client = fact->client.name[0] != 0;
-        bool is_better =
-            names_client != timed->names_client ? names_client : is_much_worse(fact, timed->fact.value);
+        bool is_worse = falls ? 1.5 * fact->value < timed->fact.value : fact->value > 1.5 * timed->fact.value;
+        bool is_better = names_client != timed->names_client ? names_client : is_worse;
         if (is_surer || is_better) describe(step, fact, finding, timed);
         return;
     }
@@ -118,6 +116,7 @@ void history_add_model(struct history *history, const struct model *model, int64
         if (finding->severity > MODEL_NOTE && (TOLD_BY_EVENTS >> fact_type(lead)->layer & 1) == 0)
             record_all(&step, lead, finding);
     }
+    record_all(&step, F_STOOD_STILL, NULL);
     record_all(&step, F_FAILING, NULL);
     record_all(&step, F_SLOW, NULL);
 }

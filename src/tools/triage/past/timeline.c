@@ -13,8 +13,9 @@
 #define ONSET        (30 * SECOND) /* while a fault is this new, it may reach all members */
 #define RECURS       (5 * MINUTE)  /* a cause that is back within this time is the same episode */
 #define ROLLS_ON     (15 * MINUTE) /* the longest pause between two steps of a rolling restart */
+#define CALL_TIMEOUT 5.0           /* seconds after which clients usually give up */
 
-enum { CANDIDATES_MAX = 256 };
+enum { CANDIDATES_MAX = 256, NEIGHBOURS = 64, NEW_ERRORS_MAX = 3 };
 
 /* A fact, linked to the fact that explains it. The roots of these trees are the causes of episodes. */
 struct node {
@@ -44,6 +45,11 @@ static const struct fact *fact_of(const struct node *node)
 static enum layer layer_of(const struct node *node)
 {
     return fact_type(fact_of(node)->kind)->layer;
+}
+
+static enum standing standing_of(const struct node *node)
+{
+    return fact_standing(fact_of(node)->kind);
 }
 
 static bool is_mild(const struct node *node)
@@ -89,16 +95,33 @@ static const char *say(struct builder *builder, const struct phrase *phrase, con
 
 /* ---- Which fact explains which ---- */
 
+/* Drops each fact that another contradicts for most of its time. */
+static void drop_contradicted(struct history *history)
+{
+    size_t kept = 0, count = history->facts.count;
+    struct timed_fact *facts = history->facts.items;
+    for (size_t i = 0; i < count; i++)
+        for (size_t k = i > NEIGHBOURS ? i - NEIGHBOURS : 0; k < count && k < i + NEIGHBOURS; k++)
+            if (2 * (span_overlap(facts[k].span, facts[i].span) + SECOND) > span_length(facts[i].span))
+                facts[i].is_contradicted |=
+                    facts[k].fact.degree >= 0 && fact_contradicts(&facts[k].fact, &facts[i].fact);
+    EACH_IN (timed, history->facts)
+        if (!timed->is_contradicted) facts[kept++] = *timed;
+    history->facts.count = kept;
+}
+
 static bool fits_in_time(const struct node *cause, const struct node *effect)
 {
     struct span a = cause->timed->span, b = effect->timed->span;
     if (b.begin > a.end + AFTERMATH || b.end < a.begin - NOTICED_LATE / 2) return false;
-    if (2 * span_overlap(a, b) > span_length(b)) return true;
+    if (is_mild(effect) && 2 * span_overlap(a, b) > span_length(b)) return true; /* noise has no beginning */
+    bool is_dated = effect->timed->event != NULL && !is_guess(cause) && !is_of_link(effect);
+    int64_t lateness = is_dated ? judge_lateness(fact_of(cause)->kind) * SECOND : NOTICED_LATE;
 
     /* An effect that lasts much longer than this cause must have another cause. Downtime is the exception: a member
      * stays down after whatever ended it. */
     bool outlasts = layer_of(effect) != LAYER_DOWN && b.end > a.end + ONSET + 2 * span_length(a);
-    return b.begin >= a.begin - NOTICED_LATE && !outlasts;
+    return b.begin >= a.begin - lateness && !outlasts;
 }
 
 static bool explains(const struct builder *builder, const struct node *cause, const struct node *effect)
@@ -130,6 +153,7 @@ static bool is_closer(const struct node *a, const struct node *b, const struct n
     if (is_guess(a) != is_guess(b)) return is_guess(b);
     if ((fact_of(a)->subject == subject) != (fact_of(b)->subject == subject))
         return fact_of(a)->subject == subject;
+    if (standing_of(a) != standing_of(b)) return standing_of(a) < standing_of(b);
     return span_overlap(a->timed->span, effect->timed->span) >
            span_overlap(b->timed->span, effect->timed->span);
 }
@@ -216,7 +240,6 @@ struct draft {
     struct episode episode;
     const struct node *first, *lead; /* `lead` is the cause that gives the episode its title */
     uint64_t lines;
-    int64_t lasted; /* the sum of its causes' times */
 };
 
 static int64_t length_of_union(const struct span_list *spans)
@@ -235,11 +258,14 @@ static bool is_better_lead(const struct node *a, const struct node *b)
 {
     if (is_guess(a) != is_guess(b)) return is_guess(b);
     if ((a->timed->event == NULL) != (b->timed->event == NULL)) return b->timed->event == NULL;
+    if (standing_of(a) != standing_of(b)) return standing_of(a) < standing_of(b);
     return a->row == b->row && !is_of_link(a) ? fact_of(a)->value > fact_of(b)->value
                                               : span_length(a->timed->span) > span_length(b->timed->span);
 }
 
-static void add_harm(struct episode *episode, const struct node *node, struct span_list *failures)
+/* A member that is down or stands still cannot record what its clients suffer, so that time itself counts. */
+static void add_harm(const struct history *history, struct episode *episode, const struct node *node,
+                     struct span_list *failures)
 {
     const struct fact *fact = fact_of(node);
     unsigned traits = fact_type(fact->kind)->traits;
@@ -247,13 +273,21 @@ static void add_harm(struct episode *episode, const struct node *node, struct sp
         episode->longest_wait = fmax(episode->longest_wait, fact->value);
     if (is_mild(node)) return;
 
-    episode->has_waits |= layer_of(node) == LAYER_WAITS;
+    bool is_late = fact->kind == F_LEADER_WAS_LATE;
+    bool has_hung =
+        is_late ? fact->value >= CALL_TIMEOUT : fact->kind == F_WAS_SILENT && node->timed->context == F_NONE;
+    episode->has_waits |= layer_of(node) == LAYER_WAITS || layer_of(node) == LAYER_PROCESSOR || is_late;
     episode->has_election |= fact->kind == F_WAS_ELECTION;
-    if ((traits & MEMBER_DOWN) != 0) episode->absent |= facts_bit(fact->subject);
-    if ((traits & CALLS_FAIL) == 0 && fact->kind != F_FAILING) return;
+    bool fails = (traits & CALLS_FAIL) != 0 || fact->kind == F_FAILING || has_hung;
+    struct span failing = node->timed->span;
+    if ((traits & MEMBER_DOWN) != 0) {
+        episode->absent |= facts_bit(fact->subject);
+        failing.end = failing.begin + downtime_of_quorum(history, failing);
+        fails = span_length(failing) >= NOTICED_LATE;
+    }
+    if (!fails) return;
     episode->has_failures = true;
     episode->failing |= facts_bit(fact->subject);
-    struct span failing = node->timed->span;
     if (node->timed->event != NULL && fact->kind != F_QUOTA_RAN_OUT) failing.end -= node->timed->event->idle;
     ARRAY_ADD(failures->items, failures->count, failing);
 }
@@ -283,15 +317,12 @@ static struct draft draft_of(struct builder *builder, const struct node *first)
                       ? MODEL_WARNING
                       : (int)node->row->severity + fact_of(node)->degree;
         if (node->cause == NULL && is_better_lead(node, draft.lead)) draft.lead = node;
-        if (node->cause == NULL)
-            draft.lasted +=
-                min_int64(span_length(node->timed->span), span_length(first->causes_span) - draft.lasted);
         if (!is_mild(node)) episode->span = span_join(episode->span, node->timed->span);
         if (own > severity) severity = own;
         repeats += fact_of(node)->kind == F_WAS_STOPPED && fact_of(node)->subject == fact_of(first)->subject;
         if (is_mild(node) == is_mild(first))
             draft.lines += node->timed->event != NULL ? node->timed->event->count : 1;
-        add_harm(episode, node, &failures);
+        add_harm(builder->history, episode, node, &failures);
     }
 
     /* Brief failures during a restart are routine: any restart aborts calls, and may cause an election. */
@@ -325,28 +356,23 @@ static struct draft draft_of(struct builder *builder, const struct node *first)
     return draft;
 }
 
-/* Sorts the worst episode first. A cause ranks above a symptom, and a proven cause above a guess. */
+static struct judge_rank rank_of(const struct draft *draft)
+{
+    const struct episode *episode = &draft->episode;
+    if (episode->severity == MODEL_NOTE) return (struct judge_rank){0};
+    /* A fatal error ends calls of which its member can log nothing. */
+    int64_t harm = episode->failed_for + (fact_of(draft->lead)->kind == F_HAS_FAILED ? ONSET : 0);
+    return (struct judge_rank){(double)harm, episode->severity, is_guess(draft->lead),
+                               episode->is_symptom ? STANDING_INFERRED : standing_of(draft->lead)};
+}
+
 static int compare_drafts(const void *first, const void *second)
 {
-    double keys[2][8];
-    for (size_t i = 0; i < 2; i++) {
-        const struct draft *draft = i == 0 ? first : second;
-        const struct episode *episode = &draft->episode;
-        bool is_fatal = fact_of(draft->lead)->kind == F_HAS_FAILED;
-        const double own[] = {episode->severity > MODEL_NOTE,
-                              !episode->is_symptom && episode->severity > MODEL_NOTE,
-                              episode->severity == MODEL_ALERT || is_fatal,
-                              !is_guess(draft->lead) && episode->severity > MODEL_NOTE,
-                              (double)(is_fatal ? span_length(episode->span) + ONSET : episode->failed_for),
-                              episode->severity > MODEL_NOTE && !is_mild(draft->lead) ? (double)draft->lasted
-                                                                                      : 0,
-                              (double)draft->lines,
-                              -(double)episode->span.begin};
-        memcpy(keys[i], own, sizeof(own));
-    }
-    for (size_t i = 0; i < sizeof(keys[0]) / sizeof(keys[0][0]); i++)
-        if (keys[0][i] != keys[1][i]) return keys[0][i] > keys[1][i] ? -1 : 1;
-    return 0;
+    const struct draft *a = first, *b = second;
+    int order = judge_compare(rank_of(a), rank_of(b));
+    if (order == 0 && a->episode.severity > MODEL_NOTE) order = a->episode.is_symptom - b->episode.is_symptom;
+    if (order == 0) order = compare_int64((int64_t)b->lines, (int64_t)a->lines);
+    return order != 0 ? order : compare_int64(a->episode.span.begin, b->episode.span.begin);
 }
 
 /* ---- An episode's texts ---- */
@@ -383,6 +409,33 @@ static int compare_steps(const void *first, const void *second)
     return compare_int64(a->span.begin, b->span.begin);
 }
 
+/* Adds steps for the unknown errors that are new when an incident begins; to a known cause, only those just before. */
+static size_t add_new_errors(struct history *history, const struct episode *episode,
+                             struct episode_step *steps, size_t count)
+{
+    int64_t begin = episode->span.begin;
+    const struct span onset = {begin - ONSET, episode->is_guess
+                                                  ? min_int64(begin + ONSET, episode->span.end + SECOND)
+                                                  : begin};
+    size_t limit = count + NEW_ERRORS_MAX;
+    for (int mild = 0; mild <= episode->is_guess; mild++) /* errors go before mere warnings */
+        EACH_IN (event, history->events[EVENT_NEW_ERROR]) {
+            if (count == limit || event->is_mild != mild || span_overlap(onset, span_of(event)) < 0) continue;
+            bool is_noise = downtime_within(history, event->member, span_of(event), 0) >= 0 ||
+                            (mild && history_is_of_start(history, event));
+            for (size_t i = 0; i < count; i++) is_noise |= strcmp(steps[i].quote, event->quote) == 0;
+            if (is_noise) continue;
+            steps[count++] =
+                (struct episode_step){span_of(event),
+                                      arena_printf(history->arena, "new in the log: %s", event->quote),
+                                      1,
+                                      history->writers.items[event->writer].file,
+                                      event->quote,
+                                      .line = event->line};
+        }
+    return count;
+}
+
 static void write_steps(struct builder *builder, const struct draft *draft, struct episode *episode)
 {
     struct episode_step steps[TIMELINE_STEPS_MAX];
@@ -392,9 +445,10 @@ static void write_steps(struct builder *builder, const struct draft *draft, stru
     for (const struct node *node = draft->first->head; node != NULL; node = node->next) {
         const struct event *event = node->timed->event;
         size_t at = 0;
+        if (fact_of(node)->kind == F_LOGGED_OTHER && node->cause != NULL && episode->is_guess) continue;
         if (is_mild(node) && !is_mild(draft->lead) && episode->severity > MODEL_NOTE) continue;
         while (at < count && !is_same_step(worst[at], node)) at++;
-        if (at == TIMELINE_STEPS_MAX) continue;
+        if (at == TIMELINE_STEPS_MAX - NEW_ERRORS_MAX) continue;
         if (at == count) {
             worst[count] = node;
             steps[count++] = (struct episode_step){.span = node->timed->span};
@@ -409,6 +463,7 @@ static void write_steps(struct builder *builder, const struct draft *draft, stru
     }
 
     for (size_t i = 0; i < count; i++) write_step(builder, worst[i], subjects[i], &steps[i]);
+    if (episode->severity > MODEL_NOTE) count = add_new_errors(builder->history, episode, steps, count);
     if (count > 1) qsort(steps, count, sizeof(steps[0]), compare_steps);
     episode->steps = memcpy(arena_alloc(builder->history->arena, count * sizeof(steps[0]) + 1), steps,
                             count * sizeof(steps[0]));
@@ -425,6 +480,9 @@ static struct episode episode_of(struct builder *builder, const struct draft *dr
     episode.title = timed->title != NULL ? timed->title : say(builder, &phrase, row->text);
     episode.cause = timed->title != NULL ? timed->cause : say(builder, &phrase, row->cause);
     episode.advice = timed->title != NULL ? timed->advice : say(builder, &phrase, row->advice);
+    if (episode.is_symptom && strcmp(row->cause, "{text}") != 0)
+        episode.cause =
+            arena_printf(builder->history->arena, "%s; nothing that was seen shows the cause", episode.cause);
     if (!episode.goes_on && (timed->event == NULL || strstr(row->advice, "{remedy") != NULL))
         episode.advice = arena_printf(builder->history->arena, "if it happens again: %s", episode.advice);
     write_steps(builder, draft, &episode);
@@ -468,6 +526,7 @@ const struct timeline *timeline_of(struct history *history)
     link_faults_conclude(history);
     warnings_conclude(history);
     SORT_BY_SPAN(history->facts);
+    drop_contradicted(history);
 
     struct builder builder = {.history = history,
                               .scratch = arena_new_sized(1 << 16),

@@ -78,11 +78,7 @@ static void conclude_rejection(struct history *history, const struct event *even
 /* Adds a fact for a membership change. Skips the old changes that a member logs again when it starts or joins. */
 static void conclude_membership(struct history *history, const struct event *event, enum fact_kind kind)
 {
-    const struct event *start = history_last(history, EVENT_STARTS, event->member, ANY_MEMBER, 0, event->end);
-    bool is_replayed =
-        start != NULL ? !history_has(history, EVENT_SERVES, event->member, start->end, event->end - 1)
-                      : history_has(history, EVENT_SERVES, event->member, event->end, event->end + MINUTE);
-    if (is_replayed || event->peer_id == 0) return;
+    if (history_is_of_start(history, event) || event->peer_id == 0) return;
     size_t member = attribution_member(&history->writers, event->peer_id);
     history_conclude(history, kind, event, span_of(event))->fact.subject = member;
 }
