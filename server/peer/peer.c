@@ -39,6 +39,7 @@ struct peer_report {
         REPORT_SNAPSHOT_FAILED,
         REPORT_VERSION,
         REPORT_GREETING,
+        REPORT_NEW_STREAM,
         REPORT_ACTIVE
     } kind;
     int64_t since, election_timeout;
@@ -207,6 +208,9 @@ static void run_report(struct engine *engine, struct node *node, struct engine_t
         node_peer_election_timeout(node, report->id, report->election_timeout);
         node_peer_takes_reports(node, report->id, report->takes_reports);
         break;
+    case REPORT_NEW_STREAM:
+        node_peer_reconnected(node, report->id);
+        break;
     case REPORT_ACTIVE:
         node_peer_active(node, report->id, report->since);
         break;
@@ -245,6 +249,12 @@ void peer_report_greeting(struct peer *peer, int64_t election_timeout, bool take
     report->election_timeout = election_timeout;
     report->takes_reports = takes_reports;
     engine_post(peer->peers->engine, &report->task);
+}
+
+void peer_report_new_stream(struct peer *peer)
+{
+    if (peer->peers->closed) return;
+    engine_post(peer->peers->engine, &report_new(peer->id, REPORT_NEW_STREAM)->task);
 }
 
 void peers_report_snapshot(struct peers *peers, uint64_t id, bool success)

@@ -263,6 +263,8 @@ bool peers_heal(const struct peers *peers); /* node_is_healing */
 bool peers_must_lie_low(const struct peers *peers);
 /* Passes a message from `peer` to the node, or drops it if too many are waiting. Takes ownership. */
 void peer_receive(struct peer *peer, struct raft_message *message);
+/* Even a peer that stayed active may have written proposals into a dial that we gave up. */
+void peer_report_new_stream(struct peer *peer);
 void peer_became_active(struct peer *peer, const char *why);
 void peer_became_inactive(struct peer *peer, const char *why);
 /* Tells the node, but not more often than every PEER_REPORT_INTERVAL. */

@@ -206,6 +206,7 @@ static void reader_attached(struct peer_reader *reader)
     backoff_reset(&reader->backoff);
     peer_codec_init(&reader->codec, reader->stream, peer->id, peer->peers->config.member_id);
     peer_became_active(peer, stream_names[reader->stream]);
+    if (reader->stream == PEER_STREAM_MESSAGE) peer_report_new_stream(peer);
     log_info(peer->peers->logger, "established TCP streaming connection with remote peer",
              LOG_STRING("stream-reader-type", stream_names[reader->stream]),
              LOG_STRING("local-member-id", peer->peers->member_id_text),

@@ -455,6 +455,8 @@ void node_peer_election_timeout(struct node *node, uint64_t id, int64_t timeout)
 void node_peer_takes_reports(struct node *node, uint64_t id, bool takes_reports);
 /* A connection to this member has been up since this time; 0: there is no connection. */
 void node_peer_active(struct node *node, uint64_t id, int64_t since);
+/* This member's messages arrive on a new connection, so earlier ones may have been lost. */
+void node_peer_reconnected(struct node *node, uint64_t id);
 /* Reports whether a message of node_ready.snapshots was sent. Call this exactly once for each of them. */
 void node_snapshot_reported(struct node *node, uint64_t id, bool success);
 /* The server version that another member reports; NULL: unknown. The leader derives the

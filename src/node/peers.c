@@ -98,6 +98,11 @@ static void transfer_elsewhere(struct node *node, uint64_t gone)
     if (TAILQ_EMPTY(&node->transfers)) (void)node_hand_over(node);
 }
 
+void node_peer_reconnected(struct node *node, uint64_t id)
+{
+    raft_report_reconnected(node->raft, id);
+}
+
 void node_peer_active(struct node *node, uint64_t id, int64_t since)
 {
     struct node_peer *peer = node_find_or_add_peer(node, id);

@@ -1,5 +1,6 @@
 """Members are stopped with SIGTERM and started again under load, the leader too."""
 import collections
+import http.client
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
@@ -21,6 +22,27 @@ def test_a_rolling_restart_loses_no_write_and_gives_only_errors_that_clients_ret
             cluster.leader()
             member.start()
     load.finish()
+
+
+def test_a_write_into_a_dial_that_the_leader_gave_up_is_repeated(cluster):
+    leader = cluster.leader()
+    follower = cluster.others(leader)[0]
+    header = follower.client.put(b"first", b"").header
+
+    def a_write_went_astray():
+        dial = http.client.HTTPConnection(follower.peer_url.removeprefix("http://"))
+        dial.request("GET", f"/raft/stream/message/{leader.id():x}", headers={
+            "X-Server-From": f"{leader.id():x}", "X-Raft-To": f"{header.member_id:x}", "X-Etcd-Cluster-ID": f"{header.cluster_id:x}",
+            "X-Server-Version": "3.6.0", "X-Min-Cluster-Version": "3.0.0"})
+        with dial.getresponse() as stream:
+            revisions.append(follower.client.put(b"astray", b"").header.revision)
+            has_write = b"astray" in stream.read()  # it ends when the leader dials again
+        dial.close()
+        return has_write
+
+    revisions = []
+    wait_for("a write that goes into the dial", a_write_went_astray)
+    assert follower.client.put(b"last", b"").header.revision == header.revision + len(revisions) + 1
 
 
 @pytest.mark.soak
