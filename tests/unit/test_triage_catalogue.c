@@ -498,6 +498,9 @@ static void every_code_is_explained_and_the_guide_has_the_table(void **state)
     for (size_t i = 0; i < catalogue_size(); i++) assert_true(manual_explain(catalogue_row(i)->code, &text));
     assert_false(manual_explain("member", &text));
     buf_clear(&text);
+    assert_true(manual_explain("descriptors-short", &text));
+    assert_non_null(strstr(buf_string(&text), "stops a member")); /* an effect of a step, not of the row */
+    buf_clear(&text);
     manual_table(&text);
     if (strstr(read_file(arena, source_path(arena, "doc/triage.md")), buf_string(&text)) == NULL)
         fail_msg("doc/triage.md needs the output of etcdctl diagnose --explain all");

@@ -44,15 +44,6 @@ bool run_has_served(const struct member_log *log, size_t start, size_t end)
 
 /* ---- Evidence about the end ---- */
 
-/* Rates how much an event says about the end of its writer's run; 0: nothing. */
-static int event_end_weight(const struct event *event)
-{
-    if (event->kind == EVENT_EXITS) return (sign_entry(event->sign)->places & AT_UNIT) != 0 ? 6 : 1;
-    if (event->kind == EVENT_STOPS) return 2;
-    if (event->kind != EVENT_FAILS && event->kind != EVENT_PANICS) return 0;
-    return event->sign == SIGN_FAILED ? 3 : event->sign == SIGN_CRASHED ? 4 : 5;
-}
-
 /* Whether `line` tells more about the end than the earlier line `best`, which may be NULL. */
 static bool tells_more(const struct member_log_line *line, const struct member_log_line *best)
 {

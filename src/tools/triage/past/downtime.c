@@ -168,15 +168,6 @@ static void end_run(const struct run *run, const struct event *next)
     add_absence(history, absence);
 }
 
-/* Rates how much a line says about the end of a run, to choose among several. */
-static int weight_of(const struct event *end)
-{
-    if (end == NULL) return 0;
-    if (end->kind == EVENT_EXITS) return (sign_entry(end->sign)->places & AT_UNIT) != 0 ? 6 : 1;
-    if (end->kind == EVENT_STOPS) return 2;
-    return end->sign == SIGN_FAILED ? 3 : end->sign == SIGN_CRASHED ? 4 : 5;
-}
-
 static void advance_run(struct run *run, const struct event *event)
 {
     bool is_again = event->kind == EVENT_SERVES && run->end != NULL && event->end > run->ended + START_BURST;
@@ -198,7 +189,7 @@ static void advance_run(struct run *run, const struct event *event)
             run->end = NULL;
         }
         if (run->end == NULL) run->ended = event->end;
-        if (weight_of(event) > weight_of(run->end)) run->end = event;
+        if (event_end_weight(event) > event_end_weight(run->end)) run->end = event;
     }
     run->alive = event->end;
 }

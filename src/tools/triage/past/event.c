@@ -484,3 +484,12 @@ char *event_quote(const struct log_line *line)
     buf_deinit(&masked);
     return quote;
 }
+
+int event_end_weight(const struct event *event)
+{
+    if (event == NULL) return 0;
+    if (event->kind == EVENT_EXITS) return (sign_entry(event->sign)->places & AT_UNIT) != 0 ? 6 : 1;
+    if (event->kind == EVENT_STOPS) return 2;
+    if (event->kind != EVENT_FAILS && event->kind != EVENT_PANICS) return 0;
+    return event->sign == SIGN_FAILED ? 3 : event->sign == SIGN_CRASHED ? 4 : 5;
+}

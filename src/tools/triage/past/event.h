@@ -92,5 +92,7 @@ enum event_clue classifier_read(struct classifier *classifier, const struct log_
 char *event_quote(const struct log_line *line) __attribute__((returns_nonnull, warn_unused_result));
 /* Returns the next member ID in the text, and moves `*text` behind it; 0: there is none. */
 uint64_t event_next_id(const char **text);
+/* How much an event tells about why a run ended; 0: nothing, or it is NULL. */
+int event_end_weight(const struct event *event);
 
 #endif

@@ -6,18 +6,21 @@
 
 #include <string.h>
 
-static void say(struct buf *out, const char *sentence)
+/* Returns the effects of the sentence's steps. */
+static unsigned say(struct buf *out, const char *sentence)
 {
     char line[MODEL_TEXT * 4];
-    phrase_write(line, sizeof(line), &(struct phrase){.key = NULL}, sentence);
+    unsigned effects = phrase_write(line, sizeof(line), &(struct phrase){.key = NULL}, sentence);
     buf_append_string(out, line);
+    return effects;
 }
 
-static void say_part(struct buf *out, const char *label, const char *sentence)
+static unsigned say_part(struct buf *out, const char *label, const char *sentence)
 {
     buf_printf(out, "    %-10s", label);
-    say(out, sentence);
+    unsigned effects = say(out, sentence);
     buf_append_byte(out, '\n');
+    return effects;
 }
 
 static void say_facts(struct buf *out, const char *label, const enum fact_kind *kinds, size_t count)
@@ -42,9 +45,9 @@ static void say_row(struct buf *out, const struct row *row)
     say_facts(out, "needs", row->needs, ROW_NEEDS_MAX);
     say_facts(out, "unless", row->unless, ROW_UNLESS_MAX);
     say_part(out, (row->traits & GUESS) != 0 ? "one of" : "likely", row->cause);
-    say_part(out, "do", row->advice);
+    unsigned all = row->effects | say_part(out, "do", row->advice);
     for (size_t i = 0; i < ARRAY_COUNT(effects); i++)
-        if ((row->effects >> i & 1) != 0) say_part(out, "which", effects[i]);
+        if ((all >> i & 1) != 0) say_part(out, "which", effects[i]);
     if (row->next != NEXT_NONE) say_part(out, "next", catalogue_next(row->next)->words);
     if (row->check != NULL) say_part(out, "then", row->check);
 }
