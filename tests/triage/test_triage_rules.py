@@ -58,6 +58,7 @@ def test_a_writer_of_new_keys_is_capped_and_remembered(small):
     rude.leave()
     past = json.loads(small.ctl("diagnose", "--since=1h", "-w", "json", status=None).stdout)["timeline"]["episodes"]
     assert re.search(f"{RUDE} has stored .* live keys and 0B? of history under /my reports/", str(past))
+    assert {episode["severity"] for episode in past if episode["id"] == "quota-high"} == {"note"}, "a forecast is no incident"
     assert not (REFUSALS | {"quota-high.history"}) & {name for episode in past for name in (episode["id"], episode["code"])}
 
 

@@ -57,12 +57,13 @@ static void record(const struct step *step, const struct fact *fact, const struc
 {
     struct history *history = step->history;
     bool falls = (fact_type(fact->kind)->traits & FALLS) != 0, has_run_out = falls && fact->degree > 0;
-    if (fact_standing(fact->kind) == STANDING_FORECAST && !has_run_out) return;
+    int degree = fact_standing(fact->kind) == STANDING_FORECAST && !has_run_out ? -1 : 0; /* only a note */
 
     size_t subject = subject_of(step, fact->subject), count = history->facts.count;
     for (size_t i = 0; i < history->ongoing_count; i++) {
         struct timed_fact *timed = &history->facts.items[history->ongoing[i]];
-        if (timed->fact.kind != fact->kind || timed->fact.subject != subject) continue;
+        if (timed->fact.kind != fact->kind || timed->fact.subject != subject || timed->fact.degree != degree)
+            continue;
         if (fact->kind == F_STOOD_STILL && fact->value != timed->fact.value) continue; /* another freeze */
         timed->span.end = step->span.end;
         bool is_surer = finding != NULL &&
@@ -75,7 +76,8 @@ static void record(const struct step *step, const struct fact *fact, const struc
     }
     if (count >= RECORDED_MAX) return;
 
-    struct timed_fact timed = {.span = step->span, .fact = {.kind = fact->kind, .subject = subject}};
+    struct timed_fact timed = {.span = step->span,
+                               .fact = {.kind = fact->kind, .subject = subject, .degree = degree}};
     timed.span.begin =
         min_int64(timed.span.begin, step->span.end - min_int64((int64_t)(fact->age * 1e9), 10 * SECOND));
     describe(step, fact, finding, &timed);

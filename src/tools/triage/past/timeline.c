@@ -313,9 +313,9 @@ static struct draft draft_of(struct builder *builder, const struct node *first)
     int severity = MODEL_NOTE;
     size_t repeats = 0;
     for (const struct node *node = first->head; node != NULL; node = node->next) {
-        int own = node->timed->title != NULL && node->row->severity == MODEL_NOTE
-                      ? MODEL_WARNING
-                      : (int)node->row->severity + fact_of(node)->degree;
+        int own = (int)node->row->severity + fact_of(node)->degree;
+        if (node->timed->title != NULL)
+            own = is_mild(node) ? MODEL_NOTE : own == MODEL_NOTE ? MODEL_WARNING : own;
         if (node->cause == NULL && is_better_lead(node, draft.lead)) draft.lead = node;
         if (!is_mild(node)) episode->span = span_join(episode->span, node->timed->span);
         if (own > severity) severity = own;
