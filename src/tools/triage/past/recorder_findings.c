@@ -57,7 +57,8 @@ static void record(const struct step *step, const struct fact *fact, const struc
 {
     struct history *history = step->history;
     bool falls = (fact_type(fact->kind)->traits & FALLS) != 0, has_run_out = falls && fact->degree > 0;
-    int degree = fact_standing(fact->kind) == STANDING_FORECAST && !has_run_out ? -1 : 0; /* only a note */
+    int degree = fact_standing(fact->kind) == STANDING_FORECAST && !has_run_out ? -1 : 0;
+    if (degree < 0 && fact->client.name[0] == 0) return; /* a forecast is kept only to tell who caused it */
 
     size_t subject = subject_of(step, fact->subject), count = history->facts.count;
     for (size_t i = 0; i < history->ongoing_count; i++) {
@@ -115,8 +116,8 @@ void history_add_model(struct history *history, const struct model *model, int64
     for (const struct model_finding *finding = model->findings;
          finding < model->findings + model->finding_count; finding++) {
         enum fact_kind lead = catalogue_find(finding->code)->needs[0];
-        if (finding->severity > MODEL_NOTE && (TOLD_BY_EVENTS >> fact_type(lead)->layer & 1) == 0)
-            record_all(&step, lead, finding);
+        bool matters = finding->severity > MODEL_NOTE || fact_standing(lead) == STANDING_FORECAST;
+        if (matters && (TOLD_BY_EVENTS >> fact_type(lead)->layer & 1) == 0) record_all(&step, lead, finding);
     }
     record_all(&step, F_STOOD_STILL, NULL);
     record_all(&step, F_FAILING, NULL);
