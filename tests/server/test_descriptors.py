@@ -31,7 +31,7 @@ def test_a_warning_comes_when_four_fifths_of_the_descriptors_are_open(sandbox):
     for _ in range(missing + 10):  # the count included some that are closed again, such as the connection that asked for it
         sandbox.defer(socket.create_connection((member.host, member.port)).close)
     line = wait_for("the warning", lambda: member.records(warning), 60)[0]
-    assert list(line) == ["level", "ts", "caller", "msg", "used", "limit"]
+    assert list(line) == ["level", "ts", "caller", "msg", "used", "limit", "msg-code"]
     assert (line["level"], line["limit"]) == ("warn", 200)
     assert 160 <= line["used"] <= 200
 
