@@ -96,7 +96,7 @@ def row(what, ours, peer, form, smaller_is_better=False):
     a, b = statistics.median(ours), statistics.median(peer) if peer else None
     text = "%-40s %12s" % (what, form % a)
     if b is not None:
-        ratio = statistics.median(x / y if y else 0 for x, y in zip(ours, peer))
+        ratio = statistics.median(x / y if y else 0 for x, y in zip(ours, peer, strict=True))
         text += " %12s   %5.2f x%s" % (form % b, ratio, " (smaller is better)" if smaller_is_better else "")
     print(text, flush=True)
 
