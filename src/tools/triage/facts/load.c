@@ -154,8 +154,8 @@ static bool is_leak(const struct gathering *on, struct trend trend)
 static const Cetcdpb__Client *same_client(const Cetcdpb__ClientListResponse *list,
                                           const Cetcdpb__Client *client)
 {
-    EACH_CLIENT (each, list)
-        if (strcmp((*each)->id, client->id) == 0) return *each;
+    for (size_t i = 0; list != NULL && i < list->n_clients; i++)
+        if (strcmp(list->clients[i]->id, client->id) == 0) return list->clients[i];
     return NULL;
 }
 
