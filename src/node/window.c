@@ -21,7 +21,7 @@
 #include "base/array.h"
 #include "base/number.h"
 
-#define QUEUE_DELAY (9 * MILLISECOND)
+#define QUEUE_DELAY (12 * MILLISECOND)
 #define LONE_DELAY  (50 * MILLISECOND)
 #define LONE_AFTER  (3 * SECOND)
 #define ANSWER_TIME (8 * MICROSECOND) /* to send one response */
