@@ -96,3 +96,30 @@ def test_search_for_races_names_only_tests_that_exist():
 
 def test_distclean_removes_the_flags_for_editors():
     assert "compile_commands.json" in run("make", "-n", "distclean-generic", cwd=BUILD, env=OWN_MAKE).stdout
+
+
+def test_the_check_of_a_release_runs_every_tier_and_resumes(tmp_path):
+    (tmp_path / "tests/tiers").mkdir(parents=True)
+    script = shutil.copy(SOURCE / "tests/tiers/release.sh", tmp_path / "tests/tiers")
+    files = {"quickstart": "#!/bin/sh\necho check >>build/ran; echo 7 passed, 0 failed, 2 skipped\n",
+             ".ci/run": "#!/bin/sh\necho ci >>build/ran; test -e build/mended\n", ".gitignore": "/build*\n",
+             "build/Makefile": "list-soaks: ; @echo soak-a soak-b\nsoak-%: ; echo $@ >>ran\n"}
+    for name, text in files.items():
+        (tmp_path / name).parent.mkdir(exist_ok=True)
+        (tmp_path / name).write_text(text)
+        (tmp_path / name).chmod(0o755)
+    run(installed("git"), "init", cwd=tmp_path)
+    assert "commit or stash" in run(script, status=2).stderr
+    for command in "add .", "commit -m first":
+        run("git", "-c", "user.name=test", "-c", "user.email=test@example.com", *command.split(), cwd=tmp_path)
+    said = run(script, env=OWN_MAKE, status=1).stdout
+    assert "optimized: passed, but 2 skipped" in said and "ci: FAILED" in said
+    (tmp_path / "build/mended").touch()
+    assert run(script, env=OWN_MAKE).stdout.endswith("tiers: 4 passed, 0 failed\n")
+    assert (tmp_path / "build/ran").read_text().split() == ["check", "ci", "soak-a", "soak-b", "ci"]
+
+
+def test_no_soak_is_left_out_of_a_release():
+    listed = run("make", "-s", "list-soaks", cwd=BUILD, env=OWN_MAKE).stdout.split()
+    defined = set(re.findall(r"^(soak-[\w-]+):", (BUILD / "Makefile").read_text(), re.M))
+    assert defined and defined <= set(listed)
