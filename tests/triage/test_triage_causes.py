@@ -4,6 +4,7 @@ import resource
 import shlex
 import signal
 import socket
+import threading
 import time
 import types
 
@@ -25,7 +26,23 @@ def test_an_orderly_stop_is_no_crash(cluster):
     victim = cluster.followers()[0]
     wait_for("they have heard of each other", lambda: look(cluster)["may_fail"] == 1)
     ends_and_is_heard(lambda: (victim if victim.running else victim.start()).stop(), cluster, "member-down.stopped")
-    first_is("member-down.stopped", cluster)
+    first_is("member-down.stopped", cluster, health="DEGRADED")
+
+
+def test_a_restart_is_watched_to_its_end(cluster):
+    victim = cluster.followers()[0]
+
+    def is_quiet():  # not at the first attempt if the machine stalls, or if the others miss its goodbye
+        victim.stop()
+        start = threading.Timer(2, victim.start)
+        start.start()
+        report = look(cluster)
+        was_back = victim.running
+        start.join()
+        assert was_back or report["health"] != "HEALTHY"
+        return all(finding["severity"] == "note" for finding in faults(report))
+    wait_for("they have heard of each other", lambda: look(cluster)["may_fail"] == 1)
+    assert any(is_quiet() for _ in range(3))
 
 
 @only_ours

@@ -870,6 +870,22 @@ static void a_dead_member_does_not_hide_the_rule_for_a_flood(void **state)
     arena_free(arena);
 }
 
+static void a_clean_stop_is_a_note_until_the_member_stays_down(void **state)
+{
+    (void)state;
+    struct model *model = new_cluster();
+    struct mesh mesh;
+    mesh_init(&mesh);
+    mesh.reports[2].is_stopping = true;
+    told[2].failure = MODEL_REFUSED;
+    assert_string_equal(hear_mesh(model, &mesh)->code, "member-down.stopped");
+    assert_int_equal(model->verdict.health, MODEL_HEALTHY);
+    assert_int_equal(model->verdict.spare, 0);
+    for (int i = 0; i < 5; i++) tell_mesh(model, &mesh);
+    assert_int_equal(model->verdict.health, MODEL_DEGRADED);
+    model_free(model);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -920,6 +936,7 @@ int main(void)
         cmocka_unit_test(a_refused_client_counts_while_it_backs_off),
         cmocka_unit_test(a_stranger_that_shares_a_members_port_is_named),
         cmocka_unit_test(a_member_that_catches_up_is_no_burst_of_writes),
+        cmocka_unit_test(a_clean_stop_is_a_note_until_the_member_stays_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

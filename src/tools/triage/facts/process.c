@@ -15,6 +15,7 @@ enum {
     RESTARTS_RAPID = 120, /* the window for orderly stops, and for etcd, which reports no reasons */
     FAILURE_NEWS = 60,    /* how long a failed run remains a warning */
     YOUTH = 10,
+    RESTART_TAKES = 10,
     RUN_SHORT = 20,
     CRASHES_MANY = 3,
     STOPS_MANY = 4,
@@ -71,6 +72,27 @@ static void gather_end(const struct gathering *on, const Cetcdpb__Report *last)
         ADD_FACT(on, ENDED_AT_LIMIT, .value = (double)last->memory_used,
                  .text = units_bytes((double)last->memory_limit).text);
     if (!last->is_stopping) ADD_FACT(on, ENDED_SILENTLY, .value = on->report_age);
+}
+
+/* A member that has just gone may be in a planned restart. Only ours record that, but etcd is worth a short wait, too. */
+static void gather_absence(const struct gathering *on)
+{
+    const struct model *model = on->model;
+    const Cetcdpb__Report *last = on->member->last_report;
+    int64_t since = on->member->down_since;
+    double away = (double)(since != 0 ? model->wall - since : model->now - model->watched_since) / 1e9;
+    if (2 * model->voters_up <= model->voters || HAS(on, LAST_WORDS) || HAS(on, RESTART_LOOP)) return;
+
+    if (last != NULL) {
+        bool is_back =
+            !last->is_serving && last->n_runs > 0 && last->runs[0]->end == CETCDPB__RUN__END__STOPPED;
+        away = fmax(away, on->report_age + (last->is_stopping ? 0 : (double)last->uptime / 1e3));
+        if (!(last->is_stopping || is_back) || away >= RESTART_TAKES) return;
+        ADD_FACT(on, RESTARTING);
+    } else if (MEMBERS_WITH(on, ORIGINAL) == 0 || !HAS(on, DOWN) || away >= LINKS_WATCH_SECONDS) {
+        return;
+    }
+    ADD_FACT(on, AWAIT_RETURN, .value = PATIENCE_MOST);
 }
 
 struct restarts {
@@ -211,6 +233,7 @@ void gather_process(const struct gathering *on)
     if (report != NULL && report->is_stopping) ADD_FACT(on, NOT_SERVING);
     if (model_uptime(on->model, member) < YOUTH) ADD_FACT(on, YOUNG);
     gather_restarts(on);
+    if (!member->is_up && member->listed) gather_absence(on);
     gather_descriptors(on);
 
     if (report == NULL) {

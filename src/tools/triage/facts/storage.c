@@ -7,7 +7,6 @@
 #define WITHOUT_SYNC    1.5  /* seconds; must not exceed the silence after which a link is blamed */
 #define BUSY_SHARE      0.2  /* the share of time spent defragmenting that matters */
 #define QUOTA_NEARLY    0.95
-#define QUOTA_LITTLE    0.20
 #define REQUEST_LARGEST (1.5 * MIB)
 #define FREE_MUCH       0.30        /* the free share of the file that is worth a finding */
 #define FREE_WORTH      0.10        /* the free share at which defragmenting helps without a compaction */
@@ -338,8 +337,8 @@ static void gather_quota(const struct gathering *on, bool is_refusing)
         gather_remedies(on, with_room, filler.held);
     } else if (used >= MODEL_QUOTA_HIGH || is_soon) {
         const struct filler filler = gather_filler(on, is_soon);
-        /* A flood begins like a bulk load, so it is only a note until it has lasted, or has taken much room. */
-        bool may_end = used < QUOTA_LITTLE && member->growth_span < BULK_LOAD_LONGEST * SECOND;
+        /* A flood begins like a bulk load, so it is only a note until it has lasted, or room is short. */
+        bool may_end = used < MODEL_QUOTA_HIGH && member->growth_span < BULK_LOAD_LONGEST * SECOND;
         if (may_end) ADD_FACT(on, AWAIT_GROWTH, .value = PATIENCE_MOST);
         ADD_FACT(on, QUOTA_HIGH, .value = used, .text = sizes,
                  .degree = may_end ? -1 : used >= QUOTA_NEARLY || (is_soon && left < HOUR),

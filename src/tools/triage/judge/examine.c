@@ -5,6 +5,7 @@
 #include "base/duration.h"
 #include "base/memory.h"
 #include "http/http1.h"
+#include "tools/triage/facts/facts.h"
 #include "tools/triage/judge/refresh.h"
 
 #include <stdlib.h>
@@ -161,8 +162,10 @@ void examine_look(struct examination *examination, const struct examine_hooks *h
         if (informed == 1) first = clock_monotonic();
 
         int64_t own = collector_clock(examination->collector), lost = clock_monotonic() - own;
-        if (is_enough(examination, informed, first, next - begun > time_limit(examination, informed, lost)))
-            return;
+        /* Scripts take HEALTHY as leave to stop the next member, so a restart is watched to its end. */
+        bool awaits_return = facts_having(model->facts, F_AWAIT_RETURN) != 0 && next - begun < MINUTE;
+        bool is_late = next - begun > time_limit(examination, informed, lost);
+        if (!awaits_return && is_enough(examination, informed, first, is_late)) return;
 
         if (!has_told && next - begun > WAIT_UNTOLD - ROUND_LONGEST && hooks->tell != NULL) {
             hooks->tell(hooks->context, model->awaited[0] != 0 ? model->awaited : "the members' answers");

@@ -11,10 +11,11 @@ typedef bool verdict_rule(const struct facts *facts, struct judgement *judgement
 typedef bool finding_rule(const struct facts *facts, const struct model_verdict *verdict,
                           const struct model_finding *finding);
 
-/* HEALTHY requires that no client suffers, and that every voter answers or is seen running by its peers. */
+/* HEALTHY requires that no client suffers, and that every voter answers, is seen running, or is restarting. */
 static bool hides_trouble(const struct facts *facts, struct judgement *judgement)
 {
-    uint64_t silent = HAVING(VOTER) & ~(HAVING(ANSWERS) | HAVING(RUNS) | HAVING(AWAIT_ANSWER));
+    uint64_t silent =
+        HAVING(VOTER) & ~(HAVING(ANSWERS) | HAVING(RUNS) | HAVING(RESTARTING) | HAVING(AWAIT_ANSWER));
     if (judgement->verdict.health != MODEL_HEALTHY ||
         (((HAVING(SLOW) | HAVING(FAILING) | HAVING(LAPSED)) & ~HAVING(LEARNER)) == 0 && silent == 0))
         return false;

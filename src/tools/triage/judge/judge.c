@@ -94,6 +94,10 @@ static void try_row(struct judge_state *state, const struct row *row, size_t sub
         (enum model_severity)clamp_int64((int)row->severity + lead->degree, MODEL_NOTE, MODEL_ALERT);
     match.hurts = (SYMPTOMS >> layer_of(&match) & 1) != 0 || lead->kind == F_NO_LEADER ||
                   ((row->explains & LAYER(WAITS)) != 0 && is_absent(facts, subject));
+    if ((HAVING(RESTARTING) & match.subjects) != 0 && layer_of(&match) >= LAYER_HOST && !HOLDS(NO_QUORUM)) {
+        match.severity = MODEL_NOTE;
+        match.hurts = false;
+    }
 
     uint64_t where = subject == FACTS_CLUSTER ? UINT64_MAX : facts_bit(subject);
     for (size_t i = 0; i < ROW_SHOWS_MAX && row->shows[i] != F_NONE; i++)
