@@ -49,7 +49,7 @@ struct question {
     int64_t started;
     struct delay delay;         /* our own, since then */
     int64_t revision;           /* ANSWER_HASH: the revision hashed */
-    struct client_call *call;   /* ANSWER_STATUS */
+    struct client_call *call;   /* NULL for ANSWER_METRICS */
     struct buf cancel_reason;   /* ANSWER_STATUS: why we canceled it; empty: we did not */
     enum model_trouble trouble; /* the kind of that reason */
     bool was_plain;             /* ANSWER_METRICS: it was asked without TLS, before a probe took over */
@@ -426,102 +426,80 @@ static void on_reply(void *context, struct client_reply *reply)
 
 /* ---- Questions of a round ---- */
 
-static struct client_call_options bounded(const struct collector *collector, const char *endpoint)
+/* Sends a question, unless the same one is still open; then it returns NULL. */
+static struct question *ask(struct collector *collector, enum answer_kind kind, uint64_t serial,
+                            const char *endpoint, enum client_rpc method, const ProtobufCMessage *request)
 {
-    return (struct client_call_options){.endpoint = endpoint,
-                                        .is_automatic = true,
-                                        .deadline = collector_deadline(collector)};
+    if (is_asked(collector, kind, serial)) return NULL;
+    struct client_call_options options = {.endpoint = endpoint,
+                                          .is_automatic = true,
+                                          .is_probe = kind == ANSWER_READ,
+                                          .deadline = collector_deadline(collector)};
+    if (kind == ANSWER_USAGE)
+        options.deadline = client_now() + (collector->model->is_glance ? USAGE_PATIENCE : USAGE_PERIOD);
+
+    struct question *question = question_new(collector, kind, serial);
+    question->is_keyless = kind == ANSWER_READ && method == CLIENT_MEMBER_LIST;
+    question->call = client_call(collector->client, method, request, &options, on_reply, question);
+    return question;
 }
 
-static void ask_status(struct collector *collector, const struct model_member *member)
-{
-    if (is_asked(collector, ANSWER_STATUS, member->serial)) return;
-    Etcdserverpb__StatusRequest request = ETCDSERVERPB__STATUS_REQUEST__INIT;
-    struct client_call_options options = bounded(collector, member->endpoint);
-    struct question *question = question_new(collector, ANSWER_STATUS, member->serial);
-    question->call =
-        client_call(collector->client, CLIENT_STATUS, &request.base, &options, on_reply, question);
-}
-
-/* For a user who may read no key: since etcd 3.5, the member list can be read through the leader, too. */
-static void ask_keyless_read(struct collector *collector, const struct model_member *member)
-{
-    if (bytes_starts_with(bytes_from_string(member->version), BYTES_LITERAL("3.4."))) return;
-    Etcdserverpb__MemberListRequest request = ETCDSERVERPB__MEMBER_LIST_REQUEST__INIT;
-    struct client_call_options options = bounded(collector, member->endpoint);
-    struct question *question = question_new(collector, ANSWER_READ, member->serial);
-    request.linearizable = options.is_probe = question->is_keyless = true;
-    client_call(collector->client, CLIENT_MEMBER_LIST, &request.base, &options, on_reply, question);
-}
+static const Etcdserverpb__StatusRequest status_request = ETCDSERVERPB__STATUS_REQUEST__INIT;
+static const Etcdserverpb__MemberListRequest list_request = ETCDSERVERPB__MEMBER_LIST_REQUEST__INIT;
 
 /* Takes the path of any client's read, but no data. A learner refuses such reads. */
 static void ask_read(struct collector *collector, const struct model_member *member)
 {
     const struct access *access = &collector->model->access;
     if (!model_member_is_ours(collector->model, member) || member->is_learner ||
-        is_asked(collector, ANSWER_READ, member->serial) || collector->learning.hold != NULL)
+        collector->learning.hold != NULL)
         return;
-    if (access->is_limited ? access->range_count == 0 : collector->health_is_refused) {
-        ask_keyless_read(collector, member);
-        return;
-    }
 
-    Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
-    struct client_call_options options = bounded(collector, member->endpoint);
-    request.key = message_binary(access->is_limited ? access->ranges[0].key : BYTES_LITERAL("health"));
-    request.count_only = options.is_probe = true;
-    client_call(collector->client, CLIENT_RANGE, &request.base, &options, on_reply,
-                question_new(collector, ANSWER_READ, member->serial));
+    if (access->is_limited ? access->range_count > 0 : !collector->health_is_refused) {
+        Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
+        request.key = message_binary(access->is_limited ? access->ranges[0].key : BYTES_LITERAL("health"));
+        request.count_only = true;
+        ask(collector, ANSWER_READ, member->serial, member->endpoint, CLIENT_RANGE, &request.base);
+    } else if (!bytes_starts_with(bytes_from_string(member->version), BYTES_LITERAL("3.4."))) {
+        /* For a user who may read no key: since etcd 3.5, the member list can be read through the leader, too. */
+        Etcdserverpb__MemberListRequest request = list_request;
+        request.linearizable = true;
+        ask(collector, ANSWER_READ, member->serial, member->endpoint, CLIENT_MEMBER_LIST, &request.base);
+    }
 }
 
 /* Also asks what it has heard from the members that do not answer us. */
 static void ask_conditions(struct collector *collector, const struct model_member *member)
 {
     const struct model *model = collector->model;
-    if (!model_member_is_ours(model, member) || model_member_is_original(member) ||
-        is_asked(collector, ANSWER_CONDITIONS, member->serial))
-        return;
     uint64_t others[MODEL_MEMBERS_MAX];
     Cetcdpb__ConditionsRequest request = CETCDPB__CONDITIONS_REQUEST__INIT;
-    struct client_call_options options = bounded(collector, member->endpoint);
     request.others = others;
     for (size_t i = 0; i < model->member_count; i++) {
         const struct model_member *other = model->members[i];
         if (other->listed && !(other->status.good && other->conditions.good))
             others[request.n_others++] = other->id;
     }
-    client_call(collector->client, CLIENT_CONDITIONS, &request.base, &options, on_reply,
-                question_new(collector, ANSWER_CONDITIONS, member->serial));
-}
-
-static void ask_clients(struct collector *collector, const struct model_member *member)
-{
-    const struct model *model = collector->model;
-    if (!model_member_is_ours(model, member) || model_member_is_original(member) ||
-        is_asked(collector, ANSWER_CLIENTS, member->serial))
-        return;
-    Cetcdpb__ClientListRequest request = CETCDPB__CLIENT_LIST_REQUEST__INIT;
-    struct client_call_options options = bounded(collector, member->endpoint);
-    request.limit = CLIENTS_ASKED;
-    client_call(collector->client, CLIENT_CLIENT_LIST, &request.base, &options, on_reply,
-                question_new(collector, ANSWER_CLIENTS, member->serial));
+    ask(collector, ANSWER_CONDITIONS, member->serial, member->endpoint, CLIENT_CONDITIONS, &request.base);
 }
 
 /* It needs the same role as the list of clients, so a refusal is not provoked again. */
 static void ask_rules(struct collector *collector, const struct model_member *member)
 {
-    if (!member->clients.good || is_asked(collector, ANSWER_RULES, member->serial)) return;
+    if (!member->clients.good) return;
     Cetcdpb__RuleListRequest request = CETCDPB__RULE_LIST_REQUEST__INIT;
-    struct client_call_options options = bounded(collector, member->endpoint);
-    client_call(collector->client, CLIENT_RULE_LIST, &request.base, &options, on_reply,
-                question_new(collector, ANSWER_RULES, member->serial));
+    ask(collector, ANSWER_RULES, member->serial, member->endpoint, CLIENT_RULE_LIST, &request.base);
 }
 
 static void ask_details(struct collector *collector, const struct model_member *member)
 {
     ask_read(collector, member);
+    if (!model_member_is_ours(collector->model, member) || model_member_is_original(member)) return;
+
     ask_conditions(collector, member);
-    ask_clients(collector, member);
+    Cetcdpb__ClientListRequest request = CETCDPB__CLIENT_LIST_REQUEST__INIT;
+    request.limit = CLIENTS_ASKED;
+    ask(collector, ANSWER_CLIENTS, member->serial, member->endpoint, CLIENT_CLIENT_LIST, &request.base);
 }
 
 static void on_login(void *context, struct client_reply *reply)
@@ -556,15 +534,6 @@ static const char *cluster_endpoint(const struct model *model)
     return best == NULL ? NULL : best->endpoint;
 }
 
-static void ask_members(struct collector *collector, const char *endpoint)
-{
-    if (is_asked(collector, ANSWER_MEMBERS, 0)) return;
-    Etcdserverpb__MemberListRequest request = ETCDSERVERPB__MEMBER_LIST_REQUEST__INIT;
-    struct client_call_options options = bounded(collector, endpoint);
-    client_call(collector->client, CLIENT_MEMBER_LIST, &request.base, &options, on_reply,
-                question_new(collector, ANSWER_MEMBERS, 0));
-}
-
 /* Returns whether the period is over, and if so starts the next one. */
 static bool is_due(int64_t *asked, int64_t period)
 {
@@ -574,15 +543,14 @@ static bool is_due(int64_t *asked, int64_t period)
     return true;
 }
 
-static void ask_leases(struct collector *collector, const char *endpoint)
+static void ask_lists(struct collector *collector, const char *endpoint)
 {
+    ask(collector, ANSWER_MEMBERS, 0, endpoint, CLIENT_MEMBER_LIST, &list_request.base);
     if (is_asked(collector, ANSWER_LEASES, 0) ||
         !is_due(&collector->leases_asked, collector->model->lease_list.period))
         return;
     Etcdserverpb__LeaseLeasesRequest request = ETCDSERVERPB__LEASE_LEASES_REQUEST__INIT;
-    struct client_call_options options = bounded(collector, endpoint);
-    client_call(collector->client, CLIENT_LEASE_LEASES, &request.base, &options, on_reply,
-                question_new(collector, ANSWER_LEASES, 0));
+    ask(collector, ANSWER_LEASES, 0, endpoint, CLIENT_LEASE_LEASES, &request.base);
 }
 
 /* Releases before 3.6 return their status without a login, so only reading a key shows that one is missing. A
@@ -607,11 +575,9 @@ static void ask_access(struct collector *collector, const char *endpoint)
     }
 
     Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
-    struct client_call_options options = bounded(collector, endpoint);
     request.key = message_binary(BYTES_LITERAL("\0"));
     request.serializable = request.keys_only = true;
-    client_call(collector->client, CLIENT_RANGE, &request.base, &options, on_reply,
-                question_new(collector, ANSWER_ACCESS, 0));
+    ask(collector, ANSWER_ACCESS, 0, endpoint, CLIENT_RANGE, &request.base);
 }
 
 /* A new one is checked at once, and all of them from time to time. */
@@ -619,13 +585,9 @@ static void ask_aliases(struct collector *collector, bool is_time)
 {
     const struct model *model = collector->model;
     for (size_t i = 0; i < model->alias_count; i++) {
-        if ((model->aliases[i].is_checked && !is_time) ||
-            is_asked(collector, ANSWER_ALIAS, model->aliases[i].serial))
-            continue;
-        Etcdserverpb__MemberListRequest request = ETCDSERVERPB__MEMBER_LIST_REQUEST__INIT;
-        struct client_call_options options = bounded(collector, model->aliases[i].endpoint);
-        client_call(collector->client, CLIENT_MEMBER_LIST, &request.base, &options, on_reply,
-                    question_new(collector, ANSWER_ALIAS, model->aliases[i].serial));
+        const struct model_alias *alias = &model->aliases[i];
+        if (alias->is_checked && !is_time) continue;
+        ask(collector, ANSWER_ALIAS, alias->serial, alias->endpoint, CLIENT_MEMBER_LIST, &list_request.base);
     }
 }
 
@@ -641,13 +603,10 @@ static void ask_advertised(struct collector *collector)
         const struct model_member *member = model->members[i];
         if (!((is_time && model_member_is_ours(model, member)) || model_member_may_have_moved(member)) ||
             member->client_url[0] == 0 || strncasecmp(member->client_url, "unix", 4) == 0 ||
-            model_same_endpoint(member->endpoint, member->client_url) ||
-            is_asked(collector, ANSWER_ADVERTISED, member->serial))
+            model_same_endpoint(member->endpoint, member->client_url))
             continue;
-        Etcdserverpb__StatusRequest request = ETCDSERVERPB__STATUS_REQUEST__INIT;
-        struct client_call_options options = bounded(collector, member->client_url);
-        client_call(collector->client, CLIENT_STATUS, &request.base, &options, on_reply,
-                    question_new(collector, ANSWER_ADVERTISED, member->serial));
+        ask(collector, ANSWER_ADVERTISED, member->serial, member->client_url, CLIENT_STATUS,
+            &status_request.base);
     }
 }
 
@@ -680,13 +639,12 @@ static void ask_hashes(struct collector *collector)
         return;
     for (size_t i = 0; i < model->member_count; i++) {
         const struct model_member *member = model->members[i];
-        if (!member->listed || is_asked(collector, ANSWER_HASH, member->serial)) continue;
+        if (!member->listed) continue;
         Etcdserverpb__HashKVRequest request = ETCDSERVERPB__HASH_KVREQUEST__INIT;
         request.revision = revision;
-        struct client_call_options options = bounded(collector, member->endpoint);
-        struct question *question = question_new(collector, ANSWER_HASH, member->serial);
-        question->revision = revision;
-        client_call(collector->client, CLIENT_HASH_KV, &request.base, &options, on_reply, question);
+        struct question *question =
+            ask(collector, ANSWER_HASH, member->serial, member->endpoint, CLIENT_HASH_KV, &request.base);
+        if (question != NULL) question->revision = revision;
     }
 }
 
@@ -706,15 +664,10 @@ static void ask_usage(struct collector *collector)
         !is_due(&collector->usage_asked, USAGE_PERIOD))
         return;
     Cetcdpb__UsageRequest request = CETCDPB__USAGE_REQUEST__INIT;
-    const struct client_call_options options = {.endpoint = asked->endpoint,
-                                                .is_automatic = true,
-                                                .deadline = client_now() + (model->is_glance ? USAGE_PATIENCE
-                                                                                             : USAGE_PERIOD)};
     request.directories = DIRECTORIES;
     request.keys = 1;
     request.serializable = true;
-    client_call(collector->client, CLIENT_USAGE, &request.base, &options, on_reply,
-                question_new(collector, ANSWER_USAGE, asked->serial));
+    ask(collector, ANSWER_USAGE, asked->serial, asked->endpoint, CLIENT_USAGE, &request.base);
 }
 
 /* ---- Write traffic ---- */
@@ -778,8 +731,7 @@ static void ask_cluster(struct collector *collector)
 {
     const char *endpoint = cluster_endpoint(collector->model);
     if (endpoint == NULL) return;
-    ask_members(collector, endpoint);
-    ask_leases(collector, endpoint);
+    ask_lists(collector, endpoint);
     ask_access(collector, endpoint);
     start_traffic_watch(collector);
 }
@@ -790,9 +742,7 @@ void collector_ask_lists(struct collector *collector)
     collector->leases_asked = 0;
     collector->learning.is_urgent = true;
     collector_learn_access(collector);
-    if (endpoint == NULL) return;
-    ask_members(collector, endpoint);
-    ask_leases(collector, endpoint);
+    if (endpoint != NULL) ask_lists(collector, endpoint);
 }
 
 /* ---- Reads that wait for the access ---- */
@@ -1106,7 +1056,7 @@ static void drop_scrapers(struct collector *collector)
 static void ask_member(struct collector *collector, const struct model_member *member)
 {
     if (member->endpoint[0] == 0) return;
-    ask_status(collector, member);
+    ask(collector, ANSWER_STATUS, member->serial, member->endpoint, CLIENT_STATUS, &status_request.base);
     ask_details(collector, member);
     /* If a member did not answer the last time, the metrics request shows sooner why. */
     if (!member->is_foreign && !member->status.good) ask_metrics(collector, member);

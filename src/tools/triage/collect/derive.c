@@ -272,7 +272,7 @@ static void derive_member(struct model *model, struct model_member *member)
 {
     member->is_foreign = model_member_is_foreign(model, member);
     member->is_fresh = !member->is_foreign && model_is_fresh(model, &member->status);
-    if (model_find(model, member->intruder) != NULL) member->intruder = 0;
+    if (model_member_by_id(model, member->intruder) != NULL) member->intruder = 0;
     member->is_up = member->is_fresh;
     member->trouble = trouble_of(member);
 
@@ -338,7 +338,8 @@ static void derive_leader(struct model *model)
         model->leaderless_since = model->wall;
     if (leader == before) return;
 
-    const struct model_member *new = model_find(model, leader), *old = model_find(model, before);
+    const struct model_member *new = model_member_by_id(model, leader),
+                              *old = model_member_by_id(model, before);
     struct model_label new_label = {"?"}, old_label = {"none"};
     if (new != NULL) new_label = model_member_label(new);
     if (old != NULL) old_label = model_member_label(old);
@@ -364,7 +365,7 @@ static void derive_leader(struct model *model)
 /* Updates the cluster's revision. Only the leader can lower it, as after a restore; a lagging member cannot. */
 static void derive_revision(struct model *model)
 {
-    const struct model_member *leader = model_find(model, model->leader);
+    const struct model_member *leader = model_member_by_id(model, model->leader);
     if (leader != NULL && leader->is_fresh) model->revision = leader->revision;
     for (size_t i = 0; i < model->member_count; i++)
         if (model->members[i]->is_fresh && model->members[i]->revision > model->revision)
@@ -401,7 +402,7 @@ static void derive_sums(struct model *model)
     }
 
     /* Prefer the leader's rates: a member that catches up applies more than clients write. */
-    const struct model_member *leader = model_find(model, model->leader);
+    const struct model_member *leader = model_member_by_id(model, model->leader);
     if (leader != NULL && !isnan(leader->put_rate)) {
         model->put_rate = leader->put_rate;
         model->proposal_rate = leader->proposal_rate;
@@ -417,7 +418,7 @@ static void derive_sums(struct model *model)
 
 static void derive_lag(struct model *model)
 {
-    const struct model_member *leader = model_find(model, model->leader);
+    const struct model_member *leader = model_member_by_id(model, model->leader);
     for (size_t i = 0; i < model->member_count; i++) {
         struct model_member *member = model->members[i];
         member->lag = NAN;
@@ -444,7 +445,7 @@ static bool has_alarm(const struct model_alarm *alarms, size_t count, struct mod
 
 static void add_alarm_event(struct model *model, struct model_alarm alarm, const char *change)
 {
-    const struct model_member *member = model_find(model, alarm.member);
+    const struct model_member *member = model_member_by_id(model, alarm.member);
     bool is_over = strcmp(change, "cleared") == 0;
     enum model_severity severity = is_over ? MODEL_NOTE : MODEL_ALERT;
     if (member == NULL)
@@ -502,7 +503,7 @@ static void extend_histories(struct model *model)
 
 static void derive_connections(struct model *model)
 {
-    const struct model_member *leader = model_find(model, model->leader);
+    const struct model_member *leader = model_member_by_id(model, model->leader);
     model->voters = model->voters_up = model->members_up = 0;
 
     for (size_t i = 0; i < model->member_count; i++) {

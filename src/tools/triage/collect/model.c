@@ -145,16 +145,11 @@ struct model_member *model_member_by_serial(const struct model *model, uint64_t 
     return NULL;
 }
 
-struct model_member *model_find(const struct model *model, uint64_t id)
+struct model_member *model_member_by_id(const struct model *model, uint64_t id)
 {
     for (size_t i = 0; i < model->member_count; i++)
         if (model->members[i]->has_id && model->members[i]->id == id) return model->members[i];
     return NULL;
-}
-
-const struct model_member *model_member_by_id(const struct model *model, uint64_t id)
-{
-    return model_find(model, id);
 }
 
 struct model_label model_member_label(const struct model_member *member)
@@ -315,11 +310,11 @@ bool model_is_successor(const struct model *model)
 static struct model_member *identify(struct model *model, struct model_member *member, uint64_t id)
 {
     if (member->has_id && member->id != id) member = release_endpoint(model, member);
-    struct model_member *other = model_find(model, id);
+    struct model_member *other = model_member_by_id(model, id);
     if (other == member) return member;
     if (other != NULL && other->from_user && !other->status.good) {
         release_endpoint(model, other);
-        other = model_find(model, id);
+        other = model_member_by_id(model, id);
     }
     if (other == NULL) {
         member->has_id = true;
@@ -497,7 +492,7 @@ static void take_start(struct model *model, struct model_member *member, double 
  * them, and that takes no calls, its row goes, and the member's metrics are read there. Returns whether it has. */
 static bool adopt_metrics_port(struct model *model, struct model_member *row, uint64_t server_id)
 {
-    struct model_member *member = server_id == 0 ? NULL : model_find(model, server_id);
+    struct model_member *member = server_id == 0 ? NULL : model_member_by_id(model, server_id);
     if (member == NULL || row->has_id || !row->from_user || row->status.failures == 0 ||
         row->status.trouble != MODEL_OTHER_TROUBLE || !member->status.good || member->metrics.failures == 0 ||
         member->metrics.answered != 0)
@@ -514,7 +509,7 @@ void model_apply_metrics(struct model *model, uint64_t serial, const struct scra
     if (member == NULL || adopt_metrics_port(model, member, scrape->server_id)) return;
     /* Behind a load balancer, the page may be that of any member. */
     if (member->has_id && scrape->server_id != 0 && scrape->server_id != member->id) {
-        if (!member->status.good || model_find(model, scrape->server_id) != NULL) return;
+        if (!member->status.good || model_member_by_id(model, scrape->server_id) != NULL) return;
         member->intruder = scrape->server_id;
         member->intruded_at = scrape->at;
         return;
@@ -545,10 +540,8 @@ void model_apply_metrics(struct model *model, uint64_t serial, const struct scra
 
 struct model_own *model_own_at(struct model *model, const Etcdserverpb__ResponseHeader *header)
 {
-    for (size_t i = 0; header != NULL && i < model->member_count; i++)
-        if (model->members[i]->has_id && model->members[i]->id == header->member_id)
-            return &model->members[i]->own;
-    return NULL;
+    struct model_member *member = header == NULL ? NULL : model_member_by_id(model, header->member_id);
+    return member == NULL ? NULL : &member->own;
 }
 
 void model_time_metrics(struct model *model, uint64_t serial, int64_t took)
@@ -586,7 +579,8 @@ static struct model_member *unclaimed_row(const struct model *model, const Etcds
  * is that address. */
 static struct model_member *row_of(struct model *model, const Etcdserverpb__Member *listed)
 {
-    struct model_member *member = model_find(model, listed->id), *given = unclaimed_row(model, listed);
+    struct model_member *member = model_member_by_id(model, listed->id),
+                        *given = unclaimed_row(model, listed);
     if (given == NULL || (member != NULL && (member->from_user || member->status.good))) return member;
     if (given->has_id) given = release_endpoint(model, given);
     if (member == NULL) return given;
@@ -634,7 +628,7 @@ static void place_socket(const struct model *model, const Etcdserverpb__MemberLi
 /* The position among its member's client URLs of an endpoint that the user has given; SIZE_MAX: it is none of them. */
 static size_t given_position(const struct model *model, const Etcdserverpb__Member *listed)
 {
-    const struct model_member *member = model_find(model, listed->id);
+    const struct model_member *member = model_member_by_id(model, listed->id);
     for (size_t i = 0; member != NULL && member->from_user && i < listed->n_clienturls; i++)
         if (model_same_endpoint(member->endpoint, listed->clienturls[i])) return i;
     return SIZE_MAX;
@@ -797,13 +791,13 @@ void model_apply_alias(struct model *model, uint64_t serial, const Etcdserverpb_
 {
     struct model_alias *alias = find_alias(model, serial);
     if (alias == NULL) return;
-    const struct model_member *member = model_find(model, alias->id);
+    const struct model_member *member = model_member_by_id(model, alias->id);
     alias->is_checked = true;
     alias->is_twin = false;
     for (size_t i = 0; i < list->n_members && member != NULL && member->status.good; i++)
         alias->is_twin |= list->members[i]->id == alias->id && is_twin_of(member, list->members[i]);
     /* A load balancer may lead to another member by now, which is as good if that has an address that answers. */
-    if (list->header != NULL) member = model_find(model, list->header->member_id);
+    if (list->header != NULL) member = model_member_by_id(model, list->header->member_id);
     if (member == NULL || !member->status.good ||
         (list->header != NULL && list->header->cluster_id != member->cluster_id))
         release_alias(model, alias);
@@ -899,7 +893,7 @@ static void keep_report(struct model_member *member, const Cetcdpb__Report *repo
 
 static void take_report(struct model *model, const Cetcdpb__Report *report, int64_t now)
 {
-    struct model_member *member = report == NULL ? NULL : model_find(model, report->member_id);
+    struct model_member *member = report == NULL ? NULL : model_member_by_id(model, report->member_id);
     if (member != NULL) keep_report(member, report, now);
 }
 
@@ -907,7 +901,7 @@ static void take_report(struct model *model, const Cetcdpb__Report *report, int6
 static struct model_member *listed_as(const struct model *model, const Cetcdpb__Waiting *waiting)
 {
     if (waiting->list->header->cluster_id == model->cluster_id)
-        return model_find(model, waiting->report->member_id);
+        return model_member_by_id(model, waiting->report->member_id);
     for (size_t i = 0; i < model->member_count; i++) {
         struct model_member *member = model->members[i];
         if (member->listed && member->client_url[0] == 0 && member->name[0] != 0 &&

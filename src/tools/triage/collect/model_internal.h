@@ -6,7 +6,6 @@
 
 struct model_event *model_add_event(struct model *model, enum model_severity severity, const char *format,
                                     ...) __attribute__((format(printf, 3, 4)));
-struct model_member *model_find(const struct model *model, uint64_t id);
 
 /* Resets the model to the user's endpoints, if these now lead to another cluster. */
 void model_follow_endpoints(struct model *model);

@@ -55,7 +55,6 @@ static const struct {
     {SCRAPE_CERTIFICATE_ENDS, NULL, NULL, FIELD(certificate_ends)},
     {"etcd_server_backup_interval_seconds", NULL, NULL, FIELD(backup_interval)},
     {"etcd_server_backup_last_success_timestamp_seconds", NULL, NULL, FIELD(backup_at)},
-    {"etcd_server_backup_last_size_bytes", NULL, NULL, FIELD(backup_size)},
     {"etcd_server_backup_last_failed", NULL, NULL, FIELD(backup_failed)},
     {"etcd_server_backup_restorable_age_seconds", NULL, NULL, FIELD(restorable_age)},
     {"etcd_server_backup_ship_failing", NULL, NULL, FIELD(ship_failing)},

@@ -79,7 +79,6 @@ struct scrape {
     double auth_revision;   /* counter: changes of users and roles */
     double backup_interval; /* seconds; NAN: the member makes no backups */
     double backup_at;       /* when the newest backup was made, seconds since 1970; 0: there is none */
-    double backup_size;     /* of the last backup since the start, bytes */
     double backup_failed;   /* 1: the last attempt failed */
     double restorable_age; /* of the newest point that can be restored, in seconds; INFINITY: there is none */
     double ship_failing;   /* 1: the command fails; NAN: the member has none */

@@ -87,7 +87,6 @@ void gather_experience(const struct gathering *on)
     double cpu = RATE(on, cpu), status = status_time(member), open = 0;
     gather_symptoms(on);
 
-    if (member->is_up && member->read.good) ADD_FACT(on, READS_WORK);
     if (commits_writes(on)) ADD_FACT(on, WRITES_COMMIT);
     if (experience->writes_are_stuck) ADD_FACT(on, WRITES_STUCK);
     if (experience->cannot_read)
