@@ -534,6 +534,20 @@ static void the_ids_of_the_releases_remain(void **state)
     }
 }
 
+static void a_cause_explains_nothing_that_was_there_before_it(void **state)
+{
+    (void)state;
+    for (int age = 5; age < 100; age += 60) {
+        struct scene scene = {.voters = 3, .size = 3};
+        note(&scene, 0, F_DISK_HANGS);
+        note(&scene, 1, F_SLOW);
+        scene.notes[0].age = age;
+        scene.notes[1].age = 60;
+        judge_scene(&scene, catalogue_row(0), catalogue_row(0));
+        assert_int_equal(has_code("unexplained.member"), age < 60);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -555,6 +569,7 @@ int main(void)
         cmocka_unit_test(recorded_faults_are_judged_as_their_files_say),
         cmocka_unit_test(every_code_is_explained_and_the_guide_has_the_table),
         cmocka_unit_test(the_ids_of_the_releases_remain),
+        cmocka_unit_test(a_cause_explains_nothing_that_was_there_before_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

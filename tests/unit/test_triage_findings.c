@@ -245,7 +245,7 @@ static void a_local_member_that_was_removed_is_not_to_be_started(void **state)
     assert_string_equal(model->findings[0].advice, "start it again");
     model_member_by_serial(model, 3)->listed = false;
     model_refresh(model, now, WALL + now);
-    assert_first(model, "endpoint-dead");
+    assert_first(model, "member-removed.ended");
     model_free(model);
 }
 

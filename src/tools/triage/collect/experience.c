@@ -216,6 +216,7 @@ void experience_derive(struct experience *experience, const struct scrape *const
     }
     experience->is_bad = experience->reads_are_bad || experience->writes_are_slow ||
                          experience->writes_are_stuck || experience->calls_fail;
+    if (!experience->is_bad || experience->bad_since == 0) experience->bad_since = now;
     experience->is_doubtful &= !experience->is_bad;
 }
 

@@ -41,8 +41,9 @@ struct experience {
     bool writes_are_slow;  /* many writes take longer than EXPERIENCE_SLOW */
     bool writes_are_stuck; /* proposals wait, and nothing is applied */
     bool calls_fail;
-    bool is_bad;      /* any of the flags above is set */
-    bool is_doubtful; /* not bad, but something has gone wrong once: more samples will decide */
+    int64_t bad_since; /* monotonic; when is_bad was last false, or the first derivation */
+    bool is_bad;       /* any of the flags above is set */
+    bool is_doubtful;  /* not bad, but something has gone wrong once: more samples will decide */
 };
 
 void experience_init(struct experience *experience);

@@ -56,10 +56,9 @@ static void gather_symptoms(const struct gathering *on)
     if (member->has_lapsed && member->is_up) ADD_FACT(on, LAPSED);
     if (is_only_far(on)) return;
 
-    if (experience_has_waits(experience))
-        ADD_FACT(on, SLOW, .text = describe(on));
-    else if (experience->is_bad)
-        ADD_FACT(on, FAILING, .text = describe(on));
+    if (experience->is_bad)
+        ADD_FACT_OF_KIND(on, experience_has_waits(experience) ? F_SLOW : F_FAILING, .text = describe(on),
+                         .age = (double)(on->model->now - experience->bad_since) / 1e9);
     else if (mean > CALLS_SLOW)
         ADD_FACT(on, SLOW,
                  .text = TEXT("calls at %s take %s on average", LABEL(member), units_seconds(mean).text));

@@ -176,6 +176,7 @@ static void gather_listed(const struct gathering *on, const struct peer_view *sa
     bool is_refused = trouble == MODEL_REFUSED ||
                       (trouble == MODEL_UNREACHABLE && sign_of(AT_PEER, said->error) == SIGN_PEER_REFUSES);
     double age = member->down_since == 0 ? 0 : (double)(on->model->wall - member->down_since) / 1e9;
+    if (age == 0 && member->last_report != NULL && !runs) age = on->report_age;
 
     if (is_hidden && member->is_connected) {
         ADD_FACT(on, RUNS);

@@ -239,10 +239,4 @@ void finding_text_write(const struct facts *facts, const struct model_verdict *v
     write_evidence(facts, match, client, finding);
     write_advice(&phrase, verdict, row, finding);
     write_command(&phrase, verdict, row->next, client, finding);
-
-    if (match->runner_up != NULL && finding->evidence_count >= 2) {
-        char line[MODEL_TEXT];
-        snprintf(line, sizeof(line), "the facts also fit %s, which is less likely", match->runner_up->code);
-        add_evidence(finding, line);
-    }
 }

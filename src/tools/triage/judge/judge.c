@@ -52,23 +52,13 @@ static bool is_likelier(const struct row *a, const struct row *b)
     return count_needs(a) != count_needs(b) ? count_needs(a) > count_needs(b) : strcmp(a->code, b->code) < 0;
 }
 
-/* Returns the likeliest row that applies to the fact, or NULL. If `winner` is given, returns the runner-up instead,
- * which must need further facts and must not be a guess. */
-static const struct row *likeliest_row(const struct facts *facts, const struct fact *lead,
-                                       const struct row *winner)
+const struct row *judge_best_row(const struct facts *facts, const struct fact *lead)
 {
     const struct row *best = NULL;
     for (const struct row *row = catalogue_row(0), *end = row + catalogue_size(); row < end; row++) {
-        if (row->needs[0] != lead->kind || row == winner || !applies(facts, row, lead->subject)) continue;
-        if (winner != NULL && (count_needs(row) == 1 || (row->traits & GUESS) != 0)) continue;
+        if (row->needs[0] != lead->kind || !applies(facts, row, lead->subject)) continue;
         if (is_likelier(row, best)) best = row;
     }
-    return best;
-}
-
-const struct row *judge_best_row(const struct facts *facts, const struct fact *lead)
-{
-    const struct row *best = likeliest_row(facts, lead, NULL);
     assert(best != NULL);
     return best;
 }
@@ -89,7 +79,6 @@ static void try_row(struct judge_state *state, const struct row *row, size_t sub
 
     struct match match = {.row = row, .subject = subject, .lead = lead, .subjects = facts_bit(subject)};
     match.key = facts_get(facts, subject, row->needs[count_needs(row) - 1]);
-    match.runner_up = likeliest_row(facts, lead, row);
     match.severity =
         (enum model_severity)clamp_int64((int)row->severity + lead->degree, MODEL_NOTE, MODEL_ALERT);
     match.hurts = (SYMPTOMS >> layer_of(&match) & 1) != 0 || lead->kind == F_NO_LEADER ||
@@ -187,6 +176,13 @@ static void note_symptom(struct match *cause, const struct fact *symptom)
     }
 }
 
+/* Whether the effect was there first. Facts of one member are exempt: its newest crash stands for the earlier ones. */
+static bool came_later(const struct fact *cause, const struct fact *effect)
+{
+    return cause->subject != effect->subject && cause->age > 0 &&
+           effect->age > cause->age + judge_lateness(cause->kind);
+}
+
 /* Marks the matches that others explain. It goes from symptoms to root causes, so `hurts` passes up each chain. */
 static void explain(struct judge_state *state)
 {
@@ -197,7 +193,7 @@ static void explain(struct judge_state *state)
 
     for (struct match *effect = state->matches; effect < end; effect++)
         for (struct match *cause = effect + 1; cause < end; cause++) {
-            if (!explains(&roles, cause, effect)) continue;
+            if (!explains(&roles, cause, effect) || came_later(cause->lead, effect->lead)) continue;
             effect->is_explained = true;
             cause->hurts |= effect->hurts;
             /* A note that explains a warning becomes a warning, or the problem would be hidden. */

@@ -20,7 +20,6 @@ struct match {
     bool is_explained, hurts, is_confirmed;
     uint64_t subjects; /* all members whose equal matches were merged into this one */
     const struct fact *symptoms[MATCH_SYMPTOMS_MAX]; /* effects of this cause, shown as evidence */
-    const struct row *runner_up; /* the next likeliest row with evidence of its own, or NULL */
 };
 
 /* Decides whether clients can write and read. judge.c later lowers the health according to the findings. */
