@@ -86,7 +86,7 @@ def test_a_lowered_limit_is_not_advised_for_the_others(cluster):
     wait_for("starts that can be told apart", lambda: time.monotonic() > apart)
     cluster[2].stop()
     text = " ".join(cluster[2].start("--max-request-bytes=1000").ctl("diagnose", "-v", status=None).stdout.split())
-    assert "another --max-request-bytes" in text and "set --max-request-bytes" not in text
+    assert "another --max-request-bytes" in text and "set --max-request-bytes=1000" not in text
 
 
 def test_different_quotas_are_a_rollout_and_leave_the_same_data(sandbox):

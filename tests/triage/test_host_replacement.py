@@ -122,3 +122,11 @@ def test_advice_on_a_wrong_flag_names_the_manifest(sandbox, release, path):
     node.path(MANIFEST).rename(node.path(path))
     advice = node.finding("local-member.failed")["advice"]
     assert f"in {path};" in advice and (f"mv {PARKED} {MANIFEST}" in advice) == (path == PARKED)
+
+
+def test_no_start_is_advised_with_a_forgotten_force_new_cluster(sandbox):
+    node, _ = without_first(sandbox, OURS)
+    node.keep_log(node.member.log())
+    node.member.flags.append("--force-new-cluster")
+    node.describe(MANIFEST)
+    assert node.finding("local-member.ended", can_write=True)["advice"].startswith("take --force-new-cluster out")

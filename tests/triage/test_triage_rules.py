@@ -87,6 +87,7 @@ def test_a_job_that_has_left_is_named_and_after_a_restart_nobody(sandbox):
     job.leave()
     found = finding(member, "quota-high", "du")
     assert re.search(f"{RUDE} has stored .* 17 live keys .* under /import/, and has left", found["evidence"][0])
+    assert f"`etcdctl config set quota-backend-bytes={20 * MIB}`" in found["advice"]
     member.stop()
     assert "127.0.0" not in str(finding(member.start(), "quota-high"))
 

@@ -152,6 +152,8 @@ static void survey_member(struct survey *survey)
     ADD_FACT(HOST_CHANGE_FLAG, .text = STEP(CHANGE_FLAG));
     ADD_FACT(HOST_READ_LOG, .text = STEP(READ_LOG));
     if (STEP(RENEW)[0] != 0) ADD_FACT(HOST_RENEW_ALL, .text = STEP(RENEW));
+    if (strspn(survey->member->settings[HOST_FORCE_NEW_CLUSTER], "tT1") > 0)
+        ADD_FACT(HOST_FORCED, .degree = !survey_is_alone(survey));
     survey_replacement(survey);
 
     read_log(survey);

@@ -156,13 +156,14 @@ static void gather_replacement(const struct gathering *on)
     if (error != NULL && sign_entry(error->sign)->resource == CETCDPB__RESOURCE__DATA)
         copy_fact(listed, F_HOST_ERROR, listed, F_HOST_DATA_BAD);
     bool has_other_fault = error != NULL && !HAS(listed, HOST_DATA_BAD) && error->sign != SIGN_REMOVED;
-    if (!HAS(listed, UNSTARTED) || !HAS(listed, LEARNER) || has_other_fault) return;
 
     const struct fact *name = FACT_OF(on, HOST_NAME);
     const char *list = name == NULL ? NULL : gather_initial_cluster(on, name->text);
-    copy_fact(on, F_HOST_NAME, listed, F_HOST_NAME);
-    if (list != NULL && strlen(list) <= LIST_MAX && MEMBERS_WITH(on, UNSTARTED) == facts_bit(listed->subject))
+    if (list != NULL && strlen(list) <= LIST_MAX &&
+        (MEMBERS_WITH(on, UNSTARTED) & ~facts_bit(listed->subject)) == 0)
         ADD_FACT(listed, INITIAL_CLUSTER, .text = list);
+    if (!HAS(listed, UNSTARTED) || !HAS(listed, LEARNER) || has_other_fault) return;
+    copy_fact(on, F_HOST_NAME, listed, F_HOST_NAME);
     ADD_FACT(listed, HOST_JOINS, .text = listed->member->peer_url, .others = facts_bit(on->subject));
 }
 

@@ -24,6 +24,7 @@ enum {
     THROTTLED_PERCENT = 50,
     PAGE_FAULTS_MANY = 100, /* per second */
     ETCD_RESERVE = 150,     /* descriptors that etcd keeps from its clients */
+    ELECTION_LEAST_MS = 250,
     LOG_WAIT_LONG_MS = 3000,
 };
 
@@ -261,82 +262,86 @@ void gather_process(const struct gathering *on)
 
 /* ---- Settings ---- */
 
-/* The value that most members have, or on a tie the first. */
-static const char *usual_value(const struct gathering *on, const char *name)
+/* The members that have the same value of a setting, and their shortest and longest uptime. */
+struct camp {
+    const char *value;
+    uint64_t members;
+    double newest, oldest;
+};
+
+static struct camp camp_of(const struct gathering *on, const char *name)
 {
-    const char *usual = "";
-    size_t most = 0;
+    struct camp camp = {.value = gather_setting(on, name), .newest = INFINITY};
     EACH_MEMBER (each, on) {
         const char *value = gather_setting(each, name);
-        size_t same = 0;
-        EACH_MEMBER (other, on)
-            same += value != NULL && gather_setting(other, name) != NULL &&
-                    strcmp(value, gather_setting(other, name)) == 0;
-        if (same <= most) continue;
-        most = same;
-        usual = value;
+        if (value == NULL || camp.value == NULL || strcmp(value, camp.value) != 0) continue;
+        camp.members |= facts_bit(each->subject);
+        camp.newest = fmin(camp.newest, model_uptime(on->model, each->member));
+        camp.oldest = fmax(camp.oldest, model_uptime(on->model, each->member));
     }
+    return camp;
+}
+
+/* The largest camp, or on a tie the first. */
+static struct camp usual_camp(const struct gathering *on, const char *name)
+{
+    struct camp usual = {.members = 0};
+    EACH_MEMBER (each, on)
+        if (mask_count(camp_of(each, name).members) > mask_count(usual.members)) usual = camp_of(each, name);
     return usual;
 }
 
-/* In seconds. */
-static double uptime_of(const struct gathering *on)
+/* Whether an odd value is more likely a typo or a missed raise than the start of a change, and would harm the others. */
+static bool is_too_low(const char *name, double value, double usual)
 {
-    return model_uptime(on->model, on->member);
+    if (strcmp(name, "election-timeout") == 0) return value < fmin(usual, ELECTION_LEAST_MS);
+    return (string_starts_with(name, "max-") || string_starts_with(name, "quota-")) && value < usual;
 }
 
-/* A setting is being rolled out if the members that were started last have one value, and no earlier one has it. */
-static void gather_rollout(const struct gathering *on, const char *name)
+/* Members that were started last are ahead in a rollout. All flags go together, as one timer alone may be refused. */
+static void gather_differences(const struct gathering *on)
 {
-    const struct gathering *newest = on;
-    EACH_MEMBER (each, on)
-        if (gather_setting(each, name) != NULL && uptime_of(each) < uptime_of(newest)) newest = each;
+    const char *values = NULL, *forward = NULL, *back = NULL;
+    struct camp own = {0}, usual = {0};
+    bool is_ahead = true;
+    for (size_t i = 0; i < on->report->n_settings; i++) {
+        const char *name = on->report->settings[i]->name;
+        if (strcmp(name, "unsafe-no-fsync") == 0 ||
+            (usual_camp(on, name).members & facts_bit(on->subject)) != 0)
+            continue;
+        own = camp_of(on, name);
+        usual = usual_camp(on, name);
+        is_ahead &= own.oldest + STARTED_TOGETHER < usual.newest &&
+                    !is_too_low(name, strtod(own.value, NULL), strtod(usual.value, NULL));
 
-    const char *wanted = gather_setting(newest, name), *rest = NULL;
-    double oldest_done = 0, newest_left = INFINITY;
-    size_t done = 0;
-    bool is_limit = string_starts_with(name, "max-") || string_starts_with(name, "quota-");
-    EACH_MEMBER (each, on) {
-        const char *value = gather_setting(each, name);
-        if (value != NULL && strcmp(value, wanted) == 0) {
-            done++;
-            oldest_done = fmax(oldest_done, uptime_of(each));
-        } else if (value != NULL) {
-            /* A member that comes back with a lower limit has more likely missed a raise, or has a typo. */
-            if (is_limit && strtod(wanted, NULL) < strtod(value, NULL)) return;
-            rest = gather_join(on, rest, ", ", TEXT("%s", model_member_label(each->member).text));
-            newest_left = fmin(newest_left, uptime_of(each));
-        }
+        if (values == NULL) ADD_FACT(on, SETTING_DIFFERS, .text = name);
+        if (strcmp(name, "election-timeout") == 0 || strcmp(name, "heartbeat-interval") == 0)
+            ADD_FACT(on, TIMER_DIFFERS);
+        values = gather_join(on, values, "; ",
+                             TEXT("--%s is %s there, and %s elsewhere", name, own.value, usual.value));
+        const char *rest =
+            strcmp(name, "auth-token") == 0 ? " (with the same options)" : ""; /* they are not reported */
+        forward = gather_join(on, forward, " ", TEXT("--%s=%s%s", name, own.value, rest));
+        back = gather_join(on, back, " ", TEXT("--%s=%s%s", name, usual.value, rest));
     }
-    if (rest == NULL || newest_left < oldest_done + STARTED_TOGETHER) return;
-    ADD_FACT(on, SETTING_ROLLOUT, .text = TEXT("%zu of %zu", done, on->model->member_count));
-    ADD_FACT(on, SETTING_TO_DO, .text = TEXT("--%s=%s at %s", name, wanted, rest));
+    if (values == NULL) return;
+
+    uint64_t done = is_ahead ? own.members : usual.members, left = is_ahead ? usual.members : own.members;
+    ADD_FACT(on, SETTING_VALUES, .text = values);
+    ADD_FACT(on, SETTING_TO_DO, .text = is_ahead ? forward : back, .others = left);
+    uint64_t here = left & MEMBERS_WITH(on, HOST_CHANGE_FLAG);
+    if (here != 0)
+        ADD_FACT(on, SETTING_HERE, .text = FACT_OF(&on->all[mask_first(here)], HOST_CHANGE_FLAG)->text);
+    if (is_ahead || usual.oldest + STARTED_TOGETHER < own.newest)
+        ADD_FACT(on, SETTING_ROLLOUT, .text = TEXT("%d of %zu", mask_count(done), on->model->member_count));
 }
 
 void gather_settings(const struct gathering *on)
 {
     EACH_MEMBER (each, on) {
-        const char *values = NULL;
-        for (size_t k = 0; each->report != NULL && k < each->report->n_settings; k++) {
-            const Cetcdpb__Setting *setting = each->report->settings[k];
-            const char *usual = usual_value(on, setting->name);
-            if (strcmp(setting->name, "unsafe-no-fsync") == 0) {
-                if (strcmp(setting->value, "true") == 0) ADD_FACT(each, SYNCS_OFF);
-                continue;
-            }
-            if (strcmp(usual, setting->value) == 0) continue;
-            if (values == NULL) {
-                ADD_FACT(each, SETTING_DIFFERS, .text = setting->name);
-                gather_rollout(each, setting->name);
-            }
-            if (strcmp(setting->name, "election-timeout") == 0 ||
-                strcmp(setting->name, "heartbeat-interval") == 0)
-                ADD_FACT(each, TIMER_DIFFERS);
-            values =
-                gather_join(on, values, "; ",
-                            TEXT("--%s is %s there, and %s elsewhere", setting->name, setting->value, usual));
-        }
-        if (values != NULL) ADD_FACT(each, SETTING_VALUES, .text = values);
+        const char *no_sync = gather_setting(each, "unsafe-no-fsync");
+        if (no_sync != NULL && strcmp(no_sync, "true") == 0) ADD_FACT(each, SYNCS_OFF);
+        if (each->report != NULL) gather_differences(each);
     }
 
     /* Raise the severity if only some members have fsync off, which suggests a forgotten setting. Test clusters turn

@@ -276,6 +276,8 @@ static void gather_remedies(const struct gathering *on, double goal, enum measur
             ADD_FACT(on, KEYS_DELETED);
     }
 
+    const char *doubled = TEXT("%.0f", fmax(MIB, 2 * fmax(quota_of(member), (double)member->db_size)));
+    ADD_FACT(on, QUOTA_RAISED, .text = HAS(on, QUOTA_SMALLER) ? FACT_OF(on, QUOTA_SMALLER)->text : doubled);
     if (on->now != NULL && on->now->removals > 0 && history > 0 && size == 0) ADD_FACT(on, KEYS_DELETED);
     if ((double)member->db_size > 1.5 * others + MIB)
         ADD_FACT(on, GROWS_ALONE, .value = (double)member->db_size, .text = units_bytes(others).text);

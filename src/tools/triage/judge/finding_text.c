@@ -81,6 +81,13 @@ static bool lacks_room(const struct facts *facts, enum next next)
     return (catalogue_next(next)->effects & NEEDS_ROOM) != 0 && HOLDS(NO_ROOM_FOR_COPY);
 }
 
+/* Appends to the advice, and returns the sentence's effects. */
+static unsigned advise(struct model_finding *finding, const struct phrase *phrase, const char *sentence)
+{
+    size_t used = strnlen(finding->advice, sizeof(finding->advice) - sizeof("..."));
+    return phrase_write(finding->advice + used, sizeof(finding->advice) - used, phrase, sentence);
+}
+
 /* Writes the advice. If it is unsafe or impossible now, it gets a precondition, and its effects do not count until
  * the precondition is met. */
 static void write_advice(const struct phrase *phrase, const struct model_verdict *verdict,
@@ -88,8 +95,7 @@ static void write_advice(const struct phrase *phrase, const struct model_verdict
 {
     const struct facts *facts = phrase->facts;
     const struct fact missing = {.others = verdict_missing(facts)};
-    unsigned effects =
-        row->effects | phrase_write(finding->advice, sizeof(finding->advice), phrase, row->advice);
+    unsigned effects = row->effects | advise(finding, phrase, row->advice);
     bool is_needed = phrase->subject == FACTS_CLUSTER ||
                      (HAVING(VOTER) & ~missing.others & facts_bit(phrase->subject)) != 0;
 
@@ -117,10 +123,15 @@ static void write_advice(const struct phrase *phrase, const struct model_verdict
              verdict->reads == MODEL_YES && (fact_type(row->needs[0])->traits & IN_TRANSIT) == 0)
         condition = "stop no member before `etcdctl member ok-to-stop --wait=1m` on its host says yes; ";
 
-    phrase_write(finding->advice, MODEL_TEXT, &(struct phrase){.facts = facts, .key = &missing}, condition);
-    size_t used = strlen(finding->advice);
-    phrase_write(finding->advice + used, sizeof(finding->advice) - used, phrase, advice);
-    finding->advice_effects = used > 0 ? 0 : effects;
+    /* With that flag, any start that the advice leads to could found a second cluster. */
+    uint64_t concerned = (effects & STOPS_MEMBER) != 0 || HOLDS(NO_QUORUM) ? UINT64_MAX : phrase->subjects;
+    const struct fact forced = {.others = HAVING(HOST_FORCED) & (concerned | ~HAVING(ANSWERS))};
+    finding->advice[0] = 0;
+    advise(finding, &(struct phrase){.facts = facts, .key = &forced},
+           "[take --force-new-cluster out of the settings of {others} first; ]");
+    advise(finding, &(struct phrase){.facts = facts, .key = &missing}, condition);
+    advise(finding, phrase, advice);
+    finding->advice_effects = condition[0] != 0 ? 0 : effects;
 }
 
 /* ---- The command ---- */
@@ -178,11 +189,9 @@ static void write_command(const struct phrase *phrase, const struct model_verdic
     if (next == NEXT_HAND_OVER) about.subject = successor_of(phrase);
     phrase_write_command(words, sizeof(words), &about, entry->words);
     if (next == NEXT_RULE && client != NULL) {
-        size_t used = strlen(finding->advice);
         snprintf(words, sizeof(words), "%s %s", entry->words, client->rule);
-        snprintf(finding->advice + used, sizeof(finding->advice) - used,
-                 ". The next command holds the client back%s%s",
-                 client->caveat[0] != 0 ? ", along with " : "", client->caveat);
+        advise(finding, &(struct phrase){.key = &(struct fact){.text = client->caveat}},
+               ". The next command holds the client back[, along with {text}]");
     }
 
     bool is_possible = ((entry->effects & NEEDS_QUORUM) == 0 || verdict->reads != MODEL_NO) &&
