@@ -1,4 +1,4 @@
-"""Asks etcdtop what is wrong. Each test causes a fault of doc/triage.md: within two refreshes etcdtop must name it first and
+"""Asks etcdtop what is wrong. Each test causes a fault: within two refreshes etcdtop must name it first and
 suggest a next step, and the finding must go once the fault is repaired. If that step repairs it, the test takes it."""
 import json
 import shlex

@@ -6,7 +6,7 @@
 
 /* Appends the row with this code, or all rows with this id. Returns false if there is none. */
 bool manual_explain(const char *code, struct buf *out);
-/* Appends the Markdown table for doc/triage.md, with one line per id. */
+/* Appends a Markdown table with one line per id. */
 void manual_table(struct buf *out);
 
 #endif
