@@ -421,3 +421,40 @@ def bad_requests(scene, victim):
     client = victim.connect(timeout=2)
     scene.repeat((scene.rng.choice([lambda: client.get(b"key", revision=1 << 40), lambda: client.put(b"key", lease=7),
                                     lambda: client.put(b"")]), 0.03))
+
+
+# ---- Drawn only where the advice is followed ----
+
+def leases_leak(scene, victim):
+    client = victim.connect(timeout=2)
+    scene.repeat((lambda: client.grant_(TTL=600), 0.008))
+    return []
+
+
+def fill_quota(victim, keys):
+    with contextlib.suppress(grpc.RpcError):
+        for number in range(300):
+            victim.client.put(b"/import/%d" % (number % keys), bytes(MIB))
+    return []
+
+
+def full_of_keys(_, victim):
+    return fill_quota(victim, 300)
+
+
+def full_of_history(_, victim):
+    return fill_quota(victim, 2)
+
+
+def rollout_half_done(scene, victim):
+    scene.restart(victim, "--heartbeat-interval=1200", "--election-timeout=6000")  # the first is refused without the second
+
+
+def killed_with_force_flag(_, victim):
+    victim.kill()
+    victim.flags.append("--force-new-cluster")
+
+
+ADVISED = [*TRAPS, Fault("clients", "wrong", leases_leak, set()), Fault("clients", "wrong", full_of_keys, {"quota"}),
+           Fault("clients", "wrong", full_of_history, {"quota"}), Fault("settings", "wrong", rollout_half_done, set()),
+           Fault("process", "gone", killed_with_force_flag, set())]

@@ -14,12 +14,12 @@ from hosts import Host
 OUTSIDE = {"link": "network|firewall|nft |mtr |ping ", "disk": "disk|volume|iostat", "processor": "CPU|cpu.stat", "memory": "memory",
            "descriptors": "LimitNOFILE", "clock": "timedatectl", "certificates": "--peer-cert-file", "process": "liveness probe|dmesg",
            "clients": "client"}
-ONLY_SHOWS = re.compile(r"\b(endpoint|list|du|slowlog|get|timetolive|status|snapshot|dry-run|diagnose|SIZE)\b")
+ONLY_SHOWS = re.compile(r"\b(endpoint|list|du|slowlog|get|timetolive|status|snapshot|dry-run|diagnose)\b")
 INSTRUCTION = re.compile("|".join([
     r"`(?P<quoted>.*?)`", r"(?P<bare>systemctl restart \S+service|kill -(CONT|KILL) \d+)",
-    r"it needs (?P<state>--\S+) and --initial-cluster=(?P<members>\S+)[.,] ",
-    r"\bset (?P<flag>--[\w-]+=\w+)", r"add (?P<url>\S+) to its (?P<urls>--[\w-]+)", r"(unset|without) (?P<variables>\w+_PROXY and \w+)",
-    r"(?P<differs>--\S+) is \S+ there, and (?P<usual>\S+) elsewhere"]))
+    r"it needs (?P<state>--\S+) and --initial-cluster=(?P<members>\S+)[.,] ", r"take (?P<unwanted>--\S+) out",
+    r"\bset (?P<flags>--[\w-]+=\w+( --[\w-]+=\w+)*)",
+    r"add (?P<url>\S+) to its (?P<urls>--[\w-]+)", r"(unset|without) (?P<variables>\w+_PROXY and \w+)"]))
 
 
 class Machine(Host):
@@ -70,10 +70,20 @@ class OnCall:
         found = {member: re.search(rf"\b({member.name}|{re.escape(member.host)})\b", text) for member in self.cluster}
         return sorted(filter(found.get, found), key=lambda member: found[member].start())
 
+    def next_host(self, finding, at, done):
+        """Where to run diagnose next; None is the desk."""
+        if listed := re.search(r"\bset --.* at (m\d(, m\d)*)", finding["advice"]):
+            hosts = [member for member in self.named(listed[1]) if member is not at]
+        else:
+            is_sent = at is None and (not done or re.search("diagnose`? on its host", finding["advice"]))
+            hosts = self.named(f"{finding['member']} {finding['text']}") if is_sent else []
+        return next(iter(hosts), None)
+
     def type(self, at, command):
         """Returns whether it has succeeded."""
         program, *words = shlex.split(command)
         if program == "etcdctl" and not ONLY_SHOWS.search(command):
+            assert not re.search(r"[ =][A-Z]{3,}\b", command), f"a placeholder: {command}"
             done = self.ctl(at, *words)
             self.printed = done.stdout + done.stderr
             assert not re.search("unknown (flag|command)|Usage:|conflicting", self.printed), done
@@ -100,12 +110,14 @@ class OnCall:
         if found["state"]:
             members = re.search(r"--initial-cluster (\S+)", self.printed)[1].strip("'") if found["members"] == "LIST" else found["members"]
             member.flags += found["state"], f"--initial-cluster={members}"
+        elif found["unwanted"]:
+            member.flags.remove(found["unwanted"])
         elif found["url"]:
             member.flags.append(f"{found['urls']}={self.machines[member].setting(found['urls'])},{found['url']}")
         elif found["variables"]:
             member.env = {name: value for name, value in member.env.items() if name not in found["variables"].split()}
         else:
-            member.flags.append(found["flag"] or f"{found['differs']}={found['usual']}")
+            member.flags += found["flags"].split()
 
     def repair_outside(self, finding, broken):
         named = self.named(f"{finding['member']} {finding['text']}")
@@ -121,10 +133,14 @@ class OnCall:
         self.done, command, advice = [], finding["next"] or "", finding["advice"]
         if command:
             self.type(at, f"etcdctl {command}")
-        if "rule " not in command:  # a rule must end the trouble without the client's help
+        if "rule " in command:  # a rule must end the trouble without the client's help, and without more room
+            advice = advice.partition("if that is intended")[0]
+        else:
             self.repair_outside(finding, broken)
+        if at is None:
+            advice = " ".join(re.findall("`etcdctl (?:config|client) .*?`", advice))
 
-        for found in INSTRUCTION.finditer(advice if at else ""):
+        for found in INSTRUCTION.finditer(advice):
             if not (line := found["quoted"] or found["bare"]):
                 self.edit(at, found)
                 continue

@@ -17,7 +17,7 @@ from pathlib import Path
 
 import pytest
 from diagnosis import BUSY, Overload, diagnose_starved
-from faults import FAULTS, TRAPS, Scene
+from faults import ADVISED, FAULTS, TRAPS, Scene
 from harness import options
 from harness.certificates import Authority, Security
 from harness.client import Client, grpc
@@ -273,6 +273,11 @@ def is_worse(person, before, victim):
     return True
 
 
+def calls_for_action(finding):
+    """A flood is a note while there is room, but the brief report shows its rule."""
+    return finding["severity"] != "note" or bool(re.search("rule (cap|throttle)", finding["next"] or ""))
+
+
 def end_incident(person, fault, victim, overload):
     """A diagnosis that repeats advice which was already followed is waited out, and is no step."""
     scene = person.scene
@@ -285,11 +290,13 @@ def end_incident(person, fault, victim, overload):
     while len(result["steps"]) <= STEPS_MAX and time.monotonic() < last + AFTERMATH:
         report = person.diagnose(at)
         is_busy = overload.since(time.monotonic() - 60)
-        found = [each for each in report["findings"] if each["severity"] != "note" and not (
+        found = [each for each in report["findings"] if calls_for_action(each) and not (
             is_busy and each["id"] in (*BUSY, "leader-flaps") and not (broken.repairs and each["member"] in (victim.name, None)))]
         first = found[0] if found else collections.defaultdict(str)
         is_right = first["member"] in [member.name for member in blamed or [victim]] or fault.resource == "clients"
-        result.setdefault("named", is_right and first["resource"] == fault.resource)
+        if "named" not in result:
+            result["named"] = is_right and first["resource"] == fault.resource
+            result["honest"] = result["named"] or not found or first["is_guess"]
         result["left"] = first["code"], first["text"], first["advice"]
         print(fault.harm.__name__, at, report["health"], [each["code"] for each in report["findings"]])
         if not found and at is None and len(try_clients(person)[0]) == len(scene.cluster.members):
@@ -304,9 +311,8 @@ def end_incident(person, fault, victim, overload):
         seen.add(key)
         before = try_clients(person)
         done = person.follow(first, at, [broken])
-        is_sent = not done or re.search("diagnose`? on its host", first["advice"])
         result["steps"].append([at and at.name, first["code"], *done])
-        at = next(iter(person.named(f"{first['member']} {first['text']}")), None) if at is None and is_sent else None
+        at = person.next_host(first, at, done)
         if done:
             time.sleep(2 * SETTLE if at is None else 0)  # findings look back ten seconds
             result["harmless"] &= not is_worse(person, before, victim)
@@ -317,7 +323,7 @@ def end_incident(person, fault, victim, overload):
 def follow_advice(release, seed, faults=None):
     """By default two faults in a row: the second meets what the first and its advice have left."""
     rng, results, folder = random.Random(seed), [], os.environ.get("TRIAGE_TOOLS")
-    faults = faults or rng.sample(faults_of(release) + TRAPS, 2)
+    faults = faults or rng.sample(faults_of(release) + ADVISED, 2)
     with Sandbox(in_memory=True) as sandbox:
         cluster, authority = start_cluster(sandbox, release, 3, set().union(*(fault.needs for fault in faults)))
         scene = Scene(cluster, rng, authority)
@@ -345,6 +351,12 @@ def follow_advice(release, seed, faults=None):
 def test_the_advice_brings_back_a_first_member():
     with concurrent.futures.ThreadPoolExecutor(2) as pool:
         check(list(pool.map(lambda fault: follow_advice(OPTIMIZED, 1, [fault])[0], TRAPS)), ["harmless", "ended"])
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize("fault", FAULTS + ADVISED, ids=lambda fault: fault.harm.__name__)
+def test_the_advice_ends_each_fault(fault):
+    check(follow_advice(OPTIMIZED, options.first_seed() + (FAULTS + ADVISED).index(fault), [fault]), ["harmless", "honest", "ended"])
 
 
 @pytest.mark.soak
