@@ -204,7 +204,7 @@ static bool is_awaited(const struct question *question)
 static void question_free(struct question *question)
 {
     struct collector *collector = question->collector;
-    bool was_awaited = is_awaited(question);
+    bool was_awaited = is_awaited(question) && collector->handler.on_round != NULL;
     LIST_REMOVE(question, all);
     buf_deinit(&question->cancel_reason);
     buf_deinit(&question->connection);

@@ -26,7 +26,7 @@ struct http1_client_handler;
 
 struct collect_handler {
     void *context;
-    void (*on_round)(void *context); /* all questions of the round are answered or have failed */
+    void (*on_round)(void *context); /* the round has no open question left; may be NULL */
     /* Called before the answer is applied to the model, so that it can be recorded; may be NULL. */
     void (*on_answer)(void *context, const struct answer *answer);
 };

@@ -1,5 +1,6 @@
 #include "tools/triage/collect/scrape.h"
 
+#include "base/array.h"
 #include "base/text.h"
 #include "tls/trust.h"
 #include "tools/triage/collect/metrics_text.h"
@@ -10,12 +11,14 @@
 #include <stdlib.h>
 #include <string.h>
 
+#define FIELD(field)      offsetof(struct scrape, field)
+#define PEER_FIELD(field) offsetof(struct scrape_peer, field)
+
 /* Each row sums up all samples of the metric that have the given label value. */
-static const struct {
+static const struct source {
     const char *name, *label, *value;
     size_t at;
 } numbers[] = {
-#define FIELD(field) offsetof(struct scrape, field)
     {"etcd_mvcc_put_total", NULL, NULL, FIELD(puts)},
     {"etcd_mvcc_delete_total", NULL, NULL, FIELD(removals)},
     {"grpc_server_handled_total", "grpc_method", "Range", FIELD(ranges)},
@@ -76,10 +79,7 @@ static const struct {
     {"etcd_debugging_auth_revision", NULL, NULL, FIELD(auth_revision)},
 };
 
-static const struct {
-    const char *name, *label, *value;
-    size_t at;
-} histograms[] = {
+static const struct source histograms[] = {
     {"etcd_disk_wal_fsync_duration_seconds_bucket", NULL, NULL, FIELD(fsync)},
     {"etcd_disk_backend_commit_duration_seconds_bucket", NULL, NULL, FIELD(commit)},
     {"grpc_server_handling_seconds_bucket", "grpc_method", "Range", FIELD(range)},
@@ -88,12 +88,6 @@ static const struct {
     {"etcd_server_request_duration_seconds_bucket", "type", "DeleteRange", FIELD(write)},
     {"grpc_server_handling_seconds_bucket", "grpc_method", "Put", FIELD(write)},
     {"grpc_server_handling_seconds_bucket", "grpc_method", "Txn", FIELD(write)},
-#undef FIELD
-};
-
-enum {
-    NUMBERS = sizeof(numbers) / sizeof(numbers[0]),
-    HISTOGRAMS = sizeof(histograms) / sizeof(histograms[0])
 };
 
 static bool fits(const struct metrics_line *line, const char *name, const char *label, const char *value)
@@ -114,21 +108,11 @@ const struct scrape_peer *scrape_peer(const struct scrape *scrape, uint64_t id)
     return NULL;
 }
 
-/* 0: the text is no hexadecimal id. */
-static uint64_t id_of(struct bytes text)
-{
-    char hex[20];
-    if (text.size == 0 || text.size >= sizeof(hex)) return 0;
-    bytes_copy(hex, text);
-    hex[text.size] = 0;
-    return strtoull(hex, NULL, 16);
-}
-
 /* The row of the peer with this id; NULL if the text is no id or the table is full. */
 static struct scrape_peer *take_peer(struct scrape *scrape, struct bytes text)
 {
-    uint64_t id = id_of(text);
-    if (id == 0 && !bytes_equal(text, BYTES_LITERAL("0"))) return NULL; /* etcd counts keepalives there */
+    uint64_t id; /* etcd counts keepalives under 0 */
+    if (!text_parse_hex(text, &id)) return NULL;
     struct scrape_peer *known = (struct scrape_peer *)(uintptr_t)scrape_peer(scrape, id);
     if (known != NULL || scrape->peer_count == SCRAPE_PEERS_MAX) return known;
     known = &scrape->peers[scrape->peer_count++];
@@ -139,28 +123,23 @@ static struct scrape_peer *take_peer(struct scrape *scrape, struct bytes text)
 
 static void take_peer_line(struct scrape *scrape, const struct metrics_line *line)
 {
-    struct scrape_peer *peer = NULL;
-    if (bytes_equal(line->name, BYTES_LITERAL("etcd_network_active_peers"))) {
-        peer = take_peer(scrape, metrics_label(line, "Remote"));
-        if (peer != NULL) peer->active = line->value;
-    } else if (bytes_equal(line->name, BYTES_LITERAL("etcd_network_peer_sent_failures_total"))) {
-        peer = take_peer(scrape, metrics_label(line, "To"));
-        if (peer != NULL) peer->sent_failures = line->value;
-    } else if (bytes_equal(line->name, BYTES_LITERAL("etcd_network_peer_received_bytes_total"))) {
-        peer = take_peer(scrape, metrics_label(line, "From"));
-        if (peer != NULL) peer->received = line->value;
-    } else if (bytes_equal(line->name, BYTES_LITERAL("etcd_network_peer_sent_bytes_total"))) {
-        peer = take_peer(scrape, metrics_label(line, "To"));
-        if (peer != NULL) peer->sent = line->value;
-    } else if (bytes_equal(line->name, BYTES_LITERAL("etcd_network_peer_round_trip_time_seconds_count"))) {
-        peer = take_peer(scrape, metrics_label(line, "To"));
-        if (peer != NULL) peer->probes = line->value;
-    } else if (bytes_equal(line->name, BYTES_LITERAL("etcd_network_snapshot_send_inflights_total"))) {
-        peer = take_peer(scrape, metrics_label(line, "To"));
-        if (peer != NULL) peer->snapshots = line->value;
-    } else if (bytes_equal(line->name, BYTES_LITERAL("etcd_server_id"))) {
-        scrape->server_id = id_of(metrics_label(line, "server_id"));
+    static const struct source sources[] = {
+        {"etcd_network_active_peers", "Remote", NULL, PEER_FIELD(active)},
+        {"etcd_network_peer_sent_failures_total", "To", NULL, PEER_FIELD(sent_failures)},
+        {"etcd_network_peer_received_bytes_total", "From", NULL, PEER_FIELD(received)},
+        {"etcd_network_peer_sent_bytes_total", "To", NULL, PEER_FIELD(sent)},
+        {"etcd_network_peer_round_trip_time_seconds_count", "To", NULL, PEER_FIELD(probes)},
+        {"etcd_network_snapshot_send_inflights_total", "To", NULL, PEER_FIELD(snapshots)},
+    };
+    for (size_t i = 0; i < ARRAY_COUNT(sources); i++) {
+        if (!fits(line, sources[i].name, NULL, NULL)) continue;
+        struct scrape_peer *peer = take_peer(scrape, metrics_label(line, sources[i].label));
+        if (peer != NULL) *(double *)(void *)((char *)peer + sources[i].at) = line->value;
     }
+
+    uint64_t id;
+    if (fits(line, "etcd_server_id", NULL, NULL) && text_parse_hex(metrics_label(line, "server_id"), &id))
+        scrape->server_id = id;
 }
 
 /* Streams end with an error as a matter of course, and the collector itself makes most other calls. */
@@ -253,10 +232,10 @@ static void take_rotation(struct scrape *scrape, const struct metrics_line *line
 static void take_line(struct scrape *scrape, const struct metrics_line *line)
 {
     char *base = (char *)scrape;
-    for (size_t i = 0; i < NUMBERS; i++)
+    for (size_t i = 0; i < ARRAY_COUNT(numbers); i++)
         if (fits(line, numbers[i].name, numbers[i].label, numbers[i].value))
             add((double *)(void *)(base + numbers[i].at), line->value);
-    for (size_t i = 0; i < HISTOGRAMS; i++) {
+    for (size_t i = 0; i < ARRAY_COUNT(histograms); i++) {
         if (!fits(line, histograms[i].name, histograms[i].label, histograms[i].value)) continue;
         if (histograms[i].at == offsetof(struct scrape, write)) {
             /* The two sources have different bounds, so only the first on the page counts. */
@@ -283,7 +262,8 @@ static void take_line(struct scrape *scrape, const struct metrics_line *line)
 void scrape_read(struct scrape *scrape, struct bytes page, int64_t at)
 {
     *scrape = (struct scrape){.at = at, .rpc_failures = NAN, .file_days = NAN};
-    for (size_t i = 0; i < NUMBERS; i++) *(double *)(void *)((char *)scrape + numbers[i].at) = NAN;
+    for (size_t i = 0; i < ARRAY_COUNT(numbers); i++)
+        *(double *)(void *)((char *)scrape + numbers[i].at) = NAN;
     struct metrics_line line;
     while (metrics_text_next(&page, &line)) {
         take_line(scrape, &line);

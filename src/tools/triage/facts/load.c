@@ -1,7 +1,6 @@
 /* Gathers the facts about client load. Metrics give the totals, also for the original etcd. The per-client
  * accounting of cetcd members names the client, and reveals one that the totals hide. Rates are per second. */
 #include "accounting/caller.h"
-#include "accounting/summary.h"
 #include "api/errors.h"
 #include "base/cstring.h"
 #include "tools/triage/collect/trend.h"
@@ -44,13 +43,6 @@ enum {
     for (Cetcdpb__Client *const *each = (list) == NULL ? NULL : (list)->clients;                             \
          each != NULL && each < (list)->clients + (list)->n_clients; each++)                                 \
         if (!caller_is_dashboard(bytes_from_string((*each)->caller->agent)))
-
-static const char *caller_text(const struct gathering *on, const Cetcdpb__Caller *caller)
-{
-    struct buf text = {0};
-    summary_write_caller(&text, caller);
-    return arena_take_text(on->arena, &text);
-}
 
 /* ---- Refusals ---- */
 
@@ -450,13 +442,12 @@ static void gather_locks(const struct gathering *on)
     if (list != NULL && list->n_locks > 0) {
         const Cetcdpb__Lock *lock = list->locks[0];
         if (lock->waiters < LOCK_WAITERS_MANY || lock->held_milliseconds < LOCK_HELD_LONG_MS) return;
-        const struct fact_client holder = {.name =
-                                               lock->holder == NULL ? NULL : caller_text(on, lock->holder),
-                                           .id = lock->holder_id};
+        const struct suspect suspect = {&(Cetcdpb__Client){.caller = lock->holder}, 1};
+        const char *name = lock->holder == NULL ? NULL : suspect_name(suspect, on->arena);
         ADD_FACT(on, LOCK_QUEUE, .value = (double)lock->waiters,
                  .age = (double)lock->longest_wait_milliseconds / 1e3);
         ADD_FACT(on, LOCK_HELD, .value = (double)lock->held_milliseconds / 1e3, .text = lock->name,
-                 .client = holder);
+                 .client = {.name = name, .id = lock->holder_id});
         ADD_FACT(on, LOCK_LEASE, .text = TEXT("%" PRIx64, (uint64_t)lock->lease));
         return;
     }

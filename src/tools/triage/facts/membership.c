@@ -234,13 +234,12 @@ static void gather_versions(const struct gathering *on)
     }
     if (oldest == NULL) return;
 
-    EACH_MEMBER (each, on)
-        if (each->member->is_up && strcmp(each->member->version, oldest) == 0)
-            behind |= facts_bit(each->subject);
     size_t done = 0;
-    EACH_MEMBER (each, on)
-        done +=
-            each->member->is_up && strcmp(each->member->version, HAS(on, DOWNGRADE) ? oldest : newest) == 0;
+    EACH_MEMBER (each, on) {
+        if (!each->member->is_up) continue;
+        if (strcmp(each->member->version, oldest) == 0) behind |= facts_bit(each->subject);
+        done += strcmp(each->member->version, HAS(on, DOWNGRADE) ? oldest : newest) == 0;
+    }
     if (strcmp(oldest, newest) != 0)
         ADD_FACT(on, VERSIONS_MIXED, .text = TEXT("%s and %s, %s", oldest, newest, progress_text(on, done)),
                  .others = behind);

@@ -268,17 +268,16 @@ static void gather_remedies(const struct gathering *on, double goal, enum measur
 
     EACH_MEMBER (each, on) {
         const struct model_member *other = each->member;
+        if (each->now != NULL && each->now->removals > 0 && history > 0 && size == 0)
+            ADD_FACT(on, KEYS_DELETED);
         if (each == on || !(other->quota_used > 0) || other->is_learner) continue;
         others = fmax(others, (double)other->db_size);
         if ((double)member->db_size < goal * quota_of(other) && quota_of(other) > 1.1 * quota_of(member))
             ADD_FACT(on, QUOTA_SMALLER, .text = TEXT("%.0f", quota_of(other)));
-        if (each->now != NULL && each->now->removals > 0 && history > 0 && size == 0)
-            ADD_FACT(on, KEYS_DELETED);
     }
 
     const char *doubled = TEXT("%.0f", fmax(MIB, 2 * fmax(quota_of(member), (double)member->db_size)));
     ADD_FACT(on, QUOTA_RAISED, .text = HAS(on, QUOTA_SMALLER) ? FACT_OF(on, QUOTA_SMALLER)->text : doubled);
-    if (on->now != NULL && on->now->removals > 0 && history > 0 && size == 0) ADD_FACT(on, KEYS_DELETED);
     if ((double)member->db_size > 1.5 * others + MIB)
         ADD_FACT(on, GROWS_ALONE, .value = (double)member->db_size, .text = units_bytes(others).text);
     if (on->now != NULL && scrape_open(on->now, SCRAPE_SNAPSHOT) > 0 &&

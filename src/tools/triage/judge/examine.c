@@ -25,16 +25,11 @@ struct examination {
     int64_t interval;
 };
 
-static void on_round(void *context)
-{
-    (void)context;
-}
-
 struct error *examine_open(const struct client_options *options, int64_t interval,
                            struct examination **result)
 {
     struct examination *examination = mem_zalloc(1, sizeof(*examination));
-    const struct collect_handler handler = {.on_round = on_round};
+    const struct collect_handler handler = {.on_round = NULL};
     examination->loop = loop_new();
     examination->interval = interval;
 

@@ -34,15 +34,6 @@ static bool denies_writes(const struct facts *facts, struct judgement *judgement
     return true;
 }
 
-static bool promises_writes(const struct facts *facts, struct judgement *judgement)
-{
-    if (judgement->verdict.writes != MODEL_YES ||
-        (HOLDS(HAS_LEADER) && !HOLDS(ALARMED) && HAVING(ANSWERS) != 0))
-        return false;
-    judgement->verdict.writes = MODEL_NOT_KNOWN;
-    return true;
-}
-
 static bool overstates_spare(const struct facts *facts, struct judgement *judgement)
 {
     int voters = mask_count(HAVING(VOTER)), working = voters - mask_count(verdict_missing(facts));
@@ -93,7 +84,6 @@ const char *invariants_enforce(const struct facts *facts, struct judgement *judg
     } invariants[] = {
         {"a healthy cluster has no symptom", hides_trouble, NULL},
         {"writes that commit are not denied", denies_writes, NULL},
-        {"writes need a leader and no alarm", promises_writes, NULL},
         {"only voters that work may fail", overstates_spare, NULL},
         {"a bad verdict has a finding", lacks_finding, NULL},
         {"nothing needs a quorum that is lost", NULL, needs_missing_quorum},
