@@ -1,4 +1,8 @@
-/* Runs the statements of a script that has been read whole: a file, a paste or a typed line. */
+/* Runs the statements of a script that has been read whole: a file, a paste or a typed line.
+ *
+ * --read-only is checked here, where every statement passes with its variables replaced. Writes then go through
+ * shell_call, where undo records them and a dry run intercepts them.
+ */
 #include "shell/repl/repl_internal.h"
 
 #include "base/text.h"

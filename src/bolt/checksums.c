@@ -3,6 +3,9 @@
  *
  * A checksum is kept apart from its page. So a page that is intact in itself fails too, if it is an older version or
  * belongs elsewhere.
+ *
+ * The key index also has the checksum of each key's newest row, so a get or a list checks only the bytes that it
+ * returns. A check may fail on any thread: the open file remembers the damage, and the node sees it in its next run.
  */
 #include "base/crc32c.h"
 #include "base/memory.h"

@@ -13,6 +13,8 @@
  * A simple token contains the index of the entry that created it. A member that has not applied this entry
  * does not know the token yet. The request then waits until the entry is applied, or until it is clear that
  * it does not exist.
+ *
+ * Lease expiry, health checks and automatic compaction run as root, without a token that could be stolen.
  */
 #include "node/node_internal.h"
 

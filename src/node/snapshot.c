@@ -18,6 +18,9 @@
  * configuration, and an older configuration change would be wrong. Older entries that still wait are skipped,
  * because the image contains their effects. When the log write is durable, the caller replaces the backend by
  * the image and builds the state from it. Until node_installed the node does not use the backend.
+ *
+ * That write truncates the log at the snapshot, because later entries may belong to another history. It stores the
+ * .snap file, the WAL record and the commit index, in this order. Watchers then continue, and long reads start again.
  */
 #include "node/node_internal.h"
 

@@ -14,6 +14,9 @@
  *
  * While raft is lent, node->raft is NULL outside the steps of the stand-in. So work that uses it by mistake
  * fails in every test, instead of racing once in a while.
+ *
+ * Requests, received snapshots and SIGTERM wait for the long step. A follower still forwards lease renewals, unless
+ * authentication is enabled.
  */
 #include "node/node_internal.h"
 
