@@ -1,6 +1,6 @@
 # Three members on one host, with mutual TLS and backups. In the manual, see deploy.md.
 #
-# Make the folder `certificates` beside this file (certificates.md), then run `docker compose up --wait`.
+# Make the folder `certificates` beside this file, then run `docker compose up --wait`.
 name: etcd
 
 x-options: &options

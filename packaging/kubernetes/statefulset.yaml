@@ -1,6 +1,6 @@
 # Three members for your applications, with mutual TLS and backups. In the manual, see deploy.md.
 #
-# Make the Secret etcd-tls (certificates.md), set `image`, then run `kubectl apply -n NAMESPACE -f statefulset.yaml`.
+# Make the Secret etcd-tls, set `image`, then run `kubectl apply -n NAMESPACE -f statefulset.yaml`.
 apiVersion: v1
 kind: Service
 metadata:

@@ -120,7 +120,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "A member of {{ $labels.job }} has damaged or different data."
-          manual: durability.md#data-corruption
+          manual: recovery.md#the-members-disagree
 
       - alert: EtcdMemberUnfit
         expr: etcd_server_unfit{job=~".*etcd.*"} > 0

@@ -219,7 +219,7 @@ tests:
           - exp_labels: {severity: critical, job: etcd-bad}
             exp_annotations:
               summary: A member of etcd-bad has damaged or different data.
-              manual: durability.md#data-corruption
+              manual: recovery.md#the-members-disagree
 
   - name: EtcdMemberUnfit
     interval: 1m

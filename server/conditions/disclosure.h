@@ -1,4 +1,4 @@
-/* disclosure: the part of a member's report that a user without the root role may see (doc/access.md).
+/* disclosure: the part of a member's report that a user without the root role may see (doc/api.md).
  *
  * That is what kind of trouble the member has, but nothing about its host or about other clients. A field is left out
  * unless disclosure.c lists it, so new fields, also those of later releases, are for administrators. Any thread. */

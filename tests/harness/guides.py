@@ -36,6 +36,13 @@ def blocks_of(page, language="sh"):
     return blocks
 
 
+def certificate_blocks(*sections):
+    """The blocks of these sections in the guides that work with the directory of `etcdutl cert`."""
+    found = [block for page in ("deploy", "access", "certificates") for block in blocks_of(f"doc/{page}.md") if block.section in sections]
+    assert {block.section for block in found} == set(sections)
+    return found
+
+
 def indented_blocks(page, section):
     """The commands in a section that need more than a Reader has."""
     text = re.search(rf"^## {section}\n((?:(?!##).*\n)*)", (SOURCE / page).read_text(), re.M)[1]

@@ -12,7 +12,7 @@ import tempfile
 from pathlib import Path
 
 import pytest
-from harness.guides import blocks_of, indented_blocks
+from harness.guides import blocks_of, certificate_blocks, indented_blocks
 from harness.programs import SOURCE, installed, need_root, run
 from harness.waiting import wait_for
 
@@ -60,7 +60,7 @@ def commands_of(page, section):
 
 
 def certificate_guide(*sections):
-    return "".join(block.commands for block in blocks_of("doc/certificates.md") if block.section in sections)
+    return "".join(block.commands for block in certificate_blocks(*sections))
 
 
 def indented_commands(page, section):

@@ -95,7 +95,7 @@ def client_of(*members):
 
 def test_the_compose_file_survives_the_loss_of_a_member_and_of_its_volume_and_can_be_restored(docker):
     docker.write("compose.yaml", (SOURCE / "packaging/compose/compose.yaml").read_text())
-    docker.run(certificate_guide("Compose"))
+    docker.run(certificate_guide("Docker Compose"))
     docker.run("chown -R 1000:1000 certificates")  # as if an ordinary user had made them
     start, diagnose = indented_commands("doc/deploy.md", "Docker Compose").splitlines()
     docker.run(start)

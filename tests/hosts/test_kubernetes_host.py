@@ -104,10 +104,10 @@ def test_the_statefulset_survives_a_crash_a_rolling_update_the_loss_of_a_volume_
     kubernetes_node.add_volumes(node, 7)
     shutil.copy(SOURCE / "packaging/kubernetes/statefulset.yaml", admin.folder)
     admin.run("kubectl create namespace apps && kubectl label namespace apps pod-security.kubernetes.io/enforce=restricted")
-    node.run("NAMESPACE=apps; cd /share\n" + certificate_guide("Kubernetes"))
-    admin.run("NAMESPACE=apps\n" + indented_commands("doc/certificates.md", "Kubernetes"))
+    node.run("NAMESPACE=apps; cd /share\n" + certificate_guide("A StatefulSet"))
+    admin.run("NAMESPACE=apps\n" + indented_commands("doc/deploy.md", "A StatefulSet"))
 
-    apply, roll_out, diagnose = indented_commands("doc/deploy.md", "A StatefulSet").replace("$NAMESPACE", "apps").splitlines()
+    apply, roll_out, diagnose = indented_blocks("doc/deploy.md", "A StatefulSet")[1].replace("$NAMESPACE", "apps").splitlines()
     admin.run(f"{apply}\n{roll_out}")
     admin.until(f"{diagnose} | grep '^HEALTHY .* may fail: 1'")
     check_the_service_for_clients(node)

@@ -1,10 +1,10 @@
-"""Hosts for the commands of doc/certificates.md and doc/members.md."""
+"""Hosts for the commands of doc/deploy.md, doc/certificates.md and doc/members.md."""
 import dataclasses
 import json
 import os
 import re
 
-from harness.guides import Block, Reader, blocks_of, environment
+from harness.guides import Block, Reader, certificate_blocks, environment
 from harness.programs import OURS, installed, need_root, run
 
 ETCD_UID = 4711
@@ -28,7 +28,7 @@ systemctl() {
 
 
 def section(name):
-    return [block for block in blocks_of("doc/certificates.md") if block.section == name]
+    return certificate_blocks(name)
 
 
 class Hosts:

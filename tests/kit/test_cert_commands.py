@@ -73,7 +73,7 @@ def test_a_new_cluster_takes_few_commands_and_admits_only_its_own(sandbox, hosts
     curl, root = f"curl -sf --cacert $ETCDCTL_CACERT https://{hosts.addresses[0]}", "--cert $ETCDCTL_CERT --key $ETCDCTL_KEY"
     assert [hosts.type(curl + rest, status=None).returncode == 0
             for rest in (f":2379/version {root}", ":2379/version", f":2380/version {root}")] == [True, False, False]
-    hosts.follow("More clients and members")
+    hosts.follow("Add an application")
     assert hosts.type(". certificates/web/etcdctl.env; etcdctl cert status", status=1).stderr.endswith("needs the root role\n")
 
     settings = sandbox.path("etc1/default/etcd")
@@ -86,7 +86,7 @@ def test_a_new_cluster_takes_few_commands_and_admits_only_its_own(sandbox, hosts
 
 
 def test_the_ca_is_replaced_while_a_client_writes_and_no_step_can_come_early(hosts):
-    hosts.follow("More clients and members")
+    hosts.follow("Add an application")
     commands = [block.commands for block in section("Replace the CA")]
     with Application(hosts).writing() as web:
         for number, step in enumerate(("trust", "reissue", "drop")):

@@ -9,11 +9,10 @@ import time
 
 import pytest
 import yaml
-from harness.guides import Reader, blocks_of, environment, indented_blocks
+from harness.guides import Reader, certificate_blocks, environment, indented_blocks
 from harness.programs import SOURCE, installed, need_root, run
 from harness.waiting import wait_for
 
-GUIDE = "doc/certificates.md"
 NAMESPACE = "shop"
 CURL_HTTP_ERROR = 22
 
@@ -87,9 +86,7 @@ class Deployment:
             member.wait_for_log("ready to serve client requests")
 
     def follow(self, section):
-        blocks = [block for block in blocks_of(GUIDE) if block.section == section]
-        assert blocks
-        self.reader.follow(blocks)
+        self.reader.follow(certificate_blocks(section))
 
     def start(self, number, container=None):
         container = container or self.containers[number]
@@ -108,7 +105,7 @@ class Deployment:
                    *command, env=env, **options)
 
     def as_client(self, number, *sections, then=""):
-        commands = "".join(block.commands for block in blocks_of(GUIDE) if block.section in sections)
+        commands = "".join(block.commands for block in certificate_blocks(*sections))
         return self.inside(number, "env", "-u", "ETCDCTL_ENDPOINTS", "-C", "..", "bash", "-ec", commands + then).stdout
 
     def presented(self):
@@ -130,11 +127,11 @@ def deploy(sandbox):
     need_root("mount")
     installed("openssl")
     installed("curl")
-    readers = {"Compose": in_compose, "Kubernetes": in_kubernetes}
+    readers = {"Docker Compose": in_compose, "A StatefulSet": in_kubernetes}
     return lambda section: Deployment(sandbox, section, readers[section])
 
 
-@pytest.mark.parametrize("section", ["Compose", "Kubernetes"])
+@pytest.mark.parametrize("section", ["Docker Compose", "A StatefulSet"])
 def test_a_cluster_admits_only_its_own_and_renews_without_a_restart(deploy, section):
     cluster = deploy(section)
     cluster.wait_for_probes()
@@ -154,7 +151,7 @@ def test_a_cluster_admits_only_its_own_and_renews_without_a_restart(deploy, sect
         assert not member.records("unrecognized environment variable") and not member.records("blocked access")
 
 
-@pytest.mark.parametrize("section", ["Compose", "Kubernetes"])
+@pytest.mark.parametrize("section", ["Docker Compose", "A StatefulSet"])
 def test_backups_reach_their_volume_and_a_member_without_data_rejoins(sandbox, deploy, section):
     cluster = deploy(section)
     cluster.as_client(0, "Connect")
@@ -193,7 +190,7 @@ def test_the_statefulset_is_restored_by_the_manual(deploy):
         wait_for("all archives have it", lambda: all(f" to {revision} can be" in cluster.inside(
             number, "etcdutl", "snapshot", "verify", "/var/backups/etcd", status=None).stdout for number in range(3)), pause=0.2)
 
-    cluster = deploy("Kubernetes")
+    cluster = deploy("A StatefulSet")
     cluster.as_client(0, "Connect")
     wait_until_archived(2)
     when = f"{time.time():.3f}"
@@ -219,7 +216,7 @@ def test_the_tools_have_scratch_space_beside_a_read_only_root():
 
 
 def test_a_pod_without_a_quorum_is_alive_but_not_ready_and_reports_its_certificates(deploy):
-    cluster = deploy("Kubernetes")
+    cluster = deploy("A StatefulSet")
     _, liveness, readiness = cluster.containers[0].probes
     cluster.members[1].kill()
     cluster.members[2].kill()

@@ -25,7 +25,7 @@ def manual(page, start):
 
 
 def recipe(verb):
-    blocks = indented_blocks("doc/members.md", "On hosts that `etcdutl cert` has set up")
+    blocks = indented_blocks("doc/members.md", "Add, remove or replace a member")
     return next(block for block in blocks if f"member {verb}" in block).splitlines()
 
 
@@ -125,7 +125,7 @@ def make_a_cluster(admin):
              Slip(commands[0].replace("0.2", "0.1"), "both at"),
              Slip(commands[2].replace("0.2", "0.1"), "this host is m1", before=4),
              Slip(commands[-1], "root user does not exist", before=5))
-    admin.do([block.commands for block in section("More clients and members")])
+    admin.do([block.commands for block in section("Add an application")])
 
 
 def see_settings(admin):

@@ -1,6 +1,6 @@
 """The manual is true: its commands work and print what it shows, and its reference is current.
 
-recovery.md and archive.md need situations of their own: test_recovery_guide.py, ../storage/test_archive_care.py."""
+recovery.md and backup.md need situations of their own: test_recovery_guide.py, ../storage/test_archive_care.py."""
 import re
 
 import pytest
@@ -10,8 +10,8 @@ from harness.waiting import wait_for
 from installation import PROGRAMS, take_the_tutorial
 
 PAGES = sorted(f"doc/{page.name}" for page in (SOURCE / "doc").glob("*.md"))
-WITH_OWN_TEST = {"doc/archive.md", "doc/certificates.md", "doc/members.md", "doc/recovery.md", "doc/restore.md", "doc/tutorial.md",
-                 "doc/upgrade.md"}
+WITH_OWN_TEST = {"doc/access.md", "doc/backup.md", "doc/certificates.md", "doc/deploy.md", "doc/members.md", "doc/recovery.md",
+                 "doc/restore.md", "doc/tutorial.md", "doc/upgrade.md"}
 FOR_ONE_MEMBER = [page for page in PAGES if page not in WITH_OWN_TEST and blocks_of(page)]
 # These also name options of the build, the tests and other programs.
 FOR_DEVELOPERS = {"doc/ARCHITECTURE.md", "doc/CONTRIBUTING.md", "doc/install.md", "doc/performance.md"}
@@ -34,7 +34,14 @@ def test_the_readme(sandbox, member):
 @pytest.mark.parametrize("page", FOR_ONE_MEMBER)
 def test_a_guide(sandbox, member, page):
     installed("curl")
-    Reader(sandbox, ENDPOINT=member.endpoint, DATA=member.data).follow(blocks_of(page))
+    Reader(sandbox, ENDPOINT=member.endpoint, ETCDCTL_ENDPOINTS=member.endpoint).follow(blocks_of(page))
+
+
+def test_the_steps_for_a_full_database_let_clients_write_again(sandbox):
+    member = sandbox.member("--quota-backend-bytes=2000000").start()
+    wait_for("the quota is used up", lambda: "space exceeded" in member.ctl("put", "key", input="v" * 300_000, status=None).stderr)
+    Reader(sandbox, ETCDCTL_ENDPOINTS=member.endpoint).follow(blocks_of("doc/space.md"))
+    member.ctl("put", "key", input="v" * 300_000)
 
 
 def test_the_tools_work_on_an_existing_etcd(sandbox):
@@ -46,7 +53,9 @@ def test_the_tools_work_on_an_existing_etcd(sandbox):
 @pytest.mark.quick
 def test_a_snapshot_by_hand_has_the_keys(sandbox, member):
     member.client.put(b"greeting", b"hello")
-    Reader(sandbox, ENDPOINT=member.endpoint, DATA=member.data).follow(blocks_of("doc/backup.md"))
+    by_hand, = (block for block in blocks_of("doc/backup.md") if block.section == "A snapshot by hand")
+    restore = Block("", "etcdutl snapshot restore backup.db --data-dir $DATA.restored")
+    Reader(sandbox, ETCDCTL_ENDPOINTS=member.endpoint, DATA=member.data).follow([by_hand, restore])
     restored = sandbox.member(name="default")
     restored.data, restored.initial_cluster = sandbox.path(f"{member.name}.restored"), ""
     assert restored.start().client.get(b"greeting").kvs[0].value == b"hello"
@@ -88,7 +97,7 @@ def test_every_rpc_has_a_row_in_the_table_of_methods():
 @pytest.mark.quick
 def test_the_api_reference_lists_our_methods():
     served = re.findall(r'"cetcdpb\.(\w+)", +"(\w+)"', (SOURCE / "src/api/methods.def").read_text())
-    assert sorted(re.findall(r"^\| `(\w+)\.(\w+)`", (SOURCE / "doc/api.md").read_text(), re.M)) == sorted(served)
+    assert sorted(re.findall(r"`([A-Z]\w+)\.(\w+)`", (SOURCE / "doc/api.md").read_text())) == sorted(served)
 
 
 def test_the_metrics_reference_is_current(sandbox, certificates, pytestconfig):

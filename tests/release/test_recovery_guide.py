@@ -28,7 +28,7 @@ def blocks(request):
 def follow(blocks, sandbox):
     """follow(member, NAME=value...) runs the section's blocks, or those in `only`, and returns their output."""
     def run_blocks(member, only=slice(None), **variables):
-        return Reader(sandbox, DATA=member.data, NAME=member.name, ENDPOINT=member.endpoint, **variables).follow(blocks[only])
+        return Reader(sandbox, DATA=member.data, NAME=member.name, ETCDCTL_ENDPOINTS=member.endpoint, **variables).follow(blocks[only])
     return run_blocks
 
 
@@ -63,7 +63,7 @@ def test_the_cluster_lives(sandbox, cluster, blocks):
     fill(other)
     broken.kill()
     shutil.rmtree(broken.data)
-    known = environment(ENDPOINT=other.endpoint, NAME=broken.name)
+    known = environment(ETCDCTL_ENDPOINTS=other.endpoint, NAME=broken.name)
     command = sandbox.spawn("sh", "-ec", blocks[0].commands, env=known, stderr=subprocess.STDOUT)
     command.wait_for_log("waiting for it to start")
     printed = re.search(r"^    etcd (.*?)\n\n", command.log(), re.M | re.S)[1].replace("\\\n", "").split()

@@ -1,4 +1,4 @@
-"""Our own calls and pages show each caller what doc/access.md says, and nobody a secret that another program has printed."""
+"""Our own calls and pages show each caller what doc/api.md says, and nobody a secret that another program has printed."""
 import re
 import types
 
@@ -17,7 +17,7 @@ exit 1
 """
 ENVIRONMENT = {"STORE_PASSWORD": f"{SECRET}-1"}
 
-SECTION = (SOURCE / "doc/access.md").read_text().split("## Who sees what")[1].split("\n## ")[0]
+SECTION = (SOURCE / "doc/api.md").read_text().split("## Who sees what")[1].split("\n## ")[0]
 MANUAL = {first: [re.findall(r"`(.+?)`", cell) for cell in rest.split("|")] for first, rest in re.findall(r"^\| (.+?) \|(.*)\|$", SECTION, re.M)}
 PROTO = "".join(text for text in (path.read_text() for path in (SOURCE / "proto").glob("*.proto")) if "package cetcdpb;" in text)
 FIELDS = {name: {int(number): (field, kind) for kind, field, number in re.findall(r"^ +(?:repeated )?([\w.]+) (\w+) = (\d+);", body, re.M)}

@@ -14,7 +14,7 @@ from harness.programs import ETCD34, OURS, SOURCE, installed, run
 from harness.waiting import wait_for
 from test_archive import ALONE, compact, restore, restored_state, state_of, verify, wait_until_archived
 
-GUIDE = (SOURCE / "doc/archive.md").read_text()
+GUIDE = (SOURCE / "doc/backup.md").read_text()
 
 
 def archiving(sandbox, *flags, **settings):
@@ -177,7 +177,9 @@ def test_the_recipe_of_the_guide_leads_from_a_lost_host_to_a_serving_cluster(san
            "PASSWORD": "only for this test", "AWS_CA_BUNDLE": "", "AWS_EC2_METADATA_DISABLED": "true", "RESTIC_REPOSITORY": str(sandbox.path("repository")),
            "RESTIC_PASSWORD_FILE": str(sandbox.path("password")), "BACKUP_DIR": str(sandbox.path("backups")), "ARCHIVE": str(sandbox.path("fetched")),
            "COPY": str(sandbox.path("copy"))}
-    set_up, prove, fetch = (block.commands for block in blocks_of("doc/archive.md"))
+    steps = {block.section: block.commands for block in blocks_of("doc/backup.md")}
+    set_up = steps["Copy them off the host"]
+    prove, fetch = (steps["Test the copy"], steps["Fetch the copy"]) if tool == "rclone" else steps["Reference"].splitlines()
     if tool == "rclone":
         env["S3"] = start_s3(sandbox, env["KEY"], env["SECRET"])
     run("sh", "-ec", set_up if tool == "rclone" else re.search(r"`(restic init)`", GUIDE)[1], env=env)
@@ -187,10 +189,10 @@ def test_the_recipe_of_the_guide_leads_from_a_lost_host_to_a_serving_cluster(san
     expected = state_of(member)
     wait_for("the change has been shipped", lambda: list(directory.glob(f".shipped/*-{revision:012}-*.zst")), pause=0.2)
     member.kill()
-    run("sh", "-ec", next(line for line in prove.splitlines() if tool in line), env=env)
+    run("sh", "-ec", prove, env=env)
     shutil.rmtree(directory)
     shutil.rmtree(member.data)
-    run("sh", "-ec", next(line for line in fetch.splitlines() if line.startswith(tool)), env=env)
+    run("sh", "-ec", fetch, env=env)
     etcdutl("verify", env["ARCHIVE"], "--max-age=1h")
     if tool == "rclone":
         assert "archive" not in run("rclone", "lsf", "-R", "s3:etcd", env=env).stdout
