@@ -15,7 +15,6 @@
 #include "tools/playback/playback.h"
 #include "tools/triage/judge/examine.h"
 
-#include <errno.h>
 #include <fnmatch.h>
 #include <jansson.h>
 #include <stdlib.h>
@@ -102,10 +101,10 @@ static const char *copy_line(struct incident *incident, const char *text)
     return arena_escape_line(incident->arena, text != NULL ? text : "");
 }
 
-static void note_error(struct incident *incident, struct error *error)
+static void add_recording(struct incident *incident, const char *name, struct bytes content)
 {
-    if (error != NULL && error->kind != ERROR_NOT_FOUND)
-        history_add_note(incident->history, "%s", error->text);
+    struct error *error = recorder_data_add_file(incident->recorders, name, content);
+    if (error != NULL) history_add_note(incident->history, "%s", error->text);
     error_free(error);
 }
 
@@ -132,6 +131,11 @@ static void take_summary(void *context, const struct log_summary *summary)
     history_add_summary(incident->history, summary);
 }
 
+static bool is_recording(const char *file, struct bytes head)
+{
+    return chunk_begins(head) || strstr(file, "member/" FLIGHT_FOLDER "/") != NULL;
+}
+
 /* Selects the files that are not logs: flight recorders and a bundle's reports. If the reports were parsed as logs,
  * their lines would be counted as unknown. */
 static bool claims(void *context, const char *file, struct bytes head)
@@ -141,7 +145,7 @@ static bool claims(void *context, const char *file, struct bytes head)
                                         "version.json", "health.json",  "vars.json"};
     for (size_t i = 0; i < ARRAY_COUNT(names) && strstr(file, BUNDLE_FOLDER) != NULL; i++)
         if (fnmatch(names[i], path_base_name(file), 0) == 0) return true;
-    return chunk_begins(head) || fnmatch("*" BUNDLE_FLIGHT, file, 0) == 0;
+    return is_recording(file, head) || fnmatch("*" BUNDLE_FLIGHT, file, 0) == 0;
 }
 
 static const char *text_in(struct incident *incident, const json_t *object, const char *name)
@@ -182,7 +186,7 @@ static void take_encoded_flight(struct incident *incident, const char *file, str
 {
     struct buf content = {0};
     if (text_parse_base64(text, &content))
-        note_error(incident, recorder_data_add_file(incident->recorders, file, buf_bytes(&content)));
+        add_recording(incident, file, buf_bytes(&content));
     else
         history_add_summary(incident->history,
                             &(struct log_summary){.file = file, .problem = "it is not valid base64"});
@@ -192,44 +196,25 @@ static void take_encoded_flight(struct incident *incident, const char *file, str
 static void take_file(void *context, const char *file, struct bytes content)
 {
     struct incident *incident = context;
-    if (chunk_begins(content))
-        note_error(incident, recorder_data_add_file(incident->recorders, file, content));
+    if (is_recording(file, content))
+        add_recording(incident, file, content);
     else if (fnmatch("*" BUNDLE_FLIGHT, file, 0) == 0)
         take_encoded_flight(incident, file, content);
     else if (fnmatch("*/" BUNDLE_REPORT, file, 0) == 0)
         take_report(incident, file, content);
 }
 
-static bool may_have(struct incident *incident, const char *folder, const char *name)
-{
-    return access(arena_printf(incident->arena, "%s/%s", folder, name), F_OK) == 0 || errno == EACCES;
-}
-
-/* Skips WAL files, which may be anywhere, and a data directory's "member" folder except for its recorder. */
+/* Skips WAL files, which may be anywhere, and all in a data directory's "member" folder but its recorder. */
 static bool skips(void *context, const char *path)
 {
     struct incident *incident = context;
-    const char *name = strrchr(path, '/') + 1;
+    const char *name = path_base_name(path);
     if (fnmatch("*-*.wal", name, 0) == 0 || fnmatch("[01].tmp", name, 0) == 0 ||
         strcmp(name, "lost+found") == 0)
         return true;
-    if (strcmp(name, "member") != 0 ||
-        !(may_have(incident, path, FLIGHT_FOLDER) || may_have(incident, path, "snap")))
-        return false;
-
-    struct error *error =
-        recorder_data_add_directory(incident->recorders,
-                                    arena_printf(incident->arena, "%.*s", (int)(name - 1 - path), path));
-    if (error == NULL || error->kind == ERROR_NOT_FOUND || error->kind == ERROR_CORRUPT) {
-        note_error(incident, error);
-        return true;
-    }
-
-    take_summary(incident,
-                 &(struct log_summary){.file = path,
-                                       .problem = error->system == EACCES ? "it needs sudo" : error->text});
-    error_free(error);
-    return true;
+    const char *snapshots = arena_printf(incident->arena, "%.*ssnap", (int)(name - path), path);
+    return string_ends_with(snapshots, "member/snap") && strcmp(name, FLIGHT_FOLDER) != 0 &&
+           access(snapshots, F_OK) == 0;
 }
 
 struct error *incident_read_files(struct incident *incident, const char *const *paths, size_t count)
@@ -254,6 +239,7 @@ const struct incident_verdict *incident_verdict(const struct incident *incident,
 static void copy_members(struct incident *incident, const struct model *model)
 {
     incident->now = model->wall;
+    history_add_end(incident->history, model->wall);
     incident->intent = (struct model_intent){.far = copy_line(incident, model->intent.far),
                                              .standby = copy_line(incident, model->intent.standby)};
     incident->member_count = model->member_count;
@@ -279,9 +265,7 @@ void incident_copy_cluster(struct incident *incident, const struct model *model,
     for (size_t i = 0; i < recorder_data_count(recorders); i++) {
         buf_clear(&content);
         recorder_data_export(recorders, i, &content);
-        note_error(incident,
-                   recorder_data_add_file(incident->recorders, recorder_data_member(recorders, i)->name,
-                                          buf_bytes(&content)));
+        add_recording(incident, recorder_data_member(recorders, i)->name, buf_bytes(&content));
     }
     if (lacks[0] != 0) history_add_note(incident->history, "%s", lacks);
     buf_deinit(&content);
@@ -311,7 +295,7 @@ static void take_local_summary(void *context, const struct log_summary *summary)
 static bool take_recorder_file(void *context, const char *path, struct bytes content)
 {
     struct incident *incident = context;
-    note_error(incident, recorder_data_add_file(incident->recorders, path, content));
+    add_recording(incident, path, content);
     return take_progress(incident, 0, 0);
 }
 

@@ -163,7 +163,7 @@ static const char *find_in_folder(struct reading *reading, const char *path, int
     struct dirent **entries;
     if (depth == FOLDER_DEPTH_MAX) return "it lies too deep in other folders: name it directly";
     int count = scandir(path, &entries, NULL, versionsort);
-    if (count < 0) return strerror(errno);
+    if (count < 0) return errno == EACCES ? "it needs sudo" : strerror(errno);
 
     for (int i = 0; i < count; i++) {
         const char *name = entries[i]->d_name, *slash = strchr(path, 0)[-1] == '/' ? "" : "/";

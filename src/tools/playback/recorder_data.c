@@ -5,8 +5,6 @@
 #include "base/array.h"
 #include "base/error_combine.h"
 #include "base/memory.h"
-#include "flight/writer.h"
-#include "fs/fs.h"
 #include "tools/logs/log_line.h"
 #include "tools/playback/track.h"
 
@@ -77,33 +75,6 @@ struct error *recorder_data_add_file(struct recorder_data *recorders, const char
     for (struct chunk chunk; chunk_next(&scan, &chunk);)
         scan.error = error_first(scan.error, add_chunk(recorders, name, &chunk));
     return scan.error;
-}
-
-static struct error *add_path(struct recorder_data *recorders, const char *path)
-{
-    struct buf content = {0};
-    struct error *error = fs_read_file(fs_real(), path, FLIGHT_SIZE_MAX, &content);
-    if (error == NULL) error = recorder_data_add_file(recorders, path, buf_bytes(&content));
-    buf_deinit(&content);
-    if (!error_is(error, ERROR_NOT_FOUND)) return error;
-
-    error_free(error); /* the running member has just deleted the file */
-    return NULL;
-}
-
-struct error *recorder_data_add_directory(struct recorder_data *recorders, const char *data_directory)
-{
-    const char *folder = arena_printf(recorders->arena, "%s/member/" FLIGHT_FOLDER, data_directory);
-    char **names;
-    size_t count;
-    TRY(fs_list(fs_real(), folder, &names, &count));
-
-    struct error *error = count > 0 ? NULL : error_new(ERROR_NOT_FOUND, "%s is empty", folder);
-    for (size_t i = 0; i < count; i++)
-        error = error_first(error,
-                            add_path(recorders, arena_printf(recorders->arena, "%s/%s", folder, names[i])));
-    fs_names_free(names, count);
-    return error;
 }
 
 /* ---- Members ---- */

@@ -30,9 +30,6 @@ void recorder_data_free(struct recorder_data *recorders);
  * position, and is ERROR_CORRUPT for damage or ERROR_INVALID for a newer format. */
 struct error *recorder_data_add_file(struct recorder_data *recorders, const char *name, struct bytes content)
     __attribute__((warn_unused_result));
-/* Adds all recorder files of a data directory, whether its member runs or not. ERROR_NOT_FOUND if there are none. */
-struct error *recorder_data_add_directory(struct recorder_data *recorders, const char *data_directory)
-    __attribute__((warn_unused_result));
 
 /* Returns the number of members that have a recording. */
 size_t recorder_data_count(const struct recorder_data *recorders);
