@@ -6,6 +6,7 @@ import datetime
 import json
 import os
 import random
+import re
 import shutil
 import threading
 import time
@@ -16,6 +17,7 @@ from faults import FAULTS, Scene
 from harness import options
 from harness.programs import ETCD34, ETCD35, ETCD36, OPTIMIZED, OURS, run
 from harness.sandbox import Sandbox
+from harness.waiting import wait_for
 from test_triage_generator import Witness, faults_of, start_cluster
 
 BEFORE, DURING, AFTER = 8, 14, 7  # seconds. A time is right within five, and etcd takes five to notice a dead link
@@ -36,10 +38,18 @@ def restart_one_by_one(cluster):
         cluster.leader()
 
 
+def diagnose(cluster, *words):
+    empty = cluster.sandbox.path("another host")  # so that our members' logs are not found
+    empty.mkdir(exist_ok=True)
+    return json.loads(run(OURS.etcdctl, "diagnose", "-w", "json", *words, status=None, env={"HOST_ROOT": str(empty)}).stdout)
+
+
 def play(sandbox, release, seed, fault):
     """Returns the cluster, which is healthy again, and the truth."""
     rng = random.Random(seed)
     cluster, authority = start_cluster(sandbox, release, 3, fault.needs)
+    # On a busy host, the first handshakes time out. That is a real incident, and must be over before the drawn one.
+    wait_for("the cluster is healthy", lambda: diagnose(cluster, f"--endpoints={cluster.endpoints}")["health"] == "HEALTHY")
     scene, over = Scene(cluster, rng, authority), threading.Event()
     leader = cluster.leader()
     victim = leader if rng.random() < 0.4 else rng.choice(cluster.followers())
@@ -48,6 +58,8 @@ def play(sandbox, release, seed, fault):
         time.sleep(BEFORE)
         began, begin = time.time(), time.monotonic()
         named = fault.harm(scene, victim)
+        if "tls" in fault.needs:  # the fault begins once the restarted member has come as far as a handshake
+            wait_for("a certificate is refused", lambda: any(re.search("x509: |bad certificate|does not match", member.log()) for member in cluster))
         applied = time.time()
         time.sleep(DURING)
         felt = max(witness.bad_share(begin, time.monotonic()) for witness in witnesses)
@@ -76,11 +88,10 @@ def keep(cluster, truth, folder):
     return folder
 
 
-def ask(cluster):
-    sources = ["--since=1h", f"--endpoints={cluster.endpoints}"] if cluster[0].release.ours else [member.log_path for member in cluster]
-    empty = cluster.sandbox.path("another host")  # so that our members' logs are not found
-    empty.mkdir()
-    return json.loads(run(OURS.etcdctl, "diagnose", "-w", "json", *sources, status=None, env={"HOST_ROOT": str(empty)}).stdout)["timeline"]
+def ask(cluster, truth):
+    sources = [f"--endpoints={cluster.endpoints}"] if cluster[0].release.ours else [member.log_path for member in cluster]
+    since = datetime.datetime.fromtimestamp(truth["began"] - BEFORE / 2, datetime.timezone.utc)
+    return diagnose(cluster, f"--since={since.isoformat()}", *sources)["timeline"]
 
 
 def judge(timeline, truth):
@@ -106,7 +117,7 @@ def draw(release, seed, fault):
         cluster, truth = play(sandbox, release, seed, fault)
         if folder := os.environ.get("KEEP_DRAWS"):
             keep(cluster, truth, folder)
-        timeline = ask(cluster)
+        timeline = ask(cluster, truth)
     result = judge(timeline, truth)
     print("\ndraw", json.dumps({**truth, **result}))
     parts = ["honest", "rolling"] + ["cause", "member", "time"] * (truth["fault"] not in (UNRECORDED if release.ours else UNLOGGED))
