@@ -5,6 +5,7 @@ import gzip
 import json
 import random
 import re
+import tarfile
 
 import pytest
 from harness import options
@@ -237,10 +238,11 @@ def test_logs_that_have_lost_something_blame_nobody_else(code, loss, tmp_path):
 @pytest.mark.parametrize(("lines", "told"), [
     (line("m1", AT, "removed member", removed_remote_peer_id=IDS["m3"]) + line("m1", AT + .1, "rejected Raft message from removed member") +
      line("m3", AT, "server error", error="the member has been permanently removed from the cluster") + closes("m3"), []),
+    (line("m2", AT, "removed member", removed_remote_peer_id=IDS["m1"]) + elected("m2", AT + 2, 3, others("m1")), []),
     ([one for at in (AT, AT + 60) for member in THREE for one in restarts(member, at)], ["member-down"]),
     (lasting("m2", "apply request took too long", 5, END, 60, took="1.9s"), ["unexplained"]),
     (lasting("m2", "apply request took too long", 5, END, 60, took="150ms"), []),
-], ids=["member remove", "all stopped twice", "often slow", "usual noise"])
+], ids=["member remove", "leader removed", "all stopped twice", "often slow", "usual noise"])
 def test_what_counts_as_an_incident(lines, told, tmp_path):
     episodes = timeline(save(tmp_path / "logs", logs_of(lines), random.Random(1)))["episodes"]
     assert [episode["id"] for episode in episodes if episode["severity"] != "note"] == told
@@ -304,6 +306,68 @@ def test_no_head_or_tail_of_a_healthy_start_is_an_incident(sandbox, release):
     for cut in range(1, len(lines)):
         for part in lines[:cut], lines[cut:]:
             assert [episode for episode in timeline("-", input="".join(part))["episodes"] if episode["severity"] != "note"] == []
+
+
+def told_from_parts(logs, folder, rng):
+    """The episodes of some members' logs, of which each may lack its head, its tail or both."""
+    files = [folder / member for member in rng.sample(sorted(logs), rng.randint(1, len(logs)))]
+    for file in files:
+        lines = logs[file.name]
+        first, end = sorted(rng.sample(range(len(lines) + 1), 2))
+        part = slice(rng.choice([0, first]), rng.choice([end, None]))
+        print(file.name, part)
+        file.write_text("".join(lines[part]))
+    return timeline(*files)["episodes"]
+
+
+def asserted(episodes):
+    return [episode for episode in episodes if episode["severity"] != "note" and not episode["is_guess"]]
+
+
+@pytest.mark.parametrize("release", ["3.5", "3.6", "ours"])
+def test_no_part_of_a_healthy_history_has_a_likely_cause(release, tmp_path):
+    """Three members on a busy host were started some seconds apart, and then restarted in turn."""
+    with tarfile.open(SOURCE / "tests/triage/recorded/healthy-logs.tgz") as archive:
+        logs = {member: archive.extractfile(f"{release}/{member}").read().decode().splitlines(keepends=True) for member in THREE}
+    for seed in options.seeds(range(60), share=1 / 3):
+        assert asserted(told_from_parts(logs, tmp_path, random.Random(seed))) == [], f"seed {seed}"
+
+
+@pytest.mark.parametrize("code", STORIES)
+def test_no_part_of_a_story_has_another_likely_cause(code, tmp_path):
+    _, lines, *missing = STORIES[code]
+    chatter = [one for member in THREE for one in lasting(member, "compact tree index", AT - 30, 90, 7, level="info")]
+    logs = logs_of(lines if "starting an" in str(lines) else lines + chatter, *missing)  # more places to cut, unless one is down
+    for seed in options.seeds(range(6), share=1 / len(STORIES)):
+        for episode in asserted(told_from_parts(logs, tmp_path, random.Random(f"{seed} {code}"))):
+            assert episode["code"] in (code, code.replace("healed", "unfit")), f"seed {seed}"
+
+
+def test_a_member_is_not_down_for_longer_than_any_log_shows(tmp_path):
+    logs = logs_of(line("m2", AT, "received signal; shutting down"))
+    (tmp_path / "early").write_text("".join(text for text in logs["m2"] if json.loads(text)["ts"] < "2026-03-04T03:17"))
+    (tmp_path / "late").write_text("".join(logs["m1"][-3:]))
+    (episode,) = timeline(tmp_path, status=0)["episodes"]
+    assert episode["begin"] == episode["end"]
+
+
+def test_an_error_at_a_member_add_is_quoted_and_no_cause_is_asserted(tmp_path):
+    refusal = line("m2", AT + .2, "Validation on configuration change failed", "error", error="too many learner members")
+    (episode,) = incidents(tmp_path, added("m4") + refusal + misses("m1", "m4", REFUSED))
+    assert episode["is_guess"] and "too many learner" in " ".join(step["text"] for step in episode["steps"])
+
+
+def test_its_peers_show_the_return_of_a_member_whose_log_ends_at_its_stop(tmp_path):
+    logs = logs_of(restarts("m2", AT))
+    logs["m2"] = [text for text in logs["m2"] if json.loads(text)["ts"] < "2026-03-04T03:16:41"]
+    diagnose(save(tmp_path / "logs", logs, random.Random(1)), status=0)
+
+
+def test_nothing_is_missing_or_drawn_before_a_member_existed(tmp_path):
+    logs = logs_of(added("m3") + starts("m3", AT + 2) + line("m1", 200, "alarm raised", alarm="NOSPACE") + line("m1", 300, "alarm disarmed"))
+    logs["m3"] = [text for text in logs["m3"] if json.loads(text)["ts"] > "2026-03-04T03:16"]
+    said = diagnose(save(tmp_path / "logs", logs, random.Random(1)), "--since=2026-03-04 01:00").stdout
+    assert "Not seen" not in said and re.search("#.* m2$", said, re.M) and re.search("^ +m3$", said, re.M)
 
 
 def test_a_founder_that_starts_late_was_neither_added_nor_down():

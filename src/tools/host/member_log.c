@@ -55,19 +55,6 @@ struct collector {
     struct classifier *classifier;
 };
 
-/* All lines here are about this member, whatever its unit or its program is called. */
-static void classify(struct classifier *classifier, struct log_line line, struct event *event)
-{
-    if (line.author == LOG_AUTHOR_SYSTEMD) {
-        event->sign = sign_of(AT_UNIT, line.message);
-        if (event->sign == SIGN_NONE) event->sign = sign_of(AT_EXIT, line.message);
-        if (event->sign != SIGN_NONE) event->kind = EVENT_EXITS;
-        return;
-    }
-    line.author = LOG_AUTHOR_MEMBER;
-    (void)classifier_read(classifier, &line, event);
-}
-
 static void take_line(void *context, const struct log_line *read)
 {
     const struct collector *collector = context;
@@ -84,7 +71,13 @@ static void take_line(void *context, const struct log_line *read)
                   : read->is_bare                    ? MEMBER_LOG_PRINTED
                                                      : MEMBER_LOG_LOGGED;
     take_fields(log, read, &line);
-    classify(collector->classifier, *read, &line.event);
+    /* All lines here are about this member, whatever its unit or its program is called. */
+    struct log_line own = *read;
+    own.author = LOG_AUTHOR_MEMBER;
+    if (read->author == LOG_AUTHOR_SYSTEMD)
+        event_read_exit(read->message, &line.event);
+    else
+        (void)classifier_read(collector->classifier, &own, &line.event);
 
     if (line.wall == 0 && log->count > 0) line.wall = log->lines[log->count - 1].wall;
     line.first_wall = line.wall;

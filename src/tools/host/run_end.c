@@ -1,10 +1,7 @@
 #include "tools/host/run_end.h"
 
 #include "base/cstring.h"
-#include "base/duration.h"
-
-/* Lines that are further apart than this are not about the same event. */
-#define SAME_EVENT (2 * SECOND)
+#include "tools/triage/past/ending.h"
 
 const char *run_end_quote(struct arena *arena, const struct member_log_line *line)
 {
@@ -13,8 +10,6 @@ const char *run_end_quote(struct arena *arena, const struct member_log_line *lin
     if (sign_of(AT_LINE, line->message) == SIGN_RUN_FAILS_TO_START) return line->error;
     return arena_printf(arena, "%s: %s", line->message, line->error);
 }
-
-/* ---- Runs ---- */
 
 static bool begins_run(const struct member_log *log, size_t index)
 {
@@ -42,78 +37,51 @@ bool run_has_served(const struct member_log *log, size_t start, size_t end)
     return start < end;
 }
 
-/* ---- Evidence about the end ---- */
-
-/* Whether `line` tells more about the end than the earlier line `best`, which may be NULL. */
-static bool tells_more(const struct member_log_line *line, const struct member_log_line *best)
+/* Returns the line's event. The process is known to be gone, so its last line may be the reason even if it fits no rule. */
+static struct event last_event_of(const struct member_log_line *line, bool has_exit)
 {
-    int weight = line->event.peer_id == 0 ? event_end_weight(&line->event) : 0;
-    if (weight == 0 || best == NULL) return weight > 0;
-    /* Of two errors the later one counts, unless it is Go's copy of a logged panic, which lacks the fields. */
-    if (line->event.kind == EVENT_FAILS && best->event.kind == EVENT_FAILS)
-        return line->author == MEMBER_LOG_LOGGED || strstr(line->message, best->message) == NULL;
-    if (best->event.kind == EVENT_STOPS && line->event.sign == SIGN_CRASHED) return true;
-    /* Among equals, the earlier row of error_signatures.def is the more specific. */
-    int other = event_end_weight(&best->event);
-    return weight != other ? weight > other : line->event.sign < best->event.sign;
-}
-
-static struct run_end end_at(const struct member_log_line *line, enum sign sign, struct arena *arena)
-{
-    struct run_end ending = {RUN_END_ERROR, sign, run_end_quote(arena, line), .line = line};
-    bool is_status = line->event.kind == EVENT_EXITS && (sign == SIGN_SIGNALED || sign == SIGN_EXIT_FAILURE);
-    if (is_status || sign == SIGN_PRINTED) ending.kind = RUN_END_ABRUPT;
-    if (sign == SIGN_STOPPED || sign == SIGN_EXIT_SUCCESS)
-        ending.kind = RUN_END_STOP;
-    else if (line->error[0] == 0 && line->details[0] != 0) /* the other fields may say what it is about */
-        ending.cause = arena_printf(arena, "%s (%s)", line->message, line->details);
-    return ending;
-}
-
-/* Takes a line as the member's last words. If they are unknown, they get the sign `otherwise`, and come with the
- * warning just before them, which is looked for back to `first`. */
-static struct run_end end_with_words(const struct member_log_line *first, const struct member_log_line *last,
-                                     enum sign otherwise, struct arena *arena)
-{
-    enum sign sign = sign_of(AT_SYSTEM | AT_END, run_end_quote(arena, last));
-    struct run_end ending = end_at(last, sign != SIGN_NONE ? sign : otherwise, arena);
-    for (const struct member_log_line *line = first; sign == SIGN_NONE && line < last; line++)
-        if (line->level >= LOG_WARN && last->wall - line->wall <= SAME_EVENT &&
-            strstr(last->error, line->error) == NULL)
-            ending.prelude = line;
-    return ending;
+    struct event event = line->event;
+    bool is_step = event.kind >= EVENT_STARTS && event.kind <= EVENT_EXITS;
+    if (is_step || (!event.is_printed && line->level < LOG_WARN)) return event;
+    event.kind = event.is_printed && !has_exit ? EVENT_PANICS : EVENT_OTHER_ERROR;
+    event.sign = sign_of(AT_SYSTEM | AT_END, line->error[0] != 0 ? line->error : line->message);
+    if (event.sign == SIGN_NONE) event.sign = event.kind == EVENT_PANICS ? SIGN_PRINTED : SIGN_FAILED;
+    return event;
 }
 
 struct run_end run_end_of(const struct member_log *log, size_t start, size_t end, struct arena *arena)
 {
-    const struct member_log_line *best = NULL, *last = NULL;
-    bool has_exited = false, has_failed = false;
+    const struct member_log_line *last = NULL;
+    struct event *events = arena_alloc(arena, (end - start + 1) * sizeof(*events));
+    struct ending ending = {0};
+    for (size_t i = start; i < end; i++)
+        if (log->lines[i].author != MEMBER_LOG_SYSTEMD) last = &log->lines[i];
     for (size_t i = start; i < end; i++) {
-        const struct member_log_line *line = &log->lines[i];
-        if (tells_more(line, best)) best = line;
-        if (line->author != MEMBER_LOG_SYSTEMD) last = line;
-        has_exited |= line->event.kind == EVENT_EXITS;
-        has_failed |= line->event.sign == SIGN_EXIT_FAILURE || line->event.sign == SIGN_CONTROL_FAILED;
+        struct event *event = &events[i - start];
+        *event = &log->lines[i] == last ? last_event_of(last, i + 1 < end) : log->lines[i].event;
+        event->begin = event->end = log->lines[i].wall;
+        if (event->peer_id == 0) ending_add(&ending, event);
     }
-    const struct event event = best != NULL ? best->event : (struct event){0};
-    if (event.kind == EVENT_EXITS && (sign_entry(event.sign)->places & AT_UNIT) != 0)
-        return end_at(best, event.sign, arena);
+    const struct event *cause = ending_cause(&ending, INT64_MAX);
+    if (cause == NULL) return (struct run_end){.sign = SIGN_SILENT_END, .cause = "", .prelude = last};
 
-    /* Output that follows an error at once is only its stack trace or the usage text. */
-    bool is_printed = last != NULL && last->author == MEMBER_LOG_PRINTED;
-    if (event.kind == EVENT_FAILS && (!is_printed || last->wall - best->wall <= SAME_EVENT))
-        return end_with_words(log->lines + start, best, SIGN_FAILED, arena);
+    const struct member_log_line *line = &log->lines[start] + (cause - events);
+    enum sign sign = cause->kind == EVENT_STOPS ? SIGN_STOPPED : cause->sign;
+    bool is_status = cause->kind == EVENT_EXITS && (sign_entry(sign)->places & AT_EXIT) != 0;
+    struct run_end told = {RUN_END_ERROR, sign, run_end_quote(arena, line), line, is_status ? last : NULL};
+    if (is_status ? sign == SIGN_SIGNALED || sign == SIGN_EXIT_FAILURE : sign == SIGN_PRINTED)
+        told.kind = RUN_END_ABRUPT;
+    if (sign == SIGN_STOPPED || sign == SIGN_EXIT_SUCCESS)
+        told.kind = RUN_END_STOP;
+    else if (line->error[0] == 0 && line->details[0] != 0) /* the other fields may say what it is about */
+        told.cause = arena_printf(arena, "%s (%s)", line->message, line->details);
 
-    /* A last warning explains the exit only if the member never served; after that, warnings are common. */
-    bool is_refusal = last != NULL && last->level >= LOG_WARN && !run_has_served(log, start, end);
-    if (has_failed ? is_printed || is_refusal : is_printed && !has_exited)
-        return end_with_words(log->lines + start, last, has_failed ? SIGN_FAILED : SIGN_PRINTED, arena);
-    if (event.kind == EVENT_STOPS) return end_at(best, SIGN_STOPPED, arena);
-
-    struct run_end ending = best != NULL ? end_at(best, event.sign, arena)
-                                         : (struct run_end){.sign = SIGN_SILENT_END, .cause = ""};
-    ending.prelude = last;
-    return ending;
+    for (const struct member_log_line *other = &log->lines[start]; sign == SIGN_FAILED && other < line;
+         other++)
+        if (other->level >= LOG_WARN && line->wall - other->wall <= ENDING_TAKES &&
+            strstr(line->error, other->error) == NULL)
+            told.prelude = other;
+    return told;
 }
 
 struct run_end run_end_before(const struct member_log *log, size_t start, struct arena *arena)

@@ -1,9 +1,4 @@
-/* run_end: picks the line that shows how one run of a member ended, by the events of its log (event.h). No I/O.
- *
- * Only the lines of that run count. The evidence is tried in this order: systemd, if it prevented or cut short the
- * run; the member's own fatal error; what the process printed outside its log format; a signal that it logged; and
- * its exit status. An error that tools/triage/error_signatures.h cannot classify is quoted, and nothing is concluded from it.
- */
+/* run_end: divides a local log into runs, and quotes the line that triage/past/ending.h picks as a run's end. No I/O. */
 #ifndef TOOLS_HOST_RUN_END_H
 #define TOOLS_HOST_RUN_END_H
 

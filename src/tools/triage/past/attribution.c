@@ -379,8 +379,5 @@ void attribution_match(struct writers *writers)
         struct timeline_member *member = &writers->members[writer->member];
         member->has_lines |= writer->has_lines;
         member->is_complete |= writer->has_information && !writer->is_mixed;
-        if (writer->first != 0 && (member->seen.begin == 0 || writer->first < member->seen.begin))
-            member->seen.begin = writer->first;
-        if (writer->last > member->seen.end) member->seen.end = writer->last;
     }
 }

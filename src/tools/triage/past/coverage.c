@@ -1,52 +1,121 @@
-/* coverage: finds the periods that a member's logs do not cover, and charts each member's state over time. */
+/* coverage: what the logs and recorders cover, and so what their silence can prove.
+ *
+ * A healthy member logs closed connections, refused dials and elections whenever a peer starts or stops. Such lines are
+ * a fault only because no start or stop goes with them, and a missing line proves nothing where its log is missing too.
+ * So a state is carried forward only as far as coverage_reach, and all facts pass coverage_weigh. */
 #include "tools/triage/past/history_internal.h"
 
-#include <stdlib.h>
+#define EDGE_UNSEEN MINUTE /* the shortest gap that is reported */
+/* Two files of a member that are closer than this continue each other. A busy etcd logs at least every five minutes. */
+#define FILES_APART (10 * MINUTE)
+#define STOP_TAKES  (10 * SECOND) /* the first lines of a log may be the rest of a shutdown or of a start */
+#define SAMPLE_LAG  (2 * SECOND)  /* a recording ends up to this long before its process */
 
-#define EDGE_UNSEEN MINUTE /* the shortest gap that is reported at the start or end of a log */
-/* The shortest gap reported between two files of a member. A busy etcd logs at least every five minutes. */
-#define GAP_UNSEEN (10 * MINUTE)
-
-static void add_gap(struct timeline *timeline, struct timeline_gap gap, int64_t least)
+void coverage_find(struct history *history)
 {
-    const struct history *history = timeline->history;
-    gap.span = (struct span){max_int64(gap.span.begin, history->wanted.begin),
-                             min_int64(gap.span.end, history->wanted.end)};
-    if (span_length(gap.span) - max_int64(0, downtime_within(history, gap.member, gap.span, 0)) > least)
-        ARRAY_ADD_IN(history->arena, timeline->gaps, timeline->gap_count, gap);
+    history->seen = (struct span){INT64_MAX, 0};
+    EACH_IN (writer, history->writers) {
+        const struct span span = {writer->first, writer->last};
+        struct span_list *spans = &history->covered[writer->member];
+        if (span.end == 0 || writer->member == FACTS_CLUSTER) continue;
+        struct span *seen = &history->writers.members[writer->member].seen;
+        *seen = spans->count == 0 ? span : span_join(*seen, span);
+        history->seen = span_join(history->seen, span);
+        ARRAY_ADD_IN(history->arena, spans->items, spans->count, span);
+    }
+    for (struct span_list *spans = history->covered; spans < history->covered + FACTS_SUBJECTS; spans++) {
+        size_t kept = 0;
+        SORT_BY_SPAN(*spans);
+        EACH_IN (span, *spans) {
+            if (kept == 0 || span->begin > spans->items[kept - 1].end + FILES_APART)
+                spans->items[kept++] = *span;
+            spans->items[kept - 1] = span_join(spans->items[kept - 1], *span);
+        }
+        spans->count = kept;
+    }
+}
+
+int64_t coverage_reach(const struct history *history, size_t member, int64_t time)
+{
+    int64_t reach = time;
+    for (size_t i = 0; i < FACTS_SUBJECTS; i++)
+        EACH_IN (span, history->covered[i])
+            if ((member == ANY_MEMBER ? history_is_complete(history, i) : member == i) && span->begin <= time)
+                reach = max_int64(reach, span->end);
+    return reach;
+}
+
+bool coverage_includes(const struct history *history, size_t member, struct span span)
+{
+    int64_t time = span.begin + span_length(span) / 2;
+    const struct event *serves =
+        history_last(history, EVENT_SERVES, member, ANY_MEMBER, time - STOP_TAKES, time - 1);
+    return history_is_complete(history, member) &&
+           coverage_reach(history, member, serves != NULL ? serves->end : time - STOP_TAKES) >= time;
+}
+
+void coverage_weigh(const struct history *history, struct timed_fact *timed)
+{
+    static const bool comes_with_restart[FACT_KINDS] = {
+        [F_WAS_STOPPED] = true,  [F_WAS_KILLED] = true,    [F_WAS_MISSED] = true,
+        [F_NAME_FAILED] = true,  [F_PORT_REFUSED] = true,  [F_LINK_BROKE] = true,
+        [F_WAS_ELECTION] = true, [F_HAD_NO_LEADER] = true, [F_COULD_NOT_JOIN] = true};
+    const struct span span = timed->span;
+    size_t member = timed->fact.subject;
+    enum fact_kind kind = timed->fact.kind;
+    if (timed->event == NULL || (!comes_with_restart[kind] && kind != F_LINK_FAILED)) return;
+
+    /* A member that is down logs nothing, so the time just before counts. */
+    bool is_end = fact_standing(kind) == STANDING_RECORDED;
+    timed->lacks_witness =
+        !coverage_includes(history, member, is_end ? (struct span){span.begin, span.begin} : span);
+    if (is_end)
+        timed->lacks_witness &=
+            !coverage_includes(history, member, (struct span){span.begin - 2 * SAMPLE_LAG, span.begin});
+    bool is_cut = timed->lacks_witness || coverage_reach(history, member, span.end) < span.end + SAMPLE_LAG;
+    /* Lines without the level info were picked by somebody, who would have left out a mere restart. */
+    timed->may_be_routine = is_cut && comes_with_restart[kind] && span_length(span) < RESTART_TAKES &&
+                            history_is_complete(history, timed->event->member);
+}
+
+/* Returns the time in which the member may have existed: not before the cluster's founding, or its own addition. */
+static struct span life_of(const struct history *history, size_t member)
+{
+    const struct span seen = history->writers.members[member].seen;
+    struct span life = {0, history->seen.end};
+    EACH_IN (event, history->events[EVENT_LEADER])
+        if (event->value == FIRST_TERM && event->member == event->peer) life.begin = history->seen.begin;
+    EACH_IN (timed, history->facts) {
+        int64_t time = timed->span.begin;
+        if (timed->fact.subject != member) continue;
+        if (timed->fact.kind == F_MEMBER_CAME && (seen.begin == 0 || time < seen.begin)) life.begin = time;
+        if (timed->fact.kind == F_MEMBER_WENT && time > seen.end - EDGE_UNSEEN) life.end = time;
+    }
+    return life;
 }
 
 static void find_gaps(struct timeline *timeline, size_t member)
 {
     const struct history *history = timeline->history;
-    struct span_list spans = {0};
-    EACH_IN (writer, history->writers)
-        if (writer->member == member && writer->last != 0)
-            ARRAY_ADD(spans.items, spans.count, (struct span){writer->first, writer->last});
-    if (spans.count == 0) return;
-    SORT_BY_SPAN(spans);
-
-    int64_t reached = history->wanted.begin > 0 ? history->wanted.begin : history->seen.begin,
-            least = EDGE_UNSEEN;
-    EACH_IN (span, spans) {
-        add_gap(timeline, (struct timeline_gap){{reached, span->begin}, member}, least);
-        reached = max_int64(reached, span->end);
-        least = GAP_UNSEEN;
+    const struct span_list *spans = &history->covered[member];
+    const struct span life = life_of(history, member);
+    int64_t since = history->wanted.begin > 0 ? history->wanted.begin : history->seen.begin;
+    for (size_t i = 0; i <= spans->count && spans->count > 0; i++) {
+        const struct span gap = {max_int64(since, i > 0 ? spans->items[i - 1].end : life.begin),
+                                 min_int64(history->wanted.end,
+                                           i < spans->count ? spans->items[i].begin : life.end)};
+        if (span_length(gap) - max_int64(0, downtime_within(history, member, gap, 0)) > EDGE_UNSEEN)
+            ARRAY_ADD_IN(history->arena, timeline->gaps, timeline->gap_count,
+                         (struct timeline_gap){gap, member});
     }
-    add_gap(timeline, (struct timeline_gap){{reached, history->seen.end}, member}, EDGE_UNSEEN);
-    free(spans.items);
 }
 
 void coverage_describe(struct history *history, struct timeline *timeline)
 {
     timeline->history = history;
-    timeline->reading = history->reading;
     timeline->seen = history->seen;
     timeline->span = (struct span){max_int64(history->seen.begin, history->wanted.begin),
                                    min_int64(history->seen.end, history->wanted.end)};
-    timeline->notes = history->notes;
-    timeline->note_count = history->note_count;
-
     timeline->members = history->writers.members;
     timeline->member_count = history->writers.member_count;
     for (size_t i = 0; i < timeline->member_count; i++) {
@@ -66,17 +135,15 @@ static enum timeline_state state_of(const struct fact *fact)
                                          : TIMELINE_UNSEEN;
 }
 
-void timeline_lane(const struct timeline *timeline, size_t member, struct span span,
-                   enum timeline_state *cells, size_t count)
+void timeline_chart_lane(const struct timeline *timeline, size_t member, struct span span,
+                         enum timeline_state *cells, size_t count)
 {
     const struct history *history = timeline->history;
     int64_t width = span_length(span) / (int64_t)count + 1;
     for (size_t i = 0; i < count; i++) {
         const struct span cell = {span.begin + (int64_t)i * width, span.begin + (int64_t)(i + 1) * width};
-        bool is_seen = span_overlap(cell, timeline->members[member].seen) >= 0;
-        for (size_t k = 0; k < timeline->gap_count; k++)
-            is_seen &=
-                timeline->gaps[k].member != member || span_overlap(cell, timeline->gaps[k].span) < width;
+        bool is_seen = false;
+        EACH_IN (covered, history->covered[member]) is_seen |= span_overlap(cell, *covered) >= 0;
         bool leads = leaders_at(history, cell.end) == member && cell.begin <= history->seen.end;
         cells[i] = leads ? TIMELINE_LEADS : is_seen ? TIMELINE_RUNS : TIMELINE_UNSEEN;
     }
@@ -87,7 +154,10 @@ void timeline_lane(const struct timeline *timeline, size_t member, struct span s
             continue;
         enum timeline_state state = state_of(&timed->fact);
         int64_t last = (min_int64(timed->span.end, span.end) - span.begin) / width;
-        for (int64_t i = max_int64(0, timed->span.begin - span.begin) / width; i <= last; i++)
-            if (state > cells[i]) cells[i] = state;
+        for (int64_t i = max_int64(0, timed->span.begin - span.begin) / width; i <= last; i++) {
+            /* The cluster's troubles are drawn only where the member is known to have existed. */
+            bool applies = timed->fact.subject == member || cells[i] != TIMELINE_UNSEEN;
+            if (applies && state > cells[i]) cells[i] = state;
+        }
     }
 }

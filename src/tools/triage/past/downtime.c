@@ -3,11 +3,11 @@
 #include "tools/triage/past/history_internal.h"
 
 #include "base/search.h"
+#include "tools/triage/past/ending.h"
 
 #include <stdlib.h>
 
 #define START_BURST  (3 * SECOND)  /* a start logs several start messages within this time */
-#define START_USUAL  MINUTE        /* a member that takes longer to serve is waiting for something */
 #define RESTART_GAP  (15 * MINUTE) /* in a rolling restart: the longest downtime, and the longest pause */
 #define PROBE_PERIOD (35 * SECOND) /* the longest gap between complaints about a member that is down */
 
@@ -18,9 +18,8 @@ struct run {
     struct history *history;
     size_t member;
     const struct event *start; /* NULL if the log begins in the middle of the run */
-    const struct event *end;   /* the most informative line about the run's end, or NULL */
-    int64_t alive, ended;      /* the times of the last event, and of the first line about the end */
-    bool has_served;
+    struct ending end;
+    int64_t alive, ended; /* the times of the last event, and of the first line about the end */
 };
 
 /* Returns a peer's first complaint about the member since the member was last seen up, or NULL. */
@@ -68,7 +67,7 @@ static bool has_sample_at(const struct run *run, int64_t time)
 static int64_t time_back(const struct history *history, const struct event *start)
 {
     const struct event *serves =
-        history_first(history, EVENT_SERVES, start->member, ANY_MEMBER, start->end, start->end + START_USUAL);
+        history_first(history, EVENT_SERVES, start->member, ANY_MEMBER, start->end, start->end + START_TAKES);
     bool is_direct =
         serves != NULL && !history_has(history, EVENT_CANNOT_JOIN, start->member, start->end, serves->end) &&
         !history_has(history, EVENT_STARTS, start->member, start->end + START_BURST, serves->end);
@@ -82,22 +81,6 @@ static void add_absence(struct history *history, struct absence absence)
     ARRAY_ADD(absences->items, absences->count, absence);
 }
 
-/* Returns the error that the member logged just before `time`, or NULL. Unless `takes_any` is set, the error must
- * have a known sign. */
-static const struct event *final_error(const struct run *run, int64_t time, bool takes_any)
-{
-    int64_t since = max_int64(time - START_BURST, run->start != NULL ? run->start->end : 0);
-    const struct event *candidates[] = {
-        history_last(run->history, EVENT_ERROR, run->member, ANY_MEMBER, since, time),
-        history_last(run->history, EVENT_OTHER_ERROR, run->member, ANY_MEMBER, since, time),
-        history_first(run->history, EVENT_OTHER_ERROR, run->member, ANY_MEMBER, since, time)};
-    for (size_t i = 0; i < ARRAY_COUNT(candidates); i++)
-        if (candidates[i] != NULL && (sign_entry(candidates[i]->sign)->places & (AT_SYSTEM | AT_END)) != 0 &&
-            candidates[i]->sign != SIGN_FAILED)
-            return candidates[i];
-    return takes_any ? candidates[1] : NULL;
-}
-
 static bool is_removed_at(const struct history *history, uint64_t id, int64_t time)
 {
     const struct event *removal = history_first(history, EVENT_MEMBER_REMOVED, ANY_MEMBER, ANY_MEMBER,
@@ -109,10 +92,13 @@ static bool is_removed_at(const struct history *history, uint64_t id, int64_t ti
 static void end_run(const struct run *run, const struct event *next)
 {
     struct history *history = run->history;
-    const struct event *end = run->end;
-    int64_t until = next != NULL ? next->end : history->seen.end;
+    int64_t alive = next != NULL ? last_alive(run, next) : 0;
+    const struct event *end = ending_cause(&run->end, alive != 0 && run->start != NULL ? alive : INT64_MAX);
+    /* Without another start, the member is known to be down only while some log could have shown its return. */
+    int64_t until = next != NULL ? next->end : coverage_reach(history, ANY_MEMBER, run->ended);
+    if (next == NULL && until > history->seen.end - START_BURST) until = max_int64(until, history->collected);
     struct absence absence = {
-        {run->ended, until}, run->member, ABSENCE_FAILED, .has_ended = next != NULL, .event = end};
+        {run->ended, until}, run->member, F_HAS_FAILED, .has_ended = next != NULL, .event = end};
 
     /* Ignore an exit if the member kept logging: the kernel or systemd may mean another etcd on the host. */
     int64_t last_line = next != NULL ? next->end - (int64_t)(next->value * 1e9)
@@ -121,82 +107,67 @@ static void end_run(const struct run *run, const struct event *next)
         last_line > run->ended + START_BURST && (next == NULL || last_line < next->end - START_BURST))
         end = NULL;
 
-    /* After an exit status, a panic or a start that got no further, the reason may be in the preceding line. */
-    bool is_vague = end != NULL &&
-                    (end->sign == SIGN_EXIT_FAILURE || end->sign == SIGN_FAILED || end->sign == SIGN_CRASHED);
-    bool never_served = end == NULL && next != NULL && run->start != NULL && !run->has_served;
-    if (never_served) absence.span.begin = last_alive(run, next);
-    const struct event *words = is_vague || never_served
-                                    ? final_error(run, absence.span.begin + (never_served ? 0 : SECOND / 2),
-                                                  is_vague && end->kind == EVENT_EXITS)
-                                    : NULL;
-
-    if (words != NULL) {
-        absence.event = words;
-    } else if (end == NULL) {
-        int64_t alive = next != NULL ? last_alive(run, next) : 0;
+    if (end == NULL) {
         if (alive == 0) return;
         bool is_recorded = has_sample_at(run, alive);
         const struct event *missed = first_missed(run, alive, until);
         absence.span.begin = missed != NULL                               ? missed->begin
                              : until - alive < START_BURST || is_recorded ? alive
                                                                           : until;
-        absence.kind = missed != NULL || is_recorded ? ABSENCE_KILLED : ABSENCE_VANISHED;
+        absence.kind = F_WAS_KILLED;
+        absence.context = missed != NULL || is_recorded ? F_NONE : F_UNCONFIRMED;
         absence.event = missed != NULL ? missed : next;
         absence.silence = until - alive;
+    } else if (run->end.record == NULL) {
+        absence.span.begin = alive;
     } else if (end->sign == SIGN_REMOVED &&
-               (run->has_served ||
+               (run->end.has_served ||
                 is_removed_at(history, history->writers.members[run->member].id, run->ended))) {
-        absence.kind = ABSENCE_REMOVED;
+        absence.kind = F_MEMBER_WENT;
     } else if (end->kind == EVENT_STOPS) {
-        absence.kind = ABSENCE_STOPPED;
-    } else if (end->kind == EVENT_PANICS && (run->has_served || run->start == NULL)) {
+        absence.kind = F_WAS_STOPPED;
+    } else if (end->kind == EVENT_PANICS && (run->end.has_served || run->start == NULL)) {
         const struct event *missed = first_missed(run, run->ended, until);
         if (missed != NULL) absence.span.begin = missed->begin;
     }
 
-    const struct event *up = next != NULL ? NULL
-                                          : history_first(history, EVENT_PEER_UP, ANY_MEMBER, run->member,
-                                                          absence.span.begin + START_BURST, until);
+    int64_t gone = clamp_int64(last_line, absence.span.begin, absence.span.begin + START_BURST);
+    const struct event *up =
+        next != NULL ? NULL : history_first(history, EVENT_PEER_UP, ANY_MEMBER, run->member, gone, until);
     absence.span.end = next != NULL ? time_back(history, next) : up != NULL ? up->end : until;
     absence.has_ended |= up != NULL;
-    if (!history_is_complete(history, run->member))
-        absence.span.end =
-            min_int64(absence.span.end,
-                      history_next_sign_of_life(history, run->member,
-                                                (struct span){run->ended + START_BURST, until}));
+    if (up == NULL && !history_is_complete(history, run->member)) absence.span.end = absence.span.begin;
     add_absence(history, absence);
 }
 
 static void advance_run(struct run *run, const struct event *event)
 {
-    bool is_again = event->kind == EVENT_SERVES && run->end != NULL && event->end > run->ended + START_BURST;
-    if (event->kind == EVENT_STARTS || is_again) {
-        if (run->start != NULL && run->end == NULL && !run->has_served &&
-            event->end - run->start->end < START_BURST)
-            return;
+    const struct event *record = run->end.record;
+    bool is_same_start = run->start != NULL && record == NULL && !run->end.has_served &&
+                         event->end - run->start->end < START_BURST;
+    bool serves_again =
+        event->kind == EVENT_SERVES && record != NULL && event->end > run->ended + START_BURST;
+    bool is_step = event->kind <= EVENT_EXITS;
+    if (event->kind == EVENT_STARTS ? !is_same_start : serves_again) {
         end_run(run, event);
-        *run = (struct run){.history = run->history,
-                            .member = run->member,
-                            .start = event,
-                            .has_served = is_again};
-    } else if (event->kind == EVENT_SERVES) {
-        run->has_served = true;
-    } else {
-        if (run->end != NULL && event->end > run->ended + START_USUAL && run->end->kind != EVENT_STOPS) {
-            if (run->end->kind != EVENT_EXITS || event->kind == EVENT_EXITS)
-                end_run(run, event); /* the start in between is not in the log */
-            run->end = NULL;
-        }
-        if (run->end == NULL) run->ended = event->end;
-        if (event_end_weight(event) > event_end_weight(run->end)) run->end = event;
+        const struct event *complaint =
+            run->end.complaint; /* in a loop of starts, one event spans all of them */
+        *run = (struct run){.history = run->history, .member = run->member, .start = event};
+        if (complaint != NULL && complaint->end > event->end) ending_add(&run->end, complaint);
+    } else if (is_step && record != NULL && record->kind != EVENT_STOPS &&
+               event->end > run->ended + START_TAKES) {
+        if (record->kind != EVENT_EXITS || event->kind == EVENT_EXITS)
+            end_run(run, event); /* the start in between is not in the log */
+        run->end.record = NULL;
     }
-    run->alive = event->end;
+    if (run->end.record == NULL) run->ended = event->end;
+    if (is_step) run->alive = event->end;
+    ending_add(&run->end, event);
 }
 
 static bool is_earlier(const struct event *a, const struct event *b)
 {
-    return a->end != b->end ? a->end < b->end : a->line < b->line;
+    return a->begin != b->begin ? a->begin < b->begin : a->line < b->line;
 }
 
 static void follow_runs(struct history *history)
@@ -206,8 +177,9 @@ static void follow_runs(struct history *history)
     for (size_t i = 0; i < MODEL_MEMBERS_MAX; i++) runs[i] = (struct run){.history = history, .member = i};
     for (;;) {
         const struct event *next = NULL;
-        for (enum event_kind kind = EVENT_STARTS; kind <= EVENT_EXITS; kind++) {
-            if (taken[kind] == history->events[kind].count) continue;
+        for (enum event_kind kind = EVENT_STARTS; kind <= EVENT_OTHER_ERROR; kind++) {
+            if (taken[kind] == history->events[kind].count || (kind > EVENT_EXITS && kind < EVENT_ERROR))
+                continue;
             const struct event *event = &history->events[kind].items[taken[kind]];
             if (next == NULL || is_earlier(event, next)) next = event;
         }
@@ -244,7 +216,7 @@ int64_t downtime_of_quorum(const struct history *history, struct span span)
     size_t down = 0;
     for (size_t i = 0; i < history->writers.member_count; i++) {
         /* A member that is not heard of again may have been removed. */
-        if (history->writers.members[i].seen.end < span.end - START_USUAL) continue;
+        if (history->writers.members[i].seen.end < span.end - START_TAKES) continue;
         if (downtime_within(history, i, (struct span){span.begin, span.begin}, 0) < 0) continue;
         span.end = span.begin + downtime_within(history, i, span, 0);
         down++;
@@ -257,7 +229,7 @@ static void note_missing(const struct history *history, const struct event *even
 {
     struct span span = span_of(event);
     if (event->peer == FACTS_CLUSTER || downtime_within(history, event->peer, span, START_BURST) >= 0 ||
-        history_covers(history, event->peer, (struct span){span.begin + SECOND, span.end + SECOND}))
+        coverage_includes(history, event->peer, (struct span){span.begin + SECOND, span.end + SECOND}))
         return;
     if (event->kind == EVENT_PEER_CLOSES && downtime_within(history, event->member, span, SECOND) >= 0)
         return;
@@ -267,17 +239,10 @@ static void note_missing(const struct history *history, const struct event *even
     /* Ignore failed connections just after a start, since members do not all start at the same instant. */
     const struct event *up = history_first(history, EVENT_PEER_UP, event->member, event->peer, span.begin,
                                            span.end + PROBE_PERIOD);
-    const struct event *elected = history_last(history, EVENT_LEADER, event->member, ANY_MEMBER,
-                                               span.end - PROBE_PERIOD, span.end + PROBE_PERIOD);
-    bool is_young = elected != NULL && elected->value <= FIRST_TERM && span_length(span) < START_USUAL &&
-                    history_last(history, EVENT_PEER_UP, event->member, event->peer, 0, span.begin) == NULL;
-    bool is_early = up != NULL && up->end > span.end - PROBE_PERIOD &&
-                    history_has(history, EVENT_STARTS, event->member, up->end - START_USUAL, span.begin);
-    if (event->kind != EVENT_PEER_CLOSES && (is_young || is_early)) return;
+    if (event->kind != EVENT_PEER_CLOSES && history_awaits_peer(history, event, up)) return;
 
     if (up != NULL && up->end > span.end - START_BURST) span.end = up->end;
-    const struct absence absence = {span, event->peer, ABSENCE_UNSEEN, .has_ended = up != NULL,
-                                    .event = event};
+    const struct absence absence = {span, event->peer, F_WAS_MISSED, .has_ended = up != NULL, .event = event};
     ARRAY_ADD(found->items, found->count, absence);
 }
 
@@ -317,7 +282,7 @@ static bool may_be_planned(const struct history *history, const struct absence *
     int64_t stopped = absence->span.begin, middle = stopped + span_length(absence->span) / 2;
     bool is_shared = history->writers.member_count > 1 &&
                      downtime_of_quorum(history, (struct span){middle, absence->span.end}) > 0;
-    return (absence->kind == ABSENCE_STOPPED || absence->kind == ABSENCE_UNSEEN) && absence->has_ended &&
+    return (absence->kind == F_WAS_STOPPED || absence->kind == F_WAS_MISSED) && absence->has_ended &&
            !is_shared && span_length(absence->span) < RESTART_GAP &&
            !history_has(history, EVENT_UNHEALTHY, absence->member, stopped - MINUTE, stopped - SECOND);
 }
@@ -335,7 +300,7 @@ static size_t count_rolling(const struct history *history, const struct absence 
             pause < -SECOND / 2 || pause > RESTART_GAP)
             break;
         members |= facts_bit(absence->member);
-        has_stop |= absence->kind == ABSENCE_STOPPED;
+        has_stop |= absence->kind == F_WAS_STOPPED;
     }
     return taken >= 2 && has_stop ? taken : 0;
 }
@@ -345,47 +310,42 @@ static void conclude(struct history *history, const struct absence *absence, enu
     struct timed_fact *timed = history_conclude(history, kind, absence->event, absence->span);
     int64_t begin = absence->span.begin;
     timed->fact.subject = absence->member;
-    timed->fact.others = absence->kind == ABSENCE_UNSEEN ? facts_bit(absence->event->member) : 0;
+    timed->fact.others = absence->kind == F_WAS_MISSED ? facts_bit(absence->event->member) : 0;
     timed->fact.value = (double)max_int64(absence->silence, span_length(absence->span)) / 1e9;
-    if (absence->kind == ABSENCE_REMOVED) timed->span.end = begin;
-    if (absence->kind != ABSENCE_FAILED) timed->fact.sign = SIGN_NONE;
+    if (absence->kind == F_MEMBER_WENT) timed->span.end = begin;
+    if (absence->kind != F_HAS_FAILED) timed->fact.sign = SIGN_NONE;
 
     const struct event *added =
         history_last(history, EVENT_MEMBER_ADDED, ANY_MEMBER, ANY_MEMBER, begin - PROBE_PERIOD, begin);
-    if (absence->kind == ABSENCE_VANISHED ||
-        (absence->kind == ABSENCE_UNSEEN && absence->event->kind == EVENT_PEER_CLOSES))
+    timed->context = absence->context;
+    if (absence->kind == F_WAS_MISSED && absence->event->kind == EVENT_PEER_CLOSES)
         timed->context = F_UNCONFIRMED;
-    else if (absence->kind == ABSENCE_UNSEEN && added != NULL && added->peer_id == absence->event->peer_id &&
+    else if (absence->kind == F_WAS_MISSED && added != NULL && added->peer_id == absence->event->peer_id &&
              !history_is_of_start(history, added))
         timed->context = F_JUST_ADDED;
-    else if (absence->kind == ABSENCE_STOPPED && may_be_planned(history, absence) &&
+    else if (absence->kind == F_WAS_STOPPED && may_be_planned(history, absence) &&
              span_length(absence->span) < 10 * SECOND)
         timed->context = F_SOON_BACK;
 }
 
 void downtime_conclude(struct history *history)
 {
-    static const enum fact_kind kinds[] = {
-        [ABSENCE_STOPPED] = F_WAS_STOPPED, [ABSENCE_FAILED] = F_HAS_FAILED,
-        [ABSENCE_REMOVED] = F_MEMBER_WENT, [ABSENCE_KILLED] = F_WAS_KILLED,
-        [ABSENCE_VANISHED] = F_WAS_KILLED, [ABSENCE_UNSEEN] = F_WAS_MISSED};
     struct absence_list all = {0};
     follow_runs(history);
     EACH_IN (timed, history->facts)
         if (timed->fact.kind == F_STOOD_STILL)
-            add_absence(history, (struct absence){timed->span, timed->fact.subject, .kind = ABSENCE_FROZEN});
+            add_absence(history, (struct absence){timed->span, timed->fact.subject, .kind = F_STOOD_STILL});
     for (size_t i = 0; i < MODEL_MEMBERS_MAX; i++) SORT_BY_SPAN(history->absences[i]);
     find_unseen(history);
     for (size_t i = 0; i < MODEL_MEMBERS_MAX; i++)
         EACH_IN (absence, history->absences[i])
-            if (absence->kind != ABSENCE_FROZEN) ARRAY_ADD(all.items, all.count, *absence);
+            if (absence->kind != F_STOOD_STILL) ARRAY_ADD(all.items, all.count, *absence);
     SORT_BY_SPAN(all);
 
     const struct absence *absences = all.items;
     for (size_t left = all.count, rolling = 0; left > 0; left--) {
         if (rolling == 0) rolling = count_rolling(history, absences, left);
-        conclude(history, &absences[left - 1],
-                 rolling > 0 ? F_ROLLING_RESTART : kinds[absences[left - 1].kind]);
+        conclude(history, &absences[left - 1], rolling > 0 ? F_ROLLING_RESTART : absences[left - 1].kind);
         rolling -= rolling > 0;
     }
     free(all.items);

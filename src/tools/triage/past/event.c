@@ -427,15 +427,20 @@ static void read_client(struct classifier *classifier, const struct log_line *li
     event->sign = find_sign(classifier, AT_PEER, error);
 }
 
-static void read_host(struct classifier *classifier, const struct log_line *line, struct event *event)
+void event_read_exit(const char *message, struct event *event)
+{
+    event->sign = sign_of(AT_UNIT, message);
+    if (event->sign == SIGN_NONE) event->sign = sign_of(AT_EXIT, message);
+    if (event->sign != SIGN_NONE) event->kind = EVENT_EXITS;
+}
+
+static void read_host(const struct log_line *line, struct event *event)
 {
     const char *text = line->message;
     if (line->author == LOG_AUTHOR_SYSTEMD &&
         has(text, "^etcd.service|^etcd@|^etcd-member.service|^k3s.service|^etcd3.service")) {
-        event->sign = find_sign(classifier, AT_UNIT, text);
-        if (event->sign == SIGN_NONE) event->sign = find_sign(classifier, AT_EXIT, text);
-        if (event->sign != SIGN_NONE)
-            event->kind = event->sign == SIGN_EXIT_SUCCESS ? EVENT_STOPS : EVENT_EXITS;
+        event_read_exit(text, event);
+        if (event->sign == SIGN_EXIT_SUCCESS) event->kind = EVENT_STOPS;
     } else if (line->author == LOG_AUTHOR_KERNEL && has(text, "Killed process") && has(text, "(etcd)|(k3s")) {
         event->kind = EVENT_EXITS;
         event->sign = SIGN_NO_MEMORY;
@@ -451,10 +456,11 @@ enum event_clue classifier_read(struct classifier *classifier, const struct log_
                                 struct event *event)
 {
     *event = (struct event){.begin = line->wall, .end = line->wall, .count = 1, .line = line->number};
+    event->is_printed = line->is_bare;
     if (line->author == LOG_AUTHOR_MEMBER) return read_member(classifier, line, event);
 
     if (line->author == LOG_AUTHOR_SYSTEMD || line->author == LOG_AUTHOR_KERNEL) {
-        read_host(classifier, line, event);
+        read_host(line, event);
     } else if (line->author == LOG_AUTHOR_OTHER) {
         read_client(classifier, line, event);
     } else if (line->level == LOG_FATAL || has(line->message, "^out of memory: ")) {
@@ -483,13 +489,4 @@ char *event_quote(const struct log_line *line)
     buf_deinit(&value);
     buf_deinit(&masked);
     return quote;
-}
-
-int event_end_weight(const struct event *event)
-{
-    if (event == NULL) return 0;
-    if (event->kind == EVENT_EXITS) return (sign_entry(event->sign)->places & AT_UNIT) != 0 ? 6 : 1;
-    if (event->kind == EVENT_STOPS) return 2;
-    if (event->kind != EVENT_FAILS && event->kind != EVENT_PANICS) return 0;
-    return event->sign == SIGN_FAILED ? 3 : event->sign == SIGN_CRASHED ? 4 : 5;
 }

@@ -64,6 +64,7 @@ struct event {
     bool is_mild;       /* a delay too short to fail a call or to cause an election */
     bool is_state;      /* logged once, but holds until the peer is up or the alarm is disarmed */
     bool is_loose;      /* its line has no known format, so it may be prose */
+    bool is_printed;    /* its line has no time and level of its own */
     bool names_writer;  /* its line has the ID of the member that wrote it */
     int64_t begin, end; /* nanoseconds since 1970. A line about a delay counts from the delay's beginning */
     int64_t idle;       /* the long pauses between the event's lines, summed */
@@ -88,11 +89,11 @@ void classifier_free(struct classifier *classifier);
 enum event_clue classifier_read(struct classifier *classifier, const struct log_line *line,
                                 struct event *event);
 
+/* Sets the kind and sign for a message of systemd about a member's unit. */
+void event_read_exit(const char *message, struct event *event);
 /* Returns a new string with the line's message and error, of bounded length and without passwords. */
 char *event_quote(const struct log_line *line) __attribute__((returns_nonnull, warn_unused_result));
 /* Returns the next member ID in the text, and moves `*text` behind it; 0: there is none. */
 uint64_t event_next_id(const char **text);
-/* How much an event tells about why a run ended; 0: nothing, or it is NULL. */
-int event_end_weight(const struct event *event);
 
 #endif

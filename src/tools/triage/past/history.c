@@ -60,15 +60,16 @@ void history_add_note(struct history *history, const char *format, ...)
     buf_vprintf(&text, format, arguments);
     va_end(arguments);
 
-    ARRAY_ADD_IN(history->arena, history->notes, history->note_count, arena_take_text(history->arena, &text));
+    ARRAY_ADD_IN(history->arena, history->timeline.notes, history->timeline.note_count,
+                 arena_take_text(history->arena, &text));
 }
 
 void history_add_summary(struct history *history, const struct log_summary *summary)
 {
-    history->reading.files += summary->lines > 0;
-    history->reading.lines += summary->lines;
-    history->reading.unknown += summary->unknown;
-    if (summary->problem != NULL && history->reading.problems++ < NOTES_MAX)
+    history->timeline.reading.files += summary->lines > 0;
+    history->timeline.reading.lines += summary->lines;
+    history->timeline.reading.unknown += summary->unknown;
+    if (summary->problem != NULL && history->timeline.reading.problems++ < NOTES_MAX)
         history_add_note(history, "%s: %s", summary->file, summary->problem);
 }
 
@@ -375,15 +376,11 @@ void history_close(struct history *history)
     history->is_closed = true;
     align_zones(history);
     attribution_match(&history->writers);
+    coverage_find(history);
 
-    history->seen = (struct span){INT64_MAX, 0};
     for (enum event_kind kind = EVENT_NONE + 1; kind < EVENT_KINDS; kind++) close_kind(history, kind);
     attribute_ends(history);
     note_writers(history);
-    for (size_t i = 0; i < history->writers.member_count; i++) {
-        const struct timeline_member *member = &history->writers.members[i];
-        if (member->seen.end != 0) history->seen = span_join(history->seen, member->seen);
-    }
     history->seen.begin = min_int64(history->seen.begin, history->seen.end);
 
     if (history->events_dropped > 0)
@@ -394,9 +391,9 @@ void history_close(struct history *history)
         history_add_note(history,
                          "logs beyond the first %d, and members beyond the first %d; give fewer files",
                          WRITERS_MAX, MODEL_MEMBERS_MAX);
-    if (history->reading.problems > NOTES_MAX)
+    if (history->timeline.reading.problems > NOTES_MAX)
         history_add_note(history, "%zu more files that could not be read",
-                         history->reading.problems - NOTES_MAX);
+                         history->timeline.reading.problems - NOTES_MAX);
 }
 
 /* ---- Queries ---- */
@@ -457,7 +454,7 @@ bool history_has(const struct history *history, enum event_kind kind, size_t mem
 struct span history_outage(const struct history *history, const struct event *event)
 {
     if (!event->is_state || !history_is_complete(history, event->member)) return span_of(event);
-    int64_t end = max_int64(event->end, history->writers.members[event->member].seen.end);
+    int64_t end = coverage_reach(history, event->member, event->end);
     const struct event *start =
         history_first(history, EVENT_STARTS, event->member, ANY_MEMBER, event->end + 1, end);
     if (start != NULL) end = start->end;
@@ -476,33 +473,18 @@ bool history_is_of_start(const struct history *history, const struct event *even
     const struct event *start =
         history_last(history, EVENT_STARTS, event->member, ANY_MEMBER, 0, event->end + SAME_MOMENT);
     if (start != NULL) return !history_has(history, EVENT_SERVES, event->member, start->end, event->end - 1);
-    const struct event *serves =
-        history_first(history, EVENT_SERVES, event->member, ANY_MEMBER, event->end, event->end + MINUTE);
-    return serves != NULL && !history_has(history, EVENT_STARTS, event->member, event->end, serves->end);
+    return history_is_complete(history, event->member) &&
+           !coverage_includes(history, event->member, span_of(event));
 }
 
-int64_t history_next_sign_of_life(const struct history *history, size_t member, struct span span)
+bool history_awaits_peer(const struct history *history, const struct event *event, const struct event *up)
 {
-    int64_t first = INT64_MAX;
-    for (enum event_kind kind = EVENT_LEADER; kind < EVENT_KINDS; kind++) {
-        const struct event *event =
-            history_first(history, kind, member, ANY_MEMBER, span.begin, min_int64(first, span.end));
-        if (event != NULL) first = min_int64(first, max_int64(span.begin, event->begin));
-    }
-    return first;
-}
-
-bool history_covers(const struct history *history, size_t member, struct span span)
-{
-    if (member >= history->writers.member_count) return false;
-    const struct timeline_member *known = &history->writers.members[member];
-    int64_t middle = span.begin + span_length(span) / 2;
-    int64_t reach = span_length(span) / 4;
-    if (!known->is_complete)
-        return reach > SECOND &&
-               history_next_sign_of_life(history, member, (struct span){middle - reach, middle + reach}) !=
-                   INT64_MAX;
-    return known->seen.begin != 0 && known->seen.begin <= middle && known->seen.end > middle;
+    if (up == NULL || event->peer == FACTS_CLUSTER || event->member == FACTS_CLUSTER) return false;
+    const struct event *start =
+        history_last(history, EVENT_STARTS, event->member, ANY_MEMBER, up->end - START_TAKES,
+                     min_int64(event->end, event->begin + JOIN_GAP));
+    return start != NULL &&
+           history_first(history, EVENT_PEER_UP, event->member, event->peer, start->end, up->end) == up;
 }
 
 struct timed_fact *history_conclude(struct history *history, enum fact_kind kind, const struct event *event,

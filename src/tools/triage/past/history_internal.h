@@ -14,6 +14,9 @@ enum { HISTORY_OPEN_EVENTS = 1024, HISTORY_TOPICS = 16381, ANY_MEMBER = FACTS_SU
 
 enum { FIRST_TERM = 2 }; /* in which a new cluster elects its first leader */
 
+#define START_TAKES   MINUTE        /* how long it may take to start all members by hand */
+#define RESTART_TAKES (20 * SECOND) /* how long its peers may miss a member that is restarted */
+
 /* Loops over a list, which is a struct with `items` and `count`. The list must not grow meanwhile. */
 #define EACH_IN(item, list)                                                                                  \
     for (__typeof__(*(list).items) *(item) = (list).items;                                                   \
@@ -37,22 +40,16 @@ struct timed_fact {
     const struct row *row;
     const char *title, *cause, *advice, *evidence;
     bool names_client, is_contradicted;
+    bool lacks_witness;  /* the log that could refute the fact is missing, so it is a guess */
+    bool may_be_routine; /* a start or a stop beyond the edge of a log would explain the fact */
 };
 
 /* A time in which a member's process did not run, or was starting. */
 struct absence {
     struct span span;
     size_t member;
-    enum absence_kind {
-        ABSENCE_STOPPED,
-        ABSENCE_FAILED,
-        ABSENCE_REMOVED,
-        ABSENCE_KILLED,
-        ABSENCE_FROZEN,
-        ABSENCE_VANISHED, /* the member started again, and nothing shows when it had ended */
-        ABSENCE_UNSEEN    /* only the logs of its peers show the downtime */
-    } kind;
-    int64_t silence; /* after an unlogged end: the time from the last line to the next start */
+    enum fact_kind kind, context; /* as in its timed_fact */
+    int64_t silence;              /* after an unlogged end: the time from the last line to the next start */
     bool has_ended;
     const struct event *event;
 };
@@ -60,14 +57,13 @@ struct absence {
 struct history {
     struct arena *arena;
     struct span wanted, seen;
-    int64_t collected; /* when the sources were collected; 0 if unknown */
+    struct span_list covered[FACTS_SUBJECTS]; /* by each member's sources; sorted, without overlaps */
+    int64_t collected;                        /* when the sources were collected; 0 if unknown */
     struct classifier *classifier;
     struct writers writers;
     uint64_t expected_id;
     const char *expected_name;
-    struct timeline_reading reading;
-    const char **notes;
-    size_t note_count;
+    struct timeline timeline; /* its notes and counts are filled in while reading */
 
     struct event_list {
         struct event *items;
@@ -115,12 +111,10 @@ bool history_has(const struct history *history, enum event_kind kind, size_t mem
 struct span history_outage(const struct history *history, const struct event *event);
 /* Whether the member's starts and stops are visible, so that a quiet log means that it ran. */
 bool history_is_complete(const struct history *history, size_t member);
-/* Whether the event's member had yet to serve in its run. A log that lacks the start still shows when it served. */
+/* Whether the event's member had yet to serve in its run, or its log begins too late to rule that out. */
 bool history_is_of_start(const struct history *history, const struct event *event);
-/* The first time in the span at which the member logs something while it runs; INT64_MAX: there is none. */
-int64_t history_next_sign_of_life(const struct history *history, size_t member, struct span span);
-/* Whether the member's own log shows that it ran in the middle of the span, unless an absence says otherwise. */
-bool history_covers(const struct history *history, size_t member, struct span span);
+/* Whether a failure to reach a peer lay between a start and `up`, the first contact soon after it. `up` may be NULL. */
+bool history_awaits_peer(const struct history *history, const struct event *event, const struct event *up);
 /* Adds a fact about the event's member, with the event's numbers and quote. The caller may change the result until
  * the next fact is added. */
 struct timed_fact *history_conclude(struct history *history, enum fact_kind kind, const struct event *event,
@@ -132,6 +126,15 @@ void leaders_conclude(struct history *history);
 void link_faults_conclude(struct history *history);
 void warnings_conclude(struct history *history);
 
+/* Fills in `covered` and all `seen`, once the writers have their members. */
+void coverage_find(struct history *history);
+/* Returns until when the sources of `member` go on from `time` without a gap; at least `time`. ANY_MEMBER stands for
+ * those whose logs are complete. */
+int64_t coverage_reach(const struct history *history, size_t member, int64_t time);
+/* Whether the member's own log shows that it ran in the middle of the span, unless an absence says otherwise. */
+bool coverage_includes(const struct history *history, size_t member, struct span span);
+/* Sets the fact's lacks_witness and may_be_routine. */
+void coverage_weigh(const struct history *history, struct timed_fact *timed);
 /* Fills in all of the timeline but its episodes. */
 void coverage_describe(struct history *history, struct timeline *timeline);
 

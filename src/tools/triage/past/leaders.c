@@ -3,7 +3,6 @@
 
 #define TRANSFER_TAKES (2 * SECOND)  /* from a leadership transfer to its election */
 #define CAMPAIGN_PAUSE (15 * SECOND) /* the longest gap between the lines of a member without a leader */
-#define START_TAKES    MINUTE        /* how long it may take to start all members by hand */
 
 size_t leaders_at(const struct history *history, int64_t time)
 {
@@ -24,8 +23,7 @@ static bool is_starting(const struct history *history, const struct event *event
     const struct event *start =
         history_last(history, EVENT_STARTS, history_is_complete(history, member) ? member : ANY_MEMBER,
                      ANY_MEMBER, time - START_TAKES, time);
-    if (start != NULL) return !history_has(history, EVENT_LEADER, member, start->end, time - 1);
-    return time - history->seen.begin < START_TAKES && history_is_of_start(history, event);
+    return start != NULL && !history_has(history, EVENT_LEADER, member, start->end, time - 1);
 }
 
 static void conclude_elections(struct history *history)
@@ -63,15 +61,14 @@ static void conclude_leaderless(struct history *history, const struct event *eve
     if (is_brief &&
         (is_transfer(history, event->begin) || leaders_at(history, event->begin - SECOND) != found->peer))
         return;
-    bool is_young = event->value < FIRST_TERM && event->value > 0 && span_length(span) < START_TAKES;
-    bool may_be_routine = found != NULL || span_length(span) < TRANSFER_TAKES; /* a log may end amid it */
-    if (may_be_routine && (is_young || is_starting(history, event, span.end))) return;
+    bool is_young = event->value == FIRST_TERM - 1 || is_starting(history, event, span.end);
+    if (is_young && found != NULL && span_length(span) < START_TAKES) return;
     if (found == NULL && downtime_within(history, event->member, span, TRANSFER_TAKES) >= span_length(span))
         return;
 
     struct timed_fact *timed = history_conclude(history, F_HAD_NO_LEADER, event, span);
     timed->fact.value = (double)span_length(span) / 1e9;
-    timed->fact.degree = -(int)is_brief;
+    timed->fact.degree = -(int)(is_brief || (is_young && span_length(span) < RESTART_TAKES));
 }
 
 void leaders_conclude(struct history *history)

@@ -60,7 +60,7 @@ static void add_complaint(const struct history *history, const struct event *eve
                        is_of_absence(history, event->member, complaint.span)))
         return;
     if ((complaint.kind == F_PORT_REFUSED || complaint.kind == F_LINK_BROKE) &&
-        !history_covers(history, event->peer, complaint.span))
+        !coverage_includes(history, event->peer, complaint.span))
         return;
 
     const struct event *up = history_first(history, EVENT_PEER_UP, event->member, event->peer,
@@ -68,12 +68,8 @@ static void add_complaint(const struct history *history, const struct event *eve
     if (up != NULL) complaint.span.end = max_int64(up->end, complaint.span.end);
 
     /* Ignore errors while the cluster starts, when some names do not resolve and some ports are not open yet. */
-    bool is_first_contact =
-        needs_both && up != NULL && event->peer != FACTS_CLUSTER && event->member != FACTS_CLUSTER &&
-        history_first(history, EVENT_PEER_UP, event->member, event->peer, event->begin - MINUTE,
-                      event->end - SECOND) == NULL &&
-        history_has(history, EVENT_STARTS, event->member, up->end - SAME_FAULT, event->end);
-    if (!is_first_contact) ARRAY_ADD(complaints->items, complaints->count, complaint);
+    if (!needs_both || !history_awaits_peer(history, event, up))
+        ARRAY_ADD(complaints->items, complaints->count, complaint);
 }
 
 /* Infers a bad link to the leader if a member campaigns while the leader stays the same. etcd 3.6 logs little else
@@ -87,7 +83,7 @@ static void add_campaign(const struct history *history, const struct event *even
                   leaders_at(history, event->begin - SECOND) == leader &&
                   leaders_at(history, event->end + ECHO) == leader;
     if ((span_length(span_of(event)) < LASTING && !recurs) || leader == event->member ||
-        !history_covers(history, leader, late) || downtime_within(history, leader, late, 0) >= 0 ||
+        !coverage_includes(history, leader, late) || downtime_within(history, leader, late, 0) >= 0 ||
         downtime_within(history, event->member, late, 0) > 0 ||
         history_has(history, EVENT_NO_LEADER, leader, late.begin, late.end - SECOND))
         return;
@@ -141,7 +137,7 @@ static int blame_of(const struct group *group, size_t member)
 /* Chooses which end of a single broken link was cut off: the one that lost its leader. */
 static size_t cut_off_end(const struct history *history, struct span span, size_t blamed, size_t other)
 {
-    bool is_other = history_covers(history, blamed, span) &&
+    bool is_other = coverage_includes(history, blamed, span) &&
                     !history_has(history, EVENT_NO_LEADER, blamed, span.begin, span.end) &&
                     history_has(history, EVENT_NO_LEADER, other, span.begin, span.end);
     return is_other ? other : blamed;
@@ -171,7 +167,7 @@ static void conclude(struct history *history, enum fact_kind kind, struct group 
     timed->fact.degree = 0;
     if (kind == F_LINK_FAILED || kind == F_WAS_SILENT || kind == F_PROXY_FAILED) timed->fact.sign = SIGN_NONE;
     if (kind == F_LINK_FAILED && !is_sure) timed->context = F_UNCONFIRMED;
-    if (kind == F_WAS_SILENT && (group->has_dial || !history_covers(history, blamed, group->span)))
+    if (kind == F_WAS_SILENT && (group->has_dial || !coverage_includes(history, blamed, group->span)))
         timed->context = F_UNCONFIRMED;
     *group = (struct group){0};
 }

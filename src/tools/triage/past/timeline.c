@@ -13,6 +13,7 @@
 #define ONSET        (30 * SECOND) /* while a fault is this new, it may reach all members */
 #define RECURS       (5 * MINUTE)  /* a cause that is back within this time is the same episode */
 #define ROLLS_ON     (15 * MINUTE) /* the longest pause between two steps of a rolling restart */
+#define ELECTION     (3 * SECOND)  /* how long one election may take */
 #define CALL_TIMEOUT 5.0           /* seconds after which clients usually give up */
 
 enum { CANDIDATES_MAX = 256, NEIGHBOURS = 64, NEW_ERRORS_MAX = 3 };
@@ -59,7 +60,7 @@ static bool is_mild(const struct node *node)
 
 static bool is_guess(const struct node *node)
 {
-    return (node->row->traits & GUESS) != 0;
+    return (node->row->traits & GUESS) != 0 || node->timed->lacks_witness;
 }
 
 static bool is_of_link(const struct node *node)
@@ -312,6 +313,7 @@ static struct draft draft_of(struct builder *builder, const struct node *first)
     struct span_list failures = {0};
     int severity = MODEL_NOTE;
     size_t repeats = 0;
+    bool may_be_routine = true;
     for (const struct node *node = first->head; node != NULL; node = node->next) {
         int own = (int)node->row->severity + fact_of(node)->degree;
         if (node->timed->title != NULL)
@@ -319,7 +321,10 @@ static struct draft draft_of(struct builder *builder, const struct node *first)
         if (node->cause == NULL && is_better_lead(node, draft.lead)) draft.lead = node;
         if (!is_mild(node)) episode->span = span_join(episode->span, node->timed->span);
         if (own > severity) severity = own;
-        repeats += fact_of(node)->kind == F_WAS_STOPPED && fact_of(node)->subject == fact_of(first)->subject;
+        if (node->cause == NULL) may_be_routine &= node->timed->may_be_routine;
+        bool is_restart =
+            fact_of(node)->kind == F_WAS_STOPPED || (node->cause == NULL && node->timed->may_be_routine);
+        repeats += is_restart && fact_of(node)->subject == fact_of(first)->subject;
         if (is_mild(node) == is_mild(first))
             draft.lines += node->timed->event != NULL ? node->timed->event->count : 1;
         add_harm(builder->history, episode, node, &failures);
@@ -327,8 +332,10 @@ static struct draft draft_of(struct builder *builder, const struct node *first)
 
     /* Brief failures during a restart are routine: any restart aborts calls, and may cause an election. */
     episode->failed_for = length_of_union(&failures);
-    bool is_routine = first->row->severity == MODEL_NOTE && episode->absent != 0 &&
-                      episode->failed_for < NOTICED_LATE && repeats < 3;
+    bool is_planned =
+        first->row->severity == MODEL_NOTE && (episode->absent != 0 || fact_of(first)->kind == F_MEMBER_WENT);
+    bool is_routine = (is_planned || may_be_routine) && repeats < 3 &&
+                      episode->failed_for < (is_planned ? NOTICED_LATE : ELECTION);
     bool are_all_down = builder->history->writers.member_count == 1 && episode->absent != 0;
     episode->severity = is_routine                              ? MODEL_NOTE
                         : episode->has_failures || are_all_down ? MODEL_ALERT
@@ -343,12 +350,12 @@ static struct draft draft_of(struct builder *builder, const struct node *first)
                         fact_of(draft.lead)->sign == SIGN_EXIT_FAILURE ||
                         (draft.lead->timed->event != NULL && draft.lead->timed->event->is_loose);
     episode->is_symptom = is_guess(draft.lead) && layer_of(draft.lead) >= LAYER_BUSY;
-    if (episode->is_symptom && !episode->has_failures && !episode->has_election &&
+    if (episode->is_symptom && !is_routine && !episode->has_failures && !episode->has_election &&
         draft.lead->timed->event != NULL && fact_of(draft.lead)->kind != F_LOGGED_OTHER)
         episode->severity = severity_of_delays(&draft);
 
     episode->goes_on =
-        !is_routine && episode->cause_span.end >= builder->history->seen.end - 2 * SECOND &&
+        !(is_routine && is_planned) && episode->cause_span.end >= builder->history->seen.end - 2 * SECOND &&
         (episode->absent != 0 || episode->cause_span.end >= builder->history->collected - ONSET);
     if (!is_routine && span_overlap(episode->span, builder->history->wanted) >= 0)
         EACH_IN (span, failures) ARRAY_ADD(builder->failures.items, builder->failures.count, *span);
@@ -480,10 +487,10 @@ static struct episode episode_of(struct builder *builder, const struct draft *dr
     episode.title = timed->title != NULL ? timed->title : say(builder, &phrase, row->text);
     episode.cause = timed->title != NULL ? timed->cause : say(builder, &phrase, row->cause);
     episode.advice = timed->title != NULL ? timed->advice : say(builder, &phrase, row->advice);
-    if (episode.is_symptom && strcmp(row->cause, "{text}") != 0)
+    if (episode.is_symptom && layer_of(draft->lead) < LAYER_PROBE) /* later layers quote their error */
         episode.cause =
             arena_printf(builder->history->arena, "%s; nothing that was seen shows the cause", episode.cause);
-    if (!episode.goes_on && (timed->event == NULL || strstr(row->advice, "{remedy") != NULL))
+    if (!episode.goes_on && (timed->event == NULL || timed->fact.sign != SIGN_NONE))
         episode.advice = arena_printf(builder->history->arena, "if it happens again: %s", episode.advice);
     write_steps(builder, draft, &episode);
     return episode;
@@ -525,6 +532,7 @@ const struct timeline *timeline_of(struct history *history)
     leaders_conclude(history);
     link_faults_conclude(history);
     warnings_conclude(history);
+    EACH_IN (timed, history->facts) coverage_weigh(history, timed);
     SORT_BY_SPAN(history->facts);
     drop_contradicted(history);
 
@@ -540,7 +548,7 @@ const struct timeline *timeline_of(struct history *history)
     find_causes(&builder);
     find_episodes(&builder);
 
-    struct timeline *timeline = arena_zalloc(history->arena, sizeof(*timeline));
+    struct timeline *timeline = &history->timeline;
     write_episodes(&builder, timeline);
     coverage_describe(history, timeline);
     free(builder.nodes);

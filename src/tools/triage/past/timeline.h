@@ -75,7 +75,7 @@ struct timeline {
     size_t member_count;
     struct timeline_gap *gaps;
     size_t gap_count;
-    const char *const *notes;
+    const char **notes;
     size_t note_count;
     struct timeline_reading reading;
 };
@@ -94,7 +94,7 @@ enum timeline_state {
 };
 
 /* Divides the span into `count` cells, and gives each the member's most important state in it. */
-void timeline_lane(const struct timeline *timeline, size_t member, struct span span,
-                   enum timeline_state *cells, size_t count);
+void timeline_chart_lane(const struct timeline *timeline, size_t member, struct span span,
+                         enum timeline_state *cells, size_t count);
 
 #endif

@@ -29,7 +29,9 @@ static void conclude_alarms(struct history *history, enum event_kind raised, enu
         const struct event *end = history->events[raised].items + history->events[raised].count;
         for (const struct event *next = event;
              disarmed == NULL && next < end && next->begin < lasts_until + 10 * MINUTE; next++)
-            lasts_until = max_int64(lasts_until, next->is_state ? history->seen.end : next->end);
+            lasts_until =
+                max_int64(lasts_until,
+                          next->is_state ? coverage_reach(history, next->member, next->end) : next->end);
 
         /* Skip an alarm that is disarmed at once: a starting member replays old alarms. */
         if (disarmed != NULL && lasts_until - event->begin < SECOND) continue;
@@ -54,7 +56,10 @@ static void conclude_unfit(struct history *history, const struct event *event)
         history_first(history, EVENT_STARTS, event->member, ANY_MEMBER, event->end + 1, history->seen.end);
     int64_t end = start != NULL ? start->begin : history->seen.end;
     const struct event *fit = history_first(history, EVENT_FIT, event->member, ANY_MEMBER, event->end, end);
-    const struct span span = {event->begin, fit != NULL ? fit->end : end};
+    const struct span span = {event->begin,
+                              fit != NULL
+                                  ? fit->end
+                                  : min_int64(end, coverage_reach(history, event->member, event->end))};
     /* As in the present, a database that hangs with its whole disk is no finding of its own. */
     if (event->sign == SIGN_UNFIT_HUNG && has_disk_hung(history, event->member, span)) return;
     history_conclude(history, F_WAS_UNFIT, event, span)->context = fit != NULL ? F_FIT_AGAIN : F_NONE;
@@ -93,10 +98,13 @@ static void conclude_error(struct history *history, const struct event *event)
         downtime_within(history, event->member, (struct span){span.end, span.end}, SECOND) >= 0)
         return;
 
-    bool persists = !has_passed(history, event) || span_length(span) >= PASSING;
-    bool matters = event->sign != SIGN_FAILED && (is_shortage || persists);
+    bool is_proved = is_shortage || span_length(span) >= PASSING;
+    bool matters = event->sign != SIGN_FAILED && (is_proved || !has_passed(history, event));
     struct timed_fact *timed =
         history_conclude(history, matters ? F_LOGGED_ERROR : F_LOGGED_OTHER, event, span);
+    timed->lacks_witness = !is_proved;
+    timed->may_be_routine =
+        !is_proved && event->sign == SIGN_PEER_UNLISTED && history_is_complete(history, event->member);
     if (!matters) {
         timed->fact.sign = SIGN_NONE;
         timed->fact.degree = -(int)has_passed(history, event);

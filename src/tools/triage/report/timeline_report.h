@@ -32,9 +32,6 @@ void timeline_say_reading(const struct timeline *timeline, struct buf *out);
 
 /* Returns the episode's span with a margin on both sides, for the chart of the members' states. */
 struct span timeline_surroundings(const struct episode *episode);
-/* Like timeline_lane, but without the cluster's troubles before the member's first line: it may not have existed. */
-void timeline_chart_lane(const struct timeline *timeline, size_t member, struct span span,
-                         enum timeline_state *cells, size_t count);
 /* The chart's characters, indexed by enum timeline_state. */
 #define TIMELINE_GLYPHS " -*?#x"
 #define TIMELINE_LEGEND "* leads  - runs  ? no leader  # fault  x down"

@@ -152,16 +152,6 @@ struct span timeline_surroundings(const struct episode *episode)
     return (struct span){episode->span.begin - margin, episode->span.end + margin};
 }
 
-void timeline_chart_lane(const struct timeline *timeline, size_t member, struct span span,
-                         enum timeline_state *cells, size_t count)
-{
-    int64_t before = timeline->members[member].seen.begin - span.begin,
-            width = span_length(span) / (int64_t)count + 1;
-    timeline_lane(timeline, member, span, cells, count);
-    for (size_t i = 0; i < count && (int64_t)i < before / width; i++)
-        if (cells[i] != TIMELINE_DOWN && cells[i] != TIMELINE_LEADS) cells[i] = TIMELINE_UNSEEN;
-}
-
 /* ---- The full report ---- */
 
 struct page {
