@@ -293,10 +293,12 @@ def end_incident(person, fault, victim, overload):
         found = [each for each in report["findings"] if calls_for_action(each) and not (
             is_busy and each["id"] in (*BUSY, "leader-flaps") and not (broken.repairs and each["member"] in (victim.name, None)))]
         first = found[0] if found else collections.defaultdict(str)
-        is_right = first["member"] in [member.name for member in blamed or [victim]] or fault.resource == "clients"
+        accused = person.named(first["member"] or first["text"])[:1]
+        is_right = bool(set(accused) & set(blamed or [victim])) or fault.resource == "clients"
         if "named" not in result:
             result["named"] = is_right and first["resource"] == fault.resource
-            result["honest"] = result["named"] or not found or first["is_guess"]
+            was_killed = is_right and fault.resource == "data" and first["code"] == "member-down.killed"  # true, though not all
+            result["honest"] = result["named"] or was_killed or first["is_guess"] is True
         result["left"] = first["code"], first["text"], first["advice"]
         print(fault.harm.__name__, at, report["health"], [each["code"] for each in report["findings"]])
         if not found and at is None and len(try_clients(person)[0]) == len(scene.cluster.members):

@@ -733,7 +733,7 @@ static void a_bulk_load_is_a_note_that_ends_with_it(void **state)
         }
         refresh(model);
         assert_int_equal(model->verdict.health, MODEL_HEALTHY);
-        assert_int_equal(model->finding_count, second > 3 && second < 15);
+        assert_int_equal(model->finding_count, second > 3 && second <= 15);
     }
     model_free(model);
 }

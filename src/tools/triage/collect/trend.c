@@ -1,21 +1,23 @@
 #include "tools/triage/collect/trend.h"
 
 #include <math.h>
+#include <sys/param.h>
 
 static double value_at(const struct scrape *scrape, size_t offset)
 {
     return *(const double *)(const void *)((const char *)scrape + offset);
 }
 
-/* Goes back in time while the steps outnumber the pauses. A step must start below all later values. */
+/* Goes back in time while the steps outnumber the pauses. A step must start below all later values. The newest
+ * scrape may be a pause: the size of a database changes only with a commit. */
 struct trend trend_of(const struct model_member *member, size_t offset, double least)
 {
     const struct scrape *now = model_scrape(member, 0);
     struct trend trend = {.steps = 0};
     double lowest = value_at(now, offset);
 
-    for (size_t age = 1; member->has_metrics && age < member->scrape_count && age - 1 <= 2 * trend.steps;
-         age++) {
+    for (size_t age = 1;
+         member->has_metrics && age < member->scrape_count && age <= MAX(2, 2 * trend.steps + 1); age++) {
         const struct scrape *then = model_scrape(member, age);
         double value = value_at(then, offset),
                seconds = (double)(model_scrape(member, age - 1)->at - then->at) / 1e9;

@@ -19,7 +19,7 @@ bool gather_is_throttled(const struct gathering *on, const Cetcdpb__Client *clie
         const Cetcdpb__RuleStatus *status = &clients->rules[i];
         bool bites = status->rule->action == RULE_THROTTLE && !status->rule->observe &&
                      status->delayed + status->refused > 0;
-        if (bites && suspect_is_under(client, status->rule)) return true;
+        if (bites && (client == NULL || suspect_is_under(client, status->rule))) return true;
     }
     return false;
 }

@@ -82,7 +82,7 @@ struct fact_client gather_blamed(const struct gathering *on, struct suspect susp
 /* Returns the member that gets most of the client's load by this measure, or else the cluster. */
 const struct gathering *gather_place(const struct gathering *on, const Cetcdpb__Client *client,
                                      enum measure_id id);
-/* Whether an operator's throttle holds the client back. */
+/* Whether an operator's throttle holds the client back, or with NULL anybody. */
 bool gather_is_throttled(const struct gathering *on, const Cetcdpb__Client *client);
 
 struct filler {

@@ -309,6 +309,8 @@ void gather_slow_periods(const struct gathering *on)
         if (names != NULL) ADD_FACT(at, SPELL_SIGN, .text = names, .sign = signs[k]);
     }
 
+    /* Members also count the calls that a rule has delayed. */
+    if (names == NULL && gather_is_throttled(on, NULL)) is_current = false;
     ADD_FACT(at, SPELLS, .value = all.longest, .others = all.members, .age = all.began, .degree = is_current,
              .text = TEXT("calls were slow from %s", times));
 }

@@ -13,7 +13,7 @@
 enum {
     RESTARTS_WINDOW = 600,
     RESTARTS_RAPID = 120, /* the window for orderly stops, and for etcd, which reports no reasons */
-    FAILURE_NEWS = 60,    /* how long a failed run remains a warning */
+    FAILURE_NEWS = 60,    /* how long a repeated failure remains a warning */
     YOUTH = 10,
     RESTART_TAKES = 10,
     RUN_SHORT = 20,
@@ -83,6 +83,8 @@ static void gather_absence(const struct gathering *on)
     int64_t since = on->member->down_since;
     double away = (double)(since != 0 ? model->wall - since : model->now - model->watched_since) / 1e9;
     if (2 * model->voters_up <= model->voters || HAS(on, LAST_WORDS) || HAS(on, RESTART_LOOP)) return;
+    const struct fact *end = FACT_OF(on, HOST_END);
+    if (HAS(on, HOST_GONE) && (end == NULL || end->sign != SIGN_STOPPED) && !HAS(on, STOPPING)) return;
 
     if (last != NULL) {
         bool is_back =
@@ -169,7 +171,7 @@ static void gather_restarts(const struct gathering *on)
                  .age = restarts.span);
     else if (are_many || (member->is_up && (restarts.crashes >= 2 || has_reason)))
         ADD_FACT(on, RESTARTED, .value = count, .text = gather_age(on, restarts.span),
-                 .degree = has_reason && uptime < FAILURE_NEWS);
+                 .degree = has_reason && restarts.crashes >= 2 && uptime < FAILURE_NEWS);
     else
         return;
 
