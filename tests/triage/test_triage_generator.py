@@ -297,8 +297,9 @@ def end_incident(person, fault, victim, overload):
         is_right = bool(set(accused) & set(blamed or [victim])) or fault.resource == "clients"
         if "named" not in result:
             result["named"] = is_right and first["resource"] == fault.resource
-            was_killed = is_right and fault.resource == "data" and first["code"] == "member-down.killed"  # true, though not all
-            result["honest"] = result["named"] or was_killed or first["is_guess"] is True
+            # This is true, and leaves the reason to the member's host. Faults of the data begin with a kill.
+            is_down = first["code"] == "member-down" or (fault.resource == "data" and first["code"] == "member-down.killed")
+            result["honest"] = result["named"] or (is_right and is_down) or first["is_guess"] is True
         result["left"] = first["code"], first["text"], first["advice"]
         print(fault.harm.__name__, at, report["health"], [each["code"] for each in report["findings"]])
         if not found and at is None and len(try_clients(person)[0]) == len(scene.cluster.members):

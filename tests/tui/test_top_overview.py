@@ -133,7 +133,7 @@ def test_it_uses_no_more_colours_than_it_may(etcdtop, variables, colours):
 
 @pytest.mark.quick
 def test_a_finding_is_explained_and_its_next_command_runs(degraded):
-    degraded.send("t").wait(like(r"triage  \d finding"), "evidence", "connect: connection", "likely", "who reaches whom",
+    degraded.send("t").wait(like(r"triage  \d finding"), "evidence", "connect: connection", "maybe", "who reaches whom",
                             "next      etcdctl member list -w table", "from here down", "DEGRADED")
     degraded.wait(like(r"^ +likely [\s\S]*^ +do [\s\S]*^ +next [\s\S]*^ +evidence "))
     degraded.send("y").wait("copied the whole report")

@@ -728,12 +728,12 @@ static void a_bulk_load_is_a_note_that_ends_with_it(void **state)
     struct model *model = new_cluster();
     for (int second = 1; second < 120; second++) {
         for (size_t i = 0; i < MEMBERS; i++) {
-            told[i].growth = second < 15; /* the metrics then have the size */
+            told[i].growth = second <= 15 ? 1e-12 : 0; /* the metrics then have the size */
             if (second < 15) told[i].size = told[i].in_use = 5 * second;
         }
         refresh(model);
         assert_int_equal(model->verdict.health, MODEL_HEALTHY);
-        assert_int_equal(model->finding_count, second > 3 && second <= 15);
+        assert_int_equal(model->finding_count, second > 3 && second <= 15); /* one pause is no end */
     }
     model_free(model);
 }
