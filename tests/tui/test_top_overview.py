@@ -135,7 +135,7 @@ def test_it_uses_no_more_colours_than_it_may(etcdtop, variables, colours):
 def test_a_finding_is_explained_and_its_next_command_runs(degraded):
     degraded.send("t").wait(like(r"triage  \d finding"), "evidence", "connect: connection", "maybe", "who reaches whom",
                             "next      etcdctl member list -w table", "from here down", "DEGRADED")
-    degraded.wait(like(r"^ +likely [\s\S]*^ +do [\s\S]*^ +next [\s\S]*^ +evidence "))
+    degraded.wait(like(r"^ +maybe [\s\S]*^ +do [\s\S]*^ +next [\s\S]*^ +evidence "))
     degraded.send("y").wait("copied the whole report")
     assert b"next      etcdctl member list -w table" in degraded.clipboard()
     degraded.send(ENTER).wait(":member list -w table", "PEER ADDRS", "m1")
