@@ -53,10 +53,8 @@ static bool confirm(void *context, const char *question)
 }
 
 /* Some commands clean up when they are interrupted. All others end with the process. */
-static int run_command(struct shell *shell, const struct words *words)
+static int run_command(struct shell *shell, const struct words *words, unsigned properties)
 {
-    struct invocation line;
-    unsigned properties = command_parse(words, shell->arena, &line) ? invocation_traits(&line).properties : 0;
     shell->streams.context = shell;
     if ((properties & COMMAND_ASKS) != 0 && isatty(STDIN_FILENO)) shell->streams.confirm = confirm;
     if (repl_terminal_is_capable()) shell->streams.edit_transaction = repl_edit_one_transaction;
@@ -66,32 +64,6 @@ static int run_command(struct shell *shell, const struct words *words)
     int status = shell_run(shell, words);
     handle_signals(SIG_IGN); /* the shell goes away, and one more Ctrl-C must not change the status */
     return status;
-}
-
-/* The options of a command line without a command. */
-struct plain_start {
-    const char *file; /* file of commands; "" if none was given */
-    bool keeps_going;
-    bool is_dry;
-    bool wants_version;
-};
-
-/* Returns false if the line contains a command, or a mistake that shell_run then reports. */
-static bool is_plain_start(const struct words *words, struct arena *arena, struct plain_start *start)
-{
-    struct command_path path;
-    struct words rest, left;
-    struct bytes unknown;
-    struct flag_set flags;
-    struct buf reason = {0};
-    bool found = command_find(&command_root, words, arena, &path, &rest, &unknown);
-    if (!found || path.depth > 1) return false;
-    command_flags(&path, arena, true, &flags);
-    enum flag_outcome outcome = flag_set_parse(&flags, &rest, &left, &reason);
-    buf_deinit(&reason);
-    *start = (struct plain_start){flag_string(&flags, "file"), flag_bool(&flags, "keep-going"),
-                                  flag_bool(&flags, "dry-run"), flag_bool(&flags, "version")};
-    return outcome == FLAG_PARSED && left.count == 0;
 }
 
 /* Whether standard input contains commands. A terminal, /dev/null and an empty pipe do not; etcdctl then
@@ -116,18 +88,19 @@ static size_t count_files(const struct words *words)
     return count;
 }
 
-static int run_without_command(struct shell *shell, const struct words *words,
-                               const struct plain_start *start)
+static int run_without_command(struct shell *shell, const struct words *words, const struct flag_set *flags)
 {
-    if (start->wants_version) {
+    if (flag_bool(flags, "version")) {
         shell_print(shell, "%s", help_version(&command_root, true, shell->arena));
         return SHELL_OK;
     }
     if (count_files(words) > 1)
         return shell_fail(shell, SHELL_FAILED, "--file takes one file; in it, \\i FILE runs another");
-    struct repl_file file = {.path = start->file, .keeps_going = start->keeps_going, .is_dry = start->is_dry};
-    if (start->file[0] != 0) return repl_run_file(shell, words, &file);
-    if (isatty(STDIN_FILENO) && isatty(STDOUT_FILENO)) return repl_run(shell, words, start->is_dry);
+    struct repl_file file = {.path = flag_string(flags, "file"),
+                             .keeps_going = flag_bool(flags, "keep-going"),
+                             .is_dry = flag_bool(flags, "dry-run")};
+    if (file.path[0] != 0) return repl_run_file(shell, words, &file);
+    if (isatty(STDIN_FILENO) && isatty(STDOUT_FILENO)) return repl_run(shell, words, file.is_dry);
     struct buf input = {0};
     bool has_commands = has_input(&input);
     file.path = "-";
@@ -135,16 +108,6 @@ static int run_without_command(struct shell *shell, const struct words *words,
     int status = has_commands ? repl_run_file(shell, words, &file) : shell_run(shell, words);
     buf_deinit(&input);
     return status;
-}
-
-/* For the build, which makes the manual page from the command table. */
-static int print_man_page(struct shell *shell)
-{
-    struct buf page = {0};
-    help_man_page(&page, &command_manual, shell->arena);
-    shell_print_bytes(shell, buf_bytes(&page));
-    buf_deinit(&page);
-    return SHELL_OK;
 }
 
 int etcdctl_main(int argument_count, char **arguments)
@@ -156,15 +119,15 @@ int etcdctl_main(int argument_count, char **arguments)
     shell_init(&shell, shell_standard_streams(), environ);
     struct arena *arena = arena_new();
     struct words words = words_from(arena, argument_count - 1, arguments + 1);
-    struct plain_start start;
-    int status;
-    if (words.count == 1 && strcmp(word_string(&words, 0), "--help-man") == 0) {
-        status = print_man_page(&shell);
-    } else if (is_plain_start(&words, arena, &start)) {
-        status = run_without_command(&shell, &words, &start);
-    } else {
-        status = run_command(&shell, &words);
-    }
+    struct invocation line;
+    bool is_parsed = command_read(&command_root, &words, NULL, arena, &line) == COMMAND_PARSED;
+    int status = SHELL_OK;
+    if (words.count == 1 && strcmp(word_string(&words, 0), "--help-man") == 0)
+        shell_print(&shell, "%s", help_man_page(&command_manual, arena));
+    else if (is_parsed && line.command == &command_root && line.words.count == 0)
+        status = run_without_command(&shell, &words, &line.flags);
+    else
+        status = run_command(&shell, &words, is_parsed ? invocation_traits(&line).properties : 0);
     shell_deinit(&shell);
     arena_free(arena);
     return status;

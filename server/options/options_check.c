@@ -1,11 +1,10 @@
-/* Validates options that depend on each other, derives defaults, and prints the help and the manual page. */
+/* Validates options that depend on each other, and derives defaults. */
 #include "server/options/options_internal.h"
 
 #include "api/version.h"
 #include "base/arena.h"
 #include "base/duration.h"
 #include "base/quantity.h"
-#include "base/roff.h"
 #include "base/text.h"
 #include "cluster/cluster.h"
 #include "cluster/url.h"
@@ -473,140 +472,4 @@ uint64_t options_quota(const struct options *options)
 bool options_pass_over_v2_keys(const struct options *options)
 {
     return strcmp(options->v2_deprecation, "write-only-skip-check") == 0;
-}
-
-/* ---- help ---- */
-
-void options_usage(struct buf *out)
-{
-    buf_append_string(
-        out,
-        "Usage:\n\n  etcd [flags]\n    Run one member of a cluster.\n\n  etcd --version\n    Print the "
-        "version.\n\n  etcd -h | --help\n    List all options.\n\n  etcd --config-file FILE\n    Read "
-        "options only from a YAML file, ignoring flags and environment variables.\n\n  etcd gateway\n   "
-        " Run a TCP proxy that forwards connections to the members of a cluster.\n\n  etcd grpc-proxy\n "
-        "   Run a gRPC proxy that combines the calls of many clients.\n\n  etcd --check-config [--env-file "
-        "FILE] [flags]\n    Check the options, certificates and data directory without starting.\n");
-}
-
-static const char not_in_etcd[] = " Not in etcd.";
-
-void options_help(struct buf *out)
-{
-    for (size_t i = 0; i < option_count; i++) {
-        const struct option *option = &option_table[i];
-        if (option->help == NULL) continue;
-        buf_printf(out, "  --%s '%s'\n    %s%s\n", option->name, option->initial, option->help,
-                   option->is_ours ? not_in_etcd : "");
-    }
-}
-
-/* Appends the option's key in the configuration file, unless it equals the flag's name. */
-static void append_file_key(struct buf *out, const struct option *option)
-{
-    if (option->file == NULL) return;
-    if (*option->file == '\0') {
-        if (strcmp(option->name, "version") != 0 && strcmp(option->name, "config-file") != 0)
-            buf_append_string(out, "\nNot available in the configuration file.");
-        return;
-    }
-    buf_append_string(out, "\nIn the configuration file: ");
-    for (const char *part = option->file; part != NULL; part = strchr(part, '/')) {
-        if (*part == '/') part++;
-        buf_append_string(out, part == option->file ? "" : ": ");
-        struct buf word = {0};
-        buf_append_bytes(&word, bytes_of(part, strcspn(part, "/")));
-        roff_text(out, buf_string(&word));
-        buf_deinit(&word);
-    }
-    buf_append_string(out, ".");
-}
-
-static bool is_earlier(const struct option *option)
-{
-    return option->help == NULL && strcmp(option->name, "help") != 0 && strcmp(option->name, "h") != 0;
-}
-
-static bool is_silently_ignored(const struct option *option)
-{
-    return option->use == OPTION_WITHOUT_EFFECT && option->text == NULL;
-}
-
-/* Explains in one sentence what a renamed or removed option does. */
-static void append_replacement(struct buf *out, const struct option *option)
-{
-    struct buf text = {0};
-    switch (option->use) {
-    case OPTION_RENAMED:
-        buf_printf(&text, "Renamed to --%s.", option->other);
-        break;
-    case OPTION_GATE:
-        buf_printf(&text, "Sets the feature gate %s.", option->other);
-        break;
-    case OPTION_IMPLIES:
-        buf_printf(&text, "If true, the same as --%s=%s.", option->other, option->text);
-        break;
-    case OPTION_REFUSED:
-        buf_printf(&text, "Any value other than \"%s\" prevents startup: %s.", option->initial, option->text);
-        break;
-    default:
-        buf_append_string(&text, option->text);
-        buf_append_string(&text, ".");
-        break;
-    }
-    roff_text(out, buf_string(&text));
-    buf_deinit(&text);
-}
-
-static void append_earlier_names(struct buf *out)
-{
-    buf_append_string(
-        out, ".SH RENAMED AND REMOVED OPTIONS\nOptions of etcd 3.2 to 3.6 that were renamed or removed. "
-             "Using one logs a warning.\n");
-    for (size_t i = 0; i < option_count; i++) {
-        const struct option *option = &option_table[i];
-        if (!is_earlier(option) || is_silently_ignored(option)) continue;
-        buf_append_string(out, ".TP\n.B \\-\\-");
-        roff_text(out, option->name);
-        buf_append_string(out, "\n");
-        append_replacement(out, option);
-        buf_append_string(out, "\n");
-    }
-    buf_append_string(out, ".PP\nAccepted and silently ignored:");
-    const char *before = " ";
-    for (size_t i = 0; i < option_count; i++) {
-        if (!is_earlier(&option_table[i]) || !is_silently_ignored(&option_table[i])) continue;
-        buf_printf(out, "%s\\-\\-", before);
-        roff_text(out, option_table[i].name);
-        before = ", ";
-    }
-    buf_append_string(out, ".\n");
-}
-
-void options_manual(struct buf *out)
-{
-    for (size_t i = 0; i < option_count; i++) {
-        const struct option *option = &option_table[i];
-        if (option->help == NULL) continue;
-        buf_append_string(out, ".TP\n.BI \\-\\-");
-        roff_text(out, option->name);
-        buf_append_string(out, " =");
-        buf_append_string(out, option->type == OPTION_BOOL ? "BOOL" : "VALUE");
-        buf_append_string(out, "\n");
-        roff_text(out, option->help);
-        if (option->is_ours) buf_append_string(out, not_in_etcd);
-        if (*option->initial != '\0') {
-            buf_append_string(out, "\nDefault: ");
-            roff_text(out, option->initial);
-            buf_append_string(out, ".");
-        }
-        append_file_key(out, option);
-        if (option->use == OPTION_REFUSED) {
-            buf_append_string(out, "\nAny other value prevents startup: ");
-            roff_text(out, option->text);
-            buf_append_string(out, ".");
-        }
-        buf_append_string(out, "\n");
-    }
-    append_earlier_names(out);
 }

@@ -2,6 +2,7 @@
 #ifndef SERVER_OPTIONS_OPTIONS_INTERNAL_H
 #define SERVER_OPTIONS_OPTIONS_INTERNAL_H
 
+#include "base/help_text.h"
 #include "server/options/options.h"
 
 enum option_type {
@@ -48,6 +49,7 @@ struct option {
 
 extern const struct option option_table[];
 extern const size_t option_count;
+extern const struct help_text_group option_groups[];
 
 const struct option *option_find(struct bytes name);
 

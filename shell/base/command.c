@@ -1,5 +1,7 @@
 #include "shell/base/command.h"
 
+#include "shell/base/operand.h"
+
 #include <assert.h>
 #include <ctype.h>
 #include <strings.h>
@@ -131,7 +133,7 @@ size_t command_words_least(const struct command *command)
     size_t count = 0, depth = 0;
     for (const char *at = command->usage; *at != 0; at++) {
         depth += (size_t)(*at == '[') - (size_t)(*at == ']');
-        count += depth == 0 && *at == '<';
+        count += depth == 0 && *at == '<' && (at == command->usage || at[-1] == ' ');
     }
     return count;
 }
@@ -166,22 +168,34 @@ struct flag_set command_root_flags(const struct command *root, struct arena *are
     return flags;
 }
 
+enum command_outcome command_read(const struct command *root, const struct words *words,
+                                  const struct flag_set *defaults, struct arena *arena,
+                                  struct invocation *line)
+{
+    struct words rest;
+    *line = (struct invocation){.path = ""};
+    if (!command_find(root, words, arena, &line->route, &rest, &line->mistake)) return COMMAND_UNKNOWN;
+    line->command = command_of(&line->route);
+    line->path = command_path_text(&line->route, arena);
+    command_flags(&line->route, arena, true, &line->flags);
+    if (defaults != NULL) flag_set_take_defaults(&line->flags, defaults);
+
+    struct buf reason = {0};
+    rest = operand_prepare(line->command, &rest, arena);
+    enum flag_outcome outcome = flag_set_parse(&line->flags, &rest, &line->words, &reason);
+    const char *mistake = arena_take_text(arena, &reason);
+    if (outcome == FLAG_PARSED) mistake = operand_settle(line);
+    line->mistake = bytes_from_string(mistake != NULL ? mistake : "");
+    return outcome == FLAG_HELP ? COMMAND_WANTS_HELP : mistake != NULL ? COMMAND_BAD_FLAG : COMMAND_PARSED;
+}
+
 bool command_parse(const struct words *words, struct arena *arena, struct invocation *line)
 {
-    struct command_path path;
-    struct words rest;
-    struct bytes unknown;
-    *line = (struct invocation){.path = ""};
-    if (!command_find(&command_root, words, arena, &path, &rest, &unknown) || command_of(&path)->run == NULL)
-        return false;
-    struct buf reason = {0};
-    command_flags(&path, arena, true, &line->flags);
-    enum flag_outcome outcome = flag_set_parse(&line->flags, &rest, &line->words, &reason);
-    buf_deinit(&reason);
-    if (outcome != FLAG_PARSED) return false;
-    line->command = command_of(&path);
-    line->path = command_path_text(&path, arena);
-    return true;
+    if (command_read(&command_root, words, NULL, arena, line) == COMMAND_PARSED && line->command->run != NULL)
+        return true;
+    line->command = NULL;
+    line->path = "";
+    return false;
 }
 
 struct command_traits invocation_traits(const struct invocation *line)
@@ -194,24 +208,18 @@ struct command_traits invocation_traits(const struct invocation *line)
     return traits;
 }
 
-static void visit_below(struct command_path *path, void (*visit)(void *, const struct command_path *),
-                        void *context)
+void command_visit_below(const struct command_path *path, command_visit_fn *visit, void *context)
 {
-    const struct command *command = command_of(path);
-    if (command->children == NULL) {
-        visit(context, path);
-        return;
-    }
-    for (size_t i = 0; command->children[i] != NULL; i++) {
-        path->steps[path->depth++] = command->children[i];
-        visit_below(path, visit, context);
-        path->depth--;
+    const struct command *const *children = command_of(path)->children;
+    if (children == NULL) visit(context, path);
+    for (size_t i = 0; children != NULL && children[i] != NULL; i++) {
+        struct command_path longer = *path;
+        longer.steps[longer.depth++] = children[i];
+        command_visit_below(&longer, visit, context);
     }
 }
 
-void command_visit(const struct command *root, void (*visit)(void *context, const struct command_path *path),
-                   void *context)
+void command_visit(const struct command *root, command_visit_fn *visit, void *context)
 {
-    struct command_path path = {.steps = {root}, .depth = 1};
-    visit_below(&path, visit, context);
+    command_visit_below(&(struct command_path){.steps = {root}, .depth = 1}, visit, context);
 }

@@ -14,12 +14,22 @@
 struct shell;
 struct command;
 
+enum { COMMAND_DEPTH_MAX = 3 };
+
+/* The path from the root (at [0]) to a command. */
+struct command_path {
+    const struct command *steps[COMMAND_DEPTH_MAX];
+    size_t depth; /* at least 1 */
+};
+
 /* One parsed command line. It is valid as long as the arena of the shell's current command. */
 struct invocation {
     const struct command *command;
     const char *path; /* "lease grant" */
     struct flag_set flags;
     struct words words; /* positional arguments */
+    struct command_path route;
+    struct bytes mistake; /* the unknown name, or what is wrong with a flag; ends with a zero byte */
 };
 
 enum command_property {
@@ -38,6 +48,7 @@ enum command_property {
     COMMAND_GIVES_WAY =
         4096, /* etcd 3.6 lacks it, so an abbreviation that also fits another command means that one */
     COMMAND_HELPS = 8192, /* a group of etcd's, which without a known command prints its help and succeeds */
+    COMMAND_NEEDS_OURS = 16384, /* the original etcd lacks its methods, so the help marks it */
 };
 
 /* What one line does. */
@@ -69,8 +80,36 @@ enum word_kind {
 
 enum { COMMAND_WORDS_MAX = 4 };
 
-/* The topic of a top-level command. The interactive shell's overview is sorted by it. */
-enum command_topic { TOPIC_CLUSTER, TOPIC_KEYS, TOPIC_LEASES, TOPIC_USERS, TOPIC_SHELL, COMMAND_TOPICS };
+/* The jobs by which the help is sorted, in its order. Each top-level command has one. A command in a group has one if
+ * it is common enough for a row of its own. */
+enum command_topic {
+    TOPIC_NONE,
+    TOPIC_KEYS,
+    TOPIC_TROUBLE,
+    TOPIC_PAST,
+    TOPIC_BACKUP,
+    TOPIC_SPACE,
+    TOPIC_CLIENTS,
+    TOPIC_MEMBERS,
+    TOPIC_ACCESS,
+    TOPIC_LEASES,
+    TOPIC_RESTORE, /* from here on, etcdutl's */
+    TOPIC_REPAIR,
+    TOPIC_CERTIFICATES,
+    TOPIC_FILES,
+    TOPIC_OTHER, /* of both */
+    COMMAND_TOPICS,
+};
+
+/* Where a command reads its prefix or source. operand.h converts the other spellings. */
+enum command_operand {
+    OPERAND_NONE,
+    OPERAND_PREFIX_WORD,
+    OPERAND_PREFIX_TARGET, /* the word prefix:KEY */
+    OPERAND_SOURCE_WORD,
+    OPERAND_SOURCE_FROM,
+    OPERAND_SOURCE_DATA_DIR,
+};
 
 /* What shell_invoke does with more words than a command's usage line has. */
 enum command_surplus {
@@ -85,29 +124,23 @@ struct command {
         *usage; /* the usage line after the command's path; it also declares how many words there may be */
     enum command_surplus surplus;
     const char *summary;
-    const char *description;               /* further lines, or NULL */
-    const struct flag *flags;              /* own flags, or NULL */
-    const struct flag *inherited;          /* for groups: flags of all children, or NULL */
+    const char *description;      /* further text, or NULL */
+    const char *examples;         /* lines without the program's name, and # comments; groups have none */
+    const struct flag *flags;     /* own flags, or NULL */
+    const struct flag *inherited; /* for groups: flags of all children, or NULL */
     const struct command *const *children; /* for groups; NULL terminated */
     /* Finds what is wrong with the line itself: before `run`, and before a script begins. Returns NULL if nothing is.
      * May be NULL. */
     const char *(*check)(const struct invocation *line);
     int (*run)(struct shell *shell, const struct invocation *line);
     enum command_topic topic;
+    enum command_operand operand;
     unsigned properties;
     /* Adjusts the traits that depend on words or flags. May be NULL. */
     void (*refine)(const struct invocation *line, struct command_traits *traits);
     enum word_kind takes[COMMAND_WORDS_MAX]; /* kinds of the positional words, in order */
     size_t range_end;                        /* the index of the word that ends a range of keys; 0: none */
     const char *const *variables; /* that it reads besides those of flags; NULL terminated, or NULL */
-};
-
-enum { COMMAND_DEPTH_MAX = 3 };
-
-/* The path from the root (at [0]) to a command. */
-struct command_path {
-    const struct command *steps[COMMAND_DEPTH_MAX];
-    size_t depth; /* at least 1 */
 };
 
 /* "etcdctl" with all its commands. */
@@ -128,7 +161,13 @@ static inline const struct command *command_of(const struct command_path *path)
  * unknown, and stores it in *unknown. */
 bool command_find(const struct command *root, const struct words *words, struct arena *arena,
                   struct command_path *path, struct words *rest, struct bytes *unknown);
-/* Finds the command and parses its flags. Returns false, with line->command NULL, unless the words run a command. */
+
+enum command_outcome { COMMAND_PARSED, COMMAND_WANTS_HELP, COMMAND_BAD_FLAG, COMMAND_UNKNOWN };
+/* Finds the command, which may be a group or the root, and parses its flags. `defaults` may be NULL. */
+enum command_outcome command_read(const struct command *root, const struct words *words,
+                                  const struct flag_set *defaults, struct arena *arena,
+                                  struct invocation *line);
+/* The same for etcdctl. Returns false, with line->command NULL, unless the words run a command. */
 bool command_parse(const struct words *words, struct arena *arena, struct invocation *line);
 /* The child with this name, or the only one that it abbreviates. NULL if there is none. */
 const struct command *command_child(const struct command *parent, struct bytes name);
@@ -147,8 +186,9 @@ void command_flags(const struct command_path *path, struct arena *arena, bool gl
 /* The flags of the program itself, including the global ones. */
 struct flag_set command_root_flags(const struct command *root, struct arena *arena);
 
+typedef void command_visit_fn(void *context, const struct command_path *path);
 /* Calls `visit` for each command, but not for groups, in the order of the table. */
-void command_visit(const struct command *root, void (*visit)(void *context, const struct command_path *path),
-                   void *context);
+void command_visit(const struct command *root, command_visit_fn *visit, void *context);
+void command_visit_below(const struct command_path *path, command_visit_fn *visit, void *context);
 
 #endif

@@ -1,236 +1,242 @@
 #include "shell/base/help.h"
 
 #include "api/release.h"
-#include "base/cstring.h"
+#include "base/array.h"
 #include "base/roff.h"
 #include "base/wrap.h"
 
-#include <assert.h>
 #include <config.h>
 #include <ctype.h>
-#include <stdlib.h>
 
-enum { TAB = 8, TWO_COLUMNS_MAX = 200 };
+enum { INDENT = 2, TAB = 8, NAME_WIDTH = 19 };
 
-/* Two columns. Tabs align the second one after the longest cell of the first. */
-struct two_columns {
-    const char *left[TWO_COLUMNS_MAX];
-    const char *right[TWO_COLUMNS_MAX];
-    size_t count;
+#define NEEDS_OURS "Needs " PACKAGE_NAME " members; the original etcd does not offer it."
+
+static const struct topic {
+    const char *title;
+    struct {
+        const char *command, *summary;
+    } elsewhere[3]; /* jobs of this topic that are no command of the program */
+} topics[COMMAND_TOPICS] = {
+    [TOPIC_KEYS] = {"Read and write keys", {{"ls", "In the shell: lists keys like a directory"}}},
+    [TOPIC_TROUBLE] = {"Find out what is wrong", {{"etcdtop", "Shows the cluster live, on a full screen"}}},
+    [TOPIC_PAST] = {"See and undo changes",
+                    {{"\\history KEY", "In the shell: earlier values, and who changed them (*)"}}},
+    [TOPIC_BACKUP] = {"Back up and transfer data",
+                      {{"etcd --backup-dir *", "Makes the members back up by themselves"},
+                       {"etcdutl restore", "Restores a whole cluster from a backup"},
+                       {"etcdutl doctor", "Checks a backup, or a member that does not start"}}},
+    [TOPIC_SPACE] = {.title = "Free space, in this order"},
+    [TOPIC_CLIENTS] = {.title = "Find and stop a client"},
+    [TOPIC_MEMBERS] = {.title = "Change members and settings"},
+    [TOPIC_ACCESS] = {"Control access",
+                      {{"etcdutl cert", "Makes, renews and rotates certificates"},
+                       {"etcdutl auth", "Resets a forgotten root password"}}},
+    [TOPIC_LEASES] = {.title = "Coordinate programs"},
+    [TOPIC_RESTORE] = {"Check and restore backups",
+                       {{"etcdctl snapshot", "Makes a backup"},
+                        {"etcdctl revert", "Restores some keys, while the cluster runs"}}},
+    [TOPIC_REPAIR] = {.title = "Repair a stopped member"},
+    [TOPIC_CERTIFICATES] = {.title = "Make and rotate certificates"},
+    [TOPIC_FILES] = {"Inspect and maintain files",
+                     {{"etcdctl get --from", "Reads the keys in a backup or data directory"}}},
+    [TOPIC_OTHER] = {.title = "Other"},
 };
 
-static void columns_add(struct two_columns *columns, const char *left, const char *right)
-{
-    assert(columns->count < TWO_COLUMNS_MAX);
-    columns->left[columns->count] = left;
-    columns->right[columns->count++] = right;
-}
-
-static void columns_write(struct buf *out, const struct two_columns *columns, const char *indent)
-{
-    size_t width = 0;
-    for (size_t i = 0; i < columns->count; i++)
-        if (strlen(columns->left[i]) + 1 > width) width = strlen(columns->left[i]) + 1;
-    width = (width + TAB - 1) / TAB * TAB;
-    for (size_t i = 0; i < columns->count; i++) {
-        buf_printf(out, "%s%s", indent, columns->left[i]);
-        for (size_t at = strlen(columns->left[i]); at < width; at = (at / TAB + 1) * TAB)
-            buf_append_byte(out, '\t');
-        buf_printf(out, "%s\n", columns->right[i]);
-    }
-}
-
-static int by_name(const void *a, const void *b)
-{
-    const struct flag_value *left = a, *right = b;
-    return strcmp(left->flag->name, right->flag->name);
-}
-
-static const char *flag_text(const struct flag_value *value, struct arena *arena)
-{
-    const struct flag *flag = value->flag;
-    const char *start = flag->shorthand != 0 ? arena_printf(arena, "  -%c, --%s", flag->shorthand, flag->name)
-                                             : arena_printf(arena, "      --%s", flag->name);
-    switch (flag->type) {
-    case FLAG_BOOL:
-        return arena_printf(arena, "%s[=%s]", start, flag->initial);
-    case FLAG_STRING:
-        return arena_printf(arena, "%s=\"%s\"", start, flag->initial);
-    case FLAG_STRINGS:
-        return arena_printf(arena, "%s=[%s]", start, flag->initial);
-    case FLAG_INT:
-    case FLAG_INT32:
-    case FLAG_UINT:
-    case FLAG_DURATION:
-        break;
-    }
-    return arena_printf(arena, "%s=%s", start, flag->initial);
-}
-
-/* The options of the command itself, or those inherited from its parents. */
-static void write_options(struct buf *out, const struct flag_set *flags, bool inherited, struct arena *arena)
-{
-    struct flag_value *sorted = arena_alloc(arena, flags->count * sizeof(*sorted));
-    memcpy(sorted, flags->values, flags->count * sizeof(*sorted));
-    qsort(sorted, flags->count, sizeof(*sorted), by_name);
-    struct two_columns columns = {.count = 0};
-    for (size_t i = 0; i < flags->count; i++)
-        if (sorted[i].inherited == inherited)
-            columns_add(&columns, flag_text(&sorted[i], arena), sorted[i].flag->help);
-    columns_write(out, &columns, "");
-}
-
-struct listing {
+struct page {
+    struct help_text help;
     struct arena *arena;
-    struct two_columns columns;
+    const char *program; /* what is typed before a command: "etcdctl ", or nothing in the shell */
+    bool has_marks;
 };
 
-static void list_command(void *context, const struct command_path *path)
+static const char *synopsis(const struct command_path *path, struct arena *arena)
 {
-    struct listing *listing = context;
-    columns_add(&listing->columns, command_path_text(path, listing->arena), command_of(path)->summary);
+    const char *names = command_path_text(path, arena), *usage = command_of(path)->usage;
+    return arena_printf(arena, "%s%s%s", names, names[0] != 0 && usage[0] != 0 ? " " : "", usage);
 }
 
-/* The commands below this one, sorted. At the root they have their group's name in front. */
-static void write_commands(struct buf *out, const struct command *command, struct arena *arena)
+/* A group's mark holds for all its commands. */
+static bool needs_ours(const struct command_path *path)
 {
-    struct listing listing = {.arena = arena};
-    command_visit(command, list_command, &listing);
-    struct two_columns *columns = &listing.columns;
-    const char *(*rows)[2] = arena_alloc(arena, columns->count * sizeof(*rows));
-    for (size_t i = 0; i < columns->count; i++) {
-        rows[i][0] = columns->left[i];
-        rows[i][1] = columns->right[i];
-    }
-    qsort(rows, columns->count, sizeof(*rows), compare_strings);
-    for (size_t i = 0; i < columns->count; i++) {
-        columns->left[i] = rows[i][0];
-        columns->right[i] = rows[i][1];
-    }
-    columns_write(out, columns, "\t");
+    unsigned properties = 0;
+    for (size_t i = 0; i < path->depth; i++) properties |= path->steps[i]->properties;
+    return (properties & COMMAND_NEEDS_OURS) != 0;
 }
 
-static void write_description(struct buf *out, const char *description)
+/* The flags that the command has from its group, or NULL. */
+static const struct flag *group_flags(const struct command_path *path)
 {
-    buf_append_string(out, "DESCRIPTION:\n");
-    for (const char *line = description; *line != 0;) {
-        size_t length = strcspn(line, "\n");
-        buf_printf(out, "\t%.*s\n", (int)length, line);
-        line += length + (line[length] == '\n');
-    }
-    buf_append_byte(out, '\n');
+    return path->depth > 1 ? path->steps[1]->inherited : NULL;
 }
 
-static const char *usage_line(const struct command_path *path, struct arena *arena)
+/* ---- Lists of commands ---- */
+
+static void write_row(struct page *page, const struct command_path *path, const char *more,
+                      const char *summary)
+{
+    const char *name = arena_printf(page->arena, "%s%s%s", command_path_text(path, page->arena), more,
+                                    needs_ours(path) ? " *" : "");
+    help_text_row(page->help, name, NAME_WIDTH, summary);
+    page->has_marks |= needs_ours(path);
+}
+
+/* Lists what a top-level command has on a topic. The commands of a group that have no topic share one row. */
+static void write_rows_on(struct page *page, const struct command_path *path, enum command_topic topic)
 {
     const struct command *command = command_of(path);
-    const char *names = command_path_text(path, arena);
-    return arena_printf(arena, "%s%s%s%s%s [flags]", path->steps[0]->name, names[0] != 0 ? " " : "", names,
-                        command->usage[0] != 0 ? " " : "", command->usage);
+    const char *names = NULL, *before = command->summary;
+    for (const struct command *const *child = command->children; child != NULL && *child != NULL; child++) {
+        if ((*child)->topic == TOPIC_NONE)
+            names =
+                names == NULL ? (*child)->name : arena_printf(page->arena, "%s, %s", names, (*child)->name);
+        if ((*child)->topic != topic) continue;
+        write_row(page, &(struct command_path){{path->steps[0], command, *child}, 3}, "", (*child)->summary);
+        before = "Also";
+    }
+
+    if (command->topic != topic) return;
+    if (command->children == NULL) write_row(page, path, "", command->summary);
+    if (names != NULL) write_row(page, path, " ...", arena_printf(page->arena, "%s: %s", before, names));
 }
 
-void help_page(struct buf *out, const struct command_path *path, struct arena *arena)
+static void write_topic(struct page *page, const struct command *root, enum command_topic number)
 {
-    const struct command *command = command_of(path);
-    struct flag_set flags;
-    command_flags(path, arena, true, &flags);
-    bool root = path->depth == 1;
-    buf_printf(out, "NAME:\n\t%s - %s\n\n", root ? command->name : command_path_text(path, arena),
-               command->summary);
-    buf_printf(out, "USAGE:\n\t%s\n\n", usage_line(path, arena));
-    if (root) buf_printf(out, "VERSION:\n\t%s\n\n", release_from_environment()->version);
+    const struct topic *topic = &topics[number];
+    struct buf *out = page->help.out;
+    size_t start = out->size;
+    buf_printf(out, "\n%s:\n", topic->title);
+    size_t without_rows = out->size;
+    for (const struct command *const *child = root->children; *child != NULL; child++)
+        write_rows_on(page, &(struct command_path){{root, *child}, 2}, number);
+
+    if (out->size == without_rows) { /* a topic of the other program */
+        out->size = start;
+        return;
+    }
+    for (size_t i = 0; i < ARRAY_COUNT(topic->elsewhere) && topic->elsewhere[i].command != NULL; i++)
+        help_text_row(page->help, topic->elsewhere[i].command, NAME_WIDTH, topic->elsewhere[i].summary);
+}
+
+static void list_command(void *page, const struct command_path *path)
+{
+    write_row(page, path, "", command_of(path)->summary);
+}
+
+/* ---- Pages ---- */
+
+static void write_section(const struct page *page, const char *title, const char *text)
+{
+    buf_printf(page->help.out, "\n%s:\n", title);
+    help_text_lines(page->help, INDENT, text);
+}
+
+/* The first sections are indented by a tab, as in etcd, because scripts look for them. */
+static void write_head(struct help_text help, const char *title, const char *text)
+{
+    buf_printf(help.out, "%s:\n\t", title);
+    wrap_append(help.out, text, TAB, (struct wrap){help.columns - TAB, .keeps_long_words = true});
+    buf_append_byte(help.out, '\n');
+}
+
+static void write_examples(void *context, const struct command_path *path)
+{
+    const struct page *page = context;
+    for (struct bytes rest = bytes_from_string(command_of(path)->examples); rest.size > 0;) {
+        const char *line = arena_string(page->arena, bytes_split(&rest, '\n'));
+        if (line[0] == '#')
+            help_text_lines(page->help, INDENT, line);
+        else
+            help_text_example(page->help, page->program, line);
+    }
+}
+
+static void write_overview(struct page *page, const struct command *root)
+{
+    for (enum command_topic topic = TOPIC_NONE + 1; topic < COMMAND_TOPICS; topic++)
+        write_topic(page, root, topic);
+    if (page->program[0] == 0) return;
+    write_section(page, "OPTIONS", "");
+    help_text_flags(page->help, root->inherited,
+                    root == &command_root ? command_global_groups[1].first : NULL);
+    help_text_flags(page->help, root->flags, NULL);
+}
+
+static void write_details(struct page *page, const struct command_path *path)
+{
+    const struct command *command = command_of(path), *root = path->steps[0];
     if (command->children != NULL) {
-        buf_printf(out, "API VERSION:\n\t%s\n\n\nCOMMANDS:\n", release_from_environment()->api_level);
-        write_commands(out, command, arena);
-        buf_append_byte(out, '\n');
+        write_section(page, "COMMANDS", "");
+        command_visit_below(path, list_command, page);
     }
-    if (command->description != NULL) write_description(out, command->description);
-    buf_append_string(out, "OPTIONS:\n");
-    write_options(out, &flags, false, arena);
-    /* The root's own options are the global options. */
-    if (!root) buf_append_string(out, "\nGLOBAL OPTIONS:\n");
-    write_options(out, &flags, true, arena);
-    buf_append_byte(out, '\n');
+    write_section(page, "EXAMPLES", "");
+    command_visit_below(path, write_examples, page);
+    if (command->description != NULL) write_section(page, "DESCRIPTION", command->description);
+
+    /* etcdctl has too many global options to repeat them on each page. */
+    const struct flag *globals = root != &command_root ? root->inherited : NULL;
+    if (command->flags != NULL || group_flags(path) != NULL || globals != NULL)
+        write_section(page, "OPTIONS", "");
+    help_text_flags(page->help, command->flags, NULL);
+    help_text_flags(page->help, group_flags(path), NULL);
+    help_text_flags(page->help, globals, NULL);
+}
+
+static void write_footer(const struct page *page, const struct command_path *path)
+{
+    struct buf text = {0};
+    if (page->has_marks) buf_append_string(&text, "\n* " NEEDS_OURS);
+    if (command_of(path)->children != NULL)
+        buf_printf(&text, "\n`%shelp COMMAND` shows a command's examples and options.", page->program);
+    if (path->steps[0] == &command_root)
+        buf_printf(&text, "\n`%soptions` lists all global options, such as --endpoints and -w json.",
+                   page->program);
+    if (path->depth == 1 && page->program[0] == 0)
+        buf_append_string(&text, "\n\\? lists the shell's own commands.");
+    help_text_lines(page->help, 0, buf_string(&text));
+    buf_deinit(&text);
+}
+
+void help_page(struct help_text help, const struct command_path *path, bool is_in_shell, struct arena *arena)
+{
+    const struct command *command = command_of(path), *root = path->steps[0];
+    struct page page = {help, arena, is_in_shell ? "" : arena_printf(arena, "%s ", root->name), false};
+    const char *name = command == root ? root->name : command_path_text(path, arena);
+    if (command != root || !is_in_shell) {
+        write_head(help, "NAME", arena_printf(arena, "%s - %s", name, command->summary));
+        if (needs_ours(path) && command->children == NULL) help_text_lines(help, TAB, NEEDS_OURS);
+        write_head(help, "\nUSAGE", arena_printf(arena, "%s%s", page.program, synopsis(path, arena)));
+    }
+    if (command == &command_root && !is_in_shell) {
+        write_head(help, "\nVERSION", release_from_environment()->version);
+        write_head(help, "\nAPI VERSION", release_from_environment()->api_level);
+    }
+
+    if (command == root)
+        write_overview(&page, root);
+    else
+        write_details(&page, path);
+    write_footer(&page, path);
 }
 
 void help_global_options(struct buf *out, struct arena *arena)
 {
-    struct flag_set flags = command_root_flags(&command_root, arena);
-    buf_append_string(out, "Every command takes these options:\n\n");
-    write_options(out, &flags, true, arena);
-}
-
-static const char *type_word(enum flag_type type)
-{
-    static const char *const words[] = {
-        [FLAG_BOOL] = "",      [FLAG_STRING] = " string", [FLAG_STRINGS] = " strings",   [FLAG_INT] = " int",
-        [FLAG_INT32] = " int", [FLAG_UINT] = " uint",     [FLAG_DURATION] = " duration",
-    };
-    return words[type];
-}
-
-/* Indented lines "--name type help (default ...)", for the inherited flags or for the others. */
-static void write_flag_lines(struct buf *out, struct flag_set *flags, bool inherited, bool defaults,
-                             struct arena *arena)
-{
-    size_t width = 0;
-    const char **cells = arena_alloc(arena, flags->count * sizeof(*cells));
-    qsort(flags->values, flags->count, sizeof(*flags->values), by_name);
-    for (size_t i = 0; i < flags->count; i++) {
-        const struct flag *flag = flags->values[i].flag;
-        const char *start = flag->shorthand != 0 ? arena_printf(arena, "-%c, ", flag->shorthand) : "    ";
-        cells[i] = arena_printf(arena, "  %s--%s%s", start, flag->name, type_word(flag->type));
-        if (flags->values[i].inherited == inherited && strlen(cells[i]) > width) width = strlen(cells[i]);
+    const struct flag_set flags = command_root_flags(&command_root, arena);
+    buf_append_string(out, "Every command takes these options:\n");
+    for (const struct help_text_group *group = command_global_groups; group->first != NULL; group++) {
+        buf_printf(out, "\n%s:\n", group->title);
+        help_text_flags(help_text_for(out, 0), flag_find(&flags, group->first)->flag, group[1].first);
     }
-    for (size_t i = 0; i < flags->count; i++) {
-        const struct flag *flag = flags->values[i].flag;
-        if (flags->values[i].inherited != inherited) continue;
-        buf_printf(out, "%-*s   %s", (int)width, cells[i], flag->help);
-        bool is_text = flag->type == FLAG_STRING, is_shown = flag->initial != NULL && flag->initial[0] != 0;
-        if (defaults && is_shown && flag->type != FLAG_BOOL && strcmp(flag->initial, "0") != 0)
-            buf_printf(out, is_text ? " (default \"%s\")" : " (default %s)", flag->initial);
-        buf_append_byte(out, '\n');
-    }
-}
-
-void help_operation_usage(struct buf *out, const struct command_path *path, struct arena *arena)
-{
-    const struct command *command = command_of(path);
-    struct flag_set flags;
-    command_flags(path, arena, false, &flags);
-    buf_printf(out, "Usage:\n   %s %s [flags]\n\nFlags:\n", command->name, command->usage);
-    write_flag_lines(out, &flags, false, false, arena);
-    buf_append_byte(out, '\n');
-}
-
-static void write_children(struct buf *out, const struct command *command)
-{
-    enum { NAME_WIDTH = 11 };
-    buf_append_string(out, "Available Commands:\n");
-    for (size_t i = 0; command->children[i] != NULL; i++)
-        buf_printf(out, "  %-*s %s\n", NAME_WIDTH, command->children[i]->name, command->children[i]->summary);
-    buf_append_byte(out, '\n');
 }
 
 void help_usage(struct buf *out, const struct command_path *path, struct arena *arena)
 {
-    const struct command *command = command_of(path);
-    const char *root = path->steps[0]->name, *names = command_path_text(path, arena);
-    const char *program = arena_printf(arena, "%s%s%s", root, names[0] != 0 ? " " : "", names);
-    struct flag_set flags;
-    command_flags(path, arena, true, &flags);
-    if (command->children != NULL)
-        buf_printf(out, "Usage:\n  %s [command]\n\n", program);
-    else
-        buf_printf(out, "Usage:\n  %s%s%s [flags]\n\n", program, command->usage[0] != 0 ? " " : "",
-                   command->usage);
-    if (command->children != NULL) write_children(out, command);
-    buf_append_string(out, "Flags:\n");
-    write_flag_lines(out, &flags, false, true, arena);
-    if (path->depth > 1) buf_append_string(out, "\nGlobal Flags:\n");
-    write_flag_lines(out, &flags, true, true, arena);
-    if (command->children != NULL)
-        buf_printf(out, "\n\"%s [command] --help\" explains one of them.\n", program);
+    const struct help_text help = help_text_for(out, 0);
+    buf_printf(out, "Usage:\n  %s %s [flags]\n\nFlags:\n", path->steps[0]->name, synopsis(path, arena));
+    help_text_flags(help, command_of(path)->flags, NULL);
+    help_text_flags(help, group_flags(path), NULL);
+    help_text_flags(help, path->steps[0]->inherited, NULL);
+    buf_append_byte(out, '\n');
 }
 
 const char *help_version(const struct command *root, bool with_release, struct arena *arena)
@@ -241,112 +247,42 @@ const char *help_version(const struct command *root, bool with_release, struct a
                         with_release ? PACKAGE_NAME " release: " PACKAGE_VERSION "\n" : "");
 }
 
-/* The commands by topic, on a few lines. */
-static void write_overview(struct buf *out, const struct command *root)
-{
-    enum { NAME = 11, WIDTH = 78 };
-    static const char *const names[COMMAND_TOPICS] = {
-        [TOPIC_KEYS] = "keys",   [TOPIC_LEASES] = "leases", [TOPIC_CLUSTER] = "cluster",
-        [TOPIC_USERS] = "users", [TOPIC_SHELL] = "others",
-    };
-    static const enum command_topic order[] = {TOPIC_KEYS, TOPIC_LEASES, TOPIC_CLUSTER, TOPIC_USERS,
-                                               TOPIC_SHELL};
-    for (size_t i = 0; i < sizeof(order) / sizeof(order[0]); i++) {
-        struct buf commands = {0};
-        for (const struct command *const *child = root->children; *child != NULL; child++)
-            if ((*child)->topic == order[i]) buf_printf(&commands, "%s  ", (*child)->name);
-        for (const char *rest = buf_string(&commands), *title = names[order[i]]; *rest != 0; title = "") {
-            struct bytes line = bytes_trim_end(wrap_next(&rest, (struct wrap){.columns = WIDTH - NAME}), " ");
-            buf_printf(out, "%-*s%.*s\n", NAME, title, (int)line.size, (const char *)line.data);
-        }
-        buf_deinit(&commands);
-    }
-    buf_append_string(out, "\nhelp COMMAND explains a command, options lists the global options,\n"
-                           "\\? lists the shell's own commands.\n");
-}
-
-void help_short_page(struct buf *out, const struct command_path *path, struct arena *arena)
-{
-    const struct command *command = command_of(path);
-    if (path->depth == 1) {
-        write_overview(out, command);
-        return;
-    }
-    struct flag_set flags;
-    command_flags(path, arena, false, &flags);
-    const char *names = command_path_text(path, arena);
-    buf_printf(out, "%s%s%s\n    %s\n\n", names, command->usage[0] != 0 ? " " : "", command->usage,
-               command->summary);
-    for (size_t i = 0; command->children != NULL && command->children[i] != NULL; i++)
-        buf_printf(out, "  %s %s %s\n      %s\n", names, command->children[i]->name,
-                   command->children[i]->usage, command->children[i]->summary);
-    if (command->description != NULL) buf_printf(out, "%s\n", command->description);
-    if (command->children == NULL) write_flag_lines(out, &flags, false, true, arena);
-}
-
-/* ---- man page */
-
-static void man_flags(struct buf *out, const struct flag_set *flags, bool inherited, struct arena *arena)
-{
-    for (size_t i = 0; i < flags->count; i++) {
-        const struct flag_value *value = &flags->values[i];
-        if (value->inherited != inherited || strcmp(value->flag->name, "help") == 0) continue;
-        const char *text = flag_text(value, arena);
-        buf_append_string(out, ".TP\n.B ");
-        roff_text(out, text + strspn(text, " "));
-        buf_append_byte(out, '\n');
-        roff_text(out, value->flag->help);
-        buf_append_byte(out, '\n');
-    }
-}
-
-struct man {
-    struct buf *out;
-    struct arena *arena;
-};
+/* ---- The manual page ---- */
 
 static void man_command(void *context, const struct command_path *path)
 {
-    struct man *man = context;
+    const struct page *page = context;
     const struct command *command = command_of(path);
-    buf_append_string(man->out, ".SS ");
-    roff_text(man->out, command_path_text(path, man->arena));
-    buf_append_byte(man->out, ' ');
-    roff_text(man->out, command->usage);
-    buf_append_byte(man->out, '\n');
-    roff_text(man->out, command->summary);
-    buf_append_string(man->out, ".\n");
-    if (command->description != NULL) {
-        buf_append_string(man->out, ".PP\n");
-        roff_text(man->out, command->description);
-        buf_append_byte(man->out, '\n');
-    }
-    struct flag_set flags;
-    command_flags(path, man->arena, false, &flags);
-    man_flags(man->out, &flags, false, man->arena);
-    man_flags(man->out, &flags, true, man->arena);
+    struct buf *out = page->help.out, examples = {0};
+    roff_printf(out, ".SS %s\n%s.\n%s", synopsis(path, page->arena), command->summary,
+                needs_ours(path) ? NEEDS_OURS "\n" : "");
+    if (command->description != NULL) roff_printf(out, ".PP\n%s\n", command->description);
+
+    write_examples(&(struct page){{&examples, page->help.columns}, page->arena, page->program, false}, path);
+    roff_printf(out, ".PP\n.nf\n%s.fi\n", buf_string(&examples));
+    buf_deinit(&examples);
+    help_text_manual_flags(out, command->flags);
+    help_text_manual_flags(out, group_flags(path));
 }
 
-static void upper_case(struct buf *out, const char *text)
+const char *help_man_page(const struct help_manual *manual, struct arena *arena)
 {
-    for (; *text != 0; text++) buf_append_byte(out, (uint8_t)toupper((unsigned char)*text));
-}
-
-void help_man_page(struct buf *out, const struct help_manual *manual, struct arena *arena)
-{
+    enum { EXAMPLE_COLUMNS = 70 };
     const char *name = manual->root->name;
-    struct flag_set flags = command_root_flags(manual->root, arena);
-    buf_printf(out, ".\\\" Made from %s's command table; do not edit.\n.TH ", name);
-    upper_case(out, name);
-    buf_append_string(out, " 1 \"\" \"" PACKAGE_NAME "\" \"User Commands\"\n");
-    buf_printf(out, ".SH NAME\n%s \\- %s\n", name, manual->title);
-    buf_printf(out, ".SH SYNOPSIS\n.B %s\n%s\n", name, manual->synopsis);
-    buf_printf(out, ".SH DESCRIPTION\n.B %s\n%s", name, manual->description);
-    buf_append_string(out, ".SH OPTIONS\n");
-    man_flags(out, &flags, true, arena);
-    buf_append_string(out, ".SH COMMANDS\n");
-    struct man man = {out, arena};
-    command_visit(manual->root, man_command, &man);
+    struct buf out = {0};
+    buf_printf(&out, ".\\\" Made from %s's command table; do not edit.\n.TH ", name);
+    for (const char *at = name; *at != 0; at++) buf_append_byte(&out, (uint8_t)toupper((unsigned char)*at));
+    buf_append_string(&out, " 1 \"\" \"" PACKAGE_NAME "\" \"User Commands\"\n");
+    buf_printf(&out, ".SH NAME\n%s \\- %s\n", name, manual->title);
+    buf_printf(&out, ".SH SYNOPSIS\n.B %s\n%s\n", name, manual->synopsis);
+    buf_printf(&out, ".SH DESCRIPTION\n.B %s\n%s", name, manual->description);
+
+    buf_append_string(&out, ".SH OPTIONS\n");
+    help_text_manual_flags(&out, manual->root->inherited);
+    buf_append_string(&out, ".SH COMMANDS\n");
+    struct page page = {{&out, EXAMPLE_COLUMNS}, arena, arena_printf(arena, "%s ", name), false};
+    command_visit(manual->root, man_command, &page);
     for (const struct help_section *section = manual->sections; section->title != NULL; section++)
-        buf_printf(out, ".SH %s\n%s", section->title, section->text);
+        buf_printf(&out, ".SH %s\n%s", section->title, section->text);
+    return arena_take_text(arena, &out);
 }

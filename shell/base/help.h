@@ -1,21 +1,18 @@
-/* help: text made from the command table: help pages, usage lines, the manual page, completion scripts.
- *
- * The layout is that of etcdctl 3.6: NAME, USAGE, [VERSION, API VERSION, COMMANDS], [DESCRIPTION], OPTIONS
- * and GLOBAL OPTIONS, in columns that are aligned with tabs. */
+/* help: text made from the command table: help pages, usage lines, the manual page, completion scripts. */
 #ifndef SHELL_BASE_HELP_H
 #define SHELL_BASE_HELP_H
 
+#include "base/help_text.h"
 #include "shell/base/command.h"
 
-/* The complete help page of the last command in `path`. */
-void help_page(struct buf *out, const struct command_path *path, struct arena *arena);
-/* A shorter help page without the global options, for the interactive shell. */
-void help_short_page(struct buf *out, const struct command_path *path, struct arena *arena);
+/* The headings of command_global_flags. The first group is also on the program's page. */
+extern const struct help_text_group command_global_groups[];
+
+/* The help page of the last command in `path`. That of a program lists its commands by job. */
+void help_page(struct help_text help, const struct command_path *path, bool is_in_shell, struct arena *arena);
 /* Only the global options, as `etcdctl options` prints them. */
 void help_global_options(struct buf *out, struct arena *arena);
-/* The short usage text that is printed for a mistake in an operation of a transaction. */
-void help_operation_usage(struct buf *out, const struct command_path *path, struct arena *arena);
-/* The usage of a command or group, in etcdutl's layout. */
+/* The usage line and the flags, which follow a mistake in etcdutl or in an operation of a transaction. */
 void help_usage(struct buf *out, const struct command_path *path, struct arena *arena);
 /* The output of `version` and `--version`. Scripts read the two lines of `version`, which are etcd's, so only
  * `--version` adds our own release. */
@@ -39,7 +36,7 @@ struct help_manual {
 };
 /* For etcdctl. */
 extern const struct help_manual command_manual;
-void help_man_page(struct buf *out, const struct help_manual *manual, struct arena *arena);
+const char *help_man_page(const struct help_manual *manual, struct arena *arena);
 /* Writes a completion script for bash, zsh or fish. Returns false for other shells. */
 bool help_completion_script(struct buf *out, const struct command *root, const char *shell_name,
                             struct arena *arena);

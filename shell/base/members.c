@@ -39,6 +39,22 @@ const Etcdserverpb__Member *members_with_id(const Etcdserverpb__MemberListRespon
     return NULL;
 }
 
+size_t members_called(const Etcdserverpb__MemberListResponse *list, const char *word, bool may_be_id,
+                      const Etcdserverpb__Member **found)
+{
+    uint64_t id;
+    *found = may_be_id && text_parse_uint64(word, 16, &id, NULL) ? members_with_id(list, id) : NULL;
+    if (*found != NULL) return 1;
+
+    size_t count = 0;
+    for (size_t i = 0; i < list->n_members && word[0] != 0; i++) {
+        if (strcmp(list->members[i]->name, word) != 0 && !members_has_url(list->members[i], word)) continue;
+        *found = list->members[i];
+        count++;
+    }
+    return count;
+}
+
 const char *members_title(struct shell *shell, const Etcdserverpb__Member *member)
 {
     if (member->name[0] != 0) return arena_shell_word(shell->arena, member->name);
@@ -118,15 +134,11 @@ int members_find(struct shell *shell, const struct invocation *line, const char 
     if (status != SHELL_OK) return status;
     const Etcdserverpb__MemberListResponse *members =
         is_id && follows_etcd ? members_try_list(shell, NULL) : members_read(shell, line, &status);
-    if (members == NULL || (is_id && follows_etcd && members_with_id(members, *id) != NULL)) return status;
+    if (members == NULL) return status;
 
-    size_t matches = 0;
-    for (size_t i = 0; i < members->n_members && word[0] != 0; i++) {
-        if (strcmp(members->members[i]->name, word) != 0 && !members_has_url(members->members[i], word))
-            continue;
-        *id = members->members[i]->id;
-        matches++;
-    }
+    const Etcdserverpb__Member *member;
+    size_t matches = members_called(members, word, is_id && follows_etcd, &member);
+    if (member != NULL) *id = member->id;
     if (matches > 1)
         return shell_fail(shell, SHELL_BAD_ARGUMENTS, "%zu members are named %s: use the id", matches, word);
     if (matches == 1 || is_id) return SHELL_OK;

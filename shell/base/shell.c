@@ -57,53 +57,53 @@ void shell_interrupt(struct shell *shell)
 int shell_show_help(struct shell *shell, const struct command_path *path)
 {
     struct buf page = {0};
-    if (shell->streams.manner == SHELL_ONE_SHOT)
-        help_page(&page, path, shell->arena);
-    else
-        help_short_page(&page, path, shell->arena);
+    help_page(help_text_for(&page, shell->style.columns), path, shell->streams.manner != SHELL_ONE_SHOT,
+              shell->arena);
     shell_print_bytes(shell, buf_bytes(&page));
     buf_deinit(&page);
     return SHELL_OK;
 }
 
-static int refuse_flag(struct shell *shell, const struct command_path *path, const struct flag_set *flags,
-                       struct buf *reason)
+static int refuse_name(struct shell *shell, struct bytes name)
+{
+    struct buf reason = {0};
+    if (shell->streams.manner == SHELL_ONE_SHOT)
+        command_explain_unknown(&reason, &command_root, name);
+    else
+        advice_on_command(&reason, &command_root, name);
+    return shell_fail(shell, SHELL_FAILED, "%s", arena_take_text(shell->arena, &reason));
+}
+
+static int refuse_flag(struct shell *shell, const struct invocation *line)
 {
     if (shell->streams.manner != SHELL_ONE_SHOT) {
         struct buf advice = {0};
-        advice_on_flag(&advice, path, flags, buf_bytes(reason), shell->arena);
-        shell_fail(shell, SHELL_FAILED, "%s", buf_string(&advice));
-        buf_deinit(&advice);
-        return SHELL_FAILED;
+        advice_on_flag(&advice, &line->route, &line->flags, line->mistake, shell->arena);
+        return shell_fail(shell, SHELL_FAILED, "%s", arena_take_text(shell->arena, &advice));
     }
-    shell_print_error(shell, "Error: %s\n\n", buf_string(reason));
-    shell_show_help(shell, path);
+    shell_print_error(shell, "Error: %s\n\n", (const char *)line->mistake.data);
+    shell_show_help(shell, &line->route);
     return SHELL_FAILED;
 }
 
-bool shell_refuses_group(struct shell *shell, const struct command_path *path, const struct invocation *line)
+/* For a line that names a group but none of its commands. */
+static int run_group(struct shell *shell, const struct invocation *line)
 {
-    bool helps =
-        shell->streams.manner == SHELL_ONE_SHOT && (command_of(path)->properties & COMMAND_HELPS) != 0;
-    if (helps || path->depth == 1) return false;
+    bool helps = shell->streams.manner == SHELL_ONE_SHOT && (line->command->properties & COMMAND_HELPS) != 0;
+    if (helps || line->route.depth == 1) return shell_show_help(shell, &line->route);
     struct buf advice = {0};
-    advice_on_group(&advice, path, line->words.count > 0 ? line->words.items[0] : BYTES_EMPTY, shell->arena);
-    shell_fail(shell, SHELL_FAILED, "%s", buf_string(&advice));
-    buf_deinit(&advice);
-    return true;
+    advice_on_group(&advice, &line->route, line->words.count > 0 ? line->words.items[0] : BYTES_EMPTY,
+                    shell->arena);
+    return shell_fail(shell, SHELL_FAILED, "%s", arena_take_text(shell->arena, &advice));
 }
 
-/* The commands that etcdctl and etcdutl have in etcd, too. */
+/* The commands that etcdctl has in etcd, too. */
 static bool is_of_etcd(const char *path)
 {
-    static const char *const names[] = {"alarm",    "auth",    "check",       "compaction", "completion",
-                                        "defrag",   "del",     "downgrade",   "elect",      "endpoint",
-                                        "get",      "hashkv",  "lease",       "lock",       "make-mirror",
-                                        "member",   "migrate", "move-leader", "put",        "role",
-                                        "snapshot", "txn",     "user",        "version",    "watch"};
-    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
-        if (bytes_equal(bytes_of(path, strcspn(path, " ")), bytes_from_string(names[i]))) return true;
-    return false;
+    return word_is_listed(
+        "alarm auth check compaction completion defrag del downgrade elect endpoint get lease lock "
+        "make-mirror member move-leader put role snapshot txn user version watch",
+        bytes_of(path, strcspn(path, " ")), false);
 }
 
 static const char *what_it_takes(const struct invocation *line, struct arena *arena)
@@ -124,6 +124,7 @@ void shell_warn_of_surplus(struct shell *shell, const struct invocation *line, s
 int shell_invoke(struct shell *shell, const struct invocation *line)
 {
     const struct command *command = line->command;
+    if (command->run == NULL) return run_group(shell, line);
     const char *mistake = command->check != NULL ? command->check(line) : NULL;
     if (mistake != NULL) return shell_fail(shell, SHELL_BAD_ARGUMENTS, "%s", mistake);
 
@@ -136,23 +137,15 @@ int shell_invoke(struct shell *shell, const struct invocation *line)
     return command->run(shell, line);
 }
 
-static int run_found(struct shell *shell, const struct command_path *path, const struct words *rest,
-                     struct buf *reason)
+static int run_words(struct shell *shell, const struct words *words)
 {
-    const struct command *command = command_of(path);
-    struct invocation line = {.command = command, .path = command_path_text(path, shell->arena)};
-    command_flags(path, shell->arena, true, &line.flags);
-    if (shell->session != NULL) flag_set_take_defaults(&line.flags, &shell->session_flags);
-    switch (flag_set_parse(&line.flags, rest, &line.words, reason)) {
-    case FLAG_HELP:
-        return shell_show_help(shell, path);
-    case FLAG_MISTAKE:
-        return refuse_flag(shell, path, &line.flags, reason);
-    case FLAG_PARSED:
-        break;
-    }
-    if (command->run == NULL)
-        return shell_refuses_group(shell, path, &line) ? SHELL_FAILED : shell_show_help(shell, path);
+    struct invocation line;
+    const struct flag_set *defaults = shell->session != NULL ? &shell->session_flags : NULL;
+    enum command_outcome outcome = command_read(&command_root, words, defaults, shell->arena, &line);
+    if (outcome == COMMAND_UNKNOWN) return refuse_name(shell, line.mistake);
+    if (outcome == COMMAND_BAD_FLAG) return refuse_flag(shell, &line);
+    if (outcome == COMMAND_WANTS_HELP) return shell_show_help(shell, &line.route);
+
     const struct flag_value *readable = flag_find(&line.flags, "readable");
     if (readable != NULL && readable->boolean) shell->style.readable = true;
     const struct flag_value *decode = flag_find(&line.flags, "decode");
@@ -198,23 +191,9 @@ int shell_run(struct shell *shell, const struct words *words)
     buf_clear(&shell->input);
     shell->is_prepared = shell->has_timed_out = shell->comparisons_failed = shell->has_reported = false;
     shell->style = shell->streams.style;
-    struct command_path path;
-    struct words rest;
-    struct bytes unknown;
-    struct buf reason = {0};
-    int status = SHELL_FAILED;
-    if (command_find(&command_root, words, shell->arena, &path, &rest, &unknown)) {
-        status = run_found(shell, &path, &rest, &reason);
-    } else {
-        if (shell->streams.manner == SHELL_ONE_SHOT)
-            command_explain_unknown(&reason, &command_root, unknown);
-        else
-            advice_on_command(&reason, &command_root, unknown);
-        shell_fail(shell, SHELL_FAILED, "%s", buf_string(&reason));
-    }
+    int status = run_words(shell, words);
     if (status != SHELL_OK) shell_explain_timeout(shell, shell->client);
     close_client(shell);
-    buf_deinit(&reason);
     return status;
 }
 

@@ -255,10 +255,7 @@ int shell_take_format(struct shell *shell, const struct flag_set *flags);
  * error and returns SHELL_BAD_FEATURE. */
 int shell_show(struct shell *shell, const struct presentation *presentation, const void *response,
                const void *detail);
-/* For a line that names a group but none of its commands. Prints the error, or returns false if etcd's programs
- * print the help and succeed. */
-bool shell_refuses_group(struct shell *shell, const struct command_path *path, const struct invocation *line);
-/* Prints the help page of a command; a shorter one in the interactive shell. */
+/* Prints the help page of a command. */
 int shell_show_help(struct shell *shell, const struct command_path *path);
 void shell_print(struct shell *shell, const char *format, ...) __attribute__((format(printf, 2, 3)));
 void shell_print_bytes(struct shell *shell, struct bytes bytes);

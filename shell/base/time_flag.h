@@ -11,6 +11,8 @@
     {                                                                                                        \
         name, 0, FLAG_STRING, "", help ": 10m, 14:32 or 2026-01-02T14:32:05Z", NULL                          \
     }
+/* Where a cluster is asked for the time. */
+#define CLUSTER_AT_FLAG(name, help) AT_FLAG(name, help " (needs cetcd members)")
 
 /* Reads the time flag and the revision flag. At most one may be given; a missing flag yields 0. *time is in
  * nanoseconds since 1970, rounded down to the millisecond if it was given as an age. */

@@ -64,11 +64,12 @@ static int run_follow(struct shell *shell, const struct invocation *line)
 
 static const struct command backup_follow = {
     .name = "follow",
+    .topic = TOPIC_BACKUP,
     .usage = "[options] <directory>",
-    .summary =
-        "Writes every change to an archive, from which any point in time can be restored (not in etcd)",
+    .summary = "Archives every change, to restore any point in time",
+    .examples = "backup follow backups --retention 7d",
     .description =
-        "Works with any etcd since 3.4, and needs the root role. It runs until it is interrupted, and\n"
+        "Works with any etcd since 3.4, and needs the root role. It runs until it is interrupted, and "
         "resumes where it left off. `etcdutl snapshot restore --from DIRECTORY --at TIME` restores.",
     .flags = follow_flags,
     .run = run_follow,
@@ -80,6 +81,7 @@ static const struct command *const backup_children[] = {&backup_follow, NULL};
 
 const struct command command_backup = {
     .name = "backup",
+    .topic = TOPIC_BACKUP,
     .usage = "<subcommand>",
     .summary = "Keeps a continuous archive of a cluster",
     .children = backup_children,

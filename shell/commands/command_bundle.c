@@ -155,14 +155,15 @@ static const struct flag bundle_flags[] = {
 
 const struct command command_bundle = {
     .name = "bundle",
+    .topic = TOPIC_TROUBLE,
     .usage = "[file]",
-    .summary = "Packs what is needed to judge the cluster elsewhere into one archive",
-    .description =
-        "The report and the timeline of diagnose, and for each member its flight recorder, metrics,\n"
-        "versions, health and command line, as a .tar.gz. For a member on this host also its log\n"
-        "(32 MiB at most), its paths and addresses, and the state of its disk. Passwords and values of\n"
-        "keys are not in it; names of keys and addresses of clients may be. Prints the file's name.\n"
-        "diagnose FILE and etcdtop FILE read it.",
+    .summary = "Packs reports, logs and metrics into a file for support",
+    .examples = "bundle incident.tar.gz --since 6h",
+    .description = "The report and the timeline of diagnose, and for each member its flight recorder, "
+                   "metrics, versions, health and command line, as a .tar.gz. For a member on this host also "
+                   "its log (32 MiB at most), its paths and addresses, and the state of its disk. Passwords "
+                   "and values of keys are not in it; names of keys and addresses of clients may be. Prints "
+                   "the file's name. diagnose FILE and etcdtop FILE read it.",
     .flags = bundle_flags,
     .run = run_bundle,
     .properties = COMMAND_FINDS_CLUSTER | COMMAND_ONLY_READS,

@@ -251,8 +251,10 @@ static const struct flag status_flags[] = {
 
 static const struct command cert_status = {
     .name = "status",
+    .topic = TOPIC_ACCESS,
     .usage = "[options]",
-    .summary = "Shows the CAs of members and connected clients, and the next safe step in replacing one",
+    .summary = "Shows the certificates' CAs, and a rotation's next step",
+    .examples = "cert status",
     .description = "With authentication, it needs the root role. `etcdutl cert` makes the certificates.",
     .flags = status_flags,
     .run = run_status,
@@ -262,8 +264,9 @@ static const struct command *const cert_children[] = {&cert_status, NULL};
 
 const struct command command_cert = {
     .name = "cert",
+    .topic = TOPIC_ACCESS,
     .usage = "<subcommand>",
     .summary = "Shows the cluster's certificates",
     .children = cert_children,
-    .properties = COMMAND_WHOLE_NAME,
+    .properties = COMMAND_NEEDS_OURS | COMMAND_WHOLE_NAME,
 };

@@ -241,6 +241,7 @@ static const struct command check_perf = {.name = "perf",
                                           .surplus = SURPLUS_WARNS,
                                           .summary =
                                               "Writes keys for a minute and checks throughput and latency",
+                                          .examples = "check perf --load m",
                                           .flags = perf_flags,
                                           .run = run_perf,
                                           .properties = COMMAND_HANDLES_SIGNALS};
@@ -249,6 +250,7 @@ static const struct command check_data_scale = {
     .usage = "[options]",
     .surplus = SURPLUS_WARNS,
     .summary = "Writes many keys and reports how much memory they use on a member",
+    .examples = "check datascale --auto-compact --auto-defrag",
     .description = "Memory use is read from the first endpoint's metrics.",
     .flags = data_scale_flags,
     .run = run_data_scale,
@@ -257,8 +259,9 @@ static const struct command *const check_children[] = {&check_data_scale, &check
 
 const struct command command_check = {
     .name = "check",
+    .topic = TOPIC_TROUBLE,
     .usage = "<subcommand>",
-    .summary = "Runs a load test on the cluster",
+    .summary = "Runs a load test",
     .children = check_children,
     .properties = COMMAND_HELPS,
 };

@@ -560,14 +560,18 @@ static const struct flag slow_log_flags[] = {
 
 static const struct command client_list = {
     .name = "list",
+    .topic = TOPIC_CLIENTS,
     .usage = "[options]",
-    .summary = "Lists the clients and their load on the cluster, busiest first",
+    .summary = "Lists the clients and their load, busiest first",
+    .examples = "client list\n"
+                "# Who has filled the database\n"
+                "client list --sort live --limit 10",
     .description =
-        "A client is all connections with the same user, certificate, host and user agent. Rates cover\n"
-        "the last three to four seconds. NODE is the share of a member's main thread that the client\n"
-        "uses, BACKLOG the events queued for it, BEHIND its slowest watcher's lag in revisions. Clients\n"
-        "stay listed after they disconnect; \"others\" adds up those that are no longer tracked.\n"
-        "LIVE and HISTORY are what is left in the database of its writes since the members started.",
+        "A client is all connections with the same user, certificate, host and user agent. Rates cover the "
+        "last three to four seconds. NODE is the share of a member's main thread that the client uses, "
+        "BACKLOG the events queued for it, BEHIND its slowest watcher's lag in revisions. Clients stay "
+        "listed after they disconnect; \"others\" adds up those that are no longer tracked. LIVE and HISTORY "
+        "are what is left in the database of its writes since the members started.",
     .flags = list_flags,
     .run = run_list,
     .properties = COMMAND_ONLY_READS};
@@ -575,6 +579,7 @@ static const struct command client_get = {
     .name = "get",
     .usage = "<id>",
     .summary = "Shows the requests, connections, watchers and leases of a client",
+    .examples = "client get 3f9a1c07b2de",
     .flags = get_flags,
     .run = run_get,
     .properties = COMMAND_ONLY_READS};
@@ -582,22 +587,26 @@ static const struct command client_requests = {
     .name = "requests",
     .usage = "[options]",
     .summary = "Lists the requests of all clients, by method and key prefix",
+    .examples = "client requests --sort time",
     .flags = requests_flags,
     .run = run_requests,
     .properties = COMMAND_ONLY_READS};
 static const struct command client_locks = {
     .name = "locks",
+    .topic = TOPIC_CLIENTS,
     .usage = "",
-    .summary = "Lists the locks that clients are waiting for, and their holders",
-    .description =
-        "The 16 with the most waiters are listed. `lease revoke LEASE` takes a lock from its holder, which\n"
-        "may still believe that it holds it.",
+    .summary = "Shows who holds the locks that clients are waiting for",
+    .examples = "client locks",
+    .description = "The 16 with the most waiters are listed. `lease revoke LEASE` takes a lock from its "
+                   "holder, which may still believe that it holds it.",
     .run = run_locks,
     .properties = COMMAND_ONLY_READS};
 static const struct command client_kill = {
     .name = "kill",
+    .topic = TOPIC_CLIENTS,
     .usage = "<id | host | host:port>",
-    .summary = "Closes a client's connections, all connections from a host, or a single connection",
+    .summary = "Disconnects a client, a host or one connection",
+    .examples = "client kill 10.0.0.7",
     .description =
         "Its calls and watches end. Its leases remain, and only `rule block` keeps it from coming back.",
     .run = run_kill};
@@ -605,10 +614,10 @@ static const struct command client_revoke_leases = {
     .name = "revoke-leases",
     .usage = "<id>",
     .summary = "Revokes a client's leaked leases, and so deletes their keys",
-    .description =
-        "A lease is leaked if it was never renewed, or not for three quarters of its TTL. That includes\n"
-        "leases that only make keys expire, as for Kubernetes' events. It shows how many leases and keys\n"
-        "would end, and on a terminal asks first.",
+    .examples = "client revoke-leases 3f9a1c07b2de --dry-run",
+    .description = "A lease is leaked if it was never renewed, or not for three quarters of its TTL. That "
+                   "includes leases that only make keys expire, as for Kubernetes' events. It shows how many "
+                   "leases and keys would end, and on a terminal asks first.",
     .flags = revoke_flags,
     .run = run_revoke_leases};
 
@@ -618,19 +627,23 @@ static const struct command *const client_children[] = {&client_list,  &client_g
 
 const struct command command_client = {
     .name = "client",
+    .topic = TOPIC_CLIENTS,
     .usage = "<subcommand>",
     .summary = "Shows the cluster's clients, and disconnects them",
     .inherited = client_flags,
     .children = client_children,
+    .properties = COMMAND_NEEDS_OURS,
 };
 
 const struct command command_slow_log = {
     .name = "slowlog",
+    .topic = TOPIC_TROUBLE,
     .usage = "[options]",
-    .summary = "Lists the slowest recent requests, with their callers and the steps that took the time",
+    .summary = "Lists slow requests, their callers and slowest steps",
+    .examples = "slowlog --since 5m",
     .description =
         "Each member keeps the eight slowest requests per ten seconds, if they took a millisecond or more.",
     .flags = slow_log_flags,
     .run = run_slow_log,
-    .properties = COMMAND_WHOLE_NAME | COMMAND_ONLY_READS,
+    .properties = COMMAND_NEEDS_OURS | COMMAND_WHOLE_NAME | COMMAND_ONLY_READS,
 };

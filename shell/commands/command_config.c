@@ -329,30 +329,40 @@ static const struct flag set_flags[] = {
 };
 
 static const struct command config_show = {.name = "show",
+                                           .topic = TOPIC_MEMBERS,
                                            .usage = "[options] [<name>...]",
-                                           .summary =
-                                               "Shows the members' settings side by side, with their sources",
+                                           .summary = "Shows the members' settings and where they come from",
+                                           .examples = "config show --all",
                                            .flags = show_flags,
                                            .run = run_show,
                                            .properties = COMMAND_ONLY_READS};
 static const struct command config_set = {.name = "set",
+                                          .topic = TOPIC_MEMBERS,
                                           .usage = "[options] <name>=<value>...",
-                                          .summary = "Changes settings of all members without a restart",
+                                          .summary =
+                                              "Changes the quota, log level and more without a restart",
+                                          .examples = "config set quota-backend-bytes=8GiB\n"
+                                                      "config set log-level=debug --for 15m",
                                           .description =
                                               "The quota, automatic compaction and defragmentation, the log "
                                               "level and the backup schedule can be changed.",
                                           .flags = set_flags,
-                                          .run = run_change};
+                                          .run = run_change,
+                                          .properties = COMMAND_NEEDS_OURS};
 static const struct command config_reset = {.name = "reset",
+                                            .topic = TOPIC_MEMBERS,
                                             .usage = "[options] <name>...",
                                             .summary = "Returns settings to each member's own configuration",
+                                            .examples = "config reset log-level",
                                             .flags = set_flags + 1, /* without --for */
-                                            .run = run_change};
+                                            .run = run_change,
+                                            .properties = COMMAND_NEEDS_OURS};
 
 static const struct command *const config_children[] = {&config_show, &config_set, &config_reset, NULL};
 
 const struct command command_config = {
     .name = "config",
+    .topic = TOPIC_MEMBERS,
     .usage = "<subcommand>",
     .summary = "Shows and changes the members' settings",
     .inherited = rule_flags,

@@ -185,6 +185,7 @@ static int run_delete(struct shell *shell, const struct invocation *line)
 static const struct command context_list = {.name = "list",
                                             .usage = "",
                                             .summary = "Lists the contexts; * marks the current one",
+                                            .examples = "context list",
                                             .surplus = SURPLUS_WARNS,
                                             .run = run_list,
                                             .properties = COMMAND_ONLY_READS | COMMAND_IS_LOCAL};
@@ -192,27 +193,30 @@ static const struct command context_set = {
     .name = "set",
     .usage = "<name> [options]",
     .summary = "Creates or updates a context from --endpoints, --cacert, --cert, --key and --user",
+    .examples = "context set staging --endpoints 10.0.0.1:2379 --user alice",
     .description = "It also stores --far-members and --standby-members, which are comma-separated lists. An "
-                   "empty value\n"
-                   "removes the option. A password is never stored; you are prompted for it.",
+                   "empty value removes the option. A password is never stored; you are prompted for it.",
     .run = run_set,
     .properties = COMMAND_IS_LOCAL};
 static const struct command context_use = {
     .name = "use",
     .usage = "<name>",
     .summary = "Sets the context for etcdtop, diagnose, bundle and the interactive shell",
-    .description = "In the interactive shell or a script, it also applies to the lines that follow.\n"
-                   "Other commands use a context only with --context or ETCDCTL_CONTEXT.",
+    .examples = "context use staging",
+    .description = "In the interactive shell or a script, it also applies to the lines that follow. Other "
+                   "commands use a context only with --context or ETCDCTL_CONTEXT.",
     .run = run_use,
     .properties = COMMAND_IS_LOCAL | COMMAND_CHANGES_CLUSTER};
 static const struct command context_unset = {.name = "unset",
                                              .usage = "",
                                              .summary = "Unsets the current context",
+                                             .examples = "context unset",
                                              .run = run_unset,
                                              .properties = COMMAND_IS_LOCAL};
 static const struct command context_delete = {.name = "delete",
                                               .usage = "<name>",
                                               .summary = "Deletes a context",
+                                              .examples = "context delete staging",
                                               .run = run_delete,
                                               .properties = COMMAND_IS_LOCAL};
 
@@ -221,7 +225,8 @@ static const struct command *const children[] = {&context_list,  &context_set,  
 
 const struct command command_context = {
     .name = "context",
+    .topic = TOPIC_OTHER,
     .usage = "<subcommand>",
-    .summary = "Saves the endpoints and certificates of clusters as named contexts",
+    .summary = "Saves a cluster's endpoints and certificates under a name",
     .children = children,
 };

@@ -177,8 +177,8 @@ static int run_copy(struct shell *shell, const struct invocation *line)
 }
 
 #define COPY_DESCRIPTION                                                                                     \
-    "Keys keep their values and leases. Whatever fits in one transaction (64 keys, unless the server's\n"    \
-    "--max-txn-ops is raised) is done atomically; the result says whether it was. If someone changes\n"      \
+    "Keys keep their values and leases. Whatever fits in one transaction (64 keys, unless the server's "     \
+    "--max-txn-ops is raised) is done atomically; the result says whether it was. If someone changes "       \
     "one of the keys in the meantime, the command stops there."
 
 const struct command command_cp = {
@@ -186,9 +186,11 @@ const struct command command_cp = {
     .topic = TOPIC_KEYS,
     .usage = "[options] <source> <target>",
     .summary = "Copies a key, or all keys with a prefix",
+    .examples = "cp --prefix /app/ /staging/app/",
     .description = COPY_DESCRIPTION,
     .flags = copy_flags,
     .check = check_copy,
+    .operand = OPERAND_PREFIX_WORD,
     .run = run_copy,
     .properties = COMMAND_RUNS_DRY | COMMAND_WHOLE_NAME,
     .takes = {WORD_KEY, WORD_KEY},
@@ -199,9 +201,11 @@ const struct command command_mv = {
     .topic = TOPIC_KEYS,
     .usage = "[options] <source> <target>",
     .summary = "Renames a key, or all keys with a prefix",
+    .examples = "mv --prefix /app/ /shop/ --dry-run",
     .description = COPY_DESCRIPTION,
     .flags = copy_flags,
     .check = check_copy,
+    .operand = OPERAND_PREFIX_WORD,
     .run = run_copy,
     .properties = COMMAND_RUNS_DRY | COMMAND_WHOLE_NAME,
     .takes = {WORD_KEY, WORD_KEY},

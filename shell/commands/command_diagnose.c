@@ -284,16 +284,20 @@ static const struct flag diagnose_flags[] = {
 
 const struct command command_diagnose = {
     .name = "diagnose",
+    .topic = TOPIC_TROUBLE,
     .usage = "[file ...]",
-    .summary = "Tells what is wrong with the cluster or has happened to it, and what to do",
-    .description =
-        "Says whether clients can write and read, the likeliest cause of trouble, two facts that show it,\n"
-        "and the next step. It watches for a second or two, or for up to ten while the facts do not\n"
-        "decide, and changes nothing. Ends with 0 when the cluster is healthy now, else with 1.\n"
-        "--since adds a timeline, from the members' flight recorders and the logs on this host.\n"
-        "With files, it tells their timeline and asks no cluster: logs, bundles, data directories, folders\n"
-        "of them, or - for standard input. Then it ends with 0 if they show that all was well.\n"
-        "-w json has all findings and episodes, for scripts.",
+    .summary = "Tells what is wrong or has happened, and what to do",
+    .examples = "diagnose\n"
+                "# What happened last night\n"
+                "diagnose --since 12h\n"
+                "diagnose etcd.log",
+    .description = "Says whether clients can write and read, the likeliest cause of trouble, two facts that "
+                   "show it, and the next step. It watches for a second or two, or for up to ten while the "
+                   "facts do not decide, and changes nothing. Ends with 0 when the cluster is healthy now, "
+                   "else with 1. --since adds a timeline, from the members' flight recorders and the logs on "
+                   "this host. With files, it tells their timeline and asks no cluster: logs, bundles, data "
+                   "directories, folders of them, or - for standard input. Then it ends with 0 if they show "
+                   "that all was well. -w json has all findings and episodes, for scripts.",
     .flags = diagnose_flags,
     .check = check_diagnose,
     .run = run_diagnose,

@@ -1,8 +1,10 @@
 /* diff: shows the differences between two sets of keys. */
+#include "base/array.h"
 #include "base/duration.h"
 #include "base/json_writer.h"
 #include "base/text.h"
 #include "client/times.h"
+#include "shell/base/operand.h"
 #include "shell/base/shell.h"
 #include "shell/base/time_flag.h"
 #include "shell/base/value_options.h"
@@ -16,10 +18,11 @@
 #include <errno.h>
 
 static const struct flag diff_flags[] = {
+    IMPLIED_PREFIX_FLAG,
     {"rev", 0, FLAG_INT, "0", "the first prefix as it was at this revision (0: now)", NULL},
-    AT_FLAG("at", "the first prefix as it was at this time"),
+    CLUSTER_AT_FLAG("at", "the first prefix as it was at this time"),
     {"to-rev", 0, FLAG_INT, "0", "the second prefix as it was at this revision (0: now)", NULL},
-    AT_FLAG("to-at", "the second prefix as it was at this time"),
+    CLUSTER_AT_FLAG("to-at", "the second prefix as it was at this time"),
     {"to-endpoints", 0, FLAG_STRING, "", "look for the second prefix in the cluster at these endpoints",
      NULL},
     {"from-file", 0, FLAG_STRING, "", "look for the first prefix in this snapshot, directory or export",
@@ -212,12 +215,27 @@ static int finish(struct comparison *comparison, struct error *error)
     return all == 0 ? SHELL_OK : DIFFERENCES;
 }
 
+/* --from replaces the cluster on both sides. If nothing else tells the sides apart, it names only the first. */
+static void take_from_as_first(const struct invocation *line)
+{
+    static const char *const sides[] = {"rev",       "at",      "to-rev",      "to-at",
+                                        "from-file", "to-file", "to-endpoints"};
+    struct flag_value *from = flag_find(&line->flags, "from");
+    if (!from->changed || line->words.count > 1) return;
+    for (size_t i = 0; i < ARRAY_COUNT(sides); i++)
+        if (flag_changed(&line->flags, sides[i])) return;
+    flag_find(&line->flags, "from-file")->string = from->string;
+    from->string = "";
+    from->changed = false;
+}
+
 static int run_diff(struct shell *shell, const struct invocation *line)
 {
     if (line->words.count == 0 || line->words.count > 2)
         return shell_fail(shell, SHELL_BAD_ARGUMENTS,
                           "diff takes two prefixes, or one and a flag that says what to compare it with");
 
+    take_from_as_first(line);
     struct comparison comparison = {.shell = shell, .keys_only = flag_bool(&line->flags, "keys-only")};
     comparison.is_json = strcmp(flag_string(&line->flags, "write-out"), "json") == 0;
     comparison.prefixes[0] = line->words.items[0];
@@ -253,19 +271,21 @@ static int run_diff(struct shell *shell, const struct invocation *line)
 
 const struct command command_diff = {
     .name = "diff",
-    .topic = TOPIC_KEYS,
+    .topic = TOPIC_PAST,
     .usage = "[options] <prefix> [prefix]",
-    .summary = "Shows the differences between two sets of keys",
-    .description =
-        "Compares two prefixes, or one prefix at two revisions or times (--rev, --to-rev, --at, --to-at), in "
-        "two clusters (--to-endpoints), or\n"
-        "with a snapshot, a directory or an export (--from-file, --to-file). Lines start with - for keys "
-        "only in the first, +\n"
-        "for keys only in the second, ~ for changed values. Exit status: 0 no difference, 1 differences, 2 "
-        "error.\n"
-        "With -w json: "
-        "{\"differences\":[{\"change\",\"key\",\"before\",\"after\"}],\"added\",\"removed\",\"changed\"}.",
+    .summary = "Compares keys with the past, a backup or other keys",
+    .examples = "# What has changed in the last hour\n"
+                "diff --prefix /app/ --at 1h\n"
+                "diff --prefix /app/ --from backup.db\n"
+                "diff --prefix /app/ /staging/app/",
+    .description = "Compares two prefixes, or one prefix at two revisions or times (--rev, --to-rev, --at, "
+                   "--to-at), in two clusters (--to-endpoints), or with a snapshot, a directory or an export "
+                   "(--from or --from-file, --to-file). Lines start with - for keys only in the first, + for "
+                   "keys only in the second, ~ for changed values. Exit status: 0 no difference, 1 "
+                   "differences, 2 error. With -w json: {\"differences\":[{\"change\", \"key\", \"before\", "
+                   "\"after\"}], \"added\", \"removed\", \"changed\"}.",
     .flags = diff_flags,
+    .operand = OPERAND_PREFIX_WORD,
     .run = run_diff,
     .takes = {WORD_KEY, WORD_KEY},
     .properties = COMMAND_ONLY_READS,

@@ -3,6 +3,7 @@
 #include "base/array.h"
 #include "client/access_query.h"
 #include "client/usage_pages.h"
+#include "shell/base/operand.h"
 #include "shell/base/progress.h"
 #include "shell/base/time_flag.h"
 #include "shell/commands/commands.h"
@@ -12,15 +13,17 @@
 #include <sys/stat.h>
 
 static const struct flag du_flags[] = {
+    IMPLIED_PREFIX_FLAG,
     {"depth", 0, FLAG_INT, "0", "levels below the prefix (0: down to prefixes with 1% of the total)", NULL},
     {"limit", 0, FLAG_INT, "20", "number of prefix rows; smaller prefixes are combined (0: up to 10000)",
      NULL},
     {"largest", 0, FLAG_INT, "5", "how many of the largest keys to show", NULL},
     {"separator", 0, FLAG_STRING, "/", "the character that separates the levels of a key", NULL},
     {"rev", 0, FLAG_INT, "0", "the keys as they were at this revision (0: now)", NULL},
-    AT_FLAG("at", "the keys as they were at this time"),
+    CLUSTER_AT_FLAG("at", "the keys as they were at this time"),
     {"since", 0, FLAG_STRING, "0",
-     "count growth from this revision, or a time such as 1h (0: the last compaction)", NULL},
+     "count growth from this revision, or, with cetcd members, a time such as 1h (0: the last compaction)",
+     NULL},
     {"consistency", 0, FLAG_STRING, "l", "l: linearizable; s: one member's own data, even without a quorum",
      "l s"},
     {"progress", 0, FLAG_BOOL, "true", "on a terminal, show progress", NULL},
@@ -195,17 +198,18 @@ static int run_du(struct shell *shell, const struct invocation *line)
 
 const struct command command_du = {
     .name = "du",
-    .topic = TOPIC_KEYS,
+    .topic = TOPIC_SPACE,
     .usage = "[options] [prefix]",
     .summary = "Shows which prefixes and keys take the most space",
+    .examples = "du\n"
+                "du --prefix /app/ --depth 2",
     .description = "Each key counts in one row, so the rows add up to the total. NOW is the bytes of keys "
-                   "and values, HISTORY\n"
-                   "the bytes of older versions, which a compaction would free, GROWTH the change in NOW. "
-                   "Rows are sorted by NOW\n"
-                   "and HISTORY together. Our members compute this without sending values; from upstream "
-                   "etcd all values\n"
-                   "are read, in pages with pauses. --from reads a snapshot. -w json has exact numbers.",
+                   "and values, HISTORY the bytes of older versions, which a compaction would free, GROWTH "
+                   "the change in NOW. Rows are sorted by NOW and HISTORY together. Our members compute this "
+                   "without sending values; from upstream etcd all values are read, in pages with pauses. "
+                   "--from reads a snapshot. -w json has exact numbers.",
     .flags = du_flags,
+    .operand = OPERAND_PREFIX_WORD,
     .run = run_du,
     .takes = {WORD_KEY},
     .properties = COMMAND_ONLY_READS,

@@ -388,12 +388,11 @@ const struct command command_edit = {
     .name = "edit",
     .topic = TOPIC_KEYS,
     .usage = "[options] <key>",
-    .summary = "Edits a value in $VISUAL or $EDITOR, and creates the key if it is new",
-    .description =
-        "On a terminal it shows what changed and asks for confirmation. It warns if JSON or YAML no longer "
-        "parses.\n"
-        "The key keeps its lease. If someone else has changed it in the meantime, nothing is written:\n"
-        "both versions are shown, and your text is saved in a file.",
+    .summary = "Edits or creates a value in $VISUAL or $EDITOR",
+    .examples = "edit /app/config",
+    .description = "On a terminal it shows what changed and asks for confirmation. It warns if JSON or YAML "
+                   "no longer parses. The key keeps its lease. If someone else has changed it in the "
+                   "meantime, nothing is written: both versions are shown, and your text is saved in a file.",
     .flags = edit_flags,
     .check = check_edit,
     .run = run_edit,

@@ -61,7 +61,7 @@ static int run_status(struct shell *shell, const struct invocation *line)
 
 static const struct flag hash_flags[] = {
     {"rev", 0, FLAG_INT, "0", "hash up to this revision (0: all)", NULL},
-    AT_FLAG("at", "hash up to this time"),
+    CLUSTER_AT_FLAG("at", "hash up to this time"),
     {0},
 };
 
@@ -252,38 +252,43 @@ static int run_health(struct shell *shell, const struct invocation *line)
     return status;
 }
 
-static const struct command endpoint_health = {
-    .name = "health",
-    .usage = "",
-    .surplus = SURPLUS_WARNS,
-    .summary = "Checks that each endpoint answers a read and has no alarms",
-    .run = run_health,
-    .properties = COMMAND_ONLY_READS};
+static const struct command endpoint_health = {.name = "health",
+                                               .topic = TOPIC_TROUBLE,
+                                               .usage = "",
+                                               .surplus = SURPLUS_WARNS,
+                                               .summary =
+                                                   "Checks that each endpoint answers and has no alarms",
+                                               .examples = "endpoint health --cluster",
+                                               .run = run_health,
+                                               .properties = COMMAND_ONLY_READS};
 static const struct command endpoint_status = {
     .name = "status",
+    .topic = TOPIC_TROUBLE,
     .usage = "",
     .surplus = SURPLUS_WARNS,
-    .summary = "Shows version, database size and raft state of each endpoint",
-    .description =
-        "The simple format's columns are: endpoint, ID, version, storage version, db size, in use,\n"
-        "percentage not in use, quota, is leader, is learner, raft term, raft index, raft applied index,\n"
-        "errors, downgrade target version, downgrade enabled.",
+    .summary = "Shows the leader, versions and database sizes",
+    .examples = "endpoint status --cluster -w table",
+    .description = "The simple format's columns are: endpoint, ID, version, storage version, db size, in "
+                   "use, percentage not in use, quota, is leader, is learner, raft term, raft index, raft "
+                   "applied index, errors, downgrade target version, downgrade enabled.",
     .run = run_status,
     .properties = COMMAND_ONLY_READS};
-static const struct command endpoint_hash = {
-    .name = "hashkv",
-    .usage = "",
-    .surplus = SURPLUS_WARNS,
-    .summary = "Prints a hash of each endpoint's keys and their history, to compare members",
-    .flags = hash_flags,
-    .run = run_hash,
-    .properties = COMMAND_ONLY_READS};
+static const struct command endpoint_hash = {.name = "hashkv",
+                                             .topic = TOPIC_TROUBLE,
+                                             .usage = "",
+                                             .surplus = SURPLUS_WARNS,
+                                             .summary = "Hashes each endpoint's data, to compare members",
+                                             .examples = "endpoint hashkv --cluster",
+                                             .flags = hash_flags,
+                                             .run = run_hash,
+                                             .properties = COMMAND_ONLY_READS};
 
 static const struct command *const endpoint_children[] = {&endpoint_health, &endpoint_status, &endpoint_hash,
                                                           NULL};
 
 const struct command command_endpoint = {
     .name = "endpoint",
+    .topic = TOPIC_TROUBLE,
     .usage = "<subcommand>",
     .summary = "Shows information about each endpoint",
     .inherited = endpoint_flags,

@@ -1,5 +1,6 @@
 /* export: writes the keys below a prefix at one revision as text for people and programs. */
 #include "fs/output_file.h"
+#include "shell/base/operand.h"
 #include "shell/base/progress.h"
 #include "shell/base/time_flag.h"
 #include "shell/commands/commands.h"
@@ -9,12 +10,13 @@
 #include <unistd.h>
 
 static const struct flag export_flags[] = {
+    IMPLIED_PREFIX_FLAG,
     {"exact", 0, FLAG_BOOL, "false",
      "treat the arguments as exact keys, which must exist, instead of a prefix", NULL},
     {"format", 0, FLAG_STRING, "json", "json (one object per line) or yaml", "json yaml"},
     {"output", 'o', FLAG_STRING, "", "write to this file instead of standard output", NULL},
     {"rev", 0, FLAG_INT, "0", "the keys as they were at this revision (0: now)", NULL},
-    AT_FLAG("at", "the keys as they were at this time"),
+    CLUSTER_AT_FLAG("at", "the keys as they were at this time"),
     {"revisions", 0, FLAG_BOOL, "false", "also write each key's version and revisions", NULL},
     DECODE_FLAG,
     PROGRESS_FLAG,
@@ -124,6 +126,8 @@ static struct error *export_to_output(struct target *target, const struct invoca
 
 static const char *check_export(const struct invocation *line)
 {
+    if (flag_bool(&line->flags, "exact") && flag_bool(&line->flags, "prefix"))
+        return "export takes either --prefix or --exact";
     if (flag_bool(&line->flags, "exact"))
         return line->words.count == 0 ? "export --exact needs one or more keys" : NULL;
     return line->words.count > 1 ? "export takes one prefix, or none for all keys; --exact takes single keys"
@@ -162,17 +166,19 @@ static int run_export(struct shell *shell, const struct invocation *line)
 
 const struct command command_export = {
     .name = "export",
-    .topic = TOPIC_KEYS,
+    .topic = TOPIC_BACKUP,
     .usage = "[options] [prefix | --exact key ...]",
-    .summary = "Writes keys and values as JSON lines or YAML, all at one revision",
-    .description = "Text is written as text, anything else in base64 (key_base64, value_base64). Keys that "
-                   "have a lease\n"
-                   "come with its id and how long it was granted for. import reads both forms.\n"
-                   "--output replaces an earlier file only when the export is complete.\n"
-                   "With --decode, encoded values get the fields form and decoded. These are for reading "
-                   "only: import rejects them.",
+    .summary = "Writes the keys of one revision as JSON lines or YAML",
+    .examples = "export --prefix /app/ -o app.json\n"
+                "export --prefix /app/ --from backup.db --format yaml",
+    .description =
+        "Text is written as text, anything else in base64 (key_base64, value_base64). Keys that have a lease "
+        "come with its id and how long it was granted for. import reads both forms. --output replaces an "
+        "earlier file only when the export is complete. With --decode, encoded values get the fields form "
+        "and decoded. These are for reading only: import rejects them.",
     .flags = export_flags,
     .check = check_export,
+    .operand = OPERAND_PREFIX_WORD,
     .run = run_export,
     .takes = {WORD_KEY},
     .properties = COMMAND_ONLY_READS,

@@ -236,16 +236,17 @@ static int run_import(struct shell *shell, const struct invocation *line)
 
 const struct command command_import = {
     .name = "import",
-    .topic = TOPIC_KEYS,
+    .topic = TOPIC_BACKUP,
     .usage = "[options] <file>",
     .summary = "Imports the keys written by export",
+    .examples = "import app.json --dry-run",
     .description =
-        "Reads JSON, YAML or the output of get -w json, and checks all of it before writing.\n"
-        "Existing keys get the value from the file, even if theirs is newer; --keep-existing skips them.\n"
-        "Leases that no longer exist are granted again with their old ids, and kept alive until the import "
-        "ends.",
+        "Reads JSON, YAML or the output of get -w json, and checks all of it before writing. Existing keys "
+        "get the value from the file, even if theirs is newer; --keep-existing skips them. Leases that no "
+        "longer exist are granted again with their old ids, and kept alive until the import ends.",
     .flags = import_flags,
     .check = check_import,
+    .operand = OPERAND_SOURCE_WORD,
     .run = run_import,
     .properties = COMMAND_RUNS_DRY,
     .takes = {WORD_FILE},

@@ -1,4 +1,4 @@
-/* version, completion, options and help, which need no server. */
+/* version, completion, options and help, which need no server. etcdutl shares them, except for options. */
 #include "base/text.h"
 #include "shell/base/help.h"
 #include "shell/base/shell.h"
@@ -6,17 +6,17 @@
 
 static int run_version(struct shell *shell, const struct invocation *line)
 {
-    (void)line;
-    shell_print(shell, "%s", help_version(&command_root, false, shell->arena));
+    shell_print(shell, "%s", help_version(line->route.steps[0], false, shell->arena));
     return SHELL_OK;
 }
 
 const struct command command_version = {
     .name = "version",
-    .topic = TOPIC_SHELL,
+    .topic = TOPIC_OTHER,
     .usage = "",
     .surplus = SURPLUS_WARNS,
     .summary = "Prints the version",
+    .examples = "version",
     .run = run_version,
     .properties = COMMAND_ONLY_READS,
 };
@@ -27,12 +27,13 @@ static int run_completion(struct shell *shell, const struct invocation *line)
     int status = SHELL_OK;
     if (line->words.count != 1) {
         status = shell_fail(shell, SHELL_FAILED, "accepts 1 arg(s), received %zu", line->words.count);
-    } else if (help_completion_script(&text, &command_root, word_string(&line->words, 0), shell->arena)) {
+    } else if (help_completion_script(&text, line->route.steps[0], word_string(&line->words, 0),
+                                      shell->arena)) {
         shell_print_bytes(shell, buf_bytes(&text));
     } else {
         text_go_quote(&text, line->words.items[0]);
-        status = shell_fail(shell, SHELL_FAILED, "invalid argument %s for \"etcdctl completion\"",
-                            buf_string(&text));
+        status = shell_fail(shell, SHELL_FAILED, "invalid argument %s for \"%s completion\"",
+                            buf_string(&text), line->route.steps[0]->name);
     }
     buf_deinit(&text);
     return status;
@@ -40,13 +41,12 @@ static int run_completion(struct shell *shell, const struct invocation *line)
 
 const struct command command_completion = {
     .name = "completion",
-    .topic = TOPIC_SHELL,
+    .topic = TOPIC_OTHER,
     .usage = "[bash|zsh|fish]",
     .surplus = SURPLUS_LEFT_TO_RUN,
     .summary = "Prints a shell completion script",
-    .description = "Bash:  source <(etcdctl completion bash)\n"
-                   "Zsh:   source <(etcdctl completion zsh)\n"
-                   "Fish:  etcdctl completion fish | source",
+    .examples = "completion bash",
+    .description = "Bash and zsh load it with source <(COMMAND), and fish with COMMAND | source.",
     .run = run_completion,
     .properties = COMMAND_ONLY_READS,
 };
@@ -63,10 +63,11 @@ static int run_options(struct shell *shell, const struct invocation *line)
 
 const struct command command_options = {
     .name = "options",
-    .topic = TOPIC_SHELL,
+    .topic = TOPIC_OTHER,
     .usage = "",
     .surplus = SURPLUS_WARNS,
     .summary = "Lists the global options",
+    .examples = "options",
     .run = run_options,
     .properties = COMMAND_ONLY_READS,
 };
@@ -77,14 +78,12 @@ static int run_help(struct shell *shell, const struct invocation *line)
     struct words rest;
     struct bytes unknown;
     struct buf text = {0};
-    bool found = command_find(&command_root, &line->words, shell->arena, &path, &rest, &unknown);
+    bool found = command_find(line->route.steps[0], &line->words, shell->arena, &path, &rest, &unknown);
     if (!found) {
-        path = (struct command_path){.steps = {&command_root}, .depth = 1};
         buf_append_string(&text, "Unknown help topic [");
         for (size_t i = 0; i < line->words.count; i++)
             buf_printf(&text, "%s`%s`", i > 0 ? " " : "", word_string(&line->words, i));
         shell_print_error(shell, "%s]\n", buf_string(&text));
-        buf_clear(&text);
     }
     buf_deinit(&text);
     if (found) shell_warn_of_surplus(shell, line, rest.count);
@@ -93,10 +92,11 @@ static int run_help(struct shell *shell, const struct invocation *line)
 
 const struct command command_help = {
     .name = "help",
-    .topic = TOPIC_SHELL,
+    .topic = TOPIC_OTHER,
     .usage = "[command]",
     .surplus = SURPLUS_LEFT_TO_RUN,
     .summary = "Explains a command and its options",
+    .examples = "help snapshot status",
     .run = run_help,
     .takes = {WORD_COMMAND, WORD_COMMAND},
     .properties = COMMAND_ONLY_READS,

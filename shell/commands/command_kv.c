@@ -115,13 +115,12 @@ const struct command command_put = {
     .topic = TOPIC_KEYS,
     .usage = "[options] <key> [value]",
     .surplus = SURPLUS_WARNS,
-    .summary = "Sets the value of a key, and creates the key if it is new",
-    .description =
-        "Without a value on the line (and without --ignore-value) all of standard input is the value.\n"
-        "A value that starts with a dash is treated as an option; put -- before it:\n"
-        "\n"
-        "$ put <key> -- <value>\n"
-        "$ put -- <key> <value>",
+    .summary = "Sets the value of a key, or creates the key",
+    .examples = "put /app/mode blue\n"
+                "put /app/session 1 --ttl 10m\n"
+                "put /app/offset -- -5",
+    .description = "Without a value on the line (and without --ignore-value) all of standard input is the "
+                   "value. A value that starts with a dash is treated as an option; put -- before it.",
     .flags = kv_put_flags,
     .check = check_put,
     .run = run_put,
@@ -268,7 +267,12 @@ const struct command command_get = {
     .topic = TOPIC_KEYS,
     .usage = "[options] <key> [range_end]",
     .surplus = SURPLUS_WARNS,
-    .summary = "Reads one key, a range or a prefix",
+    .summary = "Reads or lists keys: one, a range or a prefix",
+    .examples = "get /app/mode\n"
+                "get --prefix /app/ --keys-only\n"
+                "# As it was ten minutes ago, and in a backup\n"
+                "get /app/mode --at 10m\n"
+                "get /app/mode --from backup.db",
     .flags = kv_get_flags,
     .check = check_get,
     .run = run_get,
@@ -376,7 +380,10 @@ const struct command command_del = {
     .topic = TOPIC_KEYS,
     .usage = "[options] <key> [range_end]",
     .surplus = SURPLUS_LEFT_TO_RUN,
-    .summary = "Deletes one key, a prefix, or the keys from key up to but not including range_end",
+    .summary = "Deletes one key, a range or a prefix",
+    .examples = "del /app/mode\n"
+                "del --prefix /app/ --dry-run",
+    .description = "A range does not include range_end. `revert` brings deleted keys back.",
     .flags = kv_del_flags,
     .run = run_del,
     .properties = COMMAND_RUNS_DRY,
@@ -414,10 +421,13 @@ static int run_compaction(struct shell *shell, const struct invocation *line)
 
 const struct command command_compaction = {
     .name = "compaction",
-    .topic = TOPIC_KEYS,
+    .topic = TOPIC_SPACE,
     .usage = "[options] <revision>",
     .surplus = SURPLUS_LEFT_TO_RUN,
     .summary = "Discards the history before a revision",
+    .examples = "compaction 12345 --physical",
+    .description =
+        "`endpoint status -w fields` shows the current revision. The file shrinks only with `defrag`.",
     .flags = compaction_flags,
     .run = run_compaction,
     .takes = {WORD_REVISION},

@@ -101,9 +101,9 @@ const struct command command_lock = {
     .topic = TOPIC_LEASES,
     .usage = "<lockname> [command [argument ...]]",
     .summary = "Waits for a lock and holds it",
-    .description =
-        "With a command: holds the lock while it runs, with ETCD_LOCK_KEY and ETCD_LOCK_REV in its\n"
-        "environment, and exits with its status. Without: holds the lock until interrupted.",
+    .examples = "lock /locks/deploy -- ./deploy.sh",
+    .description = "With a command: holds the lock while it runs, with ETCD_LOCK_KEY and ETCD_LOCK_REV in "
+                   "its environment, and exits with its status. Without: holds the lock until interrupted.",
     .flags = lock_flags,
     .run = run_lock,
     .properties = COMMAND_ENDLESS | COMMAND_HANDLES_SIGNALS | COMMAND_NEEDS_TERMINAL,
@@ -193,7 +193,9 @@ const struct command command_elect = {
     .topic = TOPIC_LEASES,
     .usage = "<election-name> [proposal]",
     .surplus = SURPLUS_LEFT_TO_RUN,
-    .summary = "Campaigns in an election among clients, or observes its leader",
+    .summary = "Campaigns in an election among clients, or observes it",
+    .examples = "elect scheduler host-1\n"
+                "elect scheduler --listen",
     .flags = elect_flags,
     .run = run_elect,
     .properties = COMMAND_ENDLESS | COMMAND_HANDLES_SIGNALS | COMMAND_NEEDS_TERMINAL,

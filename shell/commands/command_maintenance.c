@@ -53,6 +53,7 @@ static const struct command alarm_list = {.name = "list",
                                           .surplus = SURPLUS_LEFT_TO_RUN,
                                           .summary =
                                               "Lists the active alarms and the members that raised them",
+                                          .examples = "alarm list",
                                           .run = run_alarm_list,
                                           .properties = COMMAND_ONLY_READS};
 static const struct command alarm_disarm = {.name = "disarm",
@@ -60,13 +61,15 @@ static const struct command alarm_disarm = {.name = "disarm",
                                             .surplus = SURPLUS_LEFT_TO_RUN,
                                             .summary =
                                                 "Clears all alarms; fix the cause first, or they will return",
+                                            .examples = "alarm disarm",
                                             .run = run_alarm_disarm};
 static const struct command *const alarm_children[] = {&alarm_disarm, &alarm_list, NULL};
 
 const struct command command_alarm = {
     .name = "alarm",
+    .topic = TOPIC_SPACE,
     .usage = "<subcommand>",
-    .summary = "Shows and clears the alarms NOSPACE and CORRUPT",
+    .summary = "Shows and clears the alarms NOSPACE and CORRUPT, which stop writes",
     .children = alarm_children,
     .properties = COMMAND_HELPS,
 };
@@ -123,9 +126,11 @@ static int run_defrag(struct shell *shell, const struct invocation *line)
 
 const struct command command_defrag = {
     .name = "defrag",
+    .topic = TOPIC_SPACE,
     .usage = "",
     .surplus = SURPLUS_WARNS,
-    .summary = "Rewrites the database of each endpoint, to return its free space to the disk",
+    .summary = "Returns the database's free space to the disk",
+    .examples = "defrag --cluster",
     .flags = defrag_flags,
     .run = run_defrag,
 };
@@ -190,9 +195,12 @@ static int run_move_leader(struct shell *shell, const struct invocation *line)
 
 const struct command command_move_leader = {
     .name = "move-leader",
-    .usage = "<transferee-member-id>",
+    .topic = TOPIC_MEMBERS,
+    .usage = "<member>",
     .surplus = SURPLUS_LEFT_TO_RUN,
-    .summary = "Makes another member the leader; with an id, the current one must be among the endpoints",
+    .summary = "Makes another member the leader",
+    .examples = "move-leader m2",
+    .description = "With an id instead of a name, the current leader must be among the endpoints.",
     .flags = move_leader_flags,
     .run = run_move_leader,
     .takes = {WORD_MEMBER},
@@ -246,6 +254,7 @@ static const struct command downgrade_validate = {
     .usage = "<TARGET_VERSION>",
     .surplus = SURPLUS_LEFT_TO_RUN,
     .summary = "Checks whether the cluster can be downgraded to this version; changes nothing",
+    .examples = "downgrade validate 3.5",
     .run = run_downgrade_validate,
     .properties = COMMAND_ONLY_READS};
 static const struct command downgrade_enable = {
@@ -253,19 +262,22 @@ static const struct command downgrade_enable = {
     .usage = "<TARGET_VERSION>",
     .surplus = SURPLUS_LEFT_TO_RUN,
     .summary = "Lowers the cluster's version, so that older binaries can replace the members",
+    .examples = "downgrade enable 3.5",
     .run = run_downgrade_enable};
 static const struct command downgrade_cancel = {.name = "cancel",
                                                 .usage = "",
                                                 .surplus = SURPLUS_LEFT_TO_RUN,
                                                 .summary = "Cancels a downgrade that is in progress",
+                                                .examples = "downgrade cancel",
                                                 .run = run_downgrade_cancel};
 static const struct command *const downgrade_children[] = {&downgrade_validate, &downgrade_enable,
                                                            &downgrade_cancel, NULL};
 
 const struct command command_downgrade = {
     .name = "downgrade",
-    .usage = "<TARGET_VERSION>",
-    .summary = "Downgrades the cluster to the previous minor version",
+    .topic = TOPIC_MEMBERS,
+    .usage = "<subcommand>",
+    .summary = "Lowers the cluster's version",
     .children = downgrade_children,
     .properties = COMMAND_HELPS,
 };

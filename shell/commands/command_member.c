@@ -286,56 +286,63 @@ static const struct command member_add = {.name = "add",
                                           .surplus = SURPLUS_LEFT_TO_RUN,
                                           .summary =
                                               "Adds a member, and prints the settings to start it with",
+                                          .examples =
+                                              "member add m4 --peer-urls https://10.0.0.4:2380 --learner",
                                           .flags = add_flags,
                                           .run = run_add};
-static const struct command member_remove = {
-    .name = "remove",
-    .usage = "<memberID>",
-    .surplus = SURPLUS_LEFT_TO_RUN,
-    .summary = "Removes a member permanently; it cannot rejoin with its old data",
-    .flags = named_flags,
-    .run = run_remove,
-    .takes = {WORD_MEMBER}};
+static const struct command member_remove = {.name = "remove",
+                                             .topic = TOPIC_MEMBERS,
+                                             .usage = "<member>",
+                                             .surplus = SURPLUS_LEFT_TO_RUN,
+                                             .summary = "Removes a member for good; its data cannot rejoin",
+                                             .examples = "member remove m3",
+                                             .flags = named_flags,
+                                             .run = run_remove,
+                                             .takes = {WORD_MEMBER}};
 static const struct command member_update = {.name = "update",
-                                             .usage = "<memberID> [options]",
+                                             .usage = "<member> [options]",
                                              .surplus = SURPLUS_LEFT_TO_RUN,
                                              .summary = "Changes the peer URLs of a member",
+                                             .examples = "member update m3 --peer-urls https://10.0.0.5:2380",
                                              .flags = update_flags,
                                              .run = run_update,
                                              .takes = {WORD_MEMBER}};
 static const struct command member_list = {.name = "list",
+                                           .topic = TOPIC_MEMBERS,
                                            .usage = "",
                                            .surplus = SURPLUS_WARNS,
                                            .summary = "Shows the id, name and URLs of each member",
+                                           .examples = "member list -w table",
                                            .flags = list_flags,
                                            .run = run_list,
                                            .properties = COMMAND_ONLY_READS};
 static const struct command member_promote = {.name = "promote",
-                                              .usage = "<memberID>",
+                                              .usage = "<member>",
                                               .surplus = SURPLUS_LEFT_TO_RUN,
                                               .summary =
                                                   "Promotes a learner that has caught up to a voting member",
+                                              .examples = "member promote m4",
                                               .flags = named_flags,
                                               .run = run_promote,
                                               .takes = {WORD_MEMBER}};
 
-static const struct command *const member_children[] = {
-    &member_add,
-    &member_remove,
-    &member_update,
-    &member_list,
-    &member_promote,
-    &command_member_grow,
-    &command_member_replace,
-    &command_member_move,
-    &command_member_ok_to_stop,
-    NULL,
-};
+static const struct command *const member_children[] = {&member_list,
+                                                        &command_member_grow,
+                                                        &command_member_replace,
+                                                        &command_member_move,
+                                                        &member_remove,
+                                                        &command_member_ok_to_stop,
+                                                        &member_add,
+                                                        &member_promote,
+                                                        &member_update,
+                                                        NULL};
 
 const struct command command_member = {
     .name = "member",
+    .topic = TOPIC_MEMBERS,
     .usage = "<subcommand>",
     .summary = "Shows and changes the cluster's membership",
+    .description = "A member is given by its name, id or peer URL.",
     .children = member_children,
     .properties = COMMAND_HELPS,
 };

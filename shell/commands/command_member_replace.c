@@ -128,16 +128,9 @@ static int find_subject(struct replacement *replacement, const Etcdserverpb__Mem
     struct shell *shell = replacement->shell;
     const Etcdserverpb__MemberListResponse *list = replacement->list;
     const Etcdserverpb__Member *waiting = NULL;
-    uint64_t id = 0;
-    size_t named = 0, unstarted = 0;
-    bool is_id = text_parse_uint64(replacement->word, 16, &id, NULL) && members_with_id(list, id) != NULL;
-    *found = NULL;
+    size_t named = members_called(list, replacement->word, true, found), unstarted = 0;
     for (size_t i = 0; i < list->n_members; i++) {
         const Etcdserverpb__Member *member = list->members[i];
-        if (is_id ? member->id == id : strcmp(member->name, replacement->word) == 0) {
-            *found = member;
-            named++;
-        }
         bool has_urls = has_new_urls(replacement, member);
         if (member->islearner && member->name[0] == 0 && has_urls && unstarted++ == 0) waiting = member;
     }
@@ -488,7 +481,6 @@ static int plan_replacement(struct replacement *replacement)
     int status = find_subject(replacement, &subject);
     if (status != SHELL_OK || subject == NULL) return status;
 
-    if (subject->name[0] != 0) replacement->name = subject->name;
     if (replacement->peer_urls[0] == 0) {
         replacement->peer_urls = members_peer_urls(replacement->shell, subject);
         replacement->client_urls =
@@ -581,6 +573,18 @@ static int choose_form(struct replacement *replacement)
     return SHELL_OK;
 }
 
+/* The new member needs the name of one that was given by id or URL. */
+static int find_name(struct replacement *replacement)
+{
+    const Etcdserverpb__Member *member;
+    if (members_called(replacement->list, replacement->word, true, &member) == 1 && member->name[0] != 0)
+        replacement->name = member->name;
+    else if (strstr(replacement->word, "://") != NULL)
+        return shell_fail(replacement->shell, SHELL_BAD_ARGUMENTS,
+                          "no member has started at this URL: give the name");
+    return SHELL_OK;
+}
+
 /* ---- the commands ---- */
 
 static int run(struct shell *shell, const struct invocation *line)
@@ -605,6 +609,7 @@ static int run(struct shell *shell, const struct invocation *line)
     int status = urls[0] == 0 ? SHELL_OK : member_read_peer_urls(shell, urls, &replacement.urls);
     if (status == SHELL_OK) status = shell_open(shell, line);
     if (status == SHELL_OK) status = read_members(&replacement);
+    if (status == SHELL_OK && job != &growing) status = find_name(&replacement);
     if (status == SHELL_OK) status = choose_form(&replacement);
     if (status == SHELL_OK)
         status = job == &replacing ? plan_replacement(&replacement) : plan_addition(&replacement);
@@ -642,8 +647,10 @@ static const struct flag replace_flags[] = {
 
 const struct command command_member_replace = {
     .name = "replace",
-    .usage = "<memberName> [options]",
-    .summary = "Removes a member, adds it as a learner, waits for it and promotes it (not in etcd)",
+    .topic = TOPIC_MEMBERS,
+    .usage = "<member> [options]",
+    .summary = "Replaces a member that has failed or lost its data",
+    .examples = "member replace m3",
     .description = DESCRIPTION,
     .flags = replace_flags,
     .run = run,
@@ -653,8 +660,10 @@ const struct command command_member_replace = {
 
 const struct command command_member_grow = {
     .name = "grow",
+    .topic = TOPIC_MEMBERS,
     .usage = "<memberName> [options]",
-    .summary = "Adds a member as a learner, waits for it and promotes it (not in etcd)",
+    .summary = "Adds a member safely: it votes once it has caught up",
+    .examples = "member grow m4 --peer-urls https://10.0.0.4:2380",
     .description = DESCRIPTION,
     .flags = addition_flags,
     .run = run,
@@ -663,8 +672,10 @@ const struct command command_member_grow = {
 
 const struct command command_member_move = {
     .name = "move",
-    .usage = "<memberName> [options]",
-    .summary = "Brings up a member at a new address, and then removes the old one (not in etcd)",
+    .topic = TOPIC_MEMBERS,
+    .usage = "<member> [options]",
+    .summary = "Moves a member to a new host, then removes the old one",
+    .examples = "member move m3 --peer-urls https://10.0.0.5:2380",
     .description = DESCRIPTION,
     .flags = addition_flags,
     .run = run,

@@ -7,6 +7,7 @@
 #include "tools/triage/judge/tolerance.h"
 
 #include <jansson.h>
+#include <strings.h>
 
 /* How long the members get to test their links. */
 #define HANDSHAKES_LONGEST (12 * SECOND)
@@ -36,8 +37,8 @@ static const char *listed(struct words names, struct arena *arena)
     return arena_escape_line(arena, text);
 }
 
-/* Returns the member with this id, or else all with this name. */
-static uint64_t members_called(const struct model *model, const char *word)
+/* Like members_called, for the members of a model. */
+static uint64_t find_in_model(const struct model *model, const char *word)
 {
     uint64_t id = 0, named = 0;
     bool is_id = text_parse_uint64(word, 16, &id, NULL);
@@ -46,6 +47,7 @@ static uint64_t members_called(const struct model *model, const char *word)
         if (!member->listed) continue;
         if (is_id && member->id == id) return facts_bit(i);
         if (word[0] != 0 && strncmp(member->name, word, sizeof(member->name) - 1) == 0) named |= facts_bit(i);
+        if (word[0] != 0 && strcasecmp(member->peer_url, word) == 0) named |= facts_bit(i);
     }
     return named;
 }
@@ -60,7 +62,7 @@ static int choose(struct inspection *inspection, const struct words *words, uint
 
     const char *all = listed(names_of(model, UINT64_MAX, shell->arena), shell->arena);
     for (size_t i = 0; i < words->count; i++) {
-        uint64_t called = members_called(model, word_string(words, i));
+        uint64_t called = find_in_model(model, word_string(words, i));
         if (called == 0)
             return shell_fail(shell, SHELL_BAD_ARGUMENTS, "there is no member %s; the members are %s",
                               arena_shell_word(shell->arena, word_string(words, i)), all);
@@ -175,11 +177,13 @@ static const struct flag stop_flags[] = {
 
 const struct command command_member_ok_to_stop = {
     .name = "ok-to-stop",
-    .usage = "[memberName ...]",
-    .summary = "Tells whether members may be stopped now; by default, those on this host (not in etcd)",
-    .description =
-        "The answer is yes if the other voters keep a quorum, are caught up and fit, and the members\n"
-        "could come back. Ends with 0 for yes, and with 1 for no or unknown. It changes nothing.",
+    .topic = TOPIC_MEMBERS,
+    .usage = "[member ...]",
+    .summary = "Tells whether members may be stopped or restarted now",
+    .examples = "member ok-to-stop m2",
+    .description = "The answer is yes if the other voters keep a quorum, are caught up and fit, and the "
+                   "members could come back. Ends with 0 for yes, and with 1 for no or unknown. It changes "
+                   "nothing. Without names, it asks about the members on this host.",
     .flags = stop_flags,
     .run = run_ok_to_stop,
     .takes = {WORD_MEMBER, WORD_MEMBER, WORD_MEMBER},

@@ -16,7 +16,7 @@ static const struct flag mirror_flags[] = {
     PROGRESS_FLAG,
     {"prefix", 0, FLAG_STRING, "", "copy only keys with this prefix", NULL},
     {"rev", 0, FLAG_INT, "0", "skip the initial copy and follow changes from this revision", NULL},
-    AT_FLAG("at", "skip the initial copy and follow changes after this time"),
+    CLUSTER_AT_FLAG("at", "skip the initial copy and follow changes after this time"),
     {"max-txn-ops", 0, FLAG_UINT, "128", "maximum changes per transaction on the destination", NULL},
     {"dest-prefix", 0, FLAG_STRING, "", "prefix to give the keys at the destination", NULL},
     {"no-dest-prefix", 0, FLAG_BOOL, "false", "drop the prefix at the destination", NULL},
@@ -284,9 +284,11 @@ static void refine_mirror(const struct invocation *line, struct command_traits *
 
 const struct command command_make_mirror = {
     .name = "make-mirror",
+    .topic = TOPIC_BACKUP,
     .usage = "[options] <destination>",
     .surplus = SURPLUS_LEFT_TO_RUN,
-    .summary = "Copies keys to another cluster, and then mirrors every change to them",
+    .summary = "Copies keys to another cluster, and then every change",
+    .examples = "make-mirror --prefix /app/ 10.0.1.1:2379",
     .flags = mirror_flags,
     .run = run_make_mirror,
     .properties = COMMAND_ENDLESS,

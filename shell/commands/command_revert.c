@@ -19,7 +19,7 @@ static const struct flag revert_flags[] = {
     {"prefix", 0, FLAG_BOOL, "false", "all keys with the given prefix", NULL},
     {"namespace", 'n', FLAG_STRING, "", "restore this Kubernetes namespace as it was before its deletion",
      NULL},
-    AT_FLAG("at", "restore the keys as they were at this time"),
+    CLUSTER_AT_FLAG("at", "restore the keys as they were at this time"),
     {"rev", 0, FLAG_INT, "0", "restore the keys as they were at this revision", NULL},
     {"from", 0, FLAG_STRING, "", "read the keys from this backup, archive or stopped member's directory",
      NULL},
@@ -310,19 +310,23 @@ static int run_revert(struct shell *shell, const struct invocation *line)
 
 const struct command command_revert = {
     .name = "revert",
-    .topic = TOPIC_KEYS,
+    .topic = TOPIC_PAST,
     .usage = "[options] <key>",
-    .summary = "Restores keys as they were at an earlier point in time",
+    .summary = "Undoes a delete or change, from history or a backup",
+    .examples = "# Bring back what was deleted in the last ten minutes\n"
+                "revert --prefix /app/ --at 10m\n"
+                "revert --prefix /app/ --from backup.db\n"
+                "# Undo a change\n"
+                "revert /app/mode --rev 2 --overwrite",
     .description =
-        "Reads them from the cluster's history or, after a compaction, from --from. Shows the differences\n"
+        "Reads keys from the cluster's history or, after a compaction, from --from. Shows the differences "
         "first, and asks for confirmation on a terminal. By default it restores only missing keys. A key "
-        "that\n"
-        "someone changes after it was shown is left alone. An expired or revoked lease is not restored.\n"
+        "that someone changes after it was shown is left alone. An expired or revoked lease is not restored. "
         "Kubernetes objects return after their owners, and it fails if they do not survive. --namespace "
-        "needs no time\n"
-        "and no key; a key is then the API server's --etcd-prefix, by default /registry.",
+        "needs no time and no key; a key is then the API server's --etcd-prefix, by default /registry.",
     .flags = revert_flags,
     .check = check_revert,
+    .operand = OPERAND_PREFIX_WORD,
     .run = run_revert,
     .properties = COMMAND_RUNS_DRY | COMMAND_WHOLE_NAME,
     .takes = {WORD_KEY},

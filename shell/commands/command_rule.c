@@ -239,6 +239,7 @@ static int run_list(struct shell *shell, const struct invocation *line)
 
 /* clang-format off */
 #define SET_FLAGS \
+    {"prefix", 0, FLAG_STRINGS, "", "the same as the target prefix:KEY", NULL}, \
     {"for", 0, FLAG_DURATION, "0s", "remove the rule after this time, such as 30m", NULL}, \
     {"observe", 0, FLAG_BOOL, "false", "only count what the rule would refuse or delay", NULL}, \
     {"dry-run", 0, FLAG_BOOL, "false", "change nothing, show whom the rule would hit", NULL}, \
@@ -275,39 +276,52 @@ const struct flag rule_flags[] = {
 
 static const struct command rule_block = {
     .name = "block",
+    .topic = TOPIC_CLIENTS,
     .usage = "[options] <target>...",
-    .summary = "Refuses the requests of a client or for a prefix, and ends their streams",
-    .description = TARGETS "An administrator's maintenance commands still get through.",
+    .summary = "Refuses a client's requests, or those for a prefix",
+    .examples = "rule block address:10.0.0.7 --for 1h\n"
+                "# Make keys read-only\n"
+                "rule block --prefix /app/ --writes",
+    .description = TARGETS "Matching streams end. An administrator's maintenance commands still get through.",
     .flags = block_flags,
+    .operand = OPERAND_PREFIX_TARGET,
     .run = run_set,
     .properties = COMMAND_ASKS};
 static const struct command rule_throttle = {
     .name = "throttle",
+    .topic = TOPIC_CLIENTS,
     .usage = "[options] <target>...",
-    .summary = "Limits the requests or bytes per second of a client or a prefix",
+    .summary = "Limits the requests or bytes per second",
+    .examples = "rule throttle user:reports --requests 100",
     .description = TARGETS
     "All who match share the rate at each member. A request waits for up to a second, or is refused.",
     .flags = throttle_flags,
+    .operand = OPERAND_PREFIX_TARGET,
     .run = run_set,
     .properties = COMMAND_ASKS};
 static const struct command rule_cap = {
     .name = "cap",
+    .topic = TOPIC_CLIENTS,
     .usage = "[options] <target>...",
-    .summary = "Limits the bytes, keys, leases or connections of a client or a prefix",
+    .summary = "Limits the stored bytes, keys, leases or connections",
+    .examples = "rule cap --prefix /reports/ --bytes 500MB --name reports",
     .description =
         TARGETS "With a prefix, all keys under it count. Reads, deletes and writes that add nothing pass.",
     .flags = cap_flags,
+    .operand = OPERAND_PREFIX_TARGET,
     .run = run_set,
     .properties = COMMAND_ASKS};
 static const struct command rule_list = {
     .name = "list",
     .usage = "",
     .summary = "Lists the rules, what they have refused, and the members that lack them",
+    .examples = "rule list",
     .run = run_list,
     .properties = COMMAND_ONLY_READS};
 static const struct command rule_remove = {.name = "remove",
                                            .usage = "<name>",
                                            .summary = "Removes a rule",
+                                           .examples = "rule remove reports",
                                            .run = run_remove};
 
 static const struct command *const rule_children[] = {&rule_block, &rule_throttle, &rule_cap,
@@ -315,9 +329,10 @@ static const struct command *const rule_children[] = {&rule_block, &rule_throttl
 
 const struct command command_rule = {
     .name = "rule",
+    .topic = TOPIC_CLIENTS,
     .usage = "<subcommand>",
     .summary = "Blocks, throttles or caps a client or a key prefix",
     .inherited = rule_flags,
     .children = rule_children,
-    .properties = COMMAND_WHOLE_NAME,
+    .properties = COMMAND_NEEDS_OURS | COMMAND_WHOLE_NAME,
 };

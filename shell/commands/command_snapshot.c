@@ -244,16 +244,19 @@ static int run_save(struct shell *shell, const struct invocation *line)
     return status;
 }
 
-static const struct command snapshot_save = {.name = "save",
-                                             .usage = "<filename>",
-                                             .surplus = SURPLUS_LEFT_TO_RUN,
-                                             .summary = "Saves one member's database to a file, as a backup",
-                                             .description =
-                                                 "With - as the file, the snapshot goes to standard output.",
-                                             .flags = save_flags,
-                                             .run = run_save,
-                                             .takes = {WORD_FILE},
-                                             .properties = COMMAND_ONLY_READS};
+static const struct command snapshot_save = {
+    .name = "save",
+    .topic = TOPIC_BACKUP,
+    .usage = "<filename>",
+    .surplus = SURPLUS_LEFT_TO_RUN,
+    .summary = "Backs up the cluster to a file, from one member",
+    .examples = "snapshot save backup.db",
+    .description = "With - as the file, the snapshot goes to standard output. `etcdutl snapshot verify` "
+                   "checks the file, and `etcdutl restore` restores it.",
+    .flags = save_flags,
+    .run = run_save,
+    .takes = {WORD_FILE},
+    .properties = COMMAND_ONLY_READS};
 
 /* ---- what has moved to etcdutl ---- */
 
@@ -268,6 +271,8 @@ static const struct command snapshot_status = {
     .usage = "<filename>",
     .surplus = SURPLUS_LEFT_TO_RUN,
     .summary = "Deprecated alias of etcdutl snapshot status",
+    .examples = "snapshot status backup.db",
+    .operand = OPERAND_SOURCE_WORD,
     .run = run_status,
     .takes = {WORD_FILE},
     .properties = COMMAND_ONLY_READS | COMMAND_GIVES_WAY,
@@ -284,6 +289,7 @@ static const struct command snapshot_restore = {
     .usage = "<filename> [options]",
     .surplus = SURPLUS_LEFT_TO_RUN,
     .summary = "Deprecated alias of etcdutl snapshot restore",
+    .examples = "snapshot restore backup.db --data-dir new.etcd",
     .flags = etcdutl_restore_flags,
     .run = run_restore,
     .takes = {WORD_FILE},
@@ -294,6 +300,7 @@ static const struct command *const snapshot_children[] = {&snapshot_save, &snaps
 
 const struct command command_snapshot = {
     .name = "snapshot",
+    .topic = TOPIC_BACKUP,
     .usage = "<subcommand>",
     .summary = "Manages snapshots, the backups of a cluster",
     .children = snapshot_children,

@@ -4,7 +4,9 @@
 #include "base/arena_text.h"
 #include "base/array.h"
 #include "base/escape.h"
+#include "client/access_query.h"
 #include "shell/commands/commands.h"
+#include "shell/commands/txn_caution.h"
 #include "shell/commands/txn_grammar.h"
 #include "shell/commands/txn_text.h"
 #include "shell/present/present_kv.h"
@@ -139,6 +141,8 @@ static void explain_comparison(void *context, size_t index, const struct record 
     buf_append_string(&text,
                       record != NULL ? " did not hold: it was " : " did not hold: there was no such key");
     if (record != NULL) txn_text_compared(&text, compare->target, record, &failure->shell->style.values);
+    const char *surprise = txn_caution_surprise(compare, record);
+    if (surprise != NULL) buf_printf(&text, "; %s", surprise);
     escape_text(&visible, buf_bytes(&text));
     shell_print_error(failure->shell, "(%s)\n", buf_string(&visible));
     buf_deinit(&text);
@@ -168,6 +172,20 @@ static void explain_failure(struct shell *shell, const Etcdserverpb__TxnRequest 
     client_error_free(bulk_look_up(plan_client(shell), keys.items, keys.count,
                                    response->header->revision - has_written(response), explain_comparison,
                                    &(struct failure){shell, request->compare}));
+}
+
+/* The server does not say which line the user may not run. */
+static void explain_denial(struct shell *shell, const Etcdserverpb__TxnRequest *request)
+{
+    const struct access *access = access_query_wait_for_writes(shell->client);
+    const char *denial = NULL;
+    for (size_t i = 0; i < request->n_compare && denial == NULL; i++)
+        denial = txn_caution_denial(access, request->compare[i], NULL, shell->arena);
+    for (size_t i = 0; i < request->n_success && denial == NULL; i++)
+        denial = txn_caution_denial(access, NULL, request->success[i], shell->arena);
+    for (size_t i = 0; i < request->n_failure && denial == NULL; i++)
+        denial = txn_caution_denial(access, NULL, request->failure[i], shell->arena);
+    if (denial != NULL) shell_hint(shell, denial);
 }
 
 /* A one-shot command neither asks nor remembers. */
@@ -222,7 +240,12 @@ static int run_txn(struct shell *shell, const struct invocation *line)
     request.failure = (Etcdserverpb__RequestOp **)transaction.failure.items;
     ProtobufCMessage *response;
     struct client_error *error = shell_call(shell, CLIENT_TXN, &request.base, SHELL_PATIENT, NULL, &response);
-    if (error != NULL) return shell_fail_call(shell, SHELL_FAILED, error);
+    if (error != NULL) {
+        bool is_denied = client_error_is(error, API_ERROR_PERMISSION_DENIED);
+        status = shell_fail_call(shell, SHELL_FAILED, error);
+        if (is_denied && (edits || !is_one_shot)) explain_denial(shell, &request);
+        return status;
+    }
     shell->comparisons_failed = !((const Etcdserverpb__TxnResponse *)response)->succeeded;
     status = shell_show(shell, &present_txn, response, NULL);
     if (shell->comparisons_failed && shell->dry_run == NULL &&
@@ -238,24 +261,16 @@ const struct command command_txn = {
     .topic = TOPIC_KEYS,
     .usage = "[options]",
     .surplus = SURPLUS_LEFT_TO_RUN,
-    .summary = "Checks conditions and runs one of two lists of requests, atomically",
+    .summary = "Compares, then reads and writes, in one atomic step",
+    .examples = "txn -i",
     .description =
-        "Reads compares, requests for success and requests for failure, each ended by an empty line:\n"
-        "\n"
-        "value(\"user1\") = \"bad\"\n"
-        "\n"
-        "del user1\n"
-        "\n"
-        "put user1 good\n"
-        "\n"
-        "The interactive shell and scripts also accept this form, on one line or many:\n"
-        "\n"
-        "txn if value(user1) = bad and version(lock) = 0 then del user1; put lock 1 else get user1 end\n"
-        "\n"
-        "With -i on a terminal, lines can be edited. Tab completes, Up goes back or recalls an earlier "
-        "transaction,\n"
-        "and the keys' current values appear beside each line. The third empty line sends it; the shell asks "
-        "first.",
+        "Reads compares, requests for success and requests for failure, each ended by an empty line:\n\n"
+        "  value(\"user1\") = \"bad\"\n\n  del user1\n\n  put user1 good\n\n"
+        "The interactive shell and scripts also accept this form, on one line or many:\n\n"
+        "  txn if value(a) = 1 and version(b) = 0 then del a; put b 1 else get a end\n\n"
+        "Values compare as bytes. With -i on a terminal, lines can be edited. Tab completes, Up goes back or "
+        "recalls an earlier transaction, and the keys' current values appear beside each line. The third "
+        "empty line sends it; the shell asks first.",
     .flags = txn_flags,
     .run = run_txn,
     .properties = COMMAND_RUNS_DRY,

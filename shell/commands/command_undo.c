@@ -17,9 +17,10 @@ static const struct flag undo_flags[] = {DRY_RUN_FLAG, {0}};
 
 const struct command command_undo = {
     .name = "undo",
-    .topic = TOPIC_KEYS,
+    .topic = TOPIC_PAST,
     .usage = "[options]",
-    .summary = "In the shell and in etcdtop, reverts the last change to keys",
+    .summary = "In the shell and etcdtop: undoes your last change",
+    .examples = "undo --dry-run",
     .description =
         "Each further undo goes back one more command. A key that someone has changed since is left alone.",
     .flags = undo_flags,

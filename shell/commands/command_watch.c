@@ -14,13 +14,13 @@
 #include <poll.h>
 
 const struct flag watch_flags[] = {
+    {"prefix", 0, FLAG_BOOL, "false", "all keys with the given prefix", NULL},
+    {"prev-kv", 0, FLAG_BOOL, "false", "show the key's previous value with each event", NULL},
+    {"rev", 0, FLAG_INT, "0", "revision to start at (0: from now on)", NULL},
+    CLUSTER_AT_FLAG("at", "start with the changes after this time"),
     READABLE_FLAG,
     DECODE_FLAG,
     {"interactive", 'i', FLAG_BOOL, "false", "read watch commands line by line from standard input", NULL},
-    {"prefix", 0, FLAG_BOOL, "false", "all keys with the given prefix", NULL},
-    {"rev", 0, FLAG_INT, "0", "revision to start at (0: from now on)", NULL},
-    AT_FLAG("at", "start with the changes after this time"),
-    {"prev-kv", 0, FLAG_BOOL, "false", "show the key's previous value with each event", NULL},
     {"progress-notify", 0, FLAG_BOOL, "false", "ask the server for periodic progress notifications", NULL},
     {0},
 };
@@ -325,8 +325,10 @@ const struct command command_watch = {
     .name = "watch",
     .topic = TOPIC_KEYS,
     .usage = "[options] [key [range_end]] [-- command [argument ...]]",
-    .summary = "Prints the changes to a key, a range or a prefix as they happen",
-    .description = "The words after -- are a command that is run for each event, with ETCD_WATCH_REVISION,\n"
+    .summary = "Prints the changes to keys as they happen",
+    .examples = "watch --prefix /app/\n"
+                "watch /app/config -- ./reload.sh",
+    .description = "The words after -- are a command that is run for each event, with ETCD_WATCH_REVISION, "
                    "ETCD_WATCH_EVENT_TYPE, ETCD_WATCH_KEY and ETCD_WATCH_VALUE (quoted) in its environment.",
     .flags = watch_flags,
     .run = run_watch,

@@ -349,25 +349,17 @@ int txn_parse_operation(struct bytes line, struct arena *arena, Etcdserverpb__Re
 {
     line = bytes_trim(line, WHITE_SPACE);
     *operation = (struct txn_operation){.warns = false};
-    struct words words, rest;
+    struct words words;
     if (!txn_split_words(line, arena, &words)) {
         buf_append_string(reason, "invalid syntax");
         return SHELL_BAD_INPUT;
     }
     if (words.count < 2) return invalid(reason, "compare ", line);
-    struct command_path path;
-    struct bytes unknown;
-    bool found = command_find(&command_transaction_root, &words, arena, &path, &rest, &unknown);
-    if (!found || path.depth == 1) return invalid(reason, "", line);
-    operation->line.command = command_of(&path);
-    operation->line.path = command_path_text(&path, arena);
-    command_flags(&path, arena, false, &operation->line.flags);
-    struct buf mistake = {0};
-    enum flag_outcome outcome =
-        flag_set_parse(&operation->line.flags, &rest, &operation->line.words, &mistake);
-    buf_deinit(&mistake);
-    if (outcome != FLAG_PARSED) {
-        help_operation_usage(usage, &path, arena);
+    enum command_outcome outcome =
+        command_read(&command_transaction_root, &words, NULL, arena, &operation->line);
+    if (operation->line.route.depth == 1) return invalid(reason, "", line);
+    if (outcome != COMMAND_PARSED) {
+        help_usage(usage, &operation->line.route, arena);
         return invalid(reason, "", line);
     }
     return build_operation(operation, arena, request, reason);

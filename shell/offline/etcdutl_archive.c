@@ -381,11 +381,14 @@ static const struct flag keep_flags[] = {
 
 const struct command etcdutl_snapshot_keep = {
     .name = "keep",
+    .topic = TOPIC_RESTORE,
     .usage = "<name> --from DIR [options]",
-    .summary = "Names a restore point in an archive, and keeps it until it is released (not in etcd)",
+    .summary = "Names a restore point, and keeps it until its release",
+    .examples = "snapshot keep before-upgrade --from backups",
     .description = "By default it is the newest point. It becomes a snapshot file in the \"kept\" "
                    "subdirectory of the first directory.",
     .flags = keep_flags,
+    .operand = OPERAND_SOURCE_FROM,
     .run = run_keep,
 };
 
@@ -423,8 +426,10 @@ static const struct flag release_flags[] = {ETCDUTL_ARCHIVE_FLAG, {0}};
 const struct command etcdutl_snapshot_release = {
     .name = "release",
     .usage = "<name> --from DIR",
-    .summary = "Removes a named restore point (not in etcd)",
+    .summary = "Removes a named restore point",
+    .examples = "snapshot release before-upgrade --from backups",
     .flags = release_flags,
+    .operand = OPERAND_SOURCE_FROM,
     .run = run_release,
     .properties = COMMAND_WHOLE_NAME,
 };

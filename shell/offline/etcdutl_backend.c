@@ -9,6 +9,7 @@
 #include "member/migrate.h"
 #include "mvcc/store.h"
 #include "net/loop.h"
+#include "shell/base/operand.h"
 #include "shell/base/time_flag.h"
 #include "shell/offline/etcdutl.h"
 #include "shell/offline/stored_input.h"
@@ -36,6 +37,7 @@ static struct error *open_patiently(struct fs *fs, struct etcdutl_patience *pati
 
 static const struct flag defrag_flags[] = {
     {"data-dir", 0, FLAG_STRING, "", "Data directory of the stopped member (required)", NULL},
+    SOURCE_FLAG("from"),
     {0},
 };
 
@@ -75,10 +77,13 @@ static int run_defrag(struct shell *shell, const struct invocation *line)
 
 const struct command etcdutl_defrag = {
     .name = "defrag",
+    .topic = TOPIC_FILES,
     .usage = "",
     .surplus = SURPLUS_WARNS,
-    .summary = "Rewrites the database of a stopped member, to return its free space to the disk",
+    .summary = "Returns a stopped member's free space to the disk",
+    .examples = "defrag --data-dir m1.etcd",
     .flags = defrag_flags,
+    .operand = OPERAND_SOURCE_DATA_DIR,
     .run = run_defrag,
 };
 
@@ -88,6 +93,8 @@ static const struct flag hashkv_flags[] = {
     {"rev", 0, FLAG_INT, "0", "Highest revision to include (0: the latest)", NULL},
     AT_FLAG("at", "Like --rev, but as a time; for a data directory or an archive"),
     STORED_INPUT_WAL_FLAG,
+    SOURCE_FLAG("from"),
+    SOURCE_FLAG("data-dir"),
     {0},
 };
 
@@ -231,10 +238,13 @@ static int run_hashkv(struct shell *shell, const struct invocation *line)
 
 const struct command etcdutl_hashkv = {
     .name = "hashkv",
+    .topic = TOPIC_FILES,
     .usage = "<filename>",
     .surplus = SURPLUS_LEFT_TO_RUN,
-    .summary = "Prints a hash of the keys and their history in a database or snapshot",
+    .summary = "Prints a hash of the keys and their history",
+    .examples = "hashkv backup.db",
     .flags = hashkv_flags,
+    .operand = OPERAND_SOURCE_WORD,
     .run = run_hashkv,
 };
 
@@ -246,6 +256,7 @@ static const struct flag migrate_flags[] = {
      "Change the version even if the log or this release is incompatible with it; not recommended", NULL},
     {"target-version", 0, FLAG_STRING, "",
      "Version (X.Y) of the etcd that will use the directory; 3.5 or later", NULL},
+    SOURCE_FLAG("from"),
     {0},
 };
 
@@ -302,9 +313,12 @@ static int run_migrate(struct shell *shell, const struct invocation *line)
 
 const struct command etcdutl_migrate = {
     .name = "migrate",
+    .topic = TOPIC_FILES,
     .usage = "",
     .surplus = SURPLUS_WARNS,
-    .summary = "Changes the storage version of a data directory for a newer or older etcd",
+    .summary = "Converts a data directory for a newer or older etcd",
+    .examples = "migrate --data-dir m1.etcd --target-version 3.5",
     .flags = migrate_flags,
+    .operand = OPERAND_SOURCE_DATA_DIR,
     .run = run_migrate,
 };

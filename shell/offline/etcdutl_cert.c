@@ -196,26 +196,34 @@ static const struct flag renew_flags[] = {
 
 static const struct command cert_init = {
     .name = "init",
+    .topic = TOPIC_CERTIFICATES,
     .usage = "<directory> <member=host,host | client>...",
     .summary = "Makes a new cluster's CA, each member's certificate and settings, and the client root",
+    .examples = "cert init certificates m1=10.0.0.1 m2=10.0.0.2 m3=10.0.0.3",
     .takes = {WORD_FILE},
     .run = run};
 static const struct command cert_add = {.name = "add",
+                                        .topic = TOPIC_CERTIFICATES,
                                         .usage = "<directory> <member=host,host | client>...",
                                         .summary = "Makes the files for more members or clients",
+                                        .examples = "cert add certificates m4=10.0.0.4 web",
                                         .takes = {WORD_FILE},
                                         .run = run};
 static const struct command cert_renew = {.name = "renew",
+                                          .topic = TOPIC_CERTIFICATES,
                                           .usage = "<directory> [name | member=host,host]...",
                                           .summary =
                                               "Renews some certificates or all, or changes a member's hosts",
+                                          .examples = "cert renew certificates",
                                           .flags = renew_flags,
                                           .takes = {WORD_FILE},
                                           .run = run};
 static const struct command cert_rotate = {
     .name = "rotate",
+    .topic = TOPIC_CERTIFICATES,
     .usage = "<directory> <trust | reissue | drop>",
     .summary = "Takes one step of replacing the CA; `etcdctl cert status` says which is safe",
+    .examples = "cert rotate certificates trust",
     .takes = {WORD_FILE},
     .run = run};
 
@@ -223,6 +231,7 @@ static const struct command *const cert_children[] = {&cert_init, &cert_add, &ce
 
 const struct command etcdutl_cert = {
     .name = "cert",
+    .topic = TOPIC_CERTIFICATES,
     .usage = "<subcommand>",
     .summary = "Makes and renews certificates",
     .inherited = cert_flags,

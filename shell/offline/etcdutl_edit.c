@@ -4,6 +4,7 @@
 #include "password/password.h"
 #include "rescue/edit.h"
 #include "rescue/startup_repair.h"
+#include "shell/base/operand.h"
 #include "shell/offline/etcdutl.h"
 
 #include <unistd.h>
@@ -11,6 +12,7 @@
 static const struct flag directory_flags[] = {
     {"data-dir", 0, FLAG_STRING, "", "Data directory of the stopped member (required)", NULL},
     {"wal-dir", 0, FLAG_STRING, "", "The member's --wal-dir, if it has one", NULL},
+    SOURCE_FLAG("from"),
     {0},
 };
 
@@ -106,10 +108,13 @@ static int run_reset_password(struct shell *shell, const struct invocation *line
 
 static const struct command reset_password = {
     .name = "reset-password",
+    .topic = TOPIC_REPAIR,
     .usage = "--data-dir DIR",
     .surplus = SURPLUS_LEFT_TO_RUN,
-    .summary = "Sets a new root password, from a prompt or from standard input",
+    .summary = "Sets a new root password, typed or from standard input",
+    .examples = "auth reset-password --data-dir m1.etcd",
     .flags = directory_flags,
+    .operand = OPERAND_SOURCE_DATA_DIR,
     .run = run_reset_password,
 };
 
@@ -131,10 +136,13 @@ static int run_disable(struct shell *shell, const struct invocation *line)
 
 static const struct command disable_auth = {
     .name = "disable",
+    .topic = TOPIC_REPAIR,
     .usage = "--data-dir DIR",
     .surplus = SURPLUS_LEFT_TO_RUN,
     .summary = "Turns authentication off in a single-member cluster",
+    .examples = "auth disable --data-dir m1.etcd",
     .flags = directory_flags,
+    .operand = OPERAND_SOURCE_DATA_DIR,
     .run = run_disable,
 };
 
@@ -142,8 +150,9 @@ static const struct command *const auth_children[] = {&disable_auth, &reset_pass
 
 const struct command etcdutl_auth = {
     .name = "auth",
+    .topic = TOPIC_REPAIR,
     .usage = "<subcommand>",
-    .summary = "Resets the root password, or turns authentication off (not in etcd)",
+    .summary = "Resets the root password, or turns authentication off",
     .children = auth_children,
 };
 
@@ -193,10 +202,13 @@ static int run_update(struct shell *shell, const struct invocation *line)
 
 static const struct command update_members = {
     .name = "update",
+    .topic = TOPIC_REPAIR,
     .usage = "--data-dir DIR NAME=URL...",
-    .summary = "Changes the peer URLs of members, for a cluster whose members have all moved",
+    .summary = "Changes the peer URLs after all members have moved",
+    .examples = "member update --data-dir m1.etcd m1=https://10.0.1.1:2380",
     .description = "The list has the same format as --initial-cluster; an id can be used instead of a name.",
     .flags = directory_flags,
+    .operand = OPERAND_SOURCE_DATA_DIR,
     .run = run_update,
 };
 
@@ -204,8 +216,9 @@ static const struct command *const member_children[] = {&update_members, NULL};
 
 const struct command etcdutl_member = {
     .name = "member",
+    .topic = TOPIC_REPAIR,
     .usage = "<subcommand>",
-    .summary = "Edits the member list of a stopped member (not in etcd)",
+    .summary = "Edits the member list of a stopped member",
     .children = member_children,
     .properties = COMMAND_WHOLE_NAME,
 };

@@ -12,14 +12,17 @@
 #include "shell/offline/stored_input.h"
 
 #include "raft_internal.pb-c.h"
+#include "shell/base/operand.h"
 
 #include <inttypes.h>
 
 static const struct flag log_flags[] = {
-    {"from", 0, FLAG_UINT, "0", "Index of the first entry to print", NULL},
+    {"from", 0, FLAG_STRING, "0", "Index of the first entry to print; without a directory, the directory",
+     NULL},
     {"to", 0, FLAG_UINT, "0", "Index of the last entry to print (0: the newest)", NULL},
     {"values", 0, FLAG_BOOL, "false", "Print values, not only their sizes", NULL},
     STORED_INPUT_WAL_FLAG,
+    SOURCE_FLAG("data-dir"),
     {0},
 };
 
@@ -171,12 +174,12 @@ static void format_entry(struct buf *out, const struct salvaged_entry *entry, st
                entry->is_sure ? "" : " (doubtful)");
 }
 
-static struct error *print_entries(struct shell *shell, const struct flag_set *flags,
+static struct error *print_entries(struct shell *shell, const struct flag_set *flags, uint64_t first_index,
                                    const struct salvaged_entries *entries)
 {
     bool as_json = shell->style.format == OUTPUT_JSON;
     uint64_t last = flag_uint(flags, "to") == 0 ? UINT64_MAX : flag_uint(flags, "to");
-    size_t first = salvaged_position(entries, flag_uint(flags, "from"));
+    size_t first = salvaged_position(entries, first_index);
     struct arena *arena = arena_new();
     struct decoded decoded = {0};
     struct buf out = {0};
@@ -224,12 +227,15 @@ static int run_log(struct shell *shell, const struct invocation *line)
     struct salvaged_log log = {0};
     if (line->words.count != 1)
         return etcdutl_misuse(shell, line, "accepts 1 arg(s), received %zu", line->words.count);
+    uint64_t first_index;
+    if (!text_parse_uint64(flag_string(&line->flags, "from"), 0, &first_index, NULL))
+        return etcdutl_misuse(shell, line, "beside a directory, --from takes the index of an entry");
     int status = etcdutl_take_text_format(shell, line);
     if (status != SHELL_OK) return status;
     struct stored_input input;
     stored_input_init(&input, shell, NULL);
     struct error *error = read_log(&input, line, &log);
-    if (error == NULL) error = print_entries(shell, &line->flags, &log.entries);
+    if (error == NULL) error = print_entries(shell, &line->flags, first_index, &log.entries);
     if (error == NULL && log.fault != NULL)
         shell_print_error(shell, "the log is incomplete: %s\n", log.fault);
     salvaged_log_deinit(&log);
@@ -239,11 +245,14 @@ static int run_log(struct shell *shell, const struct invocation *line)
 
 const struct command etcdutl_log = {
     .name = "log",
+    .topic = TOPIC_FILES,
     .usage = "<directory> [options]",
     .surplus = SURPLUS_LEFT_TO_RUN,
-    .summary = "Prints the entries of a member's write-ahead log (not in etcd)",
+    .summary = "Prints the entries of a member's write-ahead log",
+    .examples = "log m1.etcd --values",
     .description = "An entry is a request; it may have been rejected when it was applied. With -w json, each "
                    "is one line of JSON.",
     .flags = log_flags,
+    .operand = OPERAND_SOURCE_WORD,
     .run = run_log,
 };

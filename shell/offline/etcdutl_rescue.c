@@ -6,6 +6,7 @@
 #include "base/temporary.h"
 #include "fs/output_file.h"
 #include "member/restore.h"
+#include "shell/base/operand.h"
 #include "shell/base/progress.h"
 #include "shell/offline/etcdutl.h"
 #include "shell/offline/rescue_report.h"
@@ -612,15 +613,19 @@ static int run_doctor(struct shell *shell, const struct invocation *line)
     return error == NULL ? status : etcdutl_fail(shell, SHELL_FAILED, error);
 }
 
-static const struct flag doctor_flags[] = {PROGRESS_BY_DEFAULT_FLAG, WAL_FLAG, {0}};
+static const struct flag doctor_flags[] = {
+    PROGRESS_BY_DEFAULT_FLAG, WAL_FLAG, SOURCE_FLAG("from"), SOURCE_FLAG("data-dir"), {0}};
 
 const struct command etcdutl_doctor = {
     .name = "doctor",
+    .topic = TOPIC_REPAIR,
     .usage = "<directory or snapshot>... [options]",
-    .summary = "Shows what is intact and what is damaged, and the best way to recover (not in etcd)",
+    .summary = "Shows what is damaged, and the best way to recover",
+    .examples = "doctor m1.etcd",
     .description = "It changes nothing. Given the directories of several members, it shows which is the most "
                    "up to date. The exit status is 2 if one of them cannot be used as it is.",
     .flags = doctor_flags,
+    .operand = OPERAND_SOURCE_WORD,
     .run = run_doctor,
     .properties = COMMAND_WHOLE_NAME,
 };
@@ -628,19 +633,20 @@ const struct command etcdutl_doctor = {
 /* ---- rescue ---- */
 
 static const struct flag rescue_flags[] = {
+    {"output", 'o', FLAG_STRING, "", "Data directory to create (required)", NULL},
+    {"name", 0, FLAG_STRING, "", "Name of the new member (empty: same as the old one)", NULL},
+    {"initial-advertise-peer-urls", 0, FLAG_STRING, "",
+     "Peer URLs of the new member (empty: same as the old one)", NULL},
     {"accept-doubts", 0, FLAG_BOOL, "false",
      "Go on although a source is from another history, or the users are lost", NULL},
     {"bump-revision", 0, FLAG_UINT, "1000000000",
      "Add this to the revision and mark all earlier ones as compacted; by default, done only if clients may "
      "have seen later revisions",
      NULL},
-    {"initial-advertise-peer-urls", 0, FLAG_STRING, "",
-     "Peer URLs of the new member (empty: same as the old one)", NULL},
-    {"name", 0, FLAG_STRING, "", "Name of the new member (empty: same as the old one)", NULL},
-    {"output", 'o', FLAG_STRING, "", "Data directory to create (required)", NULL},
     {"output-wal-dir", 0, FLAG_STRING, "", "Separate directory for the new member's log", NULL},
     PROGRESS_BY_DEFAULT_FLAG,
     WAL_FLAG,
+    SOURCE_FLAG("from"),
     {0},
 };
 
@@ -819,11 +825,14 @@ static int run_rescue(struct shell *shell, const struct invocation *line)
 
 const struct command etcdutl_rescue = {
     .name = "rescue",
+    .topic = TOPIC_REPAIR,
     .usage = "<directory or snapshot>... --output <directory> [options]",
-    .summary = "Creates a new cluster from whatever can be recovered from damaged data (not in etcd)",
+    .summary = "Creates a new cluster from what is left of the old one",
+    .examples = "rescue m1.etcd backup.db --output rescued.etcd",
     .description =
         "It reads data directories, snapshots, directories of backups and archives, and changes none of "
         "them. It lists what is lost or uncertain; the full list is in " REPORT_NAME " in the new directory.",
     .flags = rescue_flags,
+    .operand = OPERAND_SOURCE_WORD,
     .run = run_rescue,
 };

@@ -494,41 +494,43 @@ static int run_restore(struct shell *shell, const struct invocation *line)
 }
 
 static const struct flag flags[] = {
-    {"above", 0, FLAG_INT, "0",
-     "A revision that clients have seen, if neither the backup nor the data directory shows it", NULL},
+    {"dry-run", 0, FLAG_BOOL, "false", "Only show the plan; the members may still run", NULL},
     AT_FLAG("at", "The point in time to restore from an archive"),
+    {"rev", 0, FLAG_INT, "0", "The revision to restore from an archive (0: the latest)", NULL},
+    ETCDUTL_POINT_FLAG,
+    {"yes", 'y', FLAG_BOOL, "false", "Do not ask for confirmation on a terminal", NULL},
+    {"name", 0, FLAG_STRING, "", "Which member this is (empty: from its unit, manifest or configuration)",
+     NULL},
     {"data-dir", 0, FLAG_STRING, "",
      "This member's data directory (empty: from its unit, manifest or configuration)", NULL},
-    {"dry-run", 0, FLAG_BOOL, "false", "Only show the plan; the members may still run", NULL},
-    ETCDUTL_ARCHIVE_FLAG,
-    {"ignore-running", 0, FLAG_BOOL, "false", "Go on although former members on other hosts still answer",
+    {"wal-dir", 0, FLAG_STRING, "", "This member's separate directory for the log (empty: as for --data-dir)",
      NULL},
     {"members", 0, FLAG_STRING, "",
      "All members, as NAME=PEER-URL,NAME=PEER-URL (empty: those in the backup)", NULL},
-    {"name", 0, FLAG_STRING, "", "Which member this is (empty: from its unit, manifest or configuration)",
-     NULL},
     {"plan", 0, FLAG_STRING, "", "Restore what the first host has restored; it prints this option", NULL},
-    ETCDUTL_POINT_FLAG,
+    {"above", 0, FLAG_INT, "0",
+     "A revision that clients have seen, if neither the backup nor the data directory shows it", NULL},
+    ETCDUTL_ARCHIVE_FLAG,
+    {"ignore-running", 0, FLAG_BOOL, "false", "Go on although former members on other hosts still answer",
+     NULL},
     PROGRESS_FLAG,
-    {"rev", 0, FLAG_INT, "0", "The revision to restore from an archive (0: the latest)", NULL},
     {"skip-hash-check", 0, FLAG_BOOL, "false",
      "Accept a file without its SHA-256, or an archive whose hash is not the cluster's", NULL},
-    {"wal-dir", 0, FLAG_STRING, "", "This member's separate directory for the log (empty: as for --data-dir)",
-     NULL},
-    {"yes", 'y', FLAG_BOOL, "false", "Do not ask for confirmation on a terminal", NULL},
     {0},
 };
 
 const struct command etcdutl_restore = {
     .name = "restore",
+    .topic = TOPIC_RESTORE,
     .usage = "<snapshot or backup directory>... [options]",
-    .summary = "Restores a whole cluster, with one command on each host (not in etcd)",
-    .description =
-        "Stop all members, and run this on one host. It takes the members from the backup, and this "
-        "member's\n"
-        "name, directory and user from its unit, manifest or configuration. It sets the old files aside,\n"
-        "continues above every known revision, and prints the command for each other host. If the backup\n"
-        "leaves a doubt, it changes nothing and lists the choices.",
+    .summary = "Restores a whole cluster, with one command on each host",
+    .examples = "restore backup.db --dry-run\n"
+                "# Go back to a moment in a --backup-dir\n"
+                "restore backups --at 14:32",
+    .description = "Stop all members, and run this on one host. It takes the members from the backup, and "
+                   "this member's name, directory and user from its unit, manifest or configuration. It sets "
+                   "the old files aside, continues above every known revision, and prints the command for "
+                   "each other host. If the backup leaves a doubt, it changes nothing and lists the choices.",
     .flags = flags,
     .run = run_restore,
     .properties = COMMAND_WHOLE_NAME,

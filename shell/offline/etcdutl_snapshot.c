@@ -3,6 +3,7 @@
 #include "base/text.h"
 #include "member/restore.h"
 #include "member/snapshot_file.h"
+#include "shell/base/operand.h"
 #include "shell/base/progress.h"
 #include "shell/base/time_flag.h"
 #include "shell/offline/etcdutl.h"
@@ -101,14 +102,19 @@ static int run_status(struct shell *shell, const struct invocation *line)
     return shell_show(shell, &present_status, &status, NULL);
 }
 
-static const struct flag status_flags[] = {STORED_INPUT_WAL_FLAG, {0}};
+static const struct flag status_flags[] = {STORED_INPUT_WAL_FLAG,
+                                           SOURCE_FLAG("from"),
+                                           SOURCE_FLAG("data-dir"),
+                                           {0}};
 
 const struct command etcdutl_snapshot_status = {
     .name = "status",
     .usage = "<filename>",
     .surplus = SURPLUS_LEFT_TO_RUN,
     .summary = "Shows the hash, revision, number of keys and size of a snapshot",
+    .examples = "snapshot status backup.db -w table",
     .flags = status_flags,
+    .operand = OPERAND_SOURCE_WORD,
     .run = run_status,
 };
 
@@ -199,12 +205,15 @@ static const struct flag verify_flags[] = {
 
 static const struct command snapshot_verify = {
     .name = "verify",
+    .topic = TOPIC_RESTORE,
     .usage = "<filename> [options]",
     .surplus = SURPLUS_LEFT_TO_RUN,
-    .summary = "Verifies that a snapshot can be restored, without restoring it (not in etcd)",
+    .summary = "Checks that a backup can be restored",
+    .examples = "snapshot verify backup.db\n"
+                "snapshot verify backups --max-age 1h",
     .description =
-        "Given a --backup-dir, it reads all its backups and its archive, and lists the times that can\n"
-        "be restored, the gaps, and the damaged files. Damage makes it exit with 1. With --max-age, it also\n"
+        "Given a --backup-dir, it reads all its backups and its archive, and lists the times that can be "
+        "restored, the gaps, and the damaged files. Damage makes it exit with 1. With --max-age, it also "
         "restores the newest point in $TMPDIR and compares its hash with the cluster's; 2 means too old.",
     .flags = verify_flags,
     .run = run_verify,
@@ -213,26 +222,26 @@ static const struct command snapshot_verify = {
 /* ---- restore ---- */
 
 const struct flag etcdutl_restore_flags[] = {
-    AT_FLAG("at", "The point in time to restore from an archive"),
-    {"bump-revision", 0, FLAG_UINT, "0",
-     "Add this to the revision, so that clients never see it go back; needs --mark-compacted", NULL},
     {"data-dir", 0, FLAG_STRING, "", "Data directory to create (empty: NAME.etcd)", NULL},
-    {"dry-run", 0, FLAG_BOOL, "false", "Only show the archive's restore point and what it contains", NULL},
-    ETCDUTL_ARCHIVE_FLAG,
-    {"initial-advertise-peer-urls", 0, FLAG_STRING, "http://localhost:2380",
-     "URLs at which the other members will reach this one", NULL},
+    {"name", 0, FLAG_STRING, "default", "Which member of --initial-cluster this is", NULL},
     {"initial-cluster", 0, FLAG_STRING, "default=http://localhost:2380",
      "All members of the new cluster, as name=URL,name=URL", NULL},
+    {"initial-advertise-peer-urls", 0, FLAG_STRING, "http://localhost:2380",
+     "URLs at which the other members will reach this one", NULL},
     {"initial-cluster-token", 0, FLAG_STRING, "etcd-cluster",
      "Token that identifies the new cluster; use the same one for all its members", NULL},
-    {"initial-memory-map-size", 0, FLAG_UINT, "10737418240",
-     "Bytes of address space to reserve for the database; 0 means the default", NULL},
+    {"bump-revision", 0, FLAG_UINT, "0",
+     "Add this to the revision, so that clients never see it go back; needs --mark-compacted", NULL},
     {"mark-compacted", 0, FLAG_BOOL, "false",
      "Mark all earlier revisions as compacted, so that watchers start over; needs --bump-revision", NULL},
-    {"name", 0, FLAG_STRING, "default", "Which member of --initial-cluster this is", NULL},
-    ETCDUTL_POINT_FLAG,
-    PROGRESS_FLAG,
+    ETCDUTL_ARCHIVE_FLAG,
+    AT_FLAG("at", "The point in time to restore from an archive"),
     {"rev", 0, FLAG_INT, "0", "The revision to restore from an archive (0: the latest)", NULL},
+    ETCDUTL_POINT_FLAG,
+    {"dry-run", 0, FLAG_BOOL, "false", "Only show the archive's restore point and what it contains", NULL},
+    {"initial-memory-map-size", 0, FLAG_UINT, "10737418240",
+     "Bytes of address space to reserve for the database; 0 means the default", NULL},
+    PROGRESS_FLAG,
     {"skip-hash-check", 0, FLAG_BOOL, "false",
      "Do not check the file's SHA-256; a db file copied from a data directory has none", NULL},
     {"wal-dir", 0, FLAG_STRING, "",
@@ -299,13 +308,15 @@ static int run_restore(struct shell *shell, const struct invocation *line)
 
 const struct command etcdutl_snapshot_restore = {
     .name = "restore",
+    .topic = TOPIC_RESTORE,
     .usage = "<filename> [options]",
     .surplus = SURPLUS_LEFT_TO_RUN,
-    .summary = "Creates the data directory for one member of a new cluster from a snapshot",
+    .summary = "Creates the data directory of one new member",
+    .examples = "snapshot restore backup.db --data-dir new.etcd",
     .description =
-        "The snapshot may be packed or in a directory, and may come from a pipe; - is standard input.\n"
-        "With --from, any point in a continuous archive can be restored: --at, --rev, --point, or "
-        "else the latest.\nFor a whole cluster, `etcdutl restore` needs none of these options.",
+        "The snapshot may be packed or in a directory, and may come from a pipe; - is standard input. With "
+        "--from, any point in a continuous archive can be restored: --at, --rev, --point, or else the "
+        "latest. For a whole cluster, `etcdutl restore` needs none of these options.",
     .flags = etcdutl_restore_flags,
     .run = run_restore,
 };
@@ -316,6 +327,7 @@ static const struct command *const snapshot_children[] = {&etcdutl_snapshot_rest
 
 const struct command etcdutl_snapshot = {
     .name = "snapshot",
+    .topic = TOPIC_RESTORE,
     .usage = "<subcommand>",
     .summary = "Manages snapshots, the backups of a cluster",
     .children = snapshot_children,

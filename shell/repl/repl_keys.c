@@ -56,7 +56,7 @@ static int list_below(struct repl *repl, struct bytes prefix, size_t *count)
 
 int repl_list(struct repl *repl, const struct words *words)
 {
-    struct bytes typed = words->count > 1 ? words->items[1] : BYTES_LITERAL("");
+    struct bytes typed = words->count > 1 ? words->items[words->count - 1] : BYTES_LITERAL("");
     const struct access *access = access_query_wait(repl->shell->session, 0);
     enum access_share share = access_to_prefix(access, typed);
     if (share == ACCESS_TO_NONE)

@@ -1,6 +1,7 @@
 #include "shell/repl/repl_secret.h"
 
 #include "base/secret.h"
+#include "shell/base/advice.h"
 #include "shell/repl/repl_internal.h"
 
 #include <ctype.h>
@@ -145,6 +146,32 @@ const char *repl_without_secret(const char *line, struct arena *arena)
     const char *name =
         command_parse(words, arena, &first) ? first.path : repl_meta_full_name(word_string(words, 0));
     return arena_printf(arena, "%s%s" SECRET_MASK, name, name[0] != 0 ? " " : "");
+}
+
+/* ---- A password alone ---- */
+
+static bool may_begin_command(struct bytes word)
+{
+    if (strchr("\\#$-", word.data[0]) != NULL || bytes_find_byte(word, '=') != NULL) return true;
+    for (const struct command *const *child = command_root.children; *child != NULL; child++)
+        if (advice_is_near((*child)->name, word)) return true;
+    return advice_is_near(command_root.name, word) || advice_on_foreign_command(word) != NULL;
+}
+
+bool repl_is_stray(const char *line)
+{
+    struct bytes first_line = bytes_before(bytes_trim(bytes_from_string(line), WHITE_SPACE), '\n');
+    struct bytes word = bytes_before(first_line, ' ');
+    if (word.size == 0 || command_child(&command_root, word) != NULL) return false;
+    bool is_alone = word.size == first_line.size;
+    /* The padding of base64 makes a password read as an assignment. */
+    if (is_alone && word.data[word.size - 1] == '=') return true;
+
+    struct arena *arena = arena_new();
+    bool is_unknown =
+        classify_line(line, arena) == UNKNOWN && repl_meta_full_name(arena_string(arena, word))[0] == 0;
+    arena_free(arena);
+    return is_unknown && (is_alone || !may_begin_command(word));
 }
 
 /* ---- Variables ---- */

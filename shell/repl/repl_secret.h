@@ -10,6 +10,8 @@
 #include "base/buf.h"
 
 bool repl_is_secret(const char *line);
+/* Whether the line is not even an attempt at a command, as a password that was typed at the wrong prompt. */
+bool repl_is_stray(const char *line);
 /* Returns the line or, if it may contain a password, only its command name and a placeholder. */
 const char *repl_without_secret(const char *line, struct arena *arena);
 /* Whether the line `earlier` sets a variable that the text in `secret` uses. If so, appends `earlier` to

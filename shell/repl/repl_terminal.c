@@ -308,10 +308,21 @@ static void forget_sources(struct repl *repl, const char *line)
     buf_deinit(&secret);
 }
 
+/* Whether a line of the text is the password of this login, which may look like a command. */
+static bool has_own_password(const struct shell *shell, struct bytes text)
+{
+    const char *password = shell->session != NULL ? shell->session_options.password : shell->options.password;
+    while (password != NULL && password[0] != 0 && text.size > 0)
+        if (bytes_equal(bytes_trim(bytes_split(&text, '\n'), WHITE_SPACE), bytes_from_string(password)))
+            return true;
+    return false;
+}
+
 void repl_remember(struct repl *repl, const char *line)
 {
     if (!repl->has_terminal) return;
-    if (repl_is_secret(line)) {
+    if (repl_is_secret(line) || repl_is_stray(line) ||
+        has_own_password(repl->shell, bytes_from_string(line))) {
         forget_sources(repl, line);
         return;
     }

@@ -52,7 +52,8 @@ static bool ask_for_keys(struct form *form)
     const struct client_call_options options = {.deadline =
                                                     client_deadline_after(form->repl->shell->command_timeout),
                                                 .is_automatic = true};
-    if (form->editor.access == NULL) form->editor.access = access_query_wait(form->repl->shell->client, 0);
+    if (form->editor.draft.access == NULL)
+        form->editor.draft.access = access_query_wait_for_writes(form->repl->shell->client);
     if (txn_editor_wants(&form->editor, &request))
         blocking_post(form->inbox, CLIENT_RANGE, &request.base, &options, NULL);
     return form->editor.reads != TXN_READS_NOTHING;

@@ -199,21 +199,14 @@ static bool start_thread(struct repl *repl, struct repl_watch *watch)
 /* Reads the line into the watch's request. Returns false after the error was printed. */
 static bool read_request(struct repl *repl, struct repl_watch *watch, const struct words *words)
 {
-    struct command_path path;
-    struct words rest, copy = {0};
-    struct bytes unknown;
+    struct invocation line;
     struct buf reason = {0};
-    bool refusable;
-    for (size_t i = 0; i < words->count; i++) words_add(&copy, watch->arena, words->items[i]);
-    bool is_watch = command_find(&command_root, &copy, watch->arena, &path, &rest, &unknown) &&
-                    command_of(&path) == &command_watch;
-    if (!is_watch) {
+    bool refusable, good = command_read(&command_root, words, NULL, watch->arena, &line) == COMMAND_PARSED;
+    if (line.command != &command_watch) {
         repl_fail(repl, "only watch runs in the background");
         return false;
     }
-    struct invocation line = {.command = command_of(&path), .path = "watch"};
-    command_flags(&path, watch->arena, true, &line.flags);
-    bool good = flag_set_parse(&line.flags, &rest, &line.words, &reason) == FLAG_PARSED;
+    buf_append_bytes(&reason, line.mistake);
     if (good && shell_needs_own_client(repl->shell, &line.flags)) {
         buf_append_string(
             &reason,

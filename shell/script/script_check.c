@@ -21,7 +21,6 @@ struct check {
     struct words words;     /* the words, with the known variables expanded */
     bool has_unknown_value; /* a variable gets its value only when the script runs */
     bool in_transaction;
-    struct command_path path;
     struct invocation line;
 };
 
@@ -165,7 +164,7 @@ static bool refuse_name(struct check *check, struct bytes name, struct buf *reas
     return refuse(check, SHELL_FAILED, index_of(check, name), buf_string(reason));
 }
 
-static bool refuse_flag(struct check *check, struct buf *mistake)
+static bool refuse_flag(struct check *check)
 {
     const struct flag_set *flags = &check->line.flags;
     const char *name = flags->unread != NULL ? flags->unread->name : flags->unknown;
@@ -175,7 +174,7 @@ static bool refuse_flag(struct check *check, struct buf *mistake)
         if (word[0] == '-' && strncmp(word + strspn(word, "-"), name, strlen(name)) == 0) index = i;
     }
     struct buf advice = {0};
-    advice_on_flag(&advice, &check->path, flags, buf_bytes(mistake), check->parser->scratch);
+    advice_on_flag(&advice, &check->line.route, flags, check->line.mistake, check->parser->scratch);
     return refuse(check, SHELL_FAILED, index, arena_take_text(check->parser->scratch, &advice));
 }
 
@@ -186,35 +185,28 @@ static bool parse_command(struct check *check, struct buf *reason)
     struct arena *arena = check->parser->scratch;
     struct invocation *line = &check->line;
     const struct command *root = check->in_transaction ? &command_transaction_root : &command_root;
-    struct words rest;
-    struct bytes unknown = check->words.items[0];
+    struct bytes first = check->words.items[0];
     /* A "-" pasted from a bulleted list is not a command. */
-    if (unknown.size == 0 || bytes_equal(unknown, BYTES_LITERAL("-")) ||
-        !command_find(root, &check->words, arena, &check->path, &rest, &unknown) ||
-        (check->in_transaction && check->path.depth == 1))
-        return refuse_name(check, unknown, reason);
+    if (first.size == 0 || bytes_equal(first, BYTES_LITERAL("-"))) return refuse_name(check, first, reason);
+    enum command_outcome outcome = command_read(root, &check->words, NULL, arena, line);
+    if (outcome == COMMAND_UNKNOWN) return refuse_name(check, line->mistake, reason);
+    if (outcome == COMMAND_PARSED && line->command->run != NULL) return true;
 
-    command_flags(&check->path, arena, !check->in_transaction, &line->flags);
-    enum flag_outcome outcome = flag_set_parse(&line->flags, &rest, &line->words, reason);
-    if (outcome == FLAG_MISTAKE)
-        return (check->has_unknown_value && line->flags.unread != NULL) || refuse_flag(check, reason);
-    if (outcome == FLAG_PARSED && check->path.depth == 1 && line->words.count > 0)
-        return refuse_name(check, check->words.items[0], reason);
-    const struct flag_value *version = flag_find(&line->flags, "version");
-    if (outcome == FLAG_PARSED && check->path.depth == 1 && (version == NULL || !version->changed))
-        return refuse(
-            check, SHELL_FAILED, 0,
-            "these options have no command; if they belong to the line above, end that line with \\");
-    if (outcome == FLAG_HELP || check->path.depth == 1) return true;
-
-    if (command_of(&check->path)->run == NULL) {
+    bool is_root = line->command == root;
+    line->command = NULL;
+    if (is_root && check->in_transaction) return refuse_name(check, first, reason);
+    if (outcome == COMMAND_WANTS_HELP) return true;
+    if (outcome == COMMAND_BAD_FLAG)
+        return (check->has_unknown_value && line->flags.unread != NULL) || refuse_flag(check);
+    if (!is_root) {
         struct bytes name = line->words.count > 0 ? line->words.items[0] : BYTES_EMPTY;
-        advice_on_group(reason, &check->path, name, arena);
+        advice_on_group(reason, &line->route, name, arena);
         return refuse(check, SHELL_FAILED, index_of(check, name), buf_string(reason));
     }
-    line->command = command_of(&check->path);
-    line->path = command_path_text(&check->path, arena);
-    return true;
+    if (line->words.count > 0) return refuse_name(check, first, reason);
+    return flag_changed(&line->flags, "version") ||
+           refuse(check, SHELL_FAILED, 0,
+                  "these options have no command; if they belong to the line above, end that line with \\");
 }
 
 /* ---- Typos ---- */

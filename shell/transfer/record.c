@@ -153,6 +153,11 @@ bool record_satisfies(const struct record *state, const Etcdserverpb__Compare *c
     /* compare->version serves for every numeric target, because they share a union. */
     int order = is_value ? bytes_compare(state->value, message_bytes(compare->value))
                          : compare_int64(record_number(state, compare->target), compare->version);
+    return record_order_satisfies(order, compare);
+}
+
+bool record_order_satisfies(int order, const Etcdserverpb__Compare *compare)
+{
     const bool results[] = {
         [ETCDSERVERPB__COMPARE__COMPARE_RESULT__EQUAL] = order == 0,
         [ETCDSERVERPB__COMPARE__COMPARE_RESULT__GREATER] = order > 0,

@@ -42,6 +42,8 @@ void record_write(struct buf *out, const struct record *record, enum record_form
 int64_t record_number(const struct record *record, Etcdserverpb__Compare__CompareTarget target);
 /* Whether the comparison holds for a key in this state. NULL: the key does not exist. */
 bool record_satisfies(const struct record *state, const Etcdserverpb__Compare *compare);
+/* The same if the two sides are in this order, as strcmp returns it. */
+bool record_order_satisfies(int order, const Etcdserverpb__Compare *compare);
 
 /* Converts a key-value message to a record, which borrows its bytes. */
 struct record record_of(const Mvccpb__KeyValue *kv);

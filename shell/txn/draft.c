@@ -6,6 +6,7 @@
 #include "base/text.h"
 #include "mvcc/kv_check.h"
 #include "shell/base/advice.h"
+#include "shell/commands/txn_caution.h"
 #include "shell/commands/txn_grammar.h"
 #include "shell/commands/txn_text.h"
 
@@ -18,23 +19,6 @@ static void line_deinit(struct txn_line *line)
 {
     arena_free(line->arena);
     arena_free(line->keys.arena);
-}
-
-static void find_keys(struct txn_line *line)
-{
-    const Etcdserverpb__RequestOp *operation = line->operation;
-    if (operation == NULL) {
-        line->key = message_bytes(line->compare->key);
-    } else if (operation->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT) {
-        line->key = message_bytes(operation->request_put->key);
-    } else if (operation->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE) {
-        line->key = message_bytes(operation->request_range->key);
-        line->range_end = message_bytes(operation->request_range->range_end);
-    } else {
-        line->key = message_bytes(operation->request_delete_range->key);
-        line->range_end = message_bytes(operation->request_delete_range->range_end);
-    }
-    line->keys.is_due = true;
 }
 
 /* Parses the text with the txn command's parser, and sets the line's comparison or operation, words and keys.
@@ -58,7 +42,10 @@ static bool make_request(struct txn_line *line, enum line_part_name part, struct
         line->operation = memcpy(arena_alloc(line->arena, sizeof(operation)), &operation, sizeof(operation));
         (void)txn_split_words(text, line->arena, &line->words);
     }
-    find_keys(line);
+    struct access_range keys = txn_caution_keys(line->compare, line->operation);
+    line->key = keys.key;
+    line->range_end = keys.end;
+    line->keys.is_due = true;
     return true;
 }
 

@@ -46,6 +46,7 @@ struct txn_draft {
     /* Read lines as etcd's etcdctl does, and only warn where the shell's stricter parser disagrees. */
     bool accepts_etcd;
     const struct variables *variables; /* or NULL */
+    const struct access *access;       /* the user's permissions; NULL: everything is allowed */
     struct txn_line *lines[LINE_PARTS];
     size_t counts[LINE_PARTS];
     uint64_t last_serial;

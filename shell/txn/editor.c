@@ -1,6 +1,5 @@
 #include "shell/txn/editor.h"
 
-#include "api/errors.h"
 #include "api/message.h"
 #include "client/access.h"
 #include "shell/base/advice.h"
@@ -415,7 +414,7 @@ void txn_editor_paste(struct txn_editor *editor, struct bytes text)
 static void continue_completion(struct txn_editor *editor)
 {
     Etcdserverpb__RangeRequest request;
-    if (txn_completion_wants(editor->completion, editor->access, &request)) return;
+    if (txn_completion_wants(editor->completion, editor->draft.access, &request)) return;
     struct buf line = {0}, choices = {0};
     txn_completion_finish(editor->completion, &line, &choices);
     size_t cursor = line.size;
@@ -467,15 +466,16 @@ static void take_keys(struct txn_keys *keys, const Etcdserverpb__RangeResponse *
 bool txn_editor_wants(struct txn_editor *editor, Etcdserverpb__RangeRequest *request)
 {
     if (editor->reads != TXN_READS_NOTHING) return false;
-    if (editor->completion != NULL && txn_completion_wants(editor->completion, editor->access, request)) {
+    if (editor->completion != NULL &&
+        txn_completion_wants(editor->completion, editor->draft.access, request)) {
         editor->reads = TXN_READS_COMPLETION;
         return true;
     }
 
     struct txn_line *line;
-    while ((line = find_line(editor, 0)) != NULL && editor->access != NULL &&
-           !access_covers(editor->access, line->key, line->range_end))
-        take_keys(&line->keys, NULL, api_error_text(API_ERROR_PERMISSION_DENIED));
+    while ((line = find_line(editor, 0)) != NULL && editor->draft.access != NULL &&
+           !access_covers(editor->draft.access, line->key, line->range_end))
+        take_keys(&line->keys, NULL, "not readable");
     if (line == NULL) return false;
     editor->reads = TXN_READS_LINE;
     editor->read_serial = line->serial;

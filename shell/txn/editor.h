@@ -18,7 +18,6 @@ struct txn_completion;
 struct txn_editor {
     struct txn_draft draft;
     struct value_options values;
-    const struct access *access; /* the user's permissions; NULL: all keys are readable */
     struct txn_place at;         /* the cursor's line; LINE_PARTS: the final prompt */
     enum line_part_name reached; /* the furthest part that the cursor has been in */
     struct buf line;             /* the text of the cursor's line */

@@ -191,8 +191,13 @@ static void add_line(struct txn_layout *layout, const struct txn_editor *editor,
     if (is_wrong)
         add_annotation(layout, positions[0].row + 1 == layout->count ? positions[0].column : 0, "^",
                        line->mistake.text);
-    else if (shows_errors && line->warning != NULL)
-        add_annotation(layout, 0, layout->is_ascii ? "!" : "▲", line->warning);
+    if (is_wrong || !shows_errors) return;
+
+    struct arena *arena = arena_new();
+    const char *const remarks[] = {line->warning, txn_preview_caution(&editor->draft, place, arena)};
+    for (size_t i = 0; i < ARRAY_COUNT(remarks); i++)
+        if (remarks[i] != NULL) add_annotation(layout, 0, layout->is_ascii ? "!" : "▲", remarks[i]);
+    arena_free(arena);
 }
 
 /* ---- The whole transaction ---- */

@@ -1,7 +1,11 @@
 #include "shell/txn/preview.h"
 
+#include "api/keys.h"
 #include "api/message.h"
+#include "shell/commands/txn_caution.h"
 #include "shell/commands/txn_text.h"
+
+enum { USUAL_OPERATIONS_MAX = 128 }; /* the default of --max-txn-ops */
 
 static void note_comparison(struct coloured *out, const struct txn_line *line,
                             const struct value_options *values, bool is_ascii)
@@ -85,6 +89,79 @@ void txn_preview_line(struct coloured *out, const struct txn_line *line, const s
         note_value(out, deletes(line) ? "1 key, was" : "is", keys->record, values);
 }
 
+/* ---- Cautions ---- */
+
+static const char *denial_of(const struct txn_draft *draft, const struct txn_line *line, struct arena *arena)
+{
+    return line->words.count > 0 ? txn_caution_denial(draft->access, line->compare, line->operation, arena)
+                                 : NULL;
+}
+
+static bool gets(const struct txn_line *line)
+{
+    return line->operation != NULL &&
+           line->operation->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE;
+}
+
+static bool is_changed_above(const struct txn_line *lines, size_t index)
+{
+    const struct txn_line *line = &lines[index];
+    for (size_t i = 0; i < index && i < USUAL_OPERATIONS_MAX; i++) {
+        if (lines[i].operation == NULL || gets(&lines[i])) continue;
+        if (key_in_range(line->key, lines[i].key, lines[i].range_end) ||
+            key_in_range(lines[i].key, line->key, line->range_end))
+            return true;
+    }
+    return false;
+}
+
+static const char *caution_on_operation(const struct txn_draft *draft, struct txn_place place)
+{
+    const struct txn_line *line = txn_draft_line(draft, place);
+    if (place.part == LINE_ELSE && place.line == 0 && draft->counts[LINE_IF] == 0)
+        return "this part never runs, because there is no comparison that could fail";
+    if (!gets(line) && !deletes(line)) return NULL;
+    if (!key_in_range(line->key, line->key, line->range_end))
+        return "this range is always empty: in byte order, its end is not after its start";
+    if (gets(line) && line->operation->request_range->revision > 0)
+        return "the note shows the present, not the revision that this reads";
+    if (is_changed_above(draft->lines[place.part], place.line))
+        return "a line above changes this first; the note shows the state before that";
+
+    bool is_missing = line->keys.state == TXN_KEYS_KNOWN && line->keys.record == NULL;
+    bool is_folder =
+        line->range_end.size == 0 && line->key.size > 0 && line->key.data[line->key.size - 1] == '/';
+    return is_missing && is_folder ? "this means one key; --prefix selects all keys with that prefix" : NULL;
+}
+
+const char *txn_preview_caution(const struct txn_draft *draft, struct txn_place place, struct arena *arena)
+{
+    const struct txn_line *line = txn_draft_line(draft, place);
+    if (line == NULL || line->words.count == 0) return NULL;
+    const char *denial = denial_of(draft, line, arena);
+    if (denial != NULL) return arena_printf(arena, "permission denied: %s", denial);
+    if (place.line == USUAL_OPERATIONS_MAX)
+        return arena_printf(arena,
+                            "a part with more than %d lines is refused, unless --max-txn-ops is raised",
+                            USUAL_OPERATIONS_MAX);
+    if (line->operation != NULL) return caution_on_operation(draft, place);
+    return line->keys.state == TXN_KEYS_KNOWN ? txn_caution_surprise(line->compare, line->keys.record) : NULL;
+}
+
+/* ---- The summary ---- */
+
+static void note_denial(struct coloured *out, const struct txn_draft *draft)
+{
+    struct arena *arena = arena_new();
+    const char *denial = NULL;
+    for (enum line_part_name part = LINE_IF; part < LINE_PARTS; part++)
+        for (size_t i = 0; i < draft->counts[part] && denial == NULL; i++)
+            denial = denial_of(draft, &draft->lines[part][i], arena);
+    if (denial != NULL)
+        coloured_printf(out, COLOUR_BAD, "It will be refused, whichever part would run: %s. ", denial);
+    arena_free(arena);
+}
+
 static void note_comparisons(struct coloured *out, const struct txn_draft *draft)
 {
     size_t known = 0, failing = 0;
@@ -124,6 +201,7 @@ static void note_deletions(struct coloured *out, const struct txn_draft *draft, 
 
 void txn_preview_draft(struct coloured *out, const struct txn_draft *draft)
 {
+    note_denial(out, draft);
     note_comparisons(out, draft);
     note_deletions(out, draft, LINE_THEN);
     note_deletions(out, draft, LINE_ELSE);

@@ -4,10 +4,16 @@
 
 #include "base/buf.h"
 
-/* Appends the text, and escapes what roff would take for markup. */
-static inline void roff_text(struct buf *out, const char *text)
+/* Like buf_printf, but escapes hyphens, quotes and backslashes, also in the format. */
+__attribute__((format(printf, 2, 3))) static inline void roff_printf(struct buf *out, const char *format, ...)
 {
-    for (; *text != 0; text++) {
+    struct buf plain = {0};
+    va_list arguments;
+    va_start(arguments, format);
+    buf_vprintf(&plain, format, arguments);
+    va_end(arguments);
+
+    for (const char *text = buf_string(&plain); *text != 0; text++) {
         if (*text == '-')
             buf_append_string(out, "\\-");
         else if (*text == '\\')
@@ -19,6 +25,7 @@ static inline void roff_text(struct buf *out, const char *text)
         else
             buf_append_byte(out, (uint8_t)*text);
     }
+    buf_deinit(&plain);
 }
 
 #endif

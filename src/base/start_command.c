@@ -1,8 +1,7 @@
 #include "base/start_command.h"
 
-#include "base/roff.h"
+#include "base/help_text.h"
 
-#include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -17,23 +16,12 @@ static void print_group_help(FILE *stream, const struct start_command *command)
             command->title, name, command->title, name, name);
 }
 
-static bool shows_default(const struct flag *flag)
-{
-    return *flag->initial != '\0' && flag->type != FLAG_BOOL;
-}
-
 static void print_start_help(FILE *stream, const struct start_command *command)
 {
-    int width = 0;
-    for (const struct flag *flag = command->flags; flag->name != NULL; flag++)
-        if ((int)strlen(flag->name) > width) width = (int)strlen(flag->name);
-    fprintf(stream, "Usage:\n  etcd %s start [flags]\n\nFlags:\n", command->name);
-    for (const struct flag *flag = command->flags; flag->name != NULL; flag++) {
-        fprintf(stream, "      --%-*s  %s", width, flag->name, flag->help);
-        if (shows_default(flag)) fprintf(stream, " (default %s)", flag->initial);
-        fputc('\n', stream);
-    }
-    fprintf(stream, "  -h, --%-*s  help for start\n", width, "help");
+    struct buf flags = {0};
+    help_text_flags(help_text_for(&flags, 0), command->flags, NULL);
+    fprintf(stream, "Usage:\n  etcd %s start [flags]\n\nFlags:\n%s", command->name, buf_string(&flags));
+    buf_deinit(&flags);
 }
 
 static void print_help(FILE *stream, const struct start_command *command, bool starts)
@@ -76,20 +64,4 @@ int start_command_run(const struct start_command *command, int count, char **arg
     buf_deinit(&reason);
     arena_free(memory);
     return status;
-}
-
-void start_command_manual(struct buf *out, const struct start_command *command)
-{
-    static const char *const placeholders[] = {
-        [FLAG_BOOL] = "BOOL",    [FLAG_STRING] = "VALUE", [FLAG_STRINGS] = "LIST",     [FLAG_INT] = "NUMBER",
-        [FLAG_INT32] = "NUMBER", [FLAG_UINT] = "NUMBER",  [FLAG_DURATION] = "DURATION"};
-    struct buf text = {0};
-    for (const struct flag *flag = command->flags; flag->name != NULL; flag++) {
-        buf_printf(&text, ".TP\n.BI --%s =%s\n", flag->name, placeholders[flag->type]);
-        buf_printf(&text, "%c%s.\n", toupper((unsigned char)flag->help[0]), flag->help + 1);
-        if (shows_default(flag)) buf_printf(&text, "Default: %s.\n", flag->initial);
-    }
-
-    roff_text(out, buf_string(&text));
-    buf_deinit(&text);
 }

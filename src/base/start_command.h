@@ -17,7 +17,5 @@ struct start_command {
 /* `arguments` are the words after the name. Prints the help or an error if there is nothing to run. Returns
  * the exit status. */
 int start_command_run(const struct start_command *command, int count, char **arguments);
-/* Appends a paragraph of etcd(1) for each flag. */
-void start_command_manual(struct buf *out, const struct start_command *command);
 
 #endif

@@ -29,6 +29,7 @@ static bool ends_earlier(struct bytes end, struct bytes other)
 
 void access_deinit(struct access *access)
 {
+    if (access->writes != NULL) access_deinit(access->writes);
     arena_free(access->arena);
     free(access->ranges);
     *access = (struct access){.generation = access->generation + 1};
@@ -72,6 +73,13 @@ void access_allow(struct access *access, struct bytes key, struct bytes end)
     access->generation++;
 }
 
+void access_limit_writes(struct access *access)
+{
+    assert(access->writes == NULL);
+    access->writes = arena_zalloc(access->arena, sizeof(*access->writes));
+    access_reset(access->writes, ACCESS_BY_ROLES, access->user);
+}
+
 static const char *user_name(const struct access *access)
 {
     return access->user != NULL ? access->user : "this user";
@@ -79,13 +87,14 @@ static const char *user_name(const struct access *access)
 
 static bool is_same(const struct access *a, const struct access *b)
 {
+    if (a == NULL || b == NULL) return a == b;
     if (a->kind != b->kind || a->range_count != b->range_count || strcmp(user_name(a), user_name(b)) != 0)
         return false;
     for (size_t i = 0; i < a->range_count; i++)
         if (!bytes_equal(a->ranges[i].key, b->ranges[i].key) ||
             !bytes_equal(a->ranges[i].end, b->ranges[i].end))
             return false;
-    return true;
+    return is_same(a->writes, b->writes);
 }
 
 bool access_update(struct access *access, const struct access *learnt)
@@ -94,6 +103,10 @@ bool access_update(struct access *access, const struct access *learnt)
     access_reset(access, learnt->kind, learnt->user);
     for (size_t i = 0; i < learnt->range_count; i++)
         access_allow(access, learnt->ranges[i].key, learnt->ranges[i].end);
+    if (learnt->writes != NULL) {
+        access_limit_writes(access);
+        (void)access_update(access->writes, learnt->writes);
+    }
     return true;
 }
 

@@ -37,6 +37,7 @@ struct access {
     const char *user;            /* the user's name; NULL if it is unknown */
     struct access_range *ranges; /* sorted; they neither overlap nor adjoin */
     size_t range_count;
+    struct access *writes; /* the keys that the user may write, in the same form; NULL: all, or not known */
     struct arena *arena;
 };
 
@@ -45,6 +46,8 @@ void access_deinit(struct access *access);
 void access_reset(struct access *access, enum access_kind kind, const char *user);
 /* Adds a permission to ACCESS_BY_ROLES, with `end` as in a RangeRequest. */
 void access_allow(struct access *access, struct bytes key, struct bytes end);
+/* Sets `writes` to no keys. access_allow then adds to it. */
+void access_limit_writes(struct access *access);
 /* Copies the result of a query, and returns whether anything changed. ACCESS_UNDETERMINED never replaces an earlier
  * result. */
 bool access_update(struct access *access, const struct access *learnt);

@@ -21,6 +21,7 @@ struct query {
     char *endpoint, *user;
     struct access learnt;
     size_t roles_awaited;
+    bool needs_writes;
     access_query_fn *done;
     void *context;
 };
@@ -66,6 +67,7 @@ static void finish(struct query *query)
 static void finish_as(struct query *query, enum access_kind kind)
 {
     access_reset(&query->learnt, kind, query->user);
+    if (query->learnt.is_limited) access_limit_writes(&query->learnt);
     finish(query);
 }
 
@@ -84,15 +86,19 @@ static void on_role(void *context, struct client_reply *reply)
     const Etcdserverpb__AuthRoleGetResponse *role = (const void *)reply->response;
     if (role == NULL && !client_error_is(reply->error, API_ERROR_ROLE_NOT_FOUND))
         access_reset(learnt, ACCESS_UNDETERMINED, query->user);
-    for (size_t i = 0; role != NULL && learnt->is_limited && i < role->n_perm; i++)
-        if (role->perm[i]->permtype != AUTHPB__PERMISSION__TYPE__WRITE)
-            access_allow(learnt, message_bytes(role->perm[i]->key), message_bytes(role->perm[i]->range_end));
+    for (size_t i = 0; role != NULL && learnt->is_limited && i < role->n_perm; i++) {
+        struct bytes key = message_bytes(role->perm[i]->key), end = message_bytes(role->perm[i]->range_end);
+        if (role->perm[i]->permtype != AUTHPB__PERMISSION__TYPE__WRITE) access_allow(learnt, key, end);
+        if (role->perm[i]->permtype != AUTHPB__PERMISSION__TYPE__READ) access_allow(learnt->writes, key, end);
+    }
     if (--query->roles_awaited > 0) return;
 
-    if (learnt->is_limited && access_covers(learnt, KEY_OPEN_END, KEY_OPEN_END))
-        finish_as(query, ACCESS_ALL);
-    else
-        finish(query);
+    if (learnt->is_limited && access_covers(learnt, KEY_OPEN_END, KEY_OPEN_END)) {
+        learnt->kind = ACCESS_ALL;
+        learnt->is_limited = false;
+        learnt->range_count = 0;
+    }
+    finish(query);
 }
 
 static void on_user(void *context, struct client_reply *reply)
@@ -111,12 +117,30 @@ static void on_user(void *context, struct client_reply *reply)
     }
 
     access_reset(&query->learnt, ACCESS_BY_ROLES, query->user);
+    access_limit_writes(&query->learnt);
     query->roles_awaited = user->n_roles;
     for (size_t i = 0; i < user->n_roles; i++) {
         Etcdserverpb__AuthRoleGetRequest request = ETCDSERVERPB__AUTH_ROLE_GET_REQUEST__INIT;
         request.role = user->roles[i];
         client_call(query->client, CLIENT_ROLE_GET, &request.base, &query->options, on_role, query);
     }
+}
+
+static void ask_for_user(struct query *query)
+{
+    Etcdserverpb__AuthUserGetRequest request = ETCDSERVERPB__AUTH_USER_GET_REQUEST__INIT;
+    request.name = query->user;
+    client_call(query->client, CLIENT_USER_GET, &request.base, &query->options, on_user, query);
+}
+
+/* Some releases refuse this call to all but root, which also shows that authentication is on. */
+static void on_auth_status(void *context, struct client_reply *reply)
+{
+    const Etcdserverpb__AuthStatusResponse *status = (const void *)reply->response;
+    if (status != NULL ? status->enabled : client_error_is(reply->error, API_ERROR_PERMISSION_DENIED))
+        ask_for_user(context);
+    else
+        finish_as(context, ACCESS_ALL);
 }
 
 /* Follows a refused watch with UserGet, whose result decides. The watch's error is not enough: early etcd
@@ -129,9 +153,7 @@ static void on_watch_end(struct operation *operation, struct client_error *error
     } else if (query->user == NULL) {
         finish_as(query, query->client->token == NULL ? ACCESS_NO_LOGIN : kind_after(error));
     } else {
-        Etcdserverpb__AuthUserGetRequest request = ETCDSERVERPB__AUTH_USER_GET_REQUEST__INIT;
-        request.name = query->user;
-        client_call(query->client, CLIENT_USER_GET, &request.base, &query->options, on_user, query);
+        ask_for_user(query);
     }
     client_error_free(error);
 }
@@ -139,11 +161,15 @@ static void on_watch_end(struct operation *operation, struct client_error *error
 static void on_watch_message(struct operation *operation, ProtobufCMessage *message, struct arena *arena)
 {
     const Etcdserverpb__WatchResponse *response = (const void *)message;
+    struct query *query = CONTAINER(operation, struct query, watch);
+    const Etcdserverpb__AuthStatusRequest status = ETCDSERVERPB__AUTH_STATUS_REQUEST__INIT;
     operation_abandon(operation);
     if (response->canceled)
         on_watch_end(operation, client_error_from_text(response->cancel_reason));
+    else if (query->needs_writes)
+        client_call(query->client, CLIENT_AUTH_STATUS, &status.base, &query->options, on_auth_status, query);
     else
-        finish_as(CONTAINER(operation, struct query, watch), ACCESS_ALL);
+        finish_as(query, ACCESS_ALL);
     arena_free(arena);
 }
 
@@ -166,18 +192,25 @@ static void on_watch_open(struct operation *operation)
     operation_send(operation, &request.base);
 }
 
-void access_query(struct client *client, const char *endpoint, int64_t deadline, access_query_fn *done,
-                  void *context)
+static void start(struct client *client, const char *endpoint, int64_t deadline, bool needs_writes,
+                  access_query_fn *done, void *context)
 {
     static const struct operation_handler handler = {.on_open = on_watch_open,
                                                      .on_message = on_watch_message,
                                                      .on_end = on_watch_end};
     struct query *query = mem_alloc(sizeof(*query));
     *query = (struct query){.client = client, .user = user_of(client), .done = done, .context = context};
+    query->needs_writes = needs_writes;
     if (endpoint != NULL) query->endpoint = mem_strdup(endpoint);
     query->options =
         (struct client_call_options){.deadline = deadline, .endpoint = query->endpoint, .is_automatic = true};
     operation_start(&query->watch, client, &handler, CLIENT_WATCH, NULL, &query->options);
+}
+
+void access_query(struct client *client, const char *endpoint, int64_t deadline, access_query_fn *done,
+                  void *context)
+{
+    start(client, endpoint, deadline, false, done, context);
 }
 
 /* ---- The blocking form ---- */
@@ -187,6 +220,7 @@ void access_query(struct client *client, const char *endpoint, int64_t deadline,
 struct waiter {
     struct client *client;
     int64_t age_max;
+    bool needs_writes;
     sem_t answered;
 };
 
@@ -207,16 +241,25 @@ static void ask_for_waiter(void *context, struct client *client)
     if (user == NULL || (client->access.is_known && client_now() - client->access_time < waiter->age_max))
         sem_post(&waiter->answered);
     else
-        access_query(client, NULL, client_deadline_after(WAIT_MAX), wake_waiter, waiter);
+        start(client, NULL, client_deadline_after(WAIT_MAX), waiter->needs_writes, wake_waiter, waiter);
     free(user);
 }
 
-const struct access *access_query_wait(struct blocking_client *client, int64_t age_max)
+static const struct access *wait_for(struct blocking_client *client, struct waiter waiter)
 {
-    struct waiter waiter = {.age_max = age_max};
     sem_init(&waiter.answered, 0, 0);
     blocking_run(client, ask_for_waiter, &waiter);
     while (sem_wait(&waiter.answered) != 0) continue; /* interrupted by a signal */
     sem_destroy(&waiter.answered);
     return &waiter.client->access;
+}
+
+const struct access *access_query_wait(struct blocking_client *client, int64_t age_max)
+{
+    return wait_for(client, (struct waiter){.age_max = age_max});
+}
+
+const struct access *access_query_wait_for_writes(struct blocking_client *client)
+{
+    return wait_for(client, (struct waiter){.needs_writes = true});
 }

@@ -26,5 +26,7 @@ void access_query(struct client *client, const char *endpoint, int64_t deadline,
  * forgets its refused calls when the result changes. Without a user, it asks nothing and allows all keys. The result
  * changes only in this call, and lives as long as the client. */
 const struct access *access_query_wait(struct blocking_client *client, int64_t age_max);
+/* Like access_query_wait with no age, but also learns `writes` for a user who may read all keys. */
+const struct access *access_query_wait_for_writes(struct blocking_client *client);
 
 #endif

@@ -14,6 +14,7 @@
     dns           a name server
     flight        reads what a flight recorder has kept
     guides        runs the commands of the manual, and compares the outputs that it shows
+    manuals       the commands of etcdctl and etcdutl
     certificates  authorities, certificates and TLS settings
     control_plane a real API server of Kubernetes
     prometheus    a real Prometheus, and queries to it

@@ -34,7 +34,7 @@ def test_the_help_and_the_manual_have_all_flags():
     assert "etcd grpc-proxy [command]" in run(OURS.etcd, "grpc-proxy").stdout
     page, flags = (SOURCE / "doc/etcd.1").read_text().split(".SH GRPC PROXY")[1].replace("\\-", "-"), flags_of(OURS)
     assert "endpoints-auto-sync-interval" in flags
-    assert [flag for flag in flags if f".BI --{flag} =" not in page] == []
+    assert [flag for flag in flags if not re.search(rf"^\.B --{flag}\s", page, re.M)] == []
 
 
 def test_all_flags_of_etcds_proxy_are_there():

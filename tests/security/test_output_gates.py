@@ -9,6 +9,7 @@ import socket
 import tarfile
 
 from harness.kubernetes import PASSWORD, metadata, secret, tells, wrapped
+from harness.manuals import usages_of
 from harness.options import each_seed
 from harness.programs import OURS, SOURCE, run
 from harness.terminal import CLEAR, DOWN, ENTER, ESCAPE
@@ -54,8 +55,7 @@ def assert_is_harmless(raw):
 
 
 def commands_of_etcdctl():
-    listing = run(OURS.etcdctl, "--help").stdout.partition("COMMANDS:")[2].partition("OPTIONS:")[0]
-    names = [re.split(r"\t| {2,}", line.strip())[0] for line in listing.splitlines() if line.strip()]
+    names = list(usages_of(OURS.etcdctl))
     assert "diagnose" in names and "user list" in names
     return [name for name in names if not name.startswith(NOT_RUN)]
 

@@ -3,6 +3,7 @@ import random
 import re
 
 import pytest
+from harness.manuals import usages_of
 from harness.options import first_seed, scale
 from harness.programs import ETCD35, OURS, run
 
@@ -21,11 +22,6 @@ def test_abbreviations_of_earlier_releases_still_name_their_commands(program):
         short, whole = (run(getattr(OURS, program), *words.split("+"), "--help").stdout
                         for words in (name.partition(":")[0], name.replace(":", "")))
         assert short == whole, name
-
-
-def commands_of(program):
-    """All groups and commands, from the headings of the manual page."""
-    return [line.split() for line in re.findall(r"^\.SS ([a-z][a-z -]*?)(?: [<\[\\].*)?$", run(program, "--help-man").stdout.replace("\\-", "-"), re.M)]
 
 
 def damage(chance, words):
@@ -48,7 +44,7 @@ def test_no_line_only_prints_help_and_succeeds_unless_it_does_in_etcd(program, s
         return done.returncode == 0 and re.search("usage:", done.stdout + done.stderr, re.I)
 
     chance = random.Random(first_seed())
-    names = [words for words in commands_of(getattr(OURS, program)) if words[0] != "help"]
+    names = [path.split() for path in usages_of(getattr(OURS, program)) if path != "help"]
     groups = sorted({words[0] for words in names if len(words) > 1})
     lines = [[group, *more] for group in groups for more in ([], ["nope"])]
     lines += [damage(chance, chance.choice(names)) for _ in range(scale(25, in_soak=3000))]

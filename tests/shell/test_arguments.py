@@ -2,6 +2,7 @@
 import re
 
 import pytest
+from harness.manuals import usages_of
 from harness.programs import BUILD, run
 
 SURPLUS = ["read"] * 6  # which is also a valid permission
@@ -12,9 +13,7 @@ OPTIONS = {"auth reset-password": ["--data-dir=none"], "check perf": ["--load=no
 
 def commands_of(program):
     """The path and the usage of each command that takes a limited number of words."""
-    page = re.sub(r"\\f.|\\", "", run(BUILD / program, "--help-man").stdout)
-    rows = re.findall(r'^\.SS ([a-z][a-z-]*(?: [a-z][a-z-]*)?)(.*)', page, re.MULTILINE)
-    return [path for path, usage in rows if "..." not in usage]
+    return [path for path, usage in usages_of(BUILD / program).items() if "..." not in usage]
 
 
 @pytest.mark.parametrize(("program", "at_least"), [("etcdctl", 60), ("etcdutl", 12)])

@@ -105,7 +105,7 @@ def test_a_mistake_takes_one_line(shell):
                           ("watch k | head &", "a pipeline cannot run in the background"),
                           ("delete k", 'unknown command "delete"; del does that'),
                           ("lease grnt 5", 'lease has no "grnt"; did you mean lease grant?'),
-                          ("member", "add, remove, update, list, promote"),
+                          ("member", "list, grow, replace, move, remove"),
                           ("lease grant soon", "soon is not a valid TTL: use seconds, or a duration like 90s, 10m, 1h")):
         [shown] = shell.run(typed).splitlines()
         assert answer in shown

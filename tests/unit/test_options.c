@@ -750,6 +750,9 @@ static void help_and_manual_show_every_present_option(void **state)
     options_manual(&manual);
     assert_non_null(strstr(buf_string(&help), "  --name 'default'\n    "));
     assert_null(strstr(buf_string(&help), "experimental"));
+    assert_string_equal(option_groups[0].first, option_table[0].name);
+    for (const struct help_text_group *group = option_groups; group->first != NULL; group++)
+        assert_non_null(strstr(buf_string(&help), group->title));
     for (size_t i = 0; i < option_count; i++) {
         char line[128];
         if (option_table[i].help == NULL) continue;
@@ -791,9 +794,9 @@ static bool update_manual(struct buf *page, struct buf *updated)
     const char *rest = copy_written_part(updated, buf_string(page));
     options_manual(updated);
     rest = copy_written_part(updated, rest);
-    start_command_manual(updated, &forwarder_command);
+    help_text_manual_flags(updated, forwarder_command.flags);
     rest = copy_written_part(updated, rest);
-    start_command_manual(updated, &proxy_command);
+    help_text_manual_flags(updated, proxy_command.flags);
     buf_append_string(updated, rest);
     return true;
 }

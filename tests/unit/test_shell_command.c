@@ -91,10 +91,7 @@ static void groups_and_help_print_help(void **state)
     assert_int_equal(RUN("lease", "nope"), 0);
     assert_true(starts(&captured.out, "NAME:\n\tlease - "));
     assert_int_equal(RUN("get", "-h"), 0);
-    assert_true(
-        starts(&captured.out,
-               "NAME:\n\tget - Reads one key, a range or a prefix\n\nUSAGE:\n\tetcdctl get [options] <key> "
-               "[range_end] [flags]\n\nOPTIONS:\n      --at=\"\"\t\t\t\tas it was"));
+    assert_true(starts(&captured.out, "NAME:\n\tget - "));
     assert_int_equal(RUN("help", "nope"), 0);
     assert_string_equal(buf_string(&captured.err), "Unknown help topic [`nope`]\n");
     assert_true(starts(&captured.out, "NAME:\n\tetcdctl - "));
@@ -185,14 +182,12 @@ static void the_man_page_is_up_to_date(void **state)
     (void)state;
     const char *source = getenv("srcdir");
     struct arena *arena = arena_new();
-    struct buf page = {0}, committed = {0};
+    struct buf committed = {0};
     FILE *file = fopen(arena_printf(arena, "%s/doc/etcdctl.1", source != NULL ? source : "."), "r");
     assert_non_null(file);
     for (int byte = fgetc(file); byte != EOF; byte = fgetc(file)) buf_append_byte(&committed, (uint8_t)byte);
     fclose(file);
-    help_man_page(&page, &command_manual, arena);
-    assert_string_equal(buf_string(&committed), buf_string(&page));
-    buf_deinit(&page);
+    assert_string_equal(buf_string(&committed), help_man_page(&command_manual, arena));
     buf_deinit(&committed);
     arena_free(arena);
 }

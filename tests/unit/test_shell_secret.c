@@ -106,10 +106,29 @@ static void ordinary_lines_are_kept(void **state)
                                         "member add m --peer-urls=http://h:1",
                                         "auth enable",
                                         "put user:1 bob",
+                                        "lease",
+                                        "ls",
+                                        "ls -l",
+                                        "\\x",
+                                        "# a note",
+                                        "set a 1",
+                                        "etcdctl gte a",
                                         "x=1"};
     (void)state;
     for (size_t i = 0; i < COUNT(lines); i++)
-        if (repl_is_secret(lines[i])) fail_msg("dropped: %s", lines[i]);
+        if (repl_is_secret(lines[i]) || repl_is_stray(lines[i])) fail_msg("dropped: %s", lines[i]);
+}
+
+static void a_password_alone_is_no_command(void **state)
+{
+    static const char *const lines[] = {PASSWORD,       "  hunter2 ", "correct horse battery staple",
+                                        "c2VjcmV0cw==", "#Xq7",       "$Xq7",
+                                        "\\Xq7",        "-Xq7",       "it's",
+                                        "it's\n'",      "Xq;7&Z|k",   "get2",
+                                        "123456",       "pässwört"};
+    (void)state;
+    for (size_t i = 0; i < COUNT(lines); i++)
+        if (!repl_is_stray(lines[i])) fail_msg("kept: %s", lines[i]);
 }
 
 static void a_password_is_followed_through_variables(void **state)
@@ -129,6 +148,7 @@ int main(void)
         cmocka_unit_test(two_wrappings_hide_no_password),
         cmocka_unit_test(a_typo_hides_no_password),
         cmocka_unit_test(ordinary_lines_are_kept),
+        cmocka_unit_test(a_password_alone_is_no_command),
         cmocka_unit_test(a_password_is_followed_through_variables),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -278,7 +278,7 @@ static void layout(struct view *view, const struct model *model, int width, int 
     static const char *const headings[LINE_PARTS] = {"if all of these hold", "then", "else"};
     struct transaction *transaction = transaction_of(view);
     struct txn_layout *rows = &transaction->rows;
-    transaction->editor.access = &model->access;
+    transaction->editor.draft.access = &model->access;
     transaction->layouts++;
     txn_layout_clear(rows);
     *rows = (struct txn_layout){.columns = width > 2 * MARGIN ? (size_t)width - 2 * MARGIN : 0,

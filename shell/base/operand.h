@@ -1,0 +1,23 @@
+/* operand: lets all commands take a prefix and a source in the same ways. members.h does that for a member.
+ *
+ *     a prefix    --prefix /app/    --prefix=/app/
+ *     a source    PATH              --from PATH       also --data-dir PATH, unless that could name the output
+ *
+ * A command's row says which spelling its code reads (enum command_operand), and its flags include the others.
+ * command_read converts those, so that no command, script check or dry run has to know of them. */
+#ifndef SHELL_BASE_OPERAND_H
+#define SHELL_BASE_OPERAND_H
+
+#include "shell/base/command.h"
+
+/* clang-format off */
+#define IMPLIED_PREFIX_FLAG {"prefix", 0, FLAG_BOOL, "false", "as in get; the argument is a prefix even without it", NULL}
+#define SOURCE_FLAG(name) {name, 0, FLAG_STRINGS, "", "Another way to name the source", NULL}
+/* clang-format on */
+
+/* Returns the words to parse: where --prefix is a switch, --prefix=/app/ becomes two. */
+struct words operand_prepare(const struct command *command, const struct words *words, struct arena *arena);
+/* After parsing, moves the operand to where the command reads it. Returns a mistake, or NULL. */
+const char *operand_settle(struct invocation *line);
+
+#endif

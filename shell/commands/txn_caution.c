@@ -1,0 +1,91 @@
+#include "shell/commands/txn_caution.h"
+
+#include "api/message.h"
+#include "base/escape.h"
+
+#include <ctype.h>
+#include <stdlib.h>
+
+/* Longer values are not judged by eye. */
+enum { READ_VALUE_MAX = 4096 };
+
+struct access_range txn_caution_keys(const Etcdserverpb__Compare *compare,
+                                     const Etcdserverpb__RequestOp *operation)
+{
+    if (compare != NULL)
+        return (struct access_range){message_bytes(compare->key), message_bytes(compare->range_end)};
+    if (operation->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT)
+        return (struct access_range){message_bytes(operation->request_put->key), BYTES_EMPTY};
+    if (operation->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE)
+        return (struct access_range){message_bytes(operation->request_range->key),
+                                     message_bytes(operation->request_range->range_end)};
+    return (struct access_range){message_bytes(operation->request_delete_range->key),
+                                 message_bytes(operation->request_delete_range->range_end)};
+}
+
+const char *txn_caution_denial(const struct access *access, const Etcdserverpb__Compare *compare,
+                               const Etcdserverpb__RequestOp *operation, struct arena *arena)
+{
+    if (access == NULL) return NULL;
+    if (access_needs_login(access)) return access_text(access, arena);
+    struct access_range keys = txn_caution_keys(compare, operation);
+    bool writes =
+        compare == NULL && operation->request_case != ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE;
+    bool reads = !writes || (operation->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT
+                                 ? operation->request_put->prev_kv
+                                 : operation->request_delete_range->prev_kv);
+    bool lacks_write = writes && access->writes != NULL && !access_covers(access->writes, keys.key, keys.end);
+    if (!lacks_write && (!reads || access_covers(access, keys.key, keys.end))) return NULL;
+
+    struct buf text = {0};
+    escape_line(&text, bytes_from_string(access->user != NULL ? access->user : "this user"));
+    buf_printf(&text, " may not %s %s", lacks_write ? "write" : "read",
+               keys.end.size > 0 ? "the whole range from " : "");
+    escape_line(&text, keys.key);
+    if (writes && !lacks_write) buf_append_string(&text, ", as --prev-kv does");
+    return arena_take_text(arena, &text);
+}
+
+/* Returns the value as a reader takes it: in lower case, and without white space and quotes around it. */
+static const char *as_read(struct bytes value, struct arena *arena)
+{
+    char *text = arena_string(arena, bytes_trim(value, WHITE_SPACE "\"'"));
+    for (char *at = text; *at != 0; at++) *at = (char)tolower((unsigned char)*at);
+    return text;
+}
+
+static bool read_number(const char *text, long double *number)
+{
+    char *end;
+    *number = strtold(text, &end);
+    return end != text && *end == 0 && text[strspn(text, "0123456789+-.e")] == 0;
+}
+
+static bool is_readable(struct bytes value)
+{
+    return value.size <= READ_VALUE_MAX && bytes_find_byte(value, 0) == NULL;
+}
+
+const char *txn_caution_surprise(const Etcdserverpb__Compare *compare, const struct record *record)
+{
+    if (compare->target != ETCDSERVERPB__COMPARE__COMPARE_TARGET__VALUE) return NULL;
+    if (record == NULL)
+        return record_satisfies(&(struct record){.value = BYTES_EMPTY}, compare)
+                   ? "on a missing key, every comparison of the value fails; version(KEY) = 0 tests for one"
+                   : NULL;
+    if (!is_readable(record->value) || !is_readable(message_bytes(compare->value))) return NULL;
+
+    struct arena *arena = arena_new();
+    const char *stored = as_read(record->value, arena),
+               *typed = as_read(message_bytes(compare->value), arena);
+    long double left, right;
+    bool look_alike = strcmp(stored, typed) == 0,
+         are_numbers = read_number(stored, &left) && read_number(typed, &right);
+    int order = are_numbers ? (left > right) - (left < right) : strverscmp(stored, typed);
+    arena_free(arena);
+
+    if (record_order_satisfies(order, compare) == record_satisfies(record, compare)) return NULL;
+    if (look_alike) return "values compare as bytes: these differ only in case, quotes, spaces or a newline";
+    if (are_numbers) return "values compare as bytes, not as numbers, which would give the opposite result";
+    return "values compare as bytes, from the left: \"9\" comes after \"10\", and \"a\" after \"Z\"";
+}

@@ -1,0 +1,81 @@
+"""All commands take a prefix, a source and a member in the same ways."""
+import re
+
+import pytest
+from harness.manuals import usages_of
+from harness.programs import OURS, run
+
+PREFIXES = [("export {}", "/app/"), ("du {}", "/app/"), ("diff {} /other/", "/app/"), ("cp {} /new/ --dry-run", "/app/ --prefix"),
+            ("mv {} /new/ --dry-run", "/app/ --prefix"), ("revert {} --from backup.db --dry-run", "/app/ --prefix"),
+            ("import all.json {} --dry-run", "--prefix /app/"), ("rule block {} --dry-run", "prefix:/app/"),
+            ("rule cap {} --keys=1 --dry-run", "prefix:/app/"), ("rule throttle {} --requests=1 --dry-run", "prefix:/app/")]
+# What follows the source. Any other command of etcdutl needs nothing more.
+MORE = {"migrate": "--target-version=3.6", "member update": "m1=http://127.0.0.1:1", "rescue": "--output=new",
+        "restore": "--dry-run --name=m1 --data-dir=new"}
+
+
+@pytest.fixture(scope="module")
+def ctl(module_sandbox):
+    member = module_sandbox.member(name="m1").start()
+
+    def run_line(line, **options):
+        return member.ctl(*line.split(), cwd=module_sandbox.folder, **options)
+    member.client.fill([(b"/app/a", b"1"), (b"/app/gone", b"2"), (b"/other/a", b"3")])
+    for line in ("snapshot save backup.db", "export -o all.json", "del /app/gone"):
+        run_line(line)
+    return run_line
+
+
+@pytest.mark.parametrize(("line", "earlier"), PREFIXES)
+def test_a_prefix(ctl, line, earlier):
+    def output(spelling):
+        done = ctl(line.format(spelling), status=1 if line.startswith("diff") else 0)
+        return done.stdout.partition("\n")[0] if line.startswith("rule") else done.stdout
+    assert output(earlier) == output("--prefix /app/") == output("--prefix=/app/") != ""
+
+
+@pytest.mark.parametrize("line", ["get --prefix=/app/", "mv --prefix= /new/", "rule block user:a --prefix=", "export --exact --prefix /app/a"])
+def test_a_doubtful_prefix_is_refused(ctl, line):
+    assert ctl(line, status=None).returncode != 0
+
+
+def test_ls_takes_a_prefix(ctl):
+    assert ctl("", input="ls --prefix /app/\n").stdout == "/app/a\n"
+
+
+@pytest.mark.parametrize(("line", "earlier"), [("diff /app/ {}backup.db", "--from-file "), ("import {}all.json --dry-run", ""),
+                                               ("snapshot status {}backup.db", "")])
+def test_a_source_of_etcdctl(ctl, line, earlier):
+    assert ctl(line.format("--from "), status=None).stdout == ctl(line.format(earlier), status=None).stdout != ""
+
+
+def test_a_source_of_etcdutl(tmp_path):
+    """Each spelling reaches the directory, which is empty."""
+    (tmp_path / "source").mkdir()
+    for path, usage in usages_of(OURS.etcdutl).items():
+        if path.startswith(("cert", "version", "completion", "help")):
+            continue
+        has_data_dir = path not in ("restore", "rescue") and (not path.startswith("snapshot") or path == "snapshot status")
+        errors = set()
+        for spelling in ["source", "--from source", *["--data-dir source"] * has_data_dir]:
+            words = f"{path} {'point' * usage.startswith('<name>')} {spelling} {MORE.get(path, '')}".split()
+            done = run(OURS.etcdutl, *words, input="pw\npw\n", status=None, cwd=tmp_path)
+            assert "Usage:" not in done.stderr, words
+            errors.add((done.returncode, done.stdout, *re.findall("^Error.*", done.stderr, re.MULTILINE)))
+        assert len(errors) == 1, (path, errors)
+
+
+def test_two_sources_are_refused_where_one_is_changed():
+    assert "only one" in run(OURS.etcdutl, "defrag", "--data-dir=a", "--from=b", status=1).stderr
+
+
+def test_a_member(member):
+    """The only member cannot be removed or replaced, but each command says so in the same words."""
+    paths = [path for path, usage in usages_of(OURS.etcdctl).items() if re.match(r"[<\[]member\b", usage)]
+    assert len(paths) >= 7
+    for path in paths:
+        def outcome(word, path=path):
+            urls = [f"--peer-urls={member.peer_url}"] * (path in ("member update", "member move"))
+            done = member.ctl(*path.split(), word, *urls, status=None)
+            return done.returncode, done.stdout.partition("\n")[0], re.findall("^Error.*", done.stderr.replace(word, member.name, 1), re.MULTILINE)
+        assert outcome(member.name) == outcome(f"{member.id():x}") == outcome(member.peer_url) != outcome("nobody"), path
