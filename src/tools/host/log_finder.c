@@ -142,7 +142,7 @@ static const char *read_opened(struct log_finder *finder, int file, const struct
         compression == LOG_UNCOMPRESSED && lseek(file, find_start(finder, file, stored), SEEK_SET) > 0;
     for (struct bytes text;
          problem == NULL && (text = log_input_peek(input, 1)).size > 0 && take_text(finder, text);)
-        (void)log_input_skip(input, text.size);
+        log_input_skip(input, text.size);
 
     if (problem == NULL) problem = log_input_problem(input);
     log_input_free(input);

@@ -1,7 +1,6 @@
 #include "tools/host/member_log.h"
 
 #include "base/array.h"
-#include "base/cstring.h"
 #include "base/duration.h"
 #include "base/log_code.h"
 #include "base/secret.h"
@@ -51,17 +50,21 @@ static void take_fields(struct member_log *log, const struct log_line *read, str
 
 struct collector {
     struct member_log *log;
-    size_t limit;
     struct classifier *classifier;
 };
+
+bool member_log_concerns_etcd(const struct log_line *line)
+{
+    return line->level == LOG_FATAL || strstr(line->message, "etcd") != NULL ||
+           bytes_contains(line->fields, "etcd");
+}
 
 static void take_line(void *context, const struct log_line *read)
 {
     const struct collector *collector = context;
     struct member_log *log = collector->log;
-    /* The limit is reached only if some lines of the text hold several records. Drop the oldest then. */
-    if (log->count == collector->limit)
-        memmove(log->lines, log->lines + 1, --log->count * sizeof(log->lines[0]));
+    bool is_own = read->author == LOG_AUTHOR_MEMBER || read->author == LOG_AUTHOR_SYSTEMD;
+    if (log->is_shared && !is_own && !member_log_concerns_etcd(read)) return;
 
     struct member_log_line line = {.wall = read->wall,
                                    .level = read->level,
@@ -87,15 +90,15 @@ static void take_line(void *context, const struct log_line *read)
 void member_log_parse(struct member_log *log, struct bytes text)
 {
     if (log->arena == NULL) log->arena = arena_new();
-    size_t at = text.size;
-    for (size_t lines = 0; at > 0; at--)
-        if (text.data[at - 1] == '\n' && at < text.size && text.data[at] != '\n' &&
-            ++lines == MEMBER_LOG_LINES_MAX)
-            break;
-
-    struct collector collector = {log, log->count + MEMBER_LOG_LINES_MAX, classifier_new()};
-    log_read_text(bytes_skip(text, at), 0, take_line, &collector);
+    size_t first = log->count;
+    struct collector collector = {log, classifier_new()};
+    log_read_text(text, 0, take_line, &collector);
     classifier_free(collector.classifier);
+
+    if (log->count - first <= MEMBER_LOG_LINES_MAX) return;
+    memmove(log->lines + first, log->lines + log->count - MEMBER_LOG_LINES_MAX,
+            MEMBER_LOG_LINES_MAX * sizeof(*log->lines));
+    log->count = first + MEMBER_LOG_LINES_MAX;
 }
 
 /* ---- Folding ---- */
@@ -172,18 +175,6 @@ static void add_later_lines(struct member_log *log, struct bytes text, int64_t w
     log->count = kept;
 }
 
-/* Filters the shared log of k3s or k0s, in which most lines come from Kubernetes. */
-static void keep_lines_of_etcd(struct arena *arena, struct buf *text)
-{
-    static const char *const marks[] = {"{\"level\"", "etcd", "level=fatal", "systemd[", "panic: ", NULL};
-    struct words lines = host_split(arena, buf_bytes(text), '\n');
-    buf_clear(text);
-    for (size_t i = 0; i < lines.count; i++) {
-        const char *line = word_string(&lines, i);
-        if (string_contains_any(line, marks)) buf_printf(text, "%s\n", line);
-    }
-}
-
 struct reading {
     struct log_finder finder;
     struct member_log *log;
@@ -202,9 +193,8 @@ static void take_part(void *context, struct bytes text)
     size_t first = log->count;
     struct buf masked = {0}; /* etcd logs its command line and its variables, which may hold passwords */
     secret_mask_text(&masked, text);
-    if (reading->finder.member->has_shared_log &&
-        (part->source == SOURCE_OUTPUT || part->source == SOURCE_JOURNAL))
-        keep_lines_of_etcd(log->arena, &masked);
+    log->is_shared = reading->finder.member->has_shared_log &&
+                     (part->source == SOURCE_OUTPUT || part->source == SOURCE_JOURNAL);
     add_later_lines(log, buf_bytes(&masked), part->source <= SOURCE_OUTPUT ? part->modified : 0);
     buf_deinit(&masked);
 

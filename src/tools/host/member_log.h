@@ -42,6 +42,7 @@ struct member_log {
     const char *source;  /* for display: paths, or "journalctl -u etcd.service" */
     const char *problem; /* why there are no lines; or NULL */
     bool is_cut;         /* the journal was not read to its end */
+    bool is_shared;      /* the text being parsed is from k3s or k0s, and mostly about Kubernetes */
 };
 
 /* Reads the member's last log lines into `log`, which must be empty. This may take seconds. */
@@ -54,6 +55,8 @@ void member_log_parse(struct member_log *log, struct bytes text);
 /* Collapses nearby lines that differ only in their numbers into the last of them. Lines about different peers or
  * addresses stay apart. */
 void member_log_fold(struct member_log *log);
+/* Whether to keep another program's line in a shared log. */
+bool member_log_concerns_etcd(const struct log_line *line);
 void member_log_deinit(struct member_log *log);
 
 /* Streams the member's log from `since` on, one source after the other: its log file and its output, each with the

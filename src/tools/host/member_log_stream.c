@@ -169,8 +169,7 @@ static void mark_line(void *context, const struct log_line *line)
     find_line(search, line->number);
 
     bool is_foreign = search->finder.member->has_shared_log && line->author == LOG_AUTHOR_OTHER &&
-                      line->level != LOG_FATAL && strstr(line->message, "etcd") == NULL &&
-                      !bytes_contains(line->fields, "etcd");
+                      !member_log_concerns_etcd(line);
     search->is_kept = !is_foreign && admit(search, line);
     if (line->wall > search->line.wall) search->line.wall = line->wall;
 }

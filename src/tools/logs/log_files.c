@@ -71,7 +71,7 @@ static const char *read_claimed(const struct reading *reading, const char *name,
     struct bytes bytes;
     while ((bytes = log_input_peek(input, 1)).size > 0 && content.size + bytes.size <= LOG_FILES_CLAIM_MAX) {
         buf_append_bytes(&content, bytes);
-        (void)log_input_skip(input, bytes.size);
+        log_input_skip(input, bytes.size);
     }
 
     const char *problem = bytes.size > 0 ? "it is larger than 64 MB, the limit for files other than logs"
@@ -85,8 +85,7 @@ static const char *read_claimed(const struct reading *reading, const char *name,
 static void read_log(const struct reading *reading, struct unpack_item item, struct log_input *input)
 {
     struct log_reader *reader = log_reader_new(item.name, item.modified, reading->sink);
-    for (struct bytes text; (text = log_input_peek(input, 1)).size > 0;
-         (void)log_input_skip(input, text.size))
+    for (struct bytes text; (text = log_input_peek(input, 1)).size > 0; log_input_skip(input, text.size))
         log_reader_feed(reader, text);
     log_reader_finish(reader, log_input_problem(input));
 }
@@ -149,12 +148,6 @@ static int compare_identity(const void *left, const void *right)
     return (a->st_ino > b->st_ino) - (a->st_ino < b->st_ino);
 }
 
-/* A callback for tdestroy that frees nothing: the keys are in the arena. */
-static void keep_node(void *node)
-{
-    (void)node;
-}
-
 static void find(struct reading *reading, const char *path, int depth);
 
 /* Adds a folder's files recursively. Returns what went wrong, or NULL. */
@@ -186,9 +179,7 @@ static void find(struct reading *reading, const char *path, int depth)
     const struct log_sink *sink = reading->sink;
     if (depth > 0 && sink->skips != NULL && sink->skips(sink->context, path)) return;
 
-    /* The record is in the arena, because reading->seen keeps a pointer to its status. */
-    struct found_file *found = arena_alloc(reading->arena, sizeof(*found));
-    *found = (struct found_file){.path = path};
+    struct found_file *found = &(struct found_file){.path = path};
     struct stat *status = &found->status;
     bool is_standard = strcmp(path, "-") == 0;
 
@@ -200,12 +191,12 @@ static void find(struct reading *reading, const char *path, int depth)
         /* Do not follow the link: if it was copied from another host, it may lead anywhere on this one. */
         found->problem = "it is a link to a folder: name it directly to have it read";
     } else if (S_ISDIR(status->st_mode)) {
-        (void)tsearch(status, &reading->seen, compare_identity);
+        (void)tsearch(mem_dup(status, sizeof(*status)), &reading->seen, compare_identity);
         found->problem = find_in_folder(reading, path, depth);
         if (found->problem == NULL) return;
     } else if (S_ISREG(status->st_mode) || is_standard ||
                (depth == 0 && (S_ISFIFO(status->st_mode) || strcmp(path, "/dev/stdin") == 0))) {
-        (void)tsearch(status, &reading->seen, compare_identity);
+        (void)tsearch(mem_dup(status, sizeof(*status)), &reading->seen, compare_identity);
         reading->has_pipe |= !S_ISREG(status->st_mode);
         reading->total += (uint64_t)status->st_size;
         if (depth > 0 && status->st_size == 0)
@@ -224,7 +215,7 @@ struct error *log_files_read(const char *const *paths, size_t count, const struc
 
     struct reading reading = {.sink = sink, .arena = arena_new()};
     for (size_t i = 0; i < count; i++) find(&reading, paths[i], 0);
-    tdestroy(reading.seen, keep_node);
+    tdestroy(reading.seen, free);
 
     for (size_t i = 0; i < reading.file_count && !reading.is_stopped; i++) {
         const struct found_file *found = &reading.files[i];

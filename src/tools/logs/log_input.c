@@ -232,16 +232,9 @@ struct bytes log_input_peek(struct log_input *input, size_t least)
     return bytes_of(input->window + input->start, input->end - input->start);
 }
 
-bool log_input_skip(struct log_input *input, uint64_t size)
+void log_input_skip(struct log_input *input, size_t size)
 {
-    while (size > 0) {
-        size_t ready = log_input_peek(input, 1).size;
-        if (ready == 0) return false;
-        if (ready > size) ready = (size_t)size;
-        input->start += ready;
-        size -= ready;
-    }
-    return true;
+    input->start += size;
 }
 
 enum log_compression log_input_compression(struct log_input *input)

@@ -33,8 +33,8 @@ void log_input_free(struct log_input *input);
 /* Returns the next bytes without consuming them: at least `least` (up to LOG_INPUT_WINDOW), unless the stream ends.
  * They are valid until the next peek or skip. */
 struct bytes log_input_peek(struct log_input *input, size_t least);
-/* Consumes `size` bytes. Returns false if the stream ends first. */
-bool log_input_skip(struct log_input *input, uint64_t size);
+/* Consumes `size` of the bytes that the last peek has returned. */
+void log_input_skip(struct log_input *input, size_t size);
 /* Detects the compression format from the next bytes. */
 enum log_compression log_input_compression(struct log_input *input);
 /* Whether the next bytes are compressed, or begin an archive. */

@@ -157,6 +157,5 @@ bool flight_fetch_examined(struct recorder_data *recorders, struct examination *
     flight_fetch_cancel(fetch);
     while (fetch->open > 1) loop_run_once(examine_loop(examination), SECOND);
     free(fetch);
-    if (handler->on_done != NULL) handler->on_done(handler->context);
     return is_whole;
 }

@@ -28,7 +28,7 @@ struct flight_fetch *flight_fetch_start(struct recorder_data *recorders, struct 
 void flight_fetch_cancel(struct flight_fetch *fetch);
 
 /* A blocking fetch from `since` to now, for use after examine_look. At the monotonic `deadline` it returns false,
- * and keeps what has arrived. */
+ * and keeps what has arrived. It does not call on_done. */
 bool flight_fetch_examined(struct recorder_data *recorders, struct examination *examination, int64_t since,
                            int64_t deadline, const struct flight_fetch_handler *handler);
 

@@ -23,16 +23,7 @@ void coverage_find(struct history *history)
         history->seen = span_join(history->seen, span);
         ARRAY_ADD_IN(history->arena, spans->items, spans->count, span);
     }
-    for (struct span_list *spans = history->covered; spans < history->covered + FACTS_SUBJECTS; spans++) {
-        size_t kept = 0;
-        SORT_BY_SPAN(*spans);
-        EACH_IN (span, *spans) {
-            if (kept == 0 || span->begin > spans->items[kept - 1].end + FILES_APART)
-                spans->items[kept++] = *span;
-            spans->items[kept - 1] = span_join(spans->items[kept - 1], *span);
-        }
-        spans->count = kept;
-    }
+    for (size_t i = 0; i < FACTS_SUBJECTS; i++) (void)history_unite(&history->covered[i], FILES_APART);
 }
 
 int64_t coverage_reach(const struct history *history, size_t member, int64_t time)

@@ -74,11 +74,12 @@ static int64_t time_back(const struct history *history, const struct event *star
     return is_direct ? serves->end : start->end;
 }
 
-static void add_absence(struct history *history, struct absence absence)
+static struct absence *add_absence(struct history *history, struct absence absence)
 {
     struct absence_list *absences = &history->absences[absence.member];
     absence.span.end = max_int64(absence.span.begin, absence.span.end);
     ARRAY_ADD(absences->items, absences->count, absence);
+    return &absences->items[absences->count - 1];
 }
 
 static bool is_removed_at(const struct history *history, uint64_t id, int64_t time)
@@ -165,11 +166,6 @@ static void advance_run(struct run *run, const struct event *event)
     ending_add(&run->end, event);
 }
 
-static bool is_earlier(const struct event *a, const struct event *b)
-{
-    return a->begin != b->begin ? a->begin < b->begin : a->line < b->line;
-}
-
 static void follow_runs(struct history *history)
 {
     struct run runs[MODEL_MEMBERS_MAX];
@@ -181,7 +177,7 @@ static void follow_runs(struct history *history)
             if (taken[kind] == history->events[kind].count || (kind > EVENT_EXITS && kind < EVENT_ERROR))
                 continue;
             const struct event *event = &history->events[kind].items[taken[kind]];
-            if (next == NULL || is_earlier(event, next)) next = event;
+            if (next == NULL || history_compare_events(event, next) < 0) next = event;
         }
         if (next == NULL) break;
         taken[next->kind]++;
@@ -264,13 +260,9 @@ static void find_unseen(struct history *history)
             if (earlier->event->kind == EVENT_PEER_CLOSES) earlier->event = absence->event;
             continue;
         }
-        if (earlier != NULL) add_absence(history, *earlier);
-        open[absence->member] = absence;
+        open[absence->member] = add_absence(history, *absence);
     }
-    for (size_t i = 0; i < MODEL_MEMBERS_MAX; i++) {
-        if (open[i] != NULL) add_absence(history, *open[i]);
-        SORT_BY_SPAN(history->absences[i]);
-    }
+    for (size_t i = 0; i < MODEL_MEMBERS_MAX; i++) SORT_BY_SPAN(history->absences[i]);
     free(found.items);
 }
 

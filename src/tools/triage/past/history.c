@@ -276,12 +276,12 @@ static void align_zones(struct history *history)
     }
 }
 
-static int compare_events(const void *first, const void *second)
+int history_compare_events(const void *first, const void *second)
 {
     const struct event *a = first, *b = second;
     if (a->begin != b->begin) return a->begin < b->begin ? -1 : 1;
-    return a->writer != b->writer ? (a->writer < b->writer ? -1 : 1)
-                                  : (a->line > b->line) - (a->line < b->line);
+    if (a->writer != b->writer) return compare_int64(a->writer, b->writer);
+    return (a->line > b->line) - (a->line < b->line);
 }
 
 /* Returns an earlier duplicate of the event, or NULL. A log and a recorder, or two copies of a log, share lines. */
@@ -312,7 +312,7 @@ static void close_kind(struct history *history, enum event_kind kind)
         events[i].peer = (uint8_t)attribution_member(&history->writers, may_be_gone ? 0 : events[i].peer_id);
         if (kind == EVENT_FAILS && events[i].peer_id != 0) events[i].member = events[i].peer;
     }
-    if (count > 1) qsort(events, count, sizeof(*events), compare_events);
+    if (count > 1) qsort(events, count, sizeof(*events), history_compare_events);
 
     for (size_t i = 0; i < count; i++) {
         /* Drop the events of other programs, including their panics. */
@@ -343,17 +343,6 @@ static void close_kind(struct history *history, enum event_kind kind)
     history->events[kind].count = kept;
 }
 
-/* Attributes each fatal line of an unknown member to the peer whose connection the others lost at that moment. */
-static void attribute_ends(struct history *history)
-{
-    for (enum event_kind kind = EVENT_FAILS; kind <= EVENT_PANICS; kind++)
-        EACH_IN (event, history->events[kind]) {
-            const struct event *lost = history_first(history, EVENT_PEER_CLOSES, ANY_MEMBER, ANY_MEMBER,
-                                                     event->end - SECOND, event->end + SECOND);
-            if (event->member == FACTS_CLUSTER && lost != NULL) event->member = lost->peer;
-        }
-}
-
 static void note_writers(struct history *history)
 {
     const char *told = "";
@@ -379,7 +368,6 @@ void history_close(struct history *history)
     coverage_find(history);
 
     for (enum event_kind kind = EVENT_NONE + 1; kind < EVENT_KINDS; kind++) close_kind(history, kind);
-    attribute_ends(history);
     note_writers(history);
     history->seen.begin = min_int64(history->seen.begin, history->seen.end);
 
@@ -398,7 +386,7 @@ void history_close(struct history *history)
 
 /* ---- Queries ---- */
 
-static int compare_spans(const void *first, const void *second)
+int history_compare_spans(const void *first, const void *second)
 {
     const struct span *a = first, *b = second;
     return a->begin != b->begin ? compare_int64(a->begin, b->begin) : compare_int64(a->end, b->end);
@@ -406,7 +394,21 @@ static int compare_spans(const void *first, const void *second)
 
 void history_sort(void *items, size_t count, size_t item_size)
 {
-    if (count > 1) qsort(items, count, item_size, compare_spans);
+    if (count > 1) qsort(items, count, item_size, history_compare_spans);
+}
+
+int64_t history_unite(struct span_list *spans, int64_t gap)
+{
+    size_t kept = 0;
+    int64_t length = 0;
+    SORT_BY_SPAN(*spans);
+    EACH_IN (span, *spans) {
+        if (kept == 0 || span->begin > spans->items[kept - 1].end + gap) spans->items[kept++] = *span;
+        spans->items[kept - 1] = span_join(spans->items[kept - 1], *span);
+    }
+    spans->count = kept;
+    EACH_IN (span, *spans) length += max_int64(0, span_length(*span));
+    return length;
 }
 
 static bool begins_before(const void *item, const void *key)

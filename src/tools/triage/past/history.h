@@ -38,5 +38,7 @@ void history_add_note(struct history *history, const char *format, ...) __attrib
 /* Adds a diagnosed model that covers the `step` nanoseconds before its refresh. Add models in time order, after all
  * lines and members. */
 void history_add_model(struct history *history, const struct model *model, int64_t step);
+/* For qsort: orders items that begin with a struct span by time. */
+int history_compare_spans(const void *first, const void *second);
 
 #endif

@@ -95,7 +95,10 @@ static inline struct span span_of(const struct event *event)
 
 /* Ends the input: assigns the events to members and sorts them. Further calls do nothing. */
 void history_close(struct history *history);
+int history_compare_events(const void *first, const void *second);
 void history_sort(void *items, size_t count, size_t item_size);
+/* Sorts the spans, joins those that are at most `gap` apart, and returns their total length. */
+int64_t history_unite(struct span_list *spans, int64_t gap);
 
 /* Returns the first event that `member` logged about `peer` between `begin` and `end`, or NULL. ANY_MEMBER matches
  * all members. */

@@ -17,9 +17,8 @@ static bool is_transfer(const struct history *history, int64_t time)
 }
 
 /* Whether the member has not had a leader since a recent start. */
-static bool is_starting(const struct history *history, const struct event *event, int64_t time)
+static bool is_starting(const struct history *history, size_t member, int64_t time)
 {
-    size_t member = event->member;
     const struct event *start =
         history_last(history, EVENT_STARTS, history_is_complete(history, member) ? member : ANY_MEMBER,
                      ANY_MEMBER, time - START_TAKES, time);
@@ -30,7 +29,7 @@ static void conclude_elections(struct history *history)
 {
     const struct event *former = NULL;
     EACH_IN (event, history->events[EVENT_LEADER]) {
-        bool is_first = is_starting(history, event, event->end);
+        bool is_first = is_starting(history, event->member, event->end);
         if (event->peer == FACTS_CLUSTER || (former != NULL && event->value <= former->value && !is_first))
             continue;
 
@@ -61,7 +60,7 @@ static void conclude_leaderless(struct history *history, const struct event *eve
     if (is_brief &&
         (is_transfer(history, event->begin) || leaders_at(history, event->begin - SECOND) != found->peer))
         return;
-    bool is_young = event->value == FIRST_TERM - 1 || is_starting(history, event, span.end);
+    bool is_young = event->value == FIRST_TERM - 1 || is_starting(history, event->member, span.end);
     if (is_young && found != NULL && span_length(span) < START_TAKES) return;
     if (found == NULL && downtime_within(history, event->member, span, TRANSFER_TAKES) >= span_length(span))
         return;

@@ -188,9 +188,6 @@ void link_faults_conclude(struct history *history)
     static const enum event_kind heard[] = {EVENT_PEER_CLOSES, EVENT_DIAL_FAILS,   EVENT_PROXY_FAILS,
                                             EVENT_PEER_SILENT, EVENT_PEER_REFUSES, EVENT_REJECTS_PEER,
                                             EVENT_CLOCK_DRIFT};
-    static const enum fact_kind kinds[] = {F_PROXY_FAILED, F_LINK_BROKE,     F_WAS_FOREIGN,
-                                           F_NAME_FAILED,  F_PORT_REFUSED,   F_PEER_TLS_FAILED,
-                                           F_LINK_FAILED,  F_CLOCKS_DIFFERED};
     struct complaint_list complaints = {0};
     EACH_IN (timed, history->facts) timed->is_contradicted = lacks_an_end(history, timed);
     for (size_t i = 0; i < ARRAY_COUNT(heard); i++)
@@ -200,14 +197,14 @@ void link_faults_conclude(struct history *history)
     EACH_IN (event, history->events[EVENT_NO_LEADER]) add_campaign(history, event, &complaints);
     SORT_BY_SPAN(complaints);
 
-    for (size_t i = 0; i < ARRAY_COUNT(kinds); i++) {
+    for (enum fact_kind kind = F_NONE; kind < FACT_KINDS; kind++) {
         struct group group = {0};
         EACH_IN (complaint, complaints) {
-            if (complaint->kind != kinds[i]) continue;
-            if (complaint->span.begin > group.span.end + ECHO) conclude(history, kinds[i], &group);
+            if (complaint->kind != kind) continue;
+            if (complaint->span.begin > group.span.end + ECHO) conclude(history, kind, &group);
             join(&group, complaint);
         }
-        conclude(history, kinds[i], &group);
+        conclude(history, kind, &group);
     }
     free(complaints.items);
 }

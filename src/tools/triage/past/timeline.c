@@ -243,16 +243,6 @@ struct draft {
     uint64_t lines;
 };
 
-static int64_t length_of_union(const struct span_list *spans)
-{
-    int64_t sum = 0, reached = INT64_MIN;
-    EACH_IN (span, *spans) {
-        sum += max_int64(0, span->end - max_int64(span->begin, reached));
-        reached = max_int64(reached, span->end);
-    }
-    return sum;
-}
-
 /* Whether `a` makes the better title. Log lines beat recorded findings: they are worded for the past, and can be
  * looked up. */
 static bool is_better_lead(const struct node *a, const struct node *b)
@@ -331,7 +321,7 @@ static struct draft draft_of(struct builder *builder, const struct node *first)
     }
 
     /* Brief failures during a restart are routine: any restart aborts calls, and may cause an election. */
-    episode->failed_for = length_of_union(&failures);
+    episode->failed_for = history_unite(&failures, 0);
     bool is_planned =
         first->row->severity == MODEL_NOTE && (episode->absent != 0 || fact_of(first)->kind == F_MEMBER_WENT);
     bool is_routine = (is_planned || may_be_routine) && repeats < 3 &&
@@ -521,8 +511,7 @@ static void write_episodes(struct builder *builder, struct timeline *timeline)
     timeline->episode_count = count;
     free(drafts);
 
-    SORT_BY_SPAN(builder->failures);
-    timeline->failed_for = length_of_union(&builder->failures);
+    timeline->failed_for = history_unite(&builder->failures, 0);
 }
 
 const struct timeline *timeline_of(struct history *history)

@@ -31,12 +31,6 @@ static json_t *string(const char *text)
     return value != NULL ? value : json_null();
 }
 
-static json_t *age(const struct model *model, const struct model_fetch *fetch)
-{
-    int64_t nanoseconds = model_age(model, fetch);
-    return nanoseconds < 0 ? json_null() : json_real((double)nanoseconds / 1e9);
-}
-
 static json_t *text_json(const char *text)
 {
     return text[0] == 0 ? json_null() : string(text);
@@ -99,6 +93,7 @@ static json_t *conditions_json(const Cetcdpb__Report *report)
 static json_t *member_json(const struct model *model, const struct model_member *member)
 {
     bool fresh = member->is_fresh;
+    int64_t age = model_age(model, &member->status);
     json_t *out = json_object();
     const char *role = !fresh                                               ? NULL
                        : member->is_learner                                 ? "learner"
@@ -111,7 +106,7 @@ static json_t *member_json(const struct model *model, const struct model_member 
     json_object_set_new(out, "peer_url", string(member->peer_url));
     json_object_set_new(out, "up", json_boolean(member->is_up));
     json_object_set_new(out, "error", text_json(member->status.why));
-    json_object_set_new(out, "answered_seconds_ago", age(model, &member->status));
+    json_object_set_new(out, "answered_seconds_ago", number(age < 0 ? NAN : (double)age / 1e9));
     json_object_set_new(out, "role", role == NULL ? json_null() : json_string(role));
     json_object_set_new(out, "state", string(model_member_state(model, member)));
 

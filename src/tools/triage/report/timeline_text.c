@@ -235,12 +235,6 @@ static void write_lanes(struct page *page, const struct episode *episode)
     end_line(page);
 }
 
-static int compare_beginnings(const void *first, const void *second)
-{
-    const struct episode *a = first, *b = second;
-    return compare_int64(a->span.begin, b->span.begin);
-}
-
 static void write_others(struct page *page, size_t from)
 {
     struct episode listed[EPISODES_LISTED];
@@ -248,7 +242,7 @@ static void write_others(struct page *page, size_t from)
            count = left < EPISODES_LISTED ? left : EPISODES_LISTED;
     if (count == 0) return;
     memcpy(listed, page->timeline->episodes + from, count * sizeof(listed[0]));
-    qsort(listed, count, sizeof(listed[0]), compare_beginnings);
+    qsort(listed, count, sizeof(listed[0]), history_compare_spans);
 
     buf_append_string(page->out, "\nOther episodes, which --verbose shows in full:\n");
     for (size_t i = 0; i < count; i++) write_title(page, &listed[i]);
