@@ -5,6 +5,8 @@
 #include "base/help_text.h"
 #include "shell/base/command.h"
 
+/* The commands that every program has. */
+extern const struct command command_version, command_completion, command_help;
 /* The headings of command_global_flags. The first group is also on the program's page. */
 extern const struct help_text_group command_global_groups[];
 

@@ -2,6 +2,7 @@
 #ifndef SHELL_COMMANDS_COMMANDS_H
 #define SHELL_COMMANDS_COMMANDS_H
 
+#include "shell/base/help.h"
 #include "shell/base/shell.h"
 
 /* command_kv.c */
@@ -41,6 +42,6 @@ extern const struct command command_context;
 /* command_auth.c */
 extern const struct command command_auth, command_user, command_role;
 /* command_information.c */
-extern const struct command command_version, command_completion, command_options, command_help;
+extern const struct command command_options;
 
 #endif

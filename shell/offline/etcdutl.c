@@ -8,7 +8,6 @@
 #include "password/password.h"
 #include "rescue/rescue.h"
 #include "shell/base/help.h"
-#include "shell/commands/commands.h"
 
 #include <errno.h>
 #include <openssl/sha.h>
