@@ -279,6 +279,9 @@ static void blame(const struct gathering *on, const Cetcdpb__Client *client, enu
     fact.subject = gather_place(on, client, id)->subject;
     fact.client = gather_blamed(on, (struct suspect){client, 1}, id);
     if (fact.kind == F_WATCH_AHEAD) fact.client.rule = NULL; /* it harms only its client */
+    /* A throttled reader's load comes in bursts. Unless others suffer, the rule has done its job. */
+    if (fact.kind == F_LARGE_READS && fact.client.rule == NULL && gather_is_throttled(on, client))
+        fact.degree = -1;
     const struct fact *known = facts_own(on->facts, fact.subject, fact.kind);
     if (known == NULL || known->value < fact.value) facts_add(on->facts, fact);
 }
