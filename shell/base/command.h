@@ -123,6 +123,8 @@ struct command {
     const char
         *usage; /* the usage line after the command's path; it also declares how many words there may be */
     enum command_surplus surplus;
+    const char
+        *wrong_count; /* the error for more or fewer words than `usage` has, in place of `surplus`; or NULL */
     const char *summary;
     const char *description;      /* further text, or NULL */
     const char *examples;         /* lines without the program's name, and # comments; groups have none */

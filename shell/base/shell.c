@@ -130,6 +130,8 @@ int shell_invoke(struct shell *shell, const struct invocation *line)
 
     size_t most = command_words_most(command),
            surplus = line->words.count > most ? line->words.count - most : 0;
+    if (command->wrong_count != NULL && (surplus > 0 || line->words.count < command_words_least(command)))
+        return shell_fail(shell, SHELL_BAD_ARGUMENTS, "%s", command->wrong_count);
     if (surplus > 0 && command->surplus == SURPLUS_REFUSED)
         return shell_fail(shell, SHELL_BAD_ARGUMENTS, "too many arguments: %s",
                           what_it_takes(line, shell->arena));

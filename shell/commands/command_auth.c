@@ -17,12 +17,6 @@ static char *text_of(const struct invocation *line, size_t word)
 
 /* ---- auth ---- */
 
-static int refuse_words(struct shell *shell, const struct invocation *line)
-{
-    return shell_fail(shell, SHELL_BAD_ARGUMENTS, "auth %s command does not accept any arguments",
-                      line->command->name);
-}
-
 /* Gives the user root the role root, which it needs before authentication can be enabled. */
 static struct client_error *give_root_its_role(struct shell *shell)
 {
@@ -87,7 +81,6 @@ static bool confirm_enable(struct shell *shell)
 
 static int run_enable(struct shell *shell, const struct invocation *line)
 {
-    if (line->words.count > 0) return refuse_words(shell, line);
     int status = shell_open(shell, line);
     if (status != SHELL_OK) return status;
     if (!confirm_enable(shell)) return SHELL_FAILED;
@@ -106,7 +99,6 @@ static int run_enable(struct shell *shell, const struct invocation *line)
 
 static int run_disable(struct shell *shell, const struct invocation *line)
 {
-    if (line->words.count > 0) return refuse_words(shell, line);
     if (!shell_confirm(shell, "Allow everyone in without a password?")) return SHELL_FAILED;
     int status = shell_open(shell, line);
     if (status != SHELL_OK) return status;
@@ -119,7 +111,6 @@ static int run_disable(struct shell *shell, const struct invocation *line)
 
 static int run_status(struct shell *shell, const struct invocation *line)
 {
-    if (line->words.count > 0) return refuse_words(shell, line);
     return shell_call_and_show(shell, line, CLIENT_AUTH_STATUS, EMPTY_REQUEST, SHELL_BOUNDED,
                                &present_auth_status, NULL);
 }
@@ -127,19 +118,20 @@ static int run_status(struct shell *shell, const struct invocation *line)
 static const struct command auth_enable = {
     .name = "enable",
     .usage = "",
-    .surplus = SURPLUS_LEFT_TO_RUN,
+    .wrong_count = "auth enable command does not accept any arguments",
     .summary = "Requires clients to log in; the user root must exist and have the root role",
     .examples = "auth enable",
     .run = run_enable};
 static const struct command auth_disable = {.name = "disable",
                                             .usage = "",
-                                            .surplus = SURPLUS_LEFT_TO_RUN,
+                                            .wrong_count =
+                                                "auth disable command does not accept any arguments",
                                             .summary = "Lets every client do everything, without a login",
                                             .examples = "auth disable --user root",
                                             .run = run_disable};
 static const struct command auth_status = {.name = "status",
                                            .usage = "",
-                                           .surplus = SURPLUS_LEFT_TO_RUN,
+                                           .wrong_count = "auth status command does not accept any arguments",
                                            .summary = "Shows whether clients must log in",
                                            .examples = "auth status",
                                            .run = run_status,
@@ -220,8 +212,6 @@ static int get_password(struct shell *shell, const struct invocation *line, cons
 
 static int run_user_add(struct shell *shell, const struct invocation *line)
 {
-    if (line->words.count != 1)
-        return shell_fail(shell, SHELL_BAD_ARGUMENTS, "user add command requires user name as its argument");
     Etcdserverpb__AuthUserAddRequest request = ETCDSERVERPB__AUTH_USER_ADD_REQUEST__INIT;
     Authpb__UserAddOptions options = AUTHPB__USER_ADD_OPTIONS__INIT;
     const char *given = flag_string(&line->flags, "new-user-password"), *word = word_string(&line->words, 0);
@@ -251,9 +241,6 @@ static int run_user_add(struct shell *shell, const struct invocation *line)
 
 static int run_user_delete(struct shell *shell, const struct invocation *line)
 {
-    if (line->words.count != 1)
-        return shell_fail(shell, SHELL_BAD_ARGUMENTS,
-                          "user delete command requires user name as its argument");
     if (!shell_confirm(shell, "Delete user %s?", text_of(line, 0))) return SHELL_FAILED;
     Etcdserverpb__AuthUserDeleteRequest request = ETCDSERVERPB__AUTH_USER_DELETE_REQUEST__INIT;
     request.name = text_of(line, 0);
@@ -294,8 +281,6 @@ static int show_roles(struct shell *shell, const Etcdserverpb__AuthUserGetRespon
 
 static int run_user_get(struct shell *shell, const struct invocation *line)
 {
-    if (line->words.count != 1)
-        return shell_fail(shell, SHELL_BAD_ARGUMENTS, "user get command requires user name as its argument");
     int status = shell_open(shell, line);
     if (status != SHELL_OK) return status;
     Etcdserverpb__AuthUserGetRequest request = ETCDSERVERPB__AUTH_USER_GET_REQUEST__INIT;
@@ -312,17 +297,12 @@ static int run_user_get(struct shell *shell, const struct invocation *line)
 
 static int run_user_list(struct shell *shell, const struct invocation *line)
 {
-    if (line->words.count > 0)
-        return shell_fail(shell, SHELL_BAD_ARGUMENTS, "user list command requires no arguments");
     return shell_call_and_show(shell, line, CLIENT_USER_LIST, EMPTY_REQUEST, SHELL_PATIENT,
                                &present_user_list, NULL);
 }
 
 static int run_user_passwd(struct shell *shell, const struct invocation *line)
 {
-    if (line->words.count != 1)
-        return shell_fail(shell, SHELL_BAD_ARGUMENTS,
-                          "user passwd command requires user name as its argument");
     Etcdserverpb__AuthUserChangePasswordRequest request =
         ETCDSERVERPB__AUTH_USER_CHANGE_PASSWORD_REQUEST__INIT;
     request.name = text_of(line, 0);
@@ -335,9 +315,6 @@ static int run_user_passwd(struct shell *shell, const struct invocation *line)
 
 static int run_user_grant_role(struct shell *shell, const struct invocation *line)
 {
-    if (line->words.count != 2)
-        return shell_fail(shell, SHELL_BAD_ARGUMENTS,
-                          "user grant command requires user name and role name as its argument");
     Etcdserverpb__AuthUserGrantRoleRequest request = ETCDSERVERPB__AUTH_USER_GRANT_ROLE_REQUEST__INIT;
     request.user = text_of(line, 0);
     request.role = text_of(line, 1);
@@ -348,9 +325,6 @@ static int run_user_grant_role(struct shell *shell, const struct invocation *lin
 
 static int run_user_revoke_role(struct shell *shell, const struct invocation *line)
 {
-    if (line->words.count != 2)
-        return shell_fail(shell, SHELL_BAD_ARGUMENTS,
-                          "user revoke-role requires user name and role name as its argument");
     Etcdserverpb__AuthUserRevokeRoleRequest request = ETCDSERVERPB__AUTH_USER_REVOKE_ROLE_REQUEST__INIT;
     request.name = text_of(line, 0);
     request.role = text_of(line, 1);
@@ -374,7 +348,7 @@ static void refine_user_add(const struct invocation *line, struct command_traits
 
 static const struct command user_add = {.name = "add",
                                         .usage = "<user name>[:<password>] [options]",
-                                        .surplus = SURPLUS_LEFT_TO_RUN,
+                                        .wrong_count = "user add command requires user name as its argument",
                                         .summary = "Creates a user with no roles",
                                         .examples = "user add alice\n"
                                                     "# For a client that logs in with its certificate\n"
@@ -385,14 +359,15 @@ static const struct command user_add = {.name = "add",
                                         .refine = refine_user_add};
 static const struct command user_delete = {.name = "delete",
                                            .usage = "<user name>",
-                                           .surplus = SURPLUS_LEFT_TO_RUN,
+                                           .wrong_count =
+                                               "user delete command requires user name as its argument",
                                            .summary = "Deletes a user permanently",
                                            .examples = "user delete alice",
                                            .run = run_user_delete,
                                            .takes = {WORD_USER}};
 static const struct command user_get = {.name = "get",
                                         .usage = "<user name> [options]",
-                                        .surplus = SURPLUS_LEFT_TO_RUN,
+                                        .wrong_count = "user get command requires user name as its argument",
                                         .summary = "Shows the roles of a user",
                                         .examples = "user get alice --detail",
                                         .flags = user_get_flags,
@@ -401,14 +376,15 @@ static const struct command user_get = {.name = "get",
                                         .properties = COMMAND_ONLY_READS};
 static const struct command user_list = {.name = "list",
                                          .usage = "",
-                                         .surplus = SURPLUS_LEFT_TO_RUN,
+                                         .wrong_count = "user list command requires no arguments",
                                          .summary = "Lists all users",
                                          .examples = "user list",
                                          .run = run_user_list,
                                          .properties = COMMAND_ONLY_READS};
 static const struct command user_passwd = {.name = "passwd",
                                            .usage = "<user name> [options]",
-                                           .surplus = SURPLUS_LEFT_TO_RUN,
+                                           .wrong_count =
+                                               "user passwd command requires user name as its argument",
                                            .summary = "Changes a user's password",
                                            .examples = "user passwd alice",
                                            .flags = passwd_flags,
@@ -416,20 +392,22 @@ static const struct command user_passwd = {.name = "passwd",
                                            .takes = {WORD_USER},
                                            .properties = COMMAND_TAKES_SECRETS,
                                            .refine = refine_new_password};
-static const struct command user_grant_role = {.name = "grant-role",
-                                               .usage = "<user name> <role name>",
-                                               .surplus = SURPLUS_LEFT_TO_RUN,
-                                               .summary = "Grants a role to a user",
-                                               .examples = "user grant-role alice app",
-                                               .run = run_user_grant_role,
-                                               .takes = {WORD_USER, WORD_ROLE}};
-static const struct command user_revoke_role = {.name = "revoke-role",
-                                                .usage = "<user name> <role name>",
-                                                .surplus = SURPLUS_LEFT_TO_RUN,
-                                                .summary = "Revokes a role from a user",
-                                                .examples = "user revoke-role alice app",
-                                                .run = run_user_revoke_role,
-                                                .takes = {WORD_USER, WORD_ROLE}};
+static const struct command user_grant_role = {
+    .name = "grant-role",
+    .usage = "<user name> <role name>",
+    .wrong_count = "user grant command requires user name and role name as its argument",
+    .summary = "Grants a role to a user",
+    .examples = "user grant-role alice app",
+    .run = run_user_grant_role,
+    .takes = {WORD_USER, WORD_ROLE}};
+static const struct command user_revoke_role = {
+    .name = "revoke-role",
+    .usage = "<user name> <role name>",
+    .wrong_count = "user revoke-role requires user name and role name as its argument",
+    .summary = "Revokes a role from a user",
+    .examples = "user revoke-role alice app",
+    .run = run_user_revoke_role,
+    .takes = {WORD_USER, WORD_ROLE}};
 static const struct command *const user_children[] = {
     &user_add, &user_delete, &user_get, &user_list, &user_passwd, &user_grant_role, &user_revoke_role, NULL,
 };
@@ -453,8 +431,6 @@ static const struct flag permission_flags[] = {
 
 static int run_role_add(struct shell *shell, const struct invocation *line)
 {
-    if (line->words.count != 1)
-        return shell_fail(shell, SHELL_BAD_ARGUMENTS, "role add command requires role name as its argument");
     Etcdserverpb__AuthRoleAddRequest request = ETCDSERVERPB__AUTH_ROLE_ADD_REQUEST__INIT;
     request.name = text_of(line, 0);
     const struct auth_detail detail = {.role = request.name};
@@ -464,9 +440,6 @@ static int run_role_add(struct shell *shell, const struct invocation *line)
 
 static int run_role_delete(struct shell *shell, const struct invocation *line)
 {
-    if (line->words.count != 1)
-        return shell_fail(shell, SHELL_BAD_ARGUMENTS,
-                          "role delete command requires role name as its argument");
     if (!shell_confirm(shell, "Delete role %s?", text_of(line, 0))) return SHELL_FAILED;
     Etcdserverpb__AuthRoleDeleteRequest request = ETCDSERVERPB__AUTH_ROLE_DELETE_REQUEST__INIT;
     request.role = text_of(line, 0);
@@ -477,8 +450,6 @@ static int run_role_delete(struct shell *shell, const struct invocation *line)
 
 static int run_role_get(struct shell *shell, const struct invocation *line)
 {
-    if (line->words.count != 1)
-        return shell_fail(shell, SHELL_BAD_ARGUMENTS, "role get command requires role name as its argument");
     int status = shell_open(shell, line);
     if (status != SHELL_OK) return status;
     ProtobufCMessage *response;
@@ -489,8 +460,6 @@ static int run_role_get(struct shell *shell, const struct invocation *line)
 
 static int run_role_list(struct shell *shell, const struct invocation *line)
 {
-    if (line->words.count > 0)
-        return shell_fail(shell, SHELL_BAD_ARGUMENTS, "role list command requires no arguments");
     return shell_call_and_show(shell, line, CLIENT_ROLE_LIST, EMPTY_REQUEST, SHELL_PATIENT,
                                &present_role_list, NULL);
 }
@@ -580,20 +549,21 @@ static int run_role_revoke(struct shell *shell, const struct invocation *line)
 
 static const struct command role_add = {.name = "add",
                                         .usage = "<role name>",
-                                        .surplus = SURPLUS_LEFT_TO_RUN,
+                                        .wrong_count = "role add command requires role name as its argument",
                                         .summary = "Creates a role with no permissions",
                                         .examples = "role add app",
                                         .run = run_role_add};
 static const struct command role_delete = {.name = "delete",
                                            .usage = "<role name>",
-                                           .surplus = SURPLUS_LEFT_TO_RUN,
+                                           .wrong_count =
+                                               "role delete command requires role name as its argument",
                                            .summary = "Deletes a role and revokes it from all users",
                                            .examples = "role delete app",
                                            .run = run_role_delete,
                                            .takes = {WORD_ROLE}};
 static const struct command role_get = {.name = "get",
                                         .usage = "<role name>",
-                                        .surplus = SURPLUS_LEFT_TO_RUN,
+                                        .wrong_count = "role get command requires role name as its argument",
                                         .summary = "Shows which keys a role may read and write",
                                         .examples = "role get app",
                                         .run = run_role_get,
@@ -601,7 +571,7 @@ static const struct command role_get = {.name = "get",
                                         .properties = COMMAND_ONLY_READS};
 static const struct command role_list = {.name = "list",
                                          .usage = "",
-                                         .surplus = SURPLUS_LEFT_TO_RUN,
+                                         .wrong_count = "role list command requires no arguments",
                                          .summary = "Lists all roles",
                                          .examples = "role list",
                                          .run = run_role_list,

@@ -127,8 +127,6 @@ static int run_bundle(struct shell *shell, const struct invocation *line)
 {
     struct inspection inspection;
     struct bundle bundle = {.arena = shell->arena, .now = clock_wall() / SECOND};
-    if (line->words.count > 1)
-        return shell_fail(shell, SHELL_BAD_ARGUMENTS, "bundle takes one file name at most");
     const char *made = arena_printf(shell->arena, "etcd-bundle-%lld.tar.gz", (long long)bundle.now);
     const char *path = line->words.count == 1 ? word_string(&line->words, 0) : made;
     int status = time_flag_span(shell, line, "since", &bundle.since, NULL);

@@ -400,8 +400,6 @@ static const struct flag compaction_flags[] = {
 
 static int run_compaction(struct shell *shell, const struct invocation *line)
 {
-    if (line->words.count != 1)
-        return shell_fail(shell, SHELL_BAD_ARGUMENTS, "compaction command needs 1 argument");
     int64_t revision = 0;
     struct buf reason = {0};
     if (!text_parse_int64(word_string(&line->words, 0), 10, &revision, &reason))
@@ -423,7 +421,7 @@ const struct command command_compaction = {
     .name = "compaction",
     .topic = TOPIC_SPACE,
     .usage = "[options] <revision>",
-    .surplus = SURPLUS_LEFT_TO_RUN,
+    .wrong_count = "compaction command needs 1 argument",
     .summary = "Discards the history before a revision",
     .examples = "compaction 12345 --physical",
     .description =

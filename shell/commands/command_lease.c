@@ -8,9 +8,8 @@
 #include "shell/transfer/plan.h"
 
 /* Reads the id of the lease from the first word. Returns 0, or 128 after the error was printed. */
-static int read_id(struct shell *shell, const struct invocation *line, const char *none, int64_t *lease)
+static int read_id(struct shell *shell, const struct invocation *line, int64_t *lease)
 {
-    if (line->words.count != 1) return shell_fail(shell, SHELL_BAD_ARGUMENTS, "%s", none);
     struct buf reason = {0};
     int status = SHELL_OK;
     if (!text_parse_int64(word_string(&line->words, 0), 16, lease, &reason))
@@ -81,7 +80,7 @@ static bool confirm_revoke(struct shell *shell, int64_t lease)
 static int run_revoke(struct shell *shell, const struct invocation *line)
 {
     Etcdserverpb__LeaseRevokeRequest request = ETCDSERVERPB__LEASE_REVOKE_REQUEST__INIT;
-    int status = read_id(shell, line, "lease revoke command needs 1 argument", &request.id);
+    int status = read_id(shell, line, &request.id);
     if (status != SHELL_OK) return status;
     status = shell_open(shell, line);
     if (status != SHELL_OK) return status;
@@ -101,7 +100,7 @@ static const struct flag time_to_live_flags[] = {
 static int run_time_to_live(struct shell *shell, const struct invocation *line)
 {
     Etcdserverpb__LeaseTimeToLiveRequest request = ETCDSERVERPB__LEASE_TIME_TO_LIVE_REQUEST__INIT;
-    int status = read_id(shell, line, "lease timetolive command needs lease ID as argument", &request.id);
+    int status = read_id(shell, line, &request.id);
     if (status == SHELL_OK) status = shell_open(shell, line);
     if (status != SHELL_OK) return status;
     request.keys = flag_bool(&line->flags, "keys");
@@ -185,7 +184,7 @@ static int keep_alive_ended(struct shell *shell, int64_t lease, struct blocking_
 static int run_keep_alive(struct shell *shell, const struct invocation *line)
 {
     int64_t lease;
-    int status = read_id(shell, line, "lease keep-alive command needs lease ID as argument", &lease);
+    int status = read_id(shell, line, &lease);
     if (status == SHELL_OK) status = shell_open(shell, line);
     if (status != SHELL_OK) return status;
     if (flag_bool(&line->flags, "once")) return keep_alive_once(shell, lease);
@@ -214,7 +213,7 @@ static const struct command lease_grant = {
     .takes = {WORD_TTL}};
 static const struct command lease_revoke = {.name = "revoke",
                                             .usage = "<leaseID>",
-                                            .surplus = SURPLUS_LEFT_TO_RUN,
+                                            .wrong_count = "lease revoke command needs 1 argument",
                                             .summary = "Revokes a lease and deletes its keys",
                                             .examples = "lease revoke 694d77aa9e38260f",
                                             .run = run_revoke,
@@ -222,7 +221,8 @@ static const struct command lease_revoke = {.name = "revoke",
                                             .takes = {WORD_LEASE}};
 static const struct command lease_time_to_live = {.name = "timetolive",
                                                   .usage = "<leaseID> [options]",
-                                                  .surplus = SURPLUS_LEFT_TO_RUN,
+                                                  .wrong_count =
+                                                      "lease timetolive command needs lease ID as argument",
                                                   .summary = "Shows how many seconds a lease has left",
                                                   .examples = "lease timetolive 694d77aa9e38260f --keys",
                                                   .flags = time_to_live_flags,
@@ -239,7 +239,8 @@ static const struct command lease_list = {.name = "list",
                                           .properties = COMMAND_ONLY_READS};
 static const struct command lease_keep_alive = {.name = "keep-alive",
                                                 .usage = "[options] <leaseID>",
-                                                .surplus = SURPLUS_LEFT_TO_RUN,
+                                                .wrong_count =
+                                                    "lease keep-alive command needs lease ID as argument",
                                                 .summary = "Renews a lease until interrupted",
                                                 .examples = "lease keep-alive 694d77aa9e38260f --once",
                                                 .flags = keep_alive_flags,

@@ -175,9 +175,6 @@ static int run_elect(struct shell *shell, const struct invocation *line)
 {
     size_t count = line->words.count;
     bool listens = flag_bool(&line->flags, "listen");
-    if (count != 1 && count != 2)
-        return shell_fail(shell, SHELL_BAD_ARGUMENTS,
-                          "elect takes one election name argument and an optional proposal argument");
     if (count == 1 && !listens)
         return shell_fail(
             shell, SHELL_BAD_ARGUMENTS,
@@ -192,7 +189,7 @@ const struct command command_elect = {
     .name = "elect",
     .topic = TOPIC_LEASES,
     .usage = "<election-name> [proposal]",
-    .surplus = SURPLUS_LEFT_TO_RUN,
+    .wrong_count = "elect takes one election name argument and an optional proposal argument",
     .summary = "Campaigns in an election among clients, or observes it",
     .examples = "elect scheduler host-1\n"
                 "elect scheduler --listen",

@@ -11,8 +11,6 @@
 
 static int run_alarm_list(struct shell *shell, const struct invocation *line)
 {
-    if (line->words.count > 0)
-        return shell_fail(shell, SHELL_BAD_ARGUMENTS, "alarm list command accepts no arguments");
     Etcdserverpb__AlarmRequest request = ETCDSERVERPB__ALARM_REQUEST__INIT;
     return shell_call_and_show(shell, line, CLIENT_ALARM, &request.base, SHELL_BOUNDED, &present_alarm, NULL);
 }
@@ -20,8 +18,6 @@ static int run_alarm_list(struct shell *shell, const struct invocation *line)
 /* Clears all alarms one by one and prints them. */
 static int run_alarm_disarm(struct shell *shell, const struct invocation *line)
 {
-    if (line->words.count > 0)
-        return shell_fail(shell, SHELL_BAD_ARGUMENTS, "alarm disarm command accepts no arguments");
     int status = shell_open(shell, line);
     if (status != SHELL_OK) return status;
     Etcdserverpb__AlarmRequest get = ETCDSERVERPB__ALARM_REQUEST__INIT;
@@ -50,7 +46,7 @@ static int run_alarm_disarm(struct shell *shell, const struct invocation *line)
 
 static const struct command alarm_list = {.name = "list",
                                           .usage = "",
-                                          .surplus = SURPLUS_LEFT_TO_RUN,
+                                          .wrong_count = "alarm list command accepts no arguments",
                                           .summary =
                                               "Lists the active alarms and the members that raised them",
                                           .examples = "alarm list",
@@ -58,7 +54,7 @@ static const struct command alarm_list = {.name = "list",
                                           .properties = COMMAND_ONLY_READS};
 static const struct command alarm_disarm = {.name = "disarm",
                                             .usage = "",
-                                            .surplus = SURPLUS_LEFT_TO_RUN,
+                                            .wrong_count = "alarm disarm command accepts no arguments",
                                             .summary =
                                                 "Clears all alarms; fix the cause first, or they will return",
                                             .examples = "alarm disarm",
@@ -175,8 +171,6 @@ static const struct flag move_leader_flags[] = {
 
 static int run_move_leader(struct shell *shell, const struct invocation *line)
 {
-    if (line->words.count != 1)
-        return shell_fail(shell, SHELL_BAD_ARGUMENTS, "move-leader command needs 1 argument");
     Etcdserverpb__MoveLeaderRequest request = ETCDSERVERPB__MOVE_LEADER_REQUEST__INIT;
     struct endpoint_list endpoints = {0};
     int status = members_find(shell, line, "", "", &request.targetid);
@@ -197,7 +191,7 @@ const struct command command_move_leader = {
     .name = "move-leader",
     .topic = TOPIC_MEMBERS,
     .usage = "<member>",
-    .surplus = SURPLUS_LEFT_TO_RUN,
+    .wrong_count = "move-leader command needs 1 argument",
     .summary = "Makes another member the leader",
     .examples = "move-leader m2",
     .description = "With an id instead of a name, the current leader must be among the endpoints.",
@@ -245,7 +239,6 @@ static int run_downgrade_enable(struct shell *shell, const struct invocation *li
 
 static int run_downgrade_cancel(struct shell *shell, const struct invocation *line)
 {
-    if (line->words.count > 0) return shell_fail(shell, SHELL_BAD_ARGUMENTS, "too many arguments");
     return call_downgrade(shell, line, ETCDSERVERPB__DOWNGRADE_REQUEST__DOWNGRADE_ACTION__CANCEL);
 }
 
@@ -266,7 +259,7 @@ static const struct command downgrade_enable = {
     .run = run_downgrade_enable};
 static const struct command downgrade_cancel = {.name = "cancel",
                                                 .usage = "",
-                                                .surplus = SURPLUS_LEFT_TO_RUN,
+                                                .wrong_count = "too many arguments",
                                                 .summary = "Cancels a downgrade that is in progress",
                                                 .examples = "downgrade cancel",
                                                 .run = run_downgrade_cancel};

@@ -245,8 +245,6 @@ static struct client_error *run_mirror(struct mirror *mirror, const struct invoc
 static int run_make_mirror(struct shell *shell, const struct invocation *line)
 {
     const struct flag_set *flags = &line->flags;
-    if (line->words.count != 1)
-        return shell_fail(shell, SHELL_BAD_ARGUMENTS, "make-mirror takes one destination argument");
     if (flag_string(flags, "dest-prefix")[0] != 0 && flag_bool(flags, "no-dest-prefix"))
         return shell_fail(
             shell, SHELL_BAD_ARGUMENTS,
@@ -286,7 +284,7 @@ const struct command command_make_mirror = {
     .name = "make-mirror",
     .topic = TOPIC_BACKUP,
     .usage = "[options] <destination>",
-    .surplus = SURPLUS_LEFT_TO_RUN,
+    .wrong_count = "make-mirror takes one destination argument",
     .summary = "Copies keys to another cluster, and then every change",
     .examples = "make-mirror --prefix /app/ 10.0.1.1:2379",
     .flags = mirror_flags,

@@ -209,8 +209,6 @@ static const struct flag save_flags[] = {
 
 static int run_save(struct shell *shell, const struct invocation *line)
 {
-    if (line->words.count != 1)
-        return shell_fail(shell, SHELL_BAD_ARGUMENTS, "snapshot save expects one argument <filename>");
     const char *path = word_string(&line->words, 0);
     if (strcmp(path, "-") == 0) {
         if (isatty(STDOUT_FILENO))
@@ -248,7 +246,7 @@ static const struct command snapshot_save = {
     .name = "save",
     .topic = TOPIC_BACKUP,
     .usage = "<filename>",
-    .surplus = SURPLUS_LEFT_TO_RUN,
+    .wrong_count = "snapshot save expects one argument <filename>",
     .summary = "Backs up the cluster to a file, from one member",
     .examples = "snapshot save backup.db",
     .description = "With - as the file, the snapshot goes to standard output. `etcdutl snapshot verify` "

@@ -212,8 +212,6 @@ static void tell_way_back(struct shell *shell, const Etcdserverpb__TxnRequest *r
 
 static int run_txn(struct shell *shell, const struct invocation *line)
 {
-    if (line->words.count > 0)
-        return shell_fail(shell, SHELL_BAD_ARGUMENTS, "txn command does not accept argument");
     if (dry_run_is_wanted(shell, line)) return dry_run_command(shell, line);
     int status = shell_open(shell, line);
     if (status != SHELL_OK) return status;
@@ -260,7 +258,7 @@ const struct command command_txn = {
     .name = "txn",
     .topic = TOPIC_KEYS,
     .usage = "[options]",
-    .surplus = SURPLUS_LEFT_TO_RUN,
+    .wrong_count = "txn command does not accept argument",
     .summary = "Compares, then reads and writes, in one atomic step",
     .examples = "txn -i",
     .description =
