@@ -402,8 +402,8 @@ int shell_show(struct shell *shell, const struct presentation *presentation, con
         return shell_fail(shell, SHELL_BAD_FEATURE, "%s not supported as output format",
                           output_format_name(shell->style.format));
     struct buf text = {0};
-    struct print_target target = {.out = &text, .style = shell->style};
-    print(&target, response, detail);
+    struct print_target target = {.out = &text, .style = shell->style, .detail = detail};
+    print(&target, response);
     shell->showed_nothing = text.size == 0;
     shell->has_reported = true;
     write_output(shell, buf_bytes(&text));

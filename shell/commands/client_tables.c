@@ -54,11 +54,10 @@ static void print(struct print_target *target, struct text_table *table)
 
 /* ---- clients ---- */
 
-static void print_clients(struct print_target *target, const void *response, const void *detail)
+static void print_clients(struct print_target *target, const void *response)
 {
     const Cetcdpb__ClientListResponse *list = response;
     struct text_table table = TABLE_OF("ID", "USER", "ADDRESS", ">CONNS", "*", "MOSTLY", "AGENT");
-    (void)detail;
     for (size_t i = 0; i < list->n_clients; i++) {
         const Cetcdpb__Client *client = list->clients[i];
         add(&table, client->id);
@@ -73,13 +72,12 @@ static void print_clients(struct print_target *target, const void *response, con
     print(target, &table);
 }
 
-static void print_client_storage(struct print_target *target, const void *response, const void *detail)
+static void print_client_storage(struct print_target *target, const void *response)
 {
     const Cetcdpb__ClientListResponse *list = response;
     struct text_table table = TABLE_OF("ID", ">LIVE", ">HISTORY", ">KEYS", ">STORED/s", "CLIENT");
     /* Earlier releases count neither stored bytes nor this gauge, which includes our own connection. */
     bool is_measured = measure_of(list->load, MEASURE_OPEN) > 0;
-    (void)detail;
     for (size_t i = 0; i < list->n_clients; i++) {
         add(&table, list->clients[i]->id);
         for (enum measure_id id = MEASURE_LIVE; id <= MEASURE_STORED; id++)
@@ -90,11 +88,10 @@ static void print_client_storage(struct print_target *target, const void *respon
     print(target, &table);
 }
 
-static void print_clients_briefly(struct print_target *target, const void *response, const void *detail)
+static void print_clients_briefly(struct print_target *target, const void *response)
 {
     const Cetcdpb__ClientListResponse *list = response;
     struct text_table table = TABLE_OF("ID", ">CALLS/s", ">IN/s", ">OUT/s", "CLIENT");
-    (void)detail;
     for (size_t i = 0; i < list->n_clients; i++) {
         add(&table, list->clients[i]->id);
         for (enum measure_id id = MEASURE_CALLS; id <= MEASURE_OUT; id++)
@@ -105,7 +102,7 @@ static void print_clients_briefly(struct print_target *target, const void *respo
     print(target, &table);
 }
 
-static void print_connections(struct print_target *target, const void *response, const void *broadcast)
+static void print_connections(struct print_target *target, const void *response)
 {
     const Cetcdpb__ClientListResponse *list = response;
     struct text_table table = TABLE_OF("ADDRESS", "MEMBER", ">AGE", "*", "ID", "USER", "AGENT");
@@ -114,7 +111,7 @@ static void print_connections(struct print_target *target, const void *response,
         for (size_t k = 0; k < client->n_connections; k++) {
             const Cetcdpb__Connection *connection = client->connections[k];
             add(&table, connection->address);
-            add(&table, broadcast_member_name(broadcast, connection->member_id, table.arena));
+            add(&table, broadcast_member_name(target->detail, connection->member_id, table.arena));
             add(&table, load_text_age(connection->age_seconds).text);
             add_measures(&table, connection->load);
             add(&table, client->id);
@@ -137,10 +134,9 @@ static void print_kinds(struct print_target *target, Cetcdpb__RequestKind *const
     print(target, &table);
 }
 
-static void print_request_kinds(struct print_target *target, const void *response, const void *detail)
+static void print_request_kinds(struct print_target *target, const void *response)
 {
     const Cetcdpb__ClientListResponse *list = response;
-    (void)detail;
     print_kinds(target, list->requests, list->n_requests);
 }
 
@@ -181,7 +177,7 @@ static void print_rest(struct buf *out, uint64_t all, size_t shown)
     if (all > shown) buf_printf(out, "and %" PRIu64 " more\n", all - shown);
 }
 
-static void print_client(struct print_target *target, const void *response, const void *broadcast)
+static void print_client(struct print_target *target, const void *response)
 {
     const Cetcdpb__Client *client = ((const Cetcdpb__ClientListResponse *)response)->clients[0];
     struct buf text = {0};
@@ -197,7 +193,7 @@ static void print_client(struct print_target *target, const void *response, cons
     print_kinds(target, client->requests, client->n_requests);
     if (client->n_connections > 0) {
         buf_append_byte(target->out, '\n');
-        print_connections(target, response, broadcast);
+        print_connections(target, response);
         print_rest(target->out, client->connection_count, client->n_connections);
     }
     if (client->n_watchers > 0) {
@@ -218,7 +214,7 @@ static void print_client(struct print_target *target, const void *response, cons
 
 /* ---- the slow log ---- */
 
-static void print_slow_log(struct print_target *target, const void *response, const void *broadcast)
+static void print_slow_log(struct print_target *target, const void *response)
 {
     const Cetcdpb__SlowLogResponse *log = response;
     struct text_table table =
@@ -227,7 +223,7 @@ static void print_slow_log(struct print_target *target, const void *response, co
         const Cetcdpb__SlowRequest *request = log->requests[i];
         add(&table, units_clock(request->ended_unix_nanoseconds).text);
         add(&table, units_seconds((double)request->nanoseconds / (double)SECOND).text);
-        add(&table, broadcast_member_name(broadcast, request->member_id, table.arena));
+        add(&table, broadcast_member_name(target->detail, request->member_id, table.arena));
         load_text_request(&table.text, request, "*");
         end_cell(&table);
         add(&table, units_bytes((double)request->bytes_in).text);
@@ -240,11 +236,10 @@ static void print_slow_log(struct print_target *target, const void *response, co
     print(target, &table);
 }
 
-static void print_locks(struct print_target *target, const void *response, const void *detail)
+static void print_locks(struct print_target *target, const void *response)
 {
     const Cetcdpb__ClientListResponse *list = response;
     struct text_table table = TABLE_OF("LOCK", ">WAITERS", ">LONGEST", ">HELD", "LEASE", "ID", "HOLDER");
-    (void)detail;
     for (size_t i = 0; i < list->n_locks; i++) {
         const Cetcdpb__Lock *lock = list->locks[i];
         add(&table, lock->name);
@@ -259,10 +254,9 @@ static void print_locks(struct print_target *target, const void *response, const
     print(target, &table);
 }
 
-static void print_kill(struct print_target *target, const void *response, const void *detail)
+static void print_kill(struct print_target *target, const void *response)
 {
     uint64_t count = ((const Cetcdpb__ClientKillResponse *)response)->connections;
-    (void)detail;
     buf_printf(target->out, "closed %" PRIu64 " connection%s\n", count, count == 1 ? "" : "s");
 }
 

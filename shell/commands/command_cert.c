@@ -98,10 +98,10 @@ static void print_clients(struct buf *out, const char *member, const Cetcdpb__Au
         buf_printf(out, "  and %" PRIu64 " more\n", authority->connections - authority->n_clients);
 }
 
-static void print_text(struct print_target *target, const void *response, const void *detail)
+static void print_text(struct print_target *target, const void *response)
 {
     const struct ca_rotation *rotation = response;
-    struct arena *arena = ((const struct shell *)detail)->arena;
+    struct arena *arena = ((const struct shell *)target->detail)->arena;
     struct text_table table = TEXT_TABLE("MEMBER", "PORT", "TRUSTS", "SIGNED BY", "EXPIRES", "NEEDS");
     for (size_t i = 0; i < rotation->count * CA_SIDES; i++)
         add_row(&table, &rotation->members[i / CA_SIDES], i % CA_SIDES);
@@ -125,11 +125,10 @@ static void print_text(struct print_target *target, const void *response, const 
     buf_printf(target->out, "\n%s\n", steps[rotation->next].advice);
 }
 
-static void print_json(struct print_target *target, const void *response, const void *detail)
+static void print_json(struct print_target *target, const void *response)
 {
     const struct ca_rotation *rotation = response;
     struct buf *out = target->out;
-    (void)detail;
     json_open(out, NULL, '{');
     json_add_string(out, "next", steps[rotation->next].name);
     json_add_uint(out, "done", rotation->done);
@@ -141,7 +140,7 @@ static void print_json(struct print_target *target, const void *response, const 
         json_add_string(out, "port", side_names[i % CA_SIDES]);
         json_add_string(out, "needs", steps[member->needs[i % CA_SIDES]].name);
         json_key(out, "trust");
-        print_message_json(target, member->sides[i % CA_SIDES], NULL);
+        print_message_json(target, member->sides[i % CA_SIDES]);
         out->size--; /* its newline */
         json_close(out, '}');
     }

@@ -95,10 +95,10 @@ static struct columns columns_of(struct shell *shell, const struct broadcast *me
     return columns;
 }
 
-static void print_settings(struct print_target *target, const void *response, const void *detail)
+static void print_settings(struct print_target *target, const void *response)
 {
     const struct setting_table *settings = response;
-    const struct columns *columns = detail;
+    const struct columns *columns = target->detail;
     struct text_table table = TEXT_TABLE("SETTING");
     struct buf below = {0};
     for (size_t k = 0; k < columns->count; k++) text_table_add_title(&table, columns->names[k]);
@@ -134,10 +134,10 @@ static void write_cell(struct buf *out, const char *member, const Cetcdpb__Setti
     json_close(out, '}');
 }
 
-static void print_settings_json(struct print_target *target, const void *response, const void *detail)
+static void print_settings_json(struct print_target *target, const void *response)
 {
     const struct setting_table *settings = response;
-    const struct columns *columns = detail;
+    const struct columns *columns = target->detail;
     json_open(target->out, NULL, '[');
     for (size_t i = 0; i < settings->count; i++)
         for (size_t k = 0; k < columns->count; k++)

@@ -221,9 +221,9 @@ static int run_remove(struct shell *shell, const struct invocation *line)
     if (status != SHELL_OK) return status;
     if (shell->streams.confirm != NULL) status = confirm_removal(shell, line, request.id);
     if (status != SHELL_OK) return status;
-    const struct member_detail detail = {.id = request.id};
+    const struct member_detail detail = {.id = request.id, .change = "removed from"};
     return shell_call_and_show(shell, line, CLIENT_MEMBER_REMOVE, &request.base, SHELL_BOUNDED,
-                               &present_member_remove, &detail);
+                               &present_member_change, &detail);
 }
 
 static const struct flag update_flags[] = {
@@ -257,16 +257,16 @@ static int run_update(struct shell *shell, const struct invocation *line)
     if (is_watched && !confirm_update(shell, request.id, &urls)) return SHELL_FAILED;
     request.n_peerurls = urls.count;
     request.peerurls = urls.items;
-    const struct member_detail detail = {.id = request.id};
+    const struct member_detail detail = {.id = request.id, .change = "updated in"};
     return shell_call_and_show(shell, line, CLIENT_MEMBER_UPDATE, &request.base, SHELL_BOUNDED,
-                               &present_member_update, &detail);
+                               &present_member_change, &detail);
 }
 
 static int run_promote(struct shell *shell, const struct invocation *line)
 {
     Etcdserverpb__MemberPromoteRequest request = ETCDSERVERPB__MEMBER_PROMOTE_REQUEST__INIT;
     int status = read_id(shell, line, &request.id);
-    const struct member_detail detail = {.id = request.id};
+    const struct member_detail detail = {.id = request.id, .change = "promoted in"};
     if (status == SHELL_OK) status = shell_open(shell, line);
     if (status != SHELL_OK) return status;
 
@@ -278,7 +278,7 @@ static int run_promote(struct shell *shell, const struct invocation *line)
     struct client_error *error =
         shell_call(shell, CLIENT_MEMBER_PROMOTE, &request.base, SHELL_BOUNDED, endpoint, &response);
     if (error != NULL) return shell_fail_call(shell, SHELL_FAILED, error);
-    return shell_show(shell, &present_member_promote, response, &detail);
+    return shell_show(shell, &present_member_change, response, &detail);
 }
 
 static const struct command member_add = {.name = "add",

@@ -110,12 +110,11 @@ static void add_row(struct text_table *table, const Cetcdpb__RuleStatus *status)
     end_cell(table);
 }
 
-static void print_rules(struct print_target *target, const void *response, const void *detail)
+static void print_rules(struct print_target *target, const void *response)
 {
     const Cetcdpb__RulesResponse *list = response;
     struct text_table table =
         TEXT_TABLE("NAME", "RULE", "USED", ">DELAYED", ">REFUSED", "ENDS IN", "MISSING AT", "REASON");
-    (void)detail;
     for (size_t i = 0; i < list->n_rules; i++) add_row(&table, list->rules[i]);
     text_table_print(&table, target,
                      target->style.format == OUTPUT_TABLE ? TEXT_TABLE_BOXED : TEXT_TABLE_ALIGNED);

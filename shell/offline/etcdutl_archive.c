@@ -484,7 +484,7 @@ static void verdict_json(struct buf *out, const struct verdict *verdict)
     json_close(out, '}');
 }
 
-static void report_simple(struct print_target *target, const void *response, const void *detail)
+static void report_simple(struct print_target *target, const void *response)
 {
     const struct archive_report *report = response;
     for (size_t i = 0; i < report->span_count; i++) {
@@ -513,7 +513,7 @@ static void report_simple(struct print_target *target, const void *response, con
                "%s (full backups: %zu, bases: %zu, files of changes: %zu, changes: %" PRIu64 ")\n",
                report->problem_count == 0 ? "All files are intact" : "Not all files are intact",
                report->backups, report->bases, report->change_files, report->entries);
-    if (detail != NULL) verdict_simple(target->out, detail);
+    if (target->detail != NULL) verdict_simple(target->out, target->detail);
 }
 
 static void span_json(struct buf *out, const struct archive_span *span)
@@ -532,7 +532,7 @@ static void span_json(struct buf *out, const struct archive_span *span)
     json_close(out, '}');
 }
 
-static void report_json(struct print_target *target, const void *response, const void *detail)
+static void report_json(struct print_target *target, const void *response)
 {
     const struct archive_report *report = response;
     struct buf *out = target->out;
@@ -568,7 +568,7 @@ static void report_json(struct print_target *target, const void *response, const
     json_add_uint(out, "bases", report->bases);
     json_add_uint(out, "changeFiles", report->change_files);
     json_add_uint(out, "changes", report->entries);
-    if (detail != NULL) verdict_json(out, detail);
+    if (target->detail != NULL) verdict_json(out, target->detail);
     json_close_line(out, '}');
 }
 
@@ -653,7 +653,7 @@ int etcdutl_verify_archive(struct shell *shell, const struct invocation *line,
 {
     if (flag_changed(&line->flags, "max-age") && flag_int(&line->flags, "max-age") <= 0)
         return shell_fail(shell, SHELL_BAD_ARGUMENTS, "--max-age takes a duration above 0, such as 1h");
-    int status = etcdutl_take_format(shell, line);
+    int status = shell_take_format(shell, &line->flags);
     if (status != SHELL_OK) return status;
 
     if (flag_changed(&line->flags, "fetch-command"))

@@ -13,6 +13,7 @@
 #include "shell/base/time_flag.h"
 #include "shell/offline/etcdutl.h"
 #include "shell/offline/stored_input.h"
+#include "shell/present/text_table.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -98,42 +99,19 @@ static const struct flag hashkv_flags[] = {
     {0},
 };
 
-enum { HASH_COLUMNS = 3, CELL_SIZE = 24 };
-
-struct hash_cells {
-    char texts[HASH_COLUMNS][CELL_SIZE];
-    const char *cells[HASH_COLUMNS];
-};
-
-static void fill_cells(struct hash_cells *row, const struct mvcc_hash *hash)
-{
-    snprintf(row->texts[0], CELL_SIZE, "%u", hash->hash);
-    snprintf(row->texts[1], CELL_SIZE, "%" PRId64, hash->revision);
-    snprintf(row->texts[2], CELL_SIZE, "%" PRId64, hash->compact_revision);
-    for (size_t i = 0; i < HASH_COLUMNS; i++) row->cells[i] = row->texts[i];
-}
-
-static void hash_simple(struct print_target *target, const void *response, const void *detail)
-{
-    struct hash_cells row;
-    (void)detail;
-    fill_cells(&row, response);
-    print_joined(target->out, HASH_COLUMNS, row.cells, 1);
-}
-
-static void hash_table(struct print_target *target, const void *response, const void *detail)
-{
-    static const char *const header[HASH_COLUMNS] = {"HASH", "HASH REVISION", "COMPACT REVISION"};
-    struct hash_cells row;
-    (void)detail;
-    fill_cells(&row, response);
-    print_table(target, HASH_COLUMNS, header, row.cells, 1);
-}
-
-static void hash_json(struct print_target *target, const void *response, const void *detail)
+static void hash_row(struct print_target *target, const void *response)
 {
     const struct mvcc_hash *hash = response;
-    (void)detail;
+    struct text_table table = TEXT_TABLE("HASH", "HASH REVISION", "COMPACT REVISION");
+    text_table_printf(&table, "%u", hash->hash);
+    text_table_printf(&table, "%" PRId64, hash->revision);
+    text_table_printf(&table, "%" PRId64, hash->compact_revision);
+    text_table_print(&table, target, text_table_layout_for(&target->style));
+}
+
+static void hash_json(struct print_target *target, const void *response)
+{
+    const struct mvcc_hash *hash = response;
     json_open(target->out, NULL, '{');
     json_add_uint(target->out, "hash", hash->hash);
     json_add_int(target->out, "hashRevision", hash->revision);
@@ -141,21 +119,15 @@ static void hash_json(struct print_target *target, const void *response, const v
     json_close_line(target->out, '}');
 }
 
-static void hash_fields(struct print_target *target, const void *response, const void *detail)
+static void hash_fields(struct print_target *target, const void *response)
 {
     const struct mvcc_hash *hash = response;
-    (void)detail;
     print_field_uint(target, "Hash", hash->hash);
     print_field_int(target, "Hash revision", hash->revision);
     print_field_int(target, "Compact revision", hash->compact_revision);
 }
 
-static const struct presentation present_hash = {.by_format = {
-                                                     [OUTPUT_SIMPLE] = hash_simple,
-                                                     [OUTPUT_FIELDS] = hash_fields,
-                                                     [OUTPUT_JSON] = hash_json,
-                                                     [OUTPUT_TABLE] = hash_table,
-                                                 }};
+static const struct presentation present_hash = {{hash_row, hash_fields, hash_json, NULL, hash_row}};
 
 static struct error *hash_store(struct mvcc_store *store, int64_t revision, struct mvcc_hash *hash)
 {
@@ -224,7 +196,7 @@ static int run_hashkv(struct shell *shell, const struct invocation *line)
     struct mvcc_hash hash;
     if (line->words.count != 1)
         return etcdutl_misuse(shell, line, "accepts 1 arg(s), received %zu", line->words.count);
-    int status = etcdutl_take_format(shell, line);
+    int status = shell_take_format(shell, &line->flags);
     int64_t time = 0, revision = 0;
     if (status == SHELL_OK) status = time_flag_read(shell, line, "at", "rev", &time, &revision);
     if (status != SHELL_OK) return status;

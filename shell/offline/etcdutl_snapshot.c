@@ -9,54 +9,29 @@
 #include "shell/offline/etcdutl.h"
 #include "shell/offline/etcdutl_archive.h"
 #include "shell/offline/stored_input.h"
+#include "shell/present/text_table.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 
 /* ---- status ---- */
 
-enum { STATUS_COLUMNS = 5, CELL_SIZE = 40 };
-
-struct status_cells {
-    char texts[STATUS_COLUMNS][CELL_SIZE];
-    const char *cells[STATUS_COLUMNS];
-};
-
-static void fill_cells(struct status_cells *row, const struct snapshot_status *status)
-{
-    struct buf size = {0};
-    text_humanize_bytes(&size, status->size);
-    snprintf(row->texts[0], CELL_SIZE, "%x", status->hash);
-    snprintf(row->texts[1], CELL_SIZE, "%" PRId64, status->revision);
-    snprintf(row->texts[2], CELL_SIZE, "%" PRIu64, status->keys);
-    snprintf(row->texts[3], CELL_SIZE, "%s", buf_string(&size));
-    snprintf(row->texts[4], CELL_SIZE, "%s", status->version);
-    for (size_t i = 0; i < STATUS_COLUMNS; i++) row->cells[i] = row->texts[i];
-    buf_deinit(&size);
-}
-
-static void status_simple(struct print_target *target, const void *response, const void *detail)
-{
-    struct status_cells row;
-    (void)detail;
-    fill_cells(&row, response);
-    print_joined(target->out, STATUS_COLUMNS, row.cells, 1);
-}
-
-static void status_table(struct print_target *target, const void *response, const void *detail)
-{
-    static const char *const header[STATUS_COLUMNS] = {"HASH", "REVISION", "TOTAL KEYS", "TOTAL SIZE",
-                                                       "VERSION"};
-    struct status_cells row;
-    (void)detail;
-    fill_cells(&row, response);
-    print_table(target, STATUS_COLUMNS, header, row.cells, 1);
-}
-
-static void status_json(struct print_target *target, const void *response, const void *detail)
+static void status_row(struct print_target *target, const void *response)
 {
     const struct snapshot_status *status = response;
-    (void)detail;
+    struct text_table table = TEXT_TABLE("HASH", "REVISION", "TOTAL KEYS", "TOTAL SIZE", "VERSION");
+    text_table_printf(&table, "%x", status->hash);
+    text_table_printf(&table, "%" PRId64, status->revision);
+    text_table_printf(&table, "%" PRIu64, status->keys);
+    text_humanize_bytes(&table.text, status->size);
+    text_table_end_cell(&table);
+    text_table_add(&table, status->version);
+    text_table_print(&table, target, text_table_layout_for(&target->style));
+}
+
+static void status_json(struct print_target *target, const void *response)
+{
+    const struct snapshot_status *status = response;
     json_open(target->out, NULL, '{');
     json_add_uint(target->out, "hash", status->hash);
     json_add_int(target->out, "revision", status->revision);
@@ -66,10 +41,9 @@ static void status_json(struct print_target *target, const void *response, const
     json_close_line(target->out, '}');
 }
 
-static void status_fields(struct print_target *target, const void *response, const void *detail)
+static void status_fields(struct print_target *target, const void *response)
 {
     const struct snapshot_status *status = response;
-    (void)detail;
     print_field_uint(target, "Hash", status->hash);
     print_field_int(target, "Revision", status->revision);
     print_field_uint(target, "Keys", status->keys);
@@ -77,18 +51,14 @@ static void status_fields(struct print_target *target, const void *response, con
     print_field_quoted(target, "Version", bytes_from_string(status->version));
 }
 
-static const struct presentation present_status = {.by_format = {
-                                                       [OUTPUT_SIMPLE] = status_simple,
-                                                       [OUTPUT_FIELDS] = status_fields,
-                                                       [OUTPUT_JSON] = status_json,
-                                                       [OUTPUT_TABLE] = status_table,
-                                                   }};
+static const struct presentation present_status = {
+    {status_row, status_fields, status_json, NULL, status_row}};
 
 static int run_status(struct shell *shell, const struct invocation *line)
 {
     if (line->words.count != 1)
         return shell_fail(shell, SHELL_BAD_ARGUMENTS, "snapshot status requires exactly one argument");
-    int result = etcdutl_take_format(shell, line);
+    int result = shell_take_format(shell, &line->flags);
     if (result != SHELL_OK) return result;
     struct stored_input input;
     struct snapshot_status status;
@@ -120,22 +90,18 @@ const struct command etcdutl_snapshot_status = {
 
 /* ---- verify ---- */
 
-static void verify_simple(struct print_target *target, const void *response, const void *detail)
+static void verify_simple(struct print_target *target, const void *response)
 {
     const struct snapshot_status *status = response;
     struct buf size = {0};
     text_humanize_bytes(&size, status->size);
     buf_printf(target->out, "%s can be restored: revision %" PRId64 ", %" PRIu64 " keys, %s\n",
-               (const char *)detail, status->revision, status->keys, buf_string(&size));
+               (const char *)target->detail, status->revision, status->keys, buf_string(&size));
     buf_deinit(&size);
 }
 
-static const struct presentation present_verified = {.by_format = {
-                                                         [OUTPUT_SIMPLE] = verify_simple,
-                                                         [OUTPUT_FIELDS] = status_fields,
-                                                         [OUTPUT_JSON] = status_json,
-                                                         [OUTPUT_TABLE] = status_table,
-                                                     }};
+static const struct presentation present_verified = {
+    {verify_simple, status_fields, status_json, NULL, status_row}};
 
 /* As in etcd, a file comes alone. */
 static bool has_wrong_count(const struct invocation *line)
@@ -180,7 +146,7 @@ static int run_verify(struct shell *shell, const struct invocation *line)
 
     struct stored_input input;
     stored_input_init(&input, shell, NULL);
-    int status = etcdutl_take_format(shell, line);
+    int status = shell_take_format(shell, &line->flags);
     if (status == SHELL_OK) status = etcdutl_open(&input, line, flag_string(&line->flags, "wal-dir"));
     if (status == SHELL_OK) status = verify_input(&input, line);
     stored_input_deinit(&input);

@@ -4,9 +4,8 @@
 #include "api/message.h"
 #include "base/text.h"
 
-static void status_simple(struct print_target *target, const void *message, const void *detail)
+static void status_simple(struct print_target *target, const void *message)
 {
-    (void)detail;
     const Etcdserverpb__AuthStatusResponse *response = message;
     buf_printf(target->out, "Authentication Status: %s\nAuthRevision: %llu\n",
                response->enabled ? "true" : "false", (unsigned long long)response->authrevision);
@@ -19,10 +18,10 @@ const struct presentation present_auth_status = {
 /* ---- Answers that hold a header only: every one of these messages begins with it ---- */
 
 #define SENTENCE(name, format, ...)                                                                          \
-    static void name##_simple(struct print_target *target, const void *message, const void *detail)          \
+    static void name##_simple(struct print_target *target, const void *message)                              \
     {                                                                                                        \
         (void)message;                                                                                       \
-        const struct auth_detail *names = detail;                                                            \
+        const struct auth_detail *names = target->detail;                                                    \
         (void)names;                                                                                         \
         buf_printf(target->out, format "\n", ##__VA_ARGS__);                                                 \
     }                                                                                                        \
@@ -57,11 +56,10 @@ static void print_range(struct buf *out, struct bytes key, struct bytes range_en
     buf_append_byte(out, ')');
 }
 
-static void role_revoke_permission_simple(struct print_target *target, const void *message,
-                                          const void *detail)
+static void role_revoke_permission_simple(struct print_target *target, const void *message)
 {
     (void)message;
-    const struct auth_detail *names = detail;
+    const struct auth_detail *names = target->detail;
     buf_printf(target->out, "Permission of %s ", names->range_end.size == 0 ? "key" : "range");
     print_range(target->out, names->key, names->range_end);
     buf_printf(target->out, " is revoked from role %s\n", names->role);
@@ -73,10 +71,10 @@ const struct presentation present_role_revoke_permission = {
 
 /* ---- user get, user list, role list ---- */
 
-static void user_get_simple(struct print_target *target, const void *message, const void *detail)
+static void user_get_simple(struct print_target *target, const void *message)
 {
     const Etcdserverpb__AuthUserGetResponse *response = message;
-    buf_printf(target->out, "User: %s\nRoles:", ((const struct auth_detail *)detail)->user);
+    buf_printf(target->out, "User: %s\nRoles:", ((const struct auth_detail *)target->detail)->user);
     for (size_t i = 0; i < response->n_roles; i++) {
         buf_append_byte(target->out, ' ');
         print_name(target, response->roles[i]);
@@ -96,9 +94,8 @@ static void name_lines(struct print_target *target, char *const *names, size_t c
     }
 }
 
-static void user_list_simple(struct print_target *target, const void *message, const void *detail)
+static void user_list_simple(struct print_target *target, const void *message)
 {
-    (void)detail;
     const Etcdserverpb__AuthUserListResponse *response = message;
     name_lines(target, response->users, response->n_users);
 }
@@ -107,16 +104,14 @@ const struct presentation present_user_list = {
     {user_list_simple, NULL, print_message_json, print_message_protobuf, NULL},
 };
 
-static void role_list_simple(struct print_target *target, const void *message, const void *detail)
+static void role_list_simple(struct print_target *target, const void *message)
 {
-    (void)detail;
     const Etcdserverpb__AuthRoleListResponse *response = message;
     name_lines(target, response->roles, response->n_roles);
 }
 
-static void role_list_fields(struct print_target *target, const void *message, const void *detail)
+static void role_list_fields(struct print_target *target, const void *message)
 {
-    (void)detail;
     const Etcdserverpb__AuthRoleListResponse *response = message;
     print_header_fields(target, response->header);
     buf_append_string(target->out, "\"Roles\" :");
@@ -157,9 +152,9 @@ static void permission_lines(struct buf *out, const Etcdserverpb__AuthRoleGetRes
         buf_append_string(out, "\t[, <open ended>\n");
 }
 
-static void role_get_simple(struct print_target *target, const void *message, const void *detail)
+static void role_get_simple(struct print_target *target, const void *message)
 {
-    const char *role = ((const struct auth_detail *)detail)->role;
+    const char *role = ((const struct auth_detail *)target->detail)->role;
     buf_append_string(target->out, "Role ");
     print_name(target, role);
     buf_append_string(target->out, "\nKV Read:\n");
@@ -168,9 +163,8 @@ static void role_get_simple(struct print_target *target, const void *message, co
     permission_lines(target->out, message, role, AUTHPB__PERMISSION__TYPE__WRITE);
 }
 
-static void role_get_fields(struct print_target *target, const void *message, const void *detail)
+static void role_get_fields(struct print_target *target, const void *message)
 {
-    (void)detail;
     const Etcdserverpb__AuthRoleGetResponse *response = message;
     print_header_fields(target, response->header);
     for (size_t i = 0; i < response->n_perm; i++) {

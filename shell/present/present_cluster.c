@@ -31,9 +31,8 @@ static const char *bool_cell(bool value)
 
 /* ---- member list ---- */
 
-static void member_rows(struct print_target *target, const void *message, const void *detail)
+static void member_rows(struct print_target *target, const void *message)
 {
-    (void)detail;
     const Etcdserverpb__MemberListResponse *response = message;
     struct text_table table = TEXT_TABLE("ID", "STATUS", "NAME", "PEER ADDRS", "CLIENT ADDRS", "IS LEARNER");
     for (size_t i = 0; i < response->n_members; i++) {
@@ -49,9 +48,8 @@ static void member_rows(struct print_target *target, const void *message, const 
     text_table_print(&table, target, text_table_layout_for(&target->style));
 }
 
-static void member_list_fields(struct print_target *target, const void *message, const void *detail)
+static void member_list_fields(struct print_target *target, const void *message)
 {
-    (void)detail;
     const Etcdserverpb__MemberListResponse *response = message;
     print_header_fields(target, response->header);
     for (size_t i = 0; i < response->n_members; i++) {
@@ -119,10 +117,10 @@ static void open_hex_header(struct buf *out, const Etcdserverpb__ResponseHeader 
 }
 
 /* With --hex, etcdctl 3.7 writes the ids as strings in the responses of all member commands. */
-static void members_json(struct print_target *target, const void *message, const void *detail)
+static void members_json(struct print_target *target, const void *message)
 {
     if (!target->style.hex || !release_from_environment()->is_later) {
-        print_message_json(target, message, detail);
+        print_message_json(target, message);
         return;
     }
     struct buf *out = target->out;
@@ -138,12 +136,12 @@ static void members_json(struct print_target *target, const void *message, const
 }
 
 /* With --hex, etcdctl 3.6 writes the ids of a list as strings, and includes empty fields. */
-static void member_list_json(struct print_target *target, const void *message, const void *detail)
+static void member_list_json(struct print_target *target, const void *message)
 {
     const Etcdserverpb__MemberListResponse *response = message;
     struct buf *out = target->out;
     if (!target->style.hex || release_from_environment()->is_later) {
-        members_json(target, message, detail);
+        members_json(target, message);
         return;
     }
     const Etcdserverpb__ResponseHeader *header = response_header(message);
@@ -206,44 +204,26 @@ static void member_settings(struct print_target *target, const Etcdserverpb__Mem
     buf_deinit(&cluster);
 }
 
-static void member_add_simple(struct print_target *target, const void *message, const void *detail)
+static void member_add_simple(struct print_target *target, const void *message)
 {
     const Etcdserverpb__MemberAddResponse *response = message;
     bool learner = response->member != NULL && response->member->islearner;
     member_sentence(target, response->member != NULL ? response->member->id : 0,
                     learner ? "added as learner to" : "added to", message);
-    member_settings(target, response, detail);
+    member_settings(target, response, target->detail);
 }
 
-static void member_remove_simple(struct print_target *target, const void *message, const void *detail)
+static void member_change_simple(struct print_target *target, const void *message)
 {
-    const struct member_detail *member = detail;
-    member_sentence(target, member->id, "removed from", message);
-}
-
-static void member_update_simple(struct print_target *target, const void *message, const void *detail)
-{
-    const struct member_detail *member = detail;
-    member_sentence(target, member->id, "updated in", message);
-}
-
-static void member_promote_simple(struct print_target *target, const void *message, const void *detail)
-{
-    const struct member_detail *member = detail;
-    member_sentence(target, member->id, "promoted in", message);
+    const struct member_detail *member = target->detail;
+    member_sentence(target, member->id, member->change, message);
 }
 
 const struct presentation present_member_add = {
     {member_add_simple, NULL, members_json, print_message_protobuf, NULL},
 };
-const struct presentation present_member_remove = {
-    {member_remove_simple, NULL, members_json, print_message_protobuf, NULL},
-};
-const struct presentation present_member_update = {
-    {member_update_simple, NULL, members_json, print_message_protobuf, NULL},
-};
-const struct presentation present_member_promote = {
-    {member_promote_simple, NULL, members_json, print_message_protobuf, NULL},
+const struct presentation present_member_change = {
+    {member_change_simple, NULL, members_json, print_message_protobuf, NULL},
 };
 
 /* ---- endpoint status ---- */
@@ -299,9 +279,8 @@ static void status_row(struct text_table *table, const char *endpoint,
     for (size_t i = 0; i < STATUS_COLUMNS; i++) text_table_add(table, cells[i]);
 }
 
-static void status_rows(struct print_target *target, const void *message, const void *detail)
+static void status_rows(struct print_target *target, const void *message)
 {
-    (void)detail;
     const struct endpoint_answers *answers = message;
     struct text_table table = text_table_of(status_header);
     for (size_t i = 0; i < answers->count; i++)
@@ -336,9 +315,8 @@ static void status_fields_of(struct print_target *target, const char *endpoint,
     buf_append_byte(target->out, '\n');
 }
 
-static void status_fields(struct print_target *target, const void *message, const void *detail)
+static void status_fields(struct print_target *target, const void *message)
 {
-    (void)detail;
     const struct endpoint_answers *answers = message;
     for (size_t i = 0; i < answers->count; i++)
         status_fields_of(target, answers->items[i].endpoint,
@@ -363,9 +341,8 @@ static void answers_json(struct print_target *target, const struct endpoint_answ
     buf_append_string(out, "]\n");
 }
 
-static void status_json(struct print_target *target, const void *answers, const void *detail)
+static void status_json(struct print_target *target, const void *answers)
 {
-    (void)detail;
     answers_json(target, answers, "Status");
 }
 
@@ -375,9 +352,8 @@ const struct presentation present_endpoint_status = {
 
 /* ---- endpoint hashkv ---- */
 
-static void hash_rows(struct print_target *target, const void *message, const void *detail)
+static void hash_rows(struct print_target *target, const void *message)
 {
-    (void)detail;
     const struct endpoint_answers *answers = message;
     struct text_table table = TEXT_TABLE("ENDPOINT", "HASH", "HASH REVISION");
     for (size_t i = 0; i < answers->count; i++) {
@@ -390,9 +366,8 @@ static void hash_rows(struct print_target *target, const void *message, const vo
     text_table_print(&table, target, text_table_layout_for(&target->style));
 }
 
-static void hash_fields(struct print_target *target, const void *message, const void *detail)
+static void hash_fields(struct print_target *target, const void *message)
 {
-    (void)detail;
     const struct endpoint_answers *answers = message;
     for (size_t i = 0; i < answers->count; i++) {
         const Etcdserverpb__HashKVResponse *response =
@@ -405,9 +380,8 @@ static void hash_fields(struct print_target *target, const void *message, const 
     }
 }
 
-static void hash_json(struct print_target *target, const void *answers, const void *detail)
+static void hash_json(struct print_target *target, const void *answers)
 {
-    (void)detail;
     answers_json(target, answers, "HashKV");
 }
 
@@ -416,9 +390,8 @@ const struct presentation present_endpoint_hash_kv = {{hash_rows, hash_fields, h
 /* ---- endpoint health ---- */
 
 /* Writes the healthy endpoints. The command prints the others to the error stream. */
-static void health_simple(struct print_target *target, const void *message, const void *detail)
+static void health_simple(struct print_target *target, const void *message)
 {
-    (void)detail;
     const struct endpoint_healths *healths = message;
     for (size_t i = 0; i < healths->count; i++)
         if (healths->items[i].healthy)
@@ -426,9 +399,8 @@ static void health_simple(struct print_target *target, const void *message, cons
                        healths->items[i].endpoint, healths->items[i].took);
 }
 
-static void health_fields(struct print_target *target, const void *message, const void *detail)
+static void health_fields(struct print_target *target, const void *message)
 {
-    (void)detail;
     const struct endpoint_healths *healths = message;
     for (size_t i = 0; i < healths->count; i++) {
         const struct endpoint_health *health = &healths->items[i];
@@ -440,9 +412,8 @@ static void health_fields(struct print_target *target, const void *message, cons
     }
 }
 
-static void health_json(struct print_target *target, const void *message, const void *detail)
+static void health_json(struct print_target *target, const void *message)
 {
-    (void)detail;
     const struct endpoint_healths *healths = message;
     struct buf *out = target->out;
     buf_append_byte(out, '[');
@@ -458,9 +429,8 @@ static void health_json(struct print_target *target, const void *message, const 
     buf_append_string(out, "]\n");
 }
 
-static void health_table(struct print_target *target, const void *message, const void *detail)
+static void health_table(struct print_target *target, const void *message)
 {
-    (void)detail;
     const struct endpoint_healths *healths = message;
     struct text_table table = TEXT_TABLE("ENDPOINT", "HEALTH", "TOOK", "ERROR");
     for (size_t i = 0; i < healths->count; i++) {
@@ -485,18 +455,16 @@ static const char *alarm_name(Etcdserverpb__AlarmType alarm)
     return value != NULL ? value->name : "UNKNOWN";
 }
 
-static void alarm_simple(struct print_target *target, const void *message, const void *detail)
+static void alarm_simple(struct print_target *target, const void *message)
 {
-    (void)detail;
     const Etcdserverpb__AlarmResponse *response = message;
     for (size_t i = 0; i < response->n_alarms; i++)
         buf_printf(target->out, "memberID:%llu alarm:%s \n",
                    (unsigned long long)response->alarms[i]->memberid, alarm_name(response->alarms[i]->alarm));
 }
 
-static void alarm_fields(struct print_target *target, const void *message, const void *detail)
+static void alarm_fields(struct print_target *target, const void *message)
 {
-    (void)detail;
     const Etcdserverpb__AlarmResponse *response = message;
     print_header_fields(target, response->header);
     for (size_t i = 0; i < response->n_alarms; i++) {
@@ -512,10 +480,10 @@ const struct presentation present_alarm = {
 
 /* ---- move-leader, downgrade ---- */
 
-static void move_leader_simple(struct print_target *target, const void *message, const void *detail)
+static void move_leader_simple(struct print_target *target, const void *message)
 {
     (void)message;
-    const struct move_leader_detail *move = detail;
+    const struct move_leader_detail *move = target->detail;
     buf_printf(target->out, "Leadership transferred from %llx to %llx\n", (unsigned long long)move->from,
                (unsigned long long)move->to);
 }
@@ -524,10 +492,10 @@ const struct presentation present_move_leader = {
     {move_leader_simple, NULL, print_message_json, print_message_protobuf, NULL},
 };
 
-static void downgrade_simple(struct print_target *target, const void *message, const void *detail)
+static void downgrade_simple(struct print_target *target, const void *message)
 {
     const Etcdserverpb__DowngradeResponse *response = message;
-    buf_printf(target->out, "Downgrade %s success, cluster version %s\n", (const char *)detail,
+    buf_printf(target->out, "Downgrade %s success, cluster version %s\n", (const char *)target->detail,
                response->version);
 }
 

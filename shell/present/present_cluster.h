@@ -9,13 +9,13 @@ extern const struct presentation present_member_list;
 
 struct member_detail {
     uint64_t id;
+    const char *change;    /* such as "removed from" */
     const char *name;      /* for a new member */
     const char *peer_urls; /* as typed */
 };
 /* For Etcdserverpb__MemberAddResponse, MemberRemoveResponse, MemberUpdateResponse and MemberPromoteResponse.
  * detail: struct member_detail. */
-extern const struct presentation present_member_add, present_member_remove, present_member_update,
-    present_member_promote;
+extern const struct presentation present_member_add, present_member_change;
 
 /* The responses of several endpoints. Those that failed are left out. */
 struct endpoint_answer {

@@ -9,17 +9,15 @@
 #include "shell/present/text_table.h"
 #include "shell/present/value_text.h"
 
-static void put_simple(struct print_target *target, const void *message, const void *detail)
+static void put_simple(struct print_target *target, const void *message)
 {
-    (void)detail;
     const Etcdserverpb__PutResponse *response = message;
     buf_append_string(target->out, "OK\n");
     if (response->prev_kv != NULL) print_kv_simple(target, response->prev_kv);
 }
 
-static void put_fields(struct print_target *target, const void *message, const void *detail)
+static void put_fields(struct print_target *target, const void *message)
 {
-    (void)detail;
     const Etcdserverpb__PutResponse *response = message;
     print_header_fields(target, response->header);
     if (response->prev_kv != NULL) print_kv_fields(target, "Prev", response->prev_kv);
@@ -29,9 +27,8 @@ const struct presentation present_put = {
     {put_simple, put_fields, print_message_json, print_message_protobuf, NULL},
 };
 
-static void get_simple(struct print_target *target, const void *message, const void *detail)
+static void get_simple(struct print_target *target, const void *message)
 {
-    (void)detail;
     const Etcdserverpb__RangeResponse *response = message;
     for (size_t i = 0; i < response->n_kvs; i++) {
         if (i > 0 && target->style.decodes && target->style.value_only)
@@ -40,11 +37,11 @@ static void get_simple(struct print_target *target, const void *message, const v
     }
 }
 
-static void get_json(struct print_target *target, const void *message, const void *detail)
+static void get_json(struct print_target *target, const void *message)
 {
     const Etcdserverpb__RangeResponse *response = message;
     if (!target->style.decodes) {
-        print_message_json(target, message, detail);
+        print_message_json(target, message);
         return;
     }
     json_open(target->out, NULL, '{');
@@ -57,9 +54,8 @@ static void get_json(struct print_target *target, const void *message, const voi
     json_close_line(target->out, '}');
 }
 
-static void get_fields(struct print_target *target, const void *message, const void *detail)
+static void get_fields(struct print_target *target, const void *message)
 {
-    (void)detail;
     const Etcdserverpb__RangeResponse *response = message;
     print_header_fields(target, response->header);
     for (size_t i = 0; i < response->n_kvs; i++) print_kv_fields(target, "", response->kvs[i]);
@@ -90,9 +86,8 @@ static const char *value_cell(const struct print_target *target, struct arena *a
     return text;
 }
 
-static void get_table(struct print_target *target, const void *message, const void *detail)
+static void get_table(struct print_target *target, const void *message)
 {
-    (void)detail;
     const Etcdserverpb__RangeResponse *response = message;
     struct text_table table = TEXT_TABLE("KEY", "VALUE", "VERSION", "MODIFIED AT", "LEASE");
     for (size_t i = 0; i < response->n_kvs; i++) {
@@ -111,17 +106,15 @@ const struct presentation present_get = {
     {get_simple, get_fields, get_json, print_message_protobuf, NULL, get_table},
 };
 
-static void del_simple(struct print_target *target, const void *message, const void *detail)
+static void del_simple(struct print_target *target, const void *message)
 {
-    (void)detail;
     const Etcdserverpb__DeleteRangeResponse *response = message;
     buf_printf(target->out, "%lld\n", (long long)response->deleted);
     for (size_t i = 0; i < response->n_prev_kvs; i++) print_kv_simple(target, response->prev_kvs[i]);
 }
 
-static void del_fields(struct print_target *target, const void *message, const void *detail)
+static void del_fields(struct print_target *target, const void *message)
 {
-    (void)detail;
     const Etcdserverpb__DeleteRangeResponse *response = message;
     print_header_fields(target, response->header);
     print_field_int(target, "Deleted", response->deleted);
@@ -139,13 +132,13 @@ static void print_operation(struct print_target *target, const Etcdserverpb__Res
 {
     switch (operation->response_case) {
     case ETCDSERVERPB__RESPONSE_OP__RESPONSE_RESPONSE_RANGE:
-        present_get.by_format[format](target, operation->response_range, NULL);
+        present_get.by_format[format](target, operation->response_range);
         break;
     case ETCDSERVERPB__RESPONSE_OP__RESPONSE_RESPONSE_PUT:
-        present_put.by_format[format](target, operation->response_put, NULL);
+        present_put.by_format[format](target, operation->response_put);
         break;
     case ETCDSERVERPB__RESPONSE_OP__RESPONSE_RESPONSE_DELETE_RANGE:
-        present_del.by_format[format](target, operation->response_delete_range, NULL);
+        present_del.by_format[format](target, operation->response_delete_range);
         break;
     case ETCDSERVERPB__RESPONSE_OP__RESPONSE_RESPONSE_TXN:
     default:
@@ -153,9 +146,8 @@ static void print_operation(struct print_target *target, const Etcdserverpb__Res
     }
 }
 
-static void txn_simple(struct print_target *target, const void *message, const void *detail)
+static void txn_simple(struct print_target *target, const void *message)
 {
-    (void)detail;
     const Etcdserverpb__TxnResponse *response = message;
     buf_append_string(target->out, response->succeeded ? "SUCCESS\n" : "FAILURE\n");
     for (size_t i = 0; i < response->n_responses; i++) {
@@ -164,9 +156,8 @@ static void txn_simple(struct print_target *target, const void *message, const v
     }
 }
 
-static void txn_fields(struct print_target *target, const void *message, const void *detail)
+static void txn_fields(struct print_target *target, const void *message)
 {
-    (void)detail;
     const Etcdserverpb__TxnResponse *response = message;
     print_header_fields(target, response->header);
     print_field_bool(target, "Succeeded", response->succeeded);
@@ -185,9 +176,8 @@ static const char *event_name(const Mvccpb__Event *event)
     return event->type == MVCCPB__EVENT__EVENT_TYPE__DELETE ? "DELETE" : "PUT";
 }
 
-static void watch_simple(struct print_target *target, const void *message, const void *detail)
+static void watch_simple(struct print_target *target, const void *message)
 {
-    (void)detail;
     const Etcdserverpb__WatchResponse *response = message;
     for (size_t i = 0; i < response->n_events; i++) {
         const Mvccpb__Event *event = response->events[i];
@@ -197,9 +187,8 @@ static void watch_simple(struct print_target *target, const void *message, const
     }
 }
 
-static void watch_fields(struct print_target *target, const void *message, const void *detail)
+static void watch_fields(struct print_target *target, const void *message)
 {
-    (void)detail;
     const Etcdserverpb__WatchResponse *response = message;
     print_header_fields(target, response->header);
     for (size_t i = 0; i < response->n_events; i++) {
@@ -226,9 +215,8 @@ static void event_json(struct print_target *target, const Mvccpb__Event *event, 
 }
 
 /* Go's client prints a struct of its own here, with other names and all members present. */
-static void watch_json(struct print_target *target, const void *message, const void *detail)
+static void watch_json(struct print_target *target, const void *message)
 {
-    (void)detail;
     const Etcdserverpb__WatchResponse *response = message;
     struct buf *out = target->out;
     json_open(out, NULL, '{');
@@ -244,7 +232,7 @@ static void watch_json(struct print_target *target, const void *message, const v
     json_close_line(out, '}');
 }
 
-static void watch_protobuf(struct print_target *target, const void *message, const void *detail)
+static void watch_protobuf(struct print_target *target, const void *message)
 {
     Etcdserverpb__WatchResponse response = *(const Etcdserverpb__WatchResponse *)message;
     /* etcdctl does not print the fields that only matter for the stream. */
@@ -252,7 +240,7 @@ static void watch_protobuf(struct print_target *target, const void *message, con
     response.watch_id = 0;
     response.fragment = false;
     response.cancel_reason = (char *)(uintptr_t)protobuf_c_empty_string;
-    print_message_protobuf(target, &response, detail);
+    print_message_protobuf(target, &response);
 }
 
 const struct presentation present_watch = {

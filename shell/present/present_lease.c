@@ -10,34 +10,30 @@
 
 /* Go's client wraps these responses in structs that contain the header's members directly. As protobuf they
  * are just the header. */
-static void header_protobuf(struct print_target *target, const void *message, const void *detail)
+static void header_protobuf(struct print_target *target, const void *message)
 {
-    (void)detail;
     message_pack(target->out, &response_header(message)->base);
 }
 
 /* ---- grant ---- */
 
-static void grant_simple(struct print_target *target, const void *message, const void *detail)
+static void grant_simple(struct print_target *target, const void *message)
 {
-    (void)detail;
     const Etcdserverpb__LeaseGrantResponse *response = message;
     buf_printf(target->out, "lease %016llx granted with TTL(%llds)\n", (unsigned long long)response->id,
                (long long)response->ttl);
 }
 
-static void grant_fields(struct print_target *target, const void *message, const void *detail)
+static void grant_fields(struct print_target *target, const void *message)
 {
-    (void)detail;
     const Etcdserverpb__LeaseGrantResponse *response = message;
     print_header_fields(target, response->header);
     print_field_lease(target, "ID", response->id);
     print_field_int(target, "TTL", response->ttl);
 }
 
-static void grant_json(struct print_target *target, const void *message, const void *detail)
+static void grant_json(struct print_target *target, const void *message)
 {
-    (void)detail;
     const Etcdserverpb__LeaseGrantResponse *response = message;
     print_json_open_with_header(target->out, response->header);
     json_add_int(target->out, "ID", response->id);
@@ -51,10 +47,10 @@ const struct presentation present_lease_grant = {
 
 /* ---- revoke ---- */
 
-static void revoke_simple(struct print_target *target, const void *message, const void *detail)
+static void revoke_simple(struct print_target *target, const void *message)
 {
     (void)message;
-    const struct lease_detail *lease = detail;
+    const struct lease_detail *lease = target->detail;
     buf_printf(target->out, "lease %016llx revoked\n", (unsigned long long)lease->lease);
 }
 
@@ -64,10 +60,10 @@ const struct presentation present_lease_revoke = {
 
 /* ---- timetolive ---- */
 
-static void time_to_live_simple(struct print_target *target, const void *message, const void *detail)
+static void time_to_live_simple(struct print_target *target, const void *message)
 {
     const Etcdserverpb__LeaseTimeToLiveResponse *response = message;
-    const struct lease_detail *lease = detail;
+    const struct lease_detail *lease = target->detail;
     if (response->ttl < 0 && response->grantedttl == 0) {
         buf_printf(target->out, "lease %016llx already expired\n", (unsigned long long)response->id);
         return;
@@ -85,9 +81,8 @@ static void time_to_live_simple(struct print_target *target, const void *message
     buf_append_byte(target->out, '\n');
 }
 
-static void time_to_live_fields(struct print_target *target, const void *message, const void *detail)
+static void time_to_live_fields(struct print_target *target, const void *message)
 {
-    (void)detail;
     const Etcdserverpb__LeaseTimeToLiveResponse *response = message;
     print_header_fields(target, response->header);
     print_field_lease(target, "ID", response->id);
@@ -97,9 +92,8 @@ static void time_to_live_fields(struct print_target *target, const void *message
         print_field_quoted(target, "Key", message_bytes(response->keys[i]));
 }
 
-static void time_to_live_json(struct print_target *target, const void *message, const void *detail)
+static void time_to_live_json(struct print_target *target, const void *message)
 {
-    (void)detail;
     const Etcdserverpb__LeaseTimeToLiveResponse *response = message;
     struct buf *out = target->out;
     print_json_open_with_header(out, response->header);
@@ -118,26 +112,23 @@ const struct presentation present_lease_time_to_live = {
 
 /* ---- list ---- */
 
-static void list_simple(struct print_target *target, const void *message, const void *detail)
+static void list_simple(struct print_target *target, const void *message)
 {
-    (void)detail;
     const Etcdserverpb__LeaseLeasesResponse *response = message;
     buf_printf(target->out, "found %zu leases\n", response->n_leases);
     for (size_t i = 0; i < response->n_leases; i++)
         buf_printf(target->out, "%016llx\n", (unsigned long long)response->leases[i]->id);
 }
 
-static void list_fields(struct print_target *target, const void *message, const void *detail)
+static void list_fields(struct print_target *target, const void *message)
 {
-    (void)detail;
     const Etcdserverpb__LeaseLeasesResponse *response = message;
     print_header_fields(target, response->header);
     for (size_t i = 0; i < response->n_leases; i++) print_field_lease(target, "ID", response->leases[i]->id);
 }
 
-static void list_json(struct print_target *target, const void *message, const void *detail)
+static void list_json(struct print_target *target, const void *message)
 {
-    (void)detail;
     const Etcdserverpb__LeaseLeasesResponse *response = message;
     print_json_open_with_header(target->out, response->header);
     json_open(target->out, "leases", '[');
@@ -171,10 +162,10 @@ static const char *keys_text(const Etcdserverpb__LeaseTimeToLiveResponse *lease,
     return arena_take_text(arena, &text);
 }
 
-static void list_table(struct print_target *target, const void *message, const void *detail)
+static void list_table(struct print_target *target, const void *message)
 {
     const Etcdserverpb__LeaseLeasesResponse *response = message;
-    const Etcdserverpb__LeaseTimeToLiveResponse *const *leases = detail;
+    const Etcdserverpb__LeaseTimeToLiveResponse *const *leases = target->detail;
     struct text_table table = TEXT_TABLE("ID", "LEFT", "TTL", "KEYS");
     for (size_t i = 0; i < response->n_leases; i++) {
         text_table_printf(&table, "%016llx", (unsigned long long)response->leases[i]->id);
@@ -190,26 +181,23 @@ const struct presentation present_lease_table = {
 
 /* ---- keep-alive ---- */
 
-static void keep_alive_simple(struct print_target *target, const void *message, const void *detail)
+static void keep_alive_simple(struct print_target *target, const void *message)
 {
-    (void)detail;
     const Etcdserverpb__LeaseKeepAliveResponse *response = message;
     buf_printf(target->out, "lease %016llx keepalived with TTL(%lld)\n", (unsigned long long)response->id,
                (long long)response->ttl);
 }
 
-static void keep_alive_fields(struct print_target *target, const void *message, const void *detail)
+static void keep_alive_fields(struct print_target *target, const void *message)
 {
-    (void)detail;
     const Etcdserverpb__LeaseKeepAliveResponse *response = message;
     print_header_fields(target, response->header);
     print_field_lease(target, "ID", response->id);
     print_field_int(target, "TTL", response->ttl);
 }
 
-static void keep_alive_json(struct print_target *target, const void *message, const void *detail)
+static void keep_alive_json(struct print_target *target, const void *message)
 {
-    (void)detail;
     const Etcdserverpb__LeaseKeepAliveResponse *response = message;
     print_json_open_with_header(target->out, response->header);
     json_add_int(target->out, "ID", response->id);

@@ -82,9 +82,9 @@ static void print_row(struct buf *out, const struct report *report, const struct
     buf_deinit(&name);
 }
 
-static void usage_simple(struct print_target *target, const void *response, const void *detail)
+static void usage_simple(struct print_target *target, const void *response)
 {
-    struct report report = report_of(response, detail);
+    struct report report = report_of(response, target->detail);
     struct buf *out = target->out;
     print_heading(out, "PREFIX");
     for (size_t i = 0; i < report.count; i++) {
@@ -128,9 +128,9 @@ static void print_numbers_json(struct buf *out, const struct report *report, con
     json_close(out, '}');
 }
 
-static void usage_json(struct print_target *target, const void *response, const void *detail)
+static void usage_json(struct print_target *target, const void *response)
 {
-    struct report report = report_of(response, detail);
+    struct report report = report_of(response, target->detail);
     struct buf *out = target->out;
     json_open(out, NULL, '{');
     json_add_int(out, "revision", response_header(response)->revision);

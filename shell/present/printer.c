@@ -37,9 +37,8 @@ bool output_format_parse(const char *name, enum output_format *format)
 
 /* ---- json and protobuf ---- */
 
-void print_message_json(struct print_target *target, const void *response, const void *detail)
+void print_message_json(struct print_target *target, const void *response)
 {
-    (void)detail;
     struct arena *arena = arena_new();
     json_write(target->out, present_masked(target, response, arena),
                target->style.readable ? JSON_READABLE : JSON_GO);
@@ -47,9 +46,8 @@ void print_message_json(struct print_target *target, const void *response, const
     arena_free(arena);
 }
 
-void print_message_protobuf(struct print_target *target, const void *response, const void *detail)
+void print_message_protobuf(struct print_target *target, const void *response)
 {
-    (void)detail;
     struct arena *arena = arena_new();
     message_pack(target->out, present_masked(target, response, arena));
     arena_free(arena);
@@ -147,9 +145,8 @@ void print_header_fields(struct print_target *target, const Etcdserverpb__Respon
     print_field_uint(target, "RaftTerm", header->raft_term);
 }
 
-void print_header_only(struct print_target *target, const void *response, const void *detail)
+void print_header_only(struct print_target *target, const void *response)
 {
-    (void)detail;
     print_header_fields(target, response_header(response));
 }
 
@@ -342,11 +339,4 @@ void print_table(struct print_target *target, size_t columns, const char *const 
     for (size_t row = 0; row < rows; row++) write_row(out, columns, &wrapped[row * columns], widths);
     write_rule(out, columns, widths);
     free(wrapped);
-}
-
-void print_joined(struct buf *out, size_t columns, const char *const *cells, size_t rows)
-{
-    for (size_t row = 0; row < rows; row++)
-        for (size_t column = 0; column < columns; column++)
-            buf_printf(out, "%s%s", cells[row * columns + column], column + 1 < columns ? ", " : "\n");
 }

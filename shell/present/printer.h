@@ -60,10 +60,10 @@ struct output_style {
 struct print_target {
     struct buf *out;
     struct output_style style;
+    const void *detail; /* what the presentation needs besides the response; each defines its type */
 };
 
-/* `detail` holds what the presentation needs besides the response. Each presentation defines its type. */
-typedef void print_fn(struct print_target *target, const void *response, const void *detail);
+typedef void print_fn(struct print_target *target, const void *response);
 
 struct presentation {
     print_fn *by_format[OUTPUT_TABLE_FOR_PEOPLE + 1]; /* NULL: not supported */
@@ -102,7 +102,5 @@ void print_json_open_with_header(struct buf *out, const Etcdserverpb__ResponseHe
  * per row. Cells are UTF-8. The style may ask for one record after the other. */
 void print_table(struct print_target *target, size_t columns, const char *const *header,
                  const char *const *cells, size_t rows);
-/* Writes the same cells separated by ", ", one row per line. */
-void print_joined(struct buf *out, size_t columns, const char *const *cells, size_t rows);
 
 #endif

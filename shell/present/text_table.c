@@ -53,7 +53,8 @@ void text_table_print(struct text_table *table, struct print_target *target, enu
     assert(table->columns > 0 && table->count % table->columns == 0);
     size_t columns = table->columns, rows = table->count / columns - 1;
     if (layout == TEXT_TABLE_BOXED) print_table(target, columns, table->cells, table->cells + columns, rows);
-    if (layout == TEXT_TABLE_JOINED) print_joined(target->out, columns, table->cells + columns, rows);
+    for (size_t i = columns; layout == TEXT_TABLE_JOINED && i < table->count; i++)
+        buf_printf(target->out, "%s%s", table->cells[i], (i + 1) % columns != 0 ? ", " : "\n");
     if (layout == TEXT_TABLE_ALIGNED) write_aligned(target->out, table);
 
     buf_deinit(&table->text);

@@ -17,7 +17,8 @@ static void expect(const struct presentation *presentation, struct output_style 
     struct buf out = {0};
     struct print_target target = {.out = &out, .style = style};
     assert_non_null(presentation->by_format[style.format]);
-    presentation->by_format[style.format](&target, response, detail);
+    target.detail = detail;
+    presentation->by_format[style.format](&target, response);
     assert_string_equal(buf_string(&out), expected);
     buf_deinit(&out);
 }
@@ -85,7 +86,7 @@ static void protobuf_is_the_bare_message(void **state)
     response.header = &header;
     struct buf out = {0};
     struct print_target target = {.out = &out, .style = STYLE(PROTOBUF)};
-    present_put.by_format[OUTPUT_PROTOBUF](&target, &response, NULL);
+    present_put.by_format[OUTPUT_PROTOBUF](&target, &response);
     assert_int_equal(out.size, 10);
     assert_memory_equal(out.data, "\x0a\x08\x08\x0a\x10\x0b\x18\x07\x20\x02", 10);
     buf_deinit(&out);
