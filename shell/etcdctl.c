@@ -3,16 +3,12 @@
 #include "base/optional_call.h"
 #include "base/standard_streams.h"
 #include "base/utf8_locale.h"
-#include "shell/base/advice.h"
 #include "shell/base/help.h"
 #include "shell/base/shell.h"
 #include "shell/repl/repl.h"
 
-#include <fcntl.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
-#include <termios.h>
 #include <unistd.h>
 
 enum { INPUT_CHUNK = 64 * 1024 };
@@ -37,26 +33,11 @@ static void handle_signals(void (*handler)(int))
     sigaction(SIGTERM, &action, NULL);
 }
 
-static bool confirm(void *context, const char *question)
-{
-    struct shell *shell = context;
-    struct buf line = {0};
-    if (shell->interrupted) return false;
-    tcflush(STDIN_FILENO, TCIFLUSH); /* what was typed ahead is no answer */
-    /* The error stream may go elsewhere. */
-    int terminal = open("/dev/tty", O_WRONLY | O_CLOEXEC);
-    dprintf(terminal >= 0 ? terminal : STDERR_FILENO, "%s [y/N] ", question);
-    if (terminal >= 0) close(terminal);
-    bool yes = shell_read_line(shell, &line) && word_is_listed("y\n yes\n", buf_bytes(&line), true);
-    buf_deinit(&line);
-    return yes;
-}
-
 /* Some commands clean up when they are interrupted. All others end with the process. */
 static int run_command(struct shell *shell, const struct words *words, unsigned properties)
 {
     shell->streams.context = shell;
-    if ((properties & COMMAND_ASKS) != 0 && isatty(STDIN_FILENO)) shell->streams.confirm = confirm;
+    if ((properties & COMMAND_ASKS) != 0 && isatty(STDIN_FILENO)) shell->streams.confirm = shell_ask_terminal;
     if (repl_terminal_is_capable()) shell->streams.edit_transaction = repl_edit_one_transaction;
     if ((properties & COMMAND_HANDLES_SIGNALS) == 0) return shell_run(shell, words);
     signaled_shell = shell;

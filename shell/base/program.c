@@ -56,7 +56,7 @@ static char **join_environment(char **environment, const char *const *variables)
     return joined;
 }
 
-static int start(pid_t *child, const char *file, char **arguments, char **environment, int output)
+int program_start(pid_t *child, const char *file, char **arguments, char **environment, int input, int output)
 {
     posix_spawn_file_actions_t actions;
     posix_spawnattr_t attributes;
@@ -67,12 +67,15 @@ static int start(pid_t *child, const char *file, char **arguments, char **enviro
     sigaddset(&defaults, SIGTERM);
     sigaddset(&defaults, SIGPIPE);
     posix_spawn_file_actions_init(&actions);
-    posix_spawn_file_actions_addopen(&actions, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
+    if (input >= 0)
+        posix_spawn_file_actions_adddup2(&actions, input, STDIN_FILENO);
+    else
+        posix_spawn_file_actions_addopen(&actions, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
     short flags = POSIX_SPAWN_SETSIGDEF | POSIX_SPAWN_SETSIGMASK;
     if (output >= 0) {
         posix_spawn_file_actions_adddup2(&actions, output, STDOUT_FILENO);
         posix_spawn_file_actions_adddup2(&actions, output, STDERR_FILENO);
-        flags |= POSIX_SPAWN_SETPGROUP;
+        flags |= input >= 0 ? POSIX_SPAWN_SETSID : POSIX_SPAWN_SETPGROUP;
     }
     posix_spawnattr_init(&attributes);
     posix_spawnattr_setsigdefault(&attributes, &defaults);
@@ -114,7 +117,8 @@ int program_run(const struct words *words, char **environment, const char *const
     for (size_t i = 0; i < words->count; i++) arguments[i] = (char *)(uintptr_t)word_string(words, i);
     char **joined = join_environment(environment, variables);
     pid_t child;
-    int result = 1, failure = start(&child, file, arguments, joined, place == NULL ? -1 : place->output);
+    int result = 1,
+        failure = program_start(&child, file, arguments, joined, -1, place == NULL ? -1 : place->output);
     if (failure != 0) {
         const char *why = strerror(failure);
         buf_printf(reason, "fork/exec %s: %c%s", name, tolower((unsigned char)why[0]), why + 1);

@@ -4,6 +4,8 @@
 
 #include "base/flag.h"
 
+#include <sys/types.h>
+
 /* For a program that runs in the background: it has its own output, and Ctrl-C does not reach it. */
 struct program_place {
     int output;           /* file descriptor for standard output and error */
@@ -17,6 +19,10 @@ struct program_place {
  * no such file or directory", `exec: "x": executable file not found in $PATH`. */
 int program_run(const struct words *words, char **environment, const char *const *variables,
                 struct program_place *place, struct buf *reason);
+/* Only starts the file, and returns 0 or an errno. Without `input` (-1) it reads nothing, and without `output` it
+ * writes where we do. With `output` it gets its own process group, and with both also loses the terminal. */
+int program_start(pid_t *child, const char *file, char **arguments, char **environment, int input,
+                  int output);
 /* Whether the program exists. */
 bool program_exists(const char *name);
 

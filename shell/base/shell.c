@@ -13,7 +13,9 @@
 #include <assert.h>
 #include <ctype.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <poll.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <termios.h>
 #include <time.h>
@@ -548,14 +550,19 @@ void shell_read_secret(struct shell *shell, const char *prompt, struct buf *secr
     buf_deinit(&line);
 }
 
-static bool ask_terminal(void *context, const char *question)
+bool shell_ask_terminal(void *context, const char *question)
 {
     struct shell *shell = context;
     struct buf answer = {0};
-    tcflush(shell->streams.in.descriptor, TCIFLUSH);
-    shell_print_error(shell, "%s [y/N] ", question);
-    shell_read_line(shell, &answer);
-    bool yes = strcmp(buf_string(&answer), "y\n") == 0 || strcmp(buf_string(&answer), "yes\n") == 0;
+    if (shell->interrupted) return false;
+    tcflush(shell->streams.in.descriptor, TCIFLUSH); /* what was typed ahead is no answer */
+    /* The error stream may go elsewhere. */
+    int terminal = open("/dev/tty", O_WRONLY | O_CLOEXEC);
+    struct buf visible = {0};
+    escape_text(&visible, bytes_from_string(question));
+    dprintf(terminal >= 0 ? terminal : STDERR_FILENO, "%s [y/N] ", arena_take_text(shell->arena, &visible));
+    if (terminal >= 0) close(terminal);
+    bool yes = shell_read_line(shell, &answer) && word_is_listed("y\n yes\n", buf_bytes(&answer), true);
     if (!yes) shell_print_error(shell, "not done\n");
     buf_deinit(&answer);
     return yes;
@@ -564,7 +571,7 @@ static bool ask_terminal(void *context, const char *question)
 void shell_confirm_on_terminal(struct shell *shell)
 {
     if (!isatty(shell->streams.in.descriptor) || !isatty(STDOUT_FILENO)) return;
-    shell->streams.confirm = ask_terminal;
+    shell->streams.confirm = shell_ask_terminal;
     shell->streams.context = shell;
 }
 

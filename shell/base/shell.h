@@ -281,6 +281,8 @@ void shell_read_secret(struct shell *shell, const char *prompt, struct buf *secr
 /* Asks whether to continue. Returns true if there is nobody to ask. A command that was declined fails, so
  * that what follows && does not run. */
 bool shell_confirm(struct shell *shell, const char *format, ...) __attribute__((format(printf, 2, 3)));
+/* The `confirm` of a one-shot command. Its context is the shell. */
+bool shell_ask_terminal(void *context, const char *question);
 /* A one-shot command has nobody to ask, unless it calls this and runs on a terminal. */
 void shell_confirm_on_terminal(struct shell *shell);
 /* Returns false if interrupted. */

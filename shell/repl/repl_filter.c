@@ -4,12 +4,12 @@
 
 #include "base/memory.h"
 #include "base/thread.h"
+#include "shell/base/program.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
 #include <pthread.h>
-#include <spawn.h>
 #include <stdlib.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -45,32 +45,6 @@ static void *pass_output(void *context)
     return NULL;
 }
 
-/* Starts the program with /bin/sh in a new session. Returns 0 or an errno. */
-static int spawn(const char *program, int input, int output, pid_t *process)
-{
-    posix_spawn_file_actions_t actions;
-    posix_spawn_file_actions_init(&actions);
-    posix_spawn_file_actions_adddup2(&actions, input, STDIN_FILENO);
-    posix_spawn_file_actions_adddup2(&actions, output, STDOUT_FILENO);
-    posix_spawn_file_actions_adddup2(&actions, output, STDERR_FILENO);
-
-    posix_spawnattr_t attributes;
-    sigset_t signals;
-    posix_spawnattr_init(&attributes);
-    sigemptyset(&signals);
-    posix_spawnattr_setsigmask(&attributes, &signals);
-    sigaddset(&signals, SIGPIPE);
-    posix_spawnattr_setsigdefault(&attributes, &signals);
-    posix_spawnattr_setflags(&attributes,
-                             POSIX_SPAWN_SETSID | POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF);
-
-    char name[] = "/bin/sh", option[] = "-c", *arguments[] = {name, option, (char *)(uintptr_t)program, NULL};
-    int failure = posix_spawn(process, name, &actions, &attributes, arguments, environ);
-    posix_spawnattr_destroy(&attributes);
-    posix_spawn_file_actions_destroy(&actions);
-    return failure;
-}
-
 /* Frees the filter, and returns the status of its process. */
 static int finish(struct repl_filter *filter)
 {
@@ -95,7 +69,9 @@ struct error *repl_filter_open(struct repl *repl, const char *program, bool is_e
                                    .outer_group = repl->filter_group,
                                    .output = output[0],
                                    .stops_command = is_endless};
-    if (failure == 0) failure = spawn(program, input[0], output[1], &filter->process);
+    char name[] = "/bin/sh", option[] = "-c", *arguments[] = {name, option, (char *)(uintptr_t)program, NULL};
+    if (failure == 0)
+        failure = program_start(&filter->process, name, arguments, environ, input[0], output[1]);
     close(input[0]);
     if (output[1] >= 0) close(output[1]);
 
