@@ -37,9 +37,9 @@ const struct help_text_group option_groups[] = {
     {"listen-peer-urls", "Form or join a cluster",
      "--name=m1 --listen-peer-urls=http://10.0.0.1:2380 --initial-advertise-peer-urls=http://10.0.0.1:2380 "
      "--initial-cluster=m1=http://10.0.0.1:2380,m2=http://10.0.0.2:2380,m3=http://10.0.0.3:2380"},
-    {"backup-dir", "Back up", "--backup-dir=/var/backups/etcd --backup-interval=6h"},
     {"quota-backend-bytes", "Keep the database small",
      "--auto-compaction-retention=1h --auto-defrag-threshold=50"},
+    {"backup-dir", "Back up", "--backup-dir=/var/backups/etcd --backup-interval=6h"},
     {"cert-file", "Encrypt the connections of clients",
      "--listen-client-urls=https://10.0.0.1:2379 --advertise-client-urls=https://10.0.0.1:2379 "
      "--cert-file=m1.crt --key-file=m1.key --trusted-ca-file=ca.crt --client-cert-auth"},
@@ -98,6 +98,31 @@ const struct option option_table[] = {
     LIVE("downgrade-check-time", OPTION_DURATION, downgrade_check_time, "5s",
          "Interval between checks of the members' versions during a downgrade."),
 
+    SIZE("quota-backend-bytes", OPTION_INT, OF_ETCD, quota_backend_bytes, "0",
+         "Database size in bytes at which the NOSPACE alarm is raised and the cluster rejects writes; 0: 2 "
+         "GiB, negative: no limit."),
+    LIVE("auto-compaction-retention", OPTION_STRING, auto_compaction_retention, "0",
+         "History to keep: a number of hours, a duration, or a number of revisions; 0: no automatic "
+         "compaction."),
+    LIVE("auto-compaction-mode", OPTION_STRING, auto_compaction_mode, "periodic",
+         "What --auto-compaction-retention counts: 'periodic' for time, 'revision' for revisions."),
+    OURS("auto-defrag-threshold", OPTION_UINT, auto_defrag_threshold, "0",
+         "Defragment the database automatically when this percentage of it is free; 0: never. Members take "
+         "turns, followers first, and only while all members are available. Set it on every member."),
+    SIZE("auto-defrag-min-bytes", OPTION_UINT, OF_OURS, auto_defrag_min_bytes, "104857600",
+         "Minimum free space in bytes for automatic defragmentation, in addition to the threshold."),
+    OURS("auto-defrag-window", OPTION_STRING, auto_defrag_window, "",
+         "Local time of day in which automatic defragmentation may run, such as 22:00-04:30; empty: any "
+         "time. A member whose database is full does not wait for the window."),
+    OURS("auto-disarm-nospace", OPTION_BOOL, auto_disarm_nospace, "false",
+         "Disarm the NOSPACE alarm of this member once its database is below 90 % of the quota."),
+    LIVE("bootstrap-defrag-threshold-megabytes", OPTION_UINT, bootstrap_defrag_threshold_megabytes, "0",
+         "Defragment the database at startup if at least this many megabytes are free; 0: never."),
+    LIVE("compaction-batch-limit", OPTION_INT, compaction_batch_limit, "0",
+         "Maximum number of revisions processed in one batch of a compaction; 0: 1000."),
+    LIVE("compaction-sleep-interval", OPTION_DURATION, compaction_sleep_interval, "0s",
+         "Pause between the batches of a compaction; 0: 10ms."),
+
     OURS("backup-dir", OPTION_STRING, backup_dir, "",
          "Directory for automatic backups and the archive of changes; empty: none. One member makes the "
          "backups, and another takes over "
@@ -124,31 +149,6 @@ const struct option option_table[] = {
     SIZE("archive-max-bytes", OPTION_UINT, OF_OURS, archive_max_bytes, "0",
          "Maximum size of the archive; above it, the oldest files are deleted early. 0: four times the "
          "quota."),
-
-    SIZE("quota-backend-bytes", OPTION_INT, OF_ETCD, quota_backend_bytes, "0",
-         "Database size in bytes at which the NOSPACE alarm is raised and the cluster rejects writes; 0: 2 "
-         "GiB, negative: no limit."),
-    LIVE("auto-compaction-retention", OPTION_STRING, auto_compaction_retention, "0",
-         "History to keep: a number of hours, a duration, or a number of revisions; 0: no automatic "
-         "compaction."),
-    OURS("auto-defrag-threshold", OPTION_UINT, auto_defrag_threshold, "0",
-         "Defragment the database automatically when this percentage of it is free; 0: never. Members take "
-         "turns, followers first, and only while all members are available. Set it on every member."),
-    SIZE("auto-defrag-min-bytes", OPTION_UINT, OF_OURS, auto_defrag_min_bytes, "104857600",
-         "Minimum free space in bytes for automatic defragmentation, in addition to the threshold."),
-    OURS("auto-defrag-window", OPTION_STRING, auto_defrag_window, "",
-         "Local time of day in which automatic defragmentation may run, such as 22:00-04:30; empty: any "
-         "time. A member whose database is full does not wait for the window."),
-    OURS("auto-disarm-nospace", OPTION_BOOL, auto_disarm_nospace, "false",
-         "Disarm the NOSPACE alarm of this member once its database is below 90 % of the quota."),
-    LIVE("auto-compaction-mode", OPTION_STRING, auto_compaction_mode, "periodic",
-         "What --auto-compaction-retention counts: 'periodic' for time, 'revision' for revisions."),
-    LIVE("bootstrap-defrag-threshold-megabytes", OPTION_UINT, bootstrap_defrag_threshold_megabytes, "0",
-         "Defragment the database at startup if at least this many megabytes are free; 0: never."),
-    LIVE("compaction-batch-limit", OPTION_INT, compaction_batch_limit, "0",
-         "Maximum number of revisions processed in one batch of a compaction; 0: 1000."),
-    LIVE("compaction-sleep-interval", OPTION_DURATION, compaction_sleep_interval, "0s",
-         "Pause between the batches of a compaction; 0: 10ms."),
 
     LIVE_IN("cert-file", OPTION_STRING, client_tls.cert_file, CLIENT_TLS "cert-file", "",
             "Certificate (PEM) for client and metrics URLs with https or unixs. The server checks the file "
