@@ -137,6 +137,7 @@ BY_MOUSE = {
     11: ["S1 time out; S3 time out; step", "rules find up-to-date"],
     12: ["step", "S1 put; step"],
     13: ["S1 retry the last write; step", "S3 retry the last write; step"],
+    14: ["step*3; S2 time out; step"],
     21: ["S2 time out; cluster skip 10 seconds; S5 time out; step"],
     22: ["S1-S3; S1-S4; S2-S3; S2-S4; S5 cut off; S1 time out; S3 time out; S5 time out; step"],
     23: ["S3 time out; cluster skip 10 seconds; S3 put x=2; step"],
@@ -345,6 +346,7 @@ def test_homework_offers_only_what_its_limits_allow_in_the_words_of_the_task(bro
     for _ in ("en", "zh"):
         browser.click("[data-name=S4] .target")
         offered = browser.value("[...document.querySelectorAll('.items :enabled span')].map(label => label.textContent)")
+        offered = [label for label in offered if not re.match("cut what|切断", label)]  # kinds of "cut off"
         assert len(offered) >= 4
         assert [label for label in offered if re.sub(" ?(…|x=1)", "", label) not in browser.text("#texts")] == []
         browser.press("Escape")
@@ -536,21 +538,33 @@ ANSWERS = [
     ("#answers", "Entries 1 to 2 of S1 S2 S3 S4 S5 are safe.*S4 can win without it"),
     ("#texts", "cannot occur.*must be equal"),
     ("#variables", "S43S18898"),
-    ("#story", r"^([\d.]+ sS\d starts an election for term \d\d)+$"),
+    ("#story", r"^([\d.]+ sS\d (starts an election for term \d\d|does not vote for S\d in term \d\d: it [a-zS ]+\d??))+$"),
     ("#texts", "S1 and S3 have both become leader of term 1"),
     ("#texts", "S3 became leader of term 2 without entry 2"),
     ("#story", "client of S1: put x=1: OK.*S2 leads term 2"),
-    ("#story", r"^([\d.]+ sS2 starts an election for term \d){5}"),
+    ("#story", r"(S1 does not vote for S2 in term \d: its own log is newer.*){5}"),
+    ("#story", r"^[\d.]+ sclient of S1: put x=1: .*time[a-z ]*$"),
+    ("#story", "S1 is no longer the leader"),
+    ("#story", "S2 does not vote for S1 in term 3: its own log is newer"),
+    ("#story", "S2 does not vote for S3 in term 1: it has voted for S1"),
+    ("#texts", "S2 became leader of term 2 without entry 3"),
 ]
 
 
 @live
 def test_the_exam_questions_of_the_guide_are_answered(browser):
-    rows = re.findall(r"^\| \d \|.*", (SOURCE / "doc/laboratory.md").read_text(encoding="utf-8"), re.MULTILINE)
+    rows = re.findall(r"^\| \d+ \|.*", (SOURCE / "doc/laboratory.md").read_text(encoding="utf-8"), re.MULTILINE)
     browser.open(FREE_PLAY)
     for row, (place, answer) in zip(rows, ANSWERS, strict=True):
         enter(browser, *re.findall("`(.*?)`", row))
         assert re.search(answer, browser.text(place)), row
+
+
+@live
+def test_a_link_is_cut_one_way_from_the_menu(browser):
+    browser.open(FREE_PLAY)
+    click_through(browser, "S2 cut what it sends; S2-S3; S2-S4; S2-S5")
+    assert browser.value("[...document.querySelectorAll('.link.cut .target')].map(link => link.ariaLabel)") == ["link cut from S2 to S1"]
 
 
 @live

@@ -269,7 +269,8 @@ def test_runs_from_before_the_papers_behaviour_keep_their_grade():
 
 def test_a_script_that_names_no_behaviour_keeps_its_course(tmp_path):
     run_lab(SOURCE / "tests/tui/lab/format-5/script.lab", "--export", tmp_path / "story.txt")
-    assert (tmp_path / "story.txt").read_text(encoding="utf-8").startswith((SOURCE / "tests/tui/lab/format-5/story.txt").read_text())
+    story = re.sub(".* not vote for .*\n", "", (tmp_path / "story.txt").read_text(encoding="utf-8"))  # that release did not list these
+    assert story.startswith((SOURCE / "tests/tui/lab/format-5/story.txt").read_text())
 
 
 def test_a_new_run_follows_the_paper_and_carries_a_typed_state(lab, tmp_path):
@@ -289,7 +290,7 @@ def test_a_rule_stays_off_when_the_cluster_starts_again(lab):
 
 def test_the_lesson_in_the_guide_works(tmp_path):
     guide = (SOURCE / "doc/laboratory.md").read_text(encoding="utf-8")
-    (tmp_path / "own.lesson").write_text(textwrap.dedent(re.search(r"    format: 4\n.*?\n\n(?=\|)", guide, re.DOTALL)[0]))
+    (tmp_path / "own.lesson").write_text(textwrap.dedent(re.search(r"    format: 5\n.*?\n\n(?=\|)", guide, re.DOTALL)[0]))
     run_lab("--check", "--lesson", tmp_path / "own.lesson")
 
 

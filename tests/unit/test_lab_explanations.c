@@ -338,6 +338,7 @@ static void disturb(struct run *run)
                                           "cut M",
                                           "cut leader",
                                           "cut M M",
+                                          "cut M>M",
                                           "heal",
                                           "heal",
                                           "heal",

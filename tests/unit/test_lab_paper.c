@@ -260,13 +260,10 @@ static void must_be_found(const char *setting)
 
 static void the_checker_finds_each_planted_deviation(void **state)
 {
-    static const char *const settings[] = {"rule one-vote off",
-                                           "rule vote-on-disk off",
-                                           "rule up-to-date off",
-                                           "rule previous-entry off",
-                                           "rule own-term off",
-                                           "rule majority off",
-                                           "no-op on"};
+    static const char *const settings[] = {"rule one-vote off",     "rule vote-on-disk off",
+                                           "rule up-to-date off",   "rule previous-entry off",
+                                           "rule own-term off",     "rule majority off",
+                                           "rule keep-entries off", "no-op on"};
     (void)state;
     for (size_t i = 0; i < sizeof(settings) / sizeof(settings[0]); i++) must_be_found(settings[i]);
     for (planted = NONE + 1; planted < DEVIATIONS; planted++) must_be_found(NULL);

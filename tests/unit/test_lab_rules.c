@@ -19,6 +19,7 @@ static void find_violations(const enum lab_rule *rules, size_t count)
         [LAB_RULE_MAJORITY] = "broken election",
         [LAB_RULE_CONFIRM_READ] = "broken linearizability",
         [LAB_RULE_ONE_CHANGE] = "broken completeness or broken state-machine",
+        [LAB_RULE_KEEP_ENTRIES] = "broken completeness",
     };
     for (size_t i = 0; i < count; i++) {
         enum lab_rule rule = rules[i];
@@ -44,12 +45,13 @@ static void find_violations(const enum lab_rule *rules, size_t count)
     }
 }
 
-static void five_rules_are_shown_to_be_needed_in_three_moves(void **state)
+static void six_rules_are_shown_to_be_needed_by_short_searches(void **state)
 {
     (void)state;
     find_violations((const enum lab_rule[]){LAB_RULE_ONE_VOTE, LAB_RULE_VOTE_ON_DISK, LAB_RULE_UP_TO_DATE,
-                                            LAB_RULE_PREVIOUS_ENTRY, LAB_RULE_MAJORITY},
-                    5);
+                                            LAB_RULE_PREVIOUS_ENTRY, LAB_RULE_MAJORITY,
+                                            LAB_RULE_KEEP_ENTRIES},
+                    6);
 }
 
 static void the_other_three_in_four_moves(void **state)
@@ -210,7 +212,7 @@ int main(int count, char **arguments)
         cmocka_unit_test(a_joint_change_needs_both_majorities_even_after_a_restart),
         cmocka_unit_test(a_joint_change_is_left_before_the_next_even_without_the_rule),
         cmocka_unit_test(two_removals_at_once_are_safe_only_with_the_rule),
-        cmocka_unit_test(five_rules_are_shown_to_be_needed_in_three_moves),
+        cmocka_unit_test(six_rules_are_shown_to_be_needed_by_short_searches),
     };
     const struct CMUnitTest long_ones[] = {cmocka_unit_test(the_other_three_in_four_moves),
                                            cmocka_unit_test(with_all_rules_the_search_finds_nothing)};

@@ -52,10 +52,10 @@ struct error *lab_parse_member(const struct lab_frame *frame, const char *name, 
     return NULL;
 }
 
-static struct error *parse_group(const struct lab_frame *frame, const char *names, unsigned *group)
+static struct error *parse_group(const struct lab_frame *frame, struct bytes names, unsigned *group)
 {
     char copy[LAB_LINE_MAX], *rest = copy, *name;
-    snprintf(copy, sizeof(copy), "%s", names);
+    snprintf(copy, sizeof(copy), "%.*s", (int)names.size, (const char *)names.data);
     while ((name = strsep(&rest, ",")) != NULL) {
         size_t member;
         TRY(lab_parse_member(frame, name, &member));
@@ -64,14 +64,34 @@ static struct error *parse_group(const struct lab_frame *frame, const char *name
     return NULL;
 }
 
+/* Parses "A>B" or "A->B". */
+static struct error *parse_direction(const struct lab_frame *frame, const char *word,
+                                     struct lab_groups *groups)
+{
+    struct bytes to = bytes_from_string(word), from = bytes_trim(bytes_split(&to, '>'), "-");
+    if (from.size == 0 && to.size == 0) return lab_error(ERROR_INVALID, SAY_ONE_WAY_FORM);
+    if (frame->is_live) return lab_error(ERROR_INVALID, SAY_ONE_WAY_NOT_LIVE);
+
+    if (from.size > 0) TRY(parse_group(frame, from, &groups->one));
+    if (to.size > 0) TRY(parse_group(frame, to, &groups->other));
+    if (from.size == 0) groups->one = ~groups->other;
+    if (to.size == 0) groups->other = ~groups->one;
+    return NULL;
+}
+
 struct error *lab_parse_groups(const struct lab_frame *frame, const struct lab_words *words, size_t position,
                                struct lab_groups *groups)
 {
     if (words->count <= position) return lab_error(ERROR_INVALID, SAY_NEEDS_MEMBERS);
 
-    *groups = (struct lab_groups){0};
-    TRY(parse_group(frame, lab_word(words, position), &groups->one));
-    if (words->count > position + 1) return parse_group(frame, lab_word(words, position + 1), &groups->other);
+    const char *first = lab_word(words, position), *second = lab_word(words, position + 1);
+    *groups = (struct lab_groups){.is_one_way = strchr(first, '>') != NULL || strchr(second, '>') != NULL};
+    if (groups->is_one_way)
+        return *second == 0 ? parse_direction(frame, first, groups)
+                            : lab_error(ERROR_INVALID, SAY_ONE_WAY_FORM);
+
+    TRY(parse_group(frame, bytes_from_string(first), &groups->one));
+    if (*second != 0) return parse_group(frame, bytes_from_string(second), &groups->other);
     groups->other = ~groups->one;
     return NULL;
 }
@@ -201,7 +221,7 @@ bool lab_action_needs_frame(const char *line)
 /* Appends the name, such as S2, of each member that the group refers to by a word such as "leader". */
 static void add_meant_members(const struct lab_frame *frame, char *group, struct buf *meant)
 {
-    for (char *name; (name = strsep(&group, ",")) != NULL;) {
+    for (char *name; (name = strsep(&group, ",->")) != NULL;) {
         int member = condition_member(name, frame);
         if (member != LAB_NOBODY && lab_action_needs_frame(name))
             buf_printf(meant, "%s%s", meant->size > 0 ? ", " : "", lab_name(member));
@@ -224,8 +244,8 @@ void lab_action_text(const struct lab_frame *frame, const char *line, char text[
     lab_words_split(line, &words);
     if (!lab_action_needs_frame(line)) words.count = 0;
     bool has_key = is_command(line, "get") || strchr(lab_word(&words, 0), '=') != NULL;
-    for (size_t i = has_key; i < words.count; i++) add_meant_members(frame, words.items[i], &meant);
     if (is_about_message(line)) add_meant_message(frame, lab_word(&words, 0), &meant);
+    for (size_t i = has_key; i < words.count; i++) add_meant_members(frame, words.items[i], &meant);
     for (enum lab_rule i = 0; i < LAB_RULES && is_command(line, "rule"); i++)
         if (strcmp(words.rest, lab_rule_name(i)) == 0)
             buf_append_string(&meant, (frame->rules_off >> i & 1) != 0 ? "on" : "off");

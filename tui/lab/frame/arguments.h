@@ -27,14 +27,16 @@ const char *lab_word(const struct lab_words *words, size_t position);
 /* Two groups of members, as bit sets. They select the links between a member of one group and a member of the other. */
 struct lab_groups {
     unsigned one, other;
+    bool is_one_way; /* only the direction from `one` to `other` */
 };
 
-#define LAB_ALL_LINKS ((struct lab_groups){~0u, ~0u})
+#define LAB_ALL_LINKS ((struct lab_groups){.one = ~0u, .other = ~0u})
 
-static inline bool lab_groups_have_link(struct lab_groups groups, size_t a, size_t b)
+static inline bool lab_groups_have_link(struct lab_groups groups, size_t from, size_t to)
 {
-    return a != b && ((lab_has(groups.one, (int)a) && lab_has(groups.other, (int)b)) ||
-                      (lab_has(groups.one, (int)b) && lab_has(groups.other, (int)a)));
+    bool is_forward = lab_has(groups.one, (int)from) && lab_has(groups.other, (int)to);
+    bool is_backward = lab_has(groups.one, (int)to) && lab_has(groups.other, (int)from);
+    return from != to && (is_forward || (is_backward && !groups.is_one_way));
 }
 
 #define LAB_PARSER __attribute__((warn_unused_result))
@@ -42,7 +44,7 @@ static inline bool lab_groups_have_link(struct lab_groups groups, size_t a, size
 /* Parses S1, leader, follower or down (condition.h). */
 LAB_PARSER struct error *lab_parse_member(const struct lab_frame *frame, const char *name, size_t *member);
 /* Parses two groups such as "S1,S2 S3" from the argument at `position` on. The second group defaults to all other
- * members. */
+ * members. "S1>S2" selects one direction, and either of its sides defaults to all other members. */
 LAB_PARSER struct error *lab_parse_groups(const struct lab_frame *frame, const struct lab_words *words,
                                           size_t position, struct lab_groups *groups);
 LAB_PARSER struct error *lab_parse_rule(const struct lab_words *words, size_t position, enum lab_rule *rule);

@@ -247,14 +247,16 @@ static bool is_cut(const struct query *query)
     return false;
 }
 
+static bool reaches(const struct query *query)
+{
+    return query->member != query->other && !query->frame->cut[query->member][query->other];
+}
+
 static bool is_alone(const struct query *query)
 {
     for (size_t i = 0; i < query->frame->members; i++) {
         if (query->any_follower && query->frame->has_old_conditions && (int)i != query->member) continue;
-        size_t heard = 0;
-        for (size_t k = 0; k < query->frame->members; k++)
-            heard += k != i && lab_are_linked(query->frame, i, k);
-        if (heard == 0 && concerns(query, i)) return true;
+        if (lab_is_alone(query->frame, i) && concerns(query, i)) return true;
     }
     return false;
 }
@@ -307,12 +309,9 @@ static bool is_committed(const struct query *query)
 
 static bool is_answered(const struct query *query)
 {
-    for (size_t i = 0; i < query->frame->note_count; i++) {
-        const struct lab_note *note = &query->frame->notes[i];
-        if (note->kind == LAB_NOTE_ANSWER)
-            return concerns(query, (size_t)note->member) && strstr(note->text, query->text) != NULL;
-    }
-    return false;
+    const struct lab_note *note = &query->frame->last_answer;
+    return note->kind == LAB_NOTE_ANSWER && concerns(query, (size_t)note->member) &&
+           strstr(note->text, query->text) != NULL;
 }
 
 static bool waits(const struct query *query)
@@ -605,6 +604,7 @@ static const struct condition {
     CONDITION("voters", "N", has_voters, VOTERS),
     CONDITION("joint", "", is_joint, JOINT),
     COUNTABLE("cut", "mo", is_cut, CUT),
+    COUNTABLE("reaches", "MO", reaches, REACHES),
     COUNTABLE("alone", "m", is_alone, ALONE),
     COUNTABLE("sending", "mo", is_sending, SENDING),
     COUNTABLE("logged", "mE", has_logged, LOGGED),

@@ -186,7 +186,9 @@ struct lab_note {
     uint64_t term, index;
     enum raft_message_type type;
     enum lab_property property;
-    struct lab_call call; /* for LAB_NOTE_ANSWER: the request, if it is known */
+    enum lab_verdict verdict; /* for LAB_NOTE_NO_VOTE: the reason */
+    int other;                /* the member that the reason names */
+    struct lab_call call;     /* for LAB_NOTE_ANSWER: the request, if it is known */
     char text[LAB_ANSWER];
 };
 
@@ -240,7 +242,8 @@ struct lab_frame {
     size_t note_count;
     uint64_t notes_in_all;
     struct lab_note last_event;
-    uint64_t trace; /* digest of all events */
+    struct lab_note last_answer; /* to a client, among the last LAB_NOTES_MAX changes; or LAB_NOTE_NONE */
+    uint64_t trace;              /* digest of all events */
 };
 
 /* Tests one bit in a set of members, rules or steps. */
@@ -290,6 +293,20 @@ static inline size_t lab_voter_count(const struct lab_frame *frame)
     return count;
 }
 
+static inline bool lab_is_cut_both_ways(const struct lab_frame *frame, size_t a, size_t b)
+{
+    return frame->cut[a][b] && frame->cut[b][a];
+}
+
+/* Whether the member can neither send to any other, nor hear any. */
+static inline bool lab_is_alone(const struct lab_frame *frame, size_t member)
+{
+    for (size_t i = 0; i < frame->members; i++)
+        if (i != member && !lab_is_cut_both_ways(frame, member, i)) return false;
+    return true;
+}
+
+/* Whether messages pass in both directions. */
 static inline bool lab_are_linked(const struct lab_frame *frame, size_t a, size_t b)
 {
     return a == b || (!frame->cut[a][b] && !frame->cut[b][a]);

@@ -39,6 +39,7 @@ static const struct {
     [LAB_RULE_MAJORITY] = {"majority", SAY_RULE_MAJORITY, SAY_WITHOUT_MAJORITY},
     [LAB_RULE_CONFIRM_READ] = {"confirm-read", SAY_RULE_CONFIRM_READ, SAY_WITHOUT_CONFIRM_READ},
     [LAB_RULE_ONE_CHANGE] = {"one-change", SAY_RULE_ONE_CHANGE, SAY_NOTHING},
+    [LAB_RULE_KEEP_ENTRIES] = {"keep-entries", SAY_RULE_KEEP_ENTRIES, SAY_WITHOUT_KEEP_ENTRIES},
 };
 
 const struct lab_property_words lab_properties[LAB_PROPERTIES] = {
@@ -315,6 +316,16 @@ struct lab_string lab_call_answer(const struct lab_call *call)
     return lab_format(texts[call->state], call->value);
 }
 
+enum lab_text lab_refusal_reason(enum lab_verdict verdict)
+{
+    static const enum lab_text reasons[LAB_VERDICTS] = {
+        [LAB_HAS_VOTED] = SAY_BECAUSE_VOTED,   [LAB_HAS_NEWER_LOG] = SAY_BECAUSE_LOG,
+        [LAB_HAS_LEADER] = SAY_BECAUSE_LEADER, [LAB_HEARS_LEADER] = SAY_BECAUSE_LEADER,
+        [LAB_STALE] = SAY_BECAUSE_TERM,        [LAB_STALE_ANSWERED] = SAY_BECAUSE_TERM,
+    };
+    return reasons[verdict];
+}
+
 struct lab_string lab_note_text(const struct lab_frame *frame, const struct lab_note *note)
 {
     static const enum lab_text texts[] = {
@@ -340,9 +351,12 @@ struct lab_string lab_note_text(const struct lab_frame *frame, const struct lab_
     enum lab_text text = is_quoted ? texts[note->kind] : SAY_NOTE_ANSWER_SHORT;
     if (note->kind == LAB_NOTE_REMOVED && frame->behaviour == LAB_PAPER) text = SAY_NOTE_SHUT_DOWN;
     if (note->kind == LAB_NOTE_SETTING && note->event == 0) text = SAY_NOTE_FIRST_SETTING;
+    if (note->kind == LAB_NOTE_NO_VOTE && note->type == RAFT_PRE_VOTE) text = SAY_NOTE_NO_PRE_VOTE;
 
     struct buf out = {0};
     lab_fill(&out, lab_text(text), values, ARRAY_COUNT(values));
+    if (note->kind == LAB_NOTE_NO_VOTE)
+        lab_say(&out, lab_refusal_reason(note->verdict), lab_name(note->other));
     return lab_string_take(&out);
 }
 
@@ -363,8 +377,13 @@ struct lab_string lab_cuts(const struct lab_frame *frame)
     for (size_t a = 0; a < frame->members; a++)
         for (size_t b = a + 1; b < frame->members; b++) {
             has_parts = has_parts && lab_are_linked(frame, a, b) == (part_of(frame, a) == part_of(frame, b));
-            if (!lab_are_linked(frame, a, b))
-                buf_printf(&text, "%sS%zu-S%zu", text.size > 0 ? " " : "", a + 1, b + 1);
+            if (lab_are_linked(frame, a, b)) continue;
+
+            bool is_one_way = !lab_is_cut_both_ways(frame, a, b);
+            size_t from = frame->cut[a][b] ? a : b, to = frame->cut[a][b] ? b : a;
+            buf_printf(&text, "%sS%zu%cS%zu", text.size > 0 ? " " : "", from + 1, is_one_way ? '>' : '-',
+                       to + 1);
+            if (is_one_way) has_parts = false;
         }
     if (!has_parts || text.size == 0) return lab_string_take(&text);
 

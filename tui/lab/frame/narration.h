@@ -20,6 +20,8 @@ struct lab_string lab_message_name(const struct lab_message *message, const char
 /* Explains what happens when the message arrives, and why. */
 struct lab_string lab_explain(const struct lab_message *message);
 
+/* Why a request with this verdict got no vote; SAY_NOTHING if it was not refused. */
+enum lab_text lab_refusal_reason(enum lab_verdict verdict);
 /* Returns one line about an event. */
 struct lab_string lab_note_text(const struct lab_frame *frame, const struct lab_note *note);
 /* Returns a client's request, with its verb translated into the current language. */
@@ -28,7 +30,7 @@ struct lab_string lab_call_request(const struct lab_call *call);
 struct lab_string lab_call_answer(const struct lab_call *call);
 /* Summarises who leads, who is down, and which links are cut. */
 struct lab_string lab_situation(const struct lab_frame *frame);
-/* Returns the network's partitions ("S1 S2 | S3"), or else the cut links ("S1-S3"). Empty without a cut. */
+/* Returns the network's partitions ("S1 S2 | S3"), or else the cut links ("S1-S3 S2>S1"). Empty without a cut. */
 struct lab_string lab_cuts(const struct lab_frame *frame);
 
 /* Returns the name of a rule in commands and conditions, such as "one-vote". */

@@ -13,6 +13,7 @@ enum { LAB_NOTES_KEPT = 1 << 14 };
 struct lab_notes {
     struct lab_note *ring; /* grows up to LAB_NOTES_KEPT notes */
     uint64_t count;        /* number of all notes so far */
+    uint64_t changes;      /* the same without refused votes */
 };
 
 static inline void lab_notes_deinit(struct lab_notes *notes)
@@ -35,6 +36,7 @@ static inline struct lab_note *lab_notes_add(struct lab_notes *notes, struct lab
     if (count < LAB_NOTES_KEPT) notes->ring = array_grow(NULL, notes->ring, (size_t)count, sizeof(note));
     struct lab_note *place = &notes->ring[count % LAB_NOTES_KEPT];
     *place = note;
+    notes->changes += note.kind != LAB_NOTE_NO_VOTE;
     return place;
 }
 
@@ -54,6 +56,17 @@ static inline void lab_notes_show(const struct lab_notes *notes, struct lab_fram
     frame->note_count = notes->count < LAB_NOTES_MAX ? (size_t)notes->count : LAB_NOTES_MAX;
     for (size_t i = 0; i < frame->note_count; i++)
         frame->notes[i] = notes->ring[(notes->count - 1 - i) % LAB_NOTES_KEPT];
+
+    const struct lab_note *note;
+    size_t changes = 0;
+    frame->last_answer.kind = LAB_NOTE_NONE;
+    for (uint64_t i = notes->count - 1; changes < LAB_NOTES_MAX && (note = lab_notes_at(notes, i)) != NULL;
+         i--) {
+        changes += note->kind != LAB_NOTE_NO_VOTE;
+        if (note->kind != LAB_NOTE_ANSWER) continue;
+        frame->last_answer = *note;
+        break;
+    }
 }
 
 #endif

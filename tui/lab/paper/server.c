@@ -345,8 +345,13 @@ static enum lab_verdict take_entries(struct paper_server *server, const struct p
         if (verdict != LAB_REPLACES) verdict = LAB_APPENDS;
     }
 
-    /* Advance the commit index, but never let a delayed message lower it. */
     uint64_t last_new = message->index + message->count;
+    if (server->last > last_new && is_off(server, LAB_RULE_KEEP_ENTRIES)) {
+        miss(server, LAB_RULE_KEEP_ENTRIES);
+        server->last = last_new;
+    }
+
+    /* Advance the commit index, but never let a delayed message lower it. */
     uint64_t commit = message->leader_commit < last_new ? message->leader_commit : last_new;
     if (commit <= server->commit_index) return verdict;
     fire(server, LAB_STEP_LEARN_COMMIT);

@@ -74,8 +74,9 @@ static void draw_last_row(const struct lab_frame *frame, size_t number, struct c
     for (size_t i = 0; i < LAB_KEYS_MAX && member->keys[i].key[0] != 0; i++)
         buf_printf(&keys, "%s=%s ", member->keys[i].key, member->keys[i].value);
     for (size_t i = 0; i < frame->members; i++)
-        if (i != number && (frame->cut[number][i] || frame->cut[i][number]))
-            buf_printf(&cut, "%sS%zu", cut.size == 0 ? signs_of(canvas)->no : " ", i + 1);
+        if (i != number && frame->cut[number][i])
+            buf_printf(&cut, "%s%sS%zu", cut.size == 0 ? signs_of(canvas)->no : " ",
+                       frame->cut[i][number] ? "" : ">", i + 1);
     int width = canvas_text_width(canvas, buf_bytes(&keys)) + canvas_text_width(canvas, buf_bytes(&cut));
     int start = x + (width < columns ? (columns - width) / 2 : 0), end = x + columns - 1;
     int room = end - start - canvas_text_width(canvas, buf_bytes(&cut));
@@ -120,7 +121,7 @@ static bool is_wall(const struct lab_frame *frame, size_t right)
 {
     for (size_t a = 0; a < right; a++)
         for (size_t b = right; b < frame->members; b++)
-            if (!frame->cut[a][b] || !frame->cut[b][a]) return false;
+            if (!lab_is_cut_both_ways(frame, a, b)) return false;
     return right > 0;
 }
 

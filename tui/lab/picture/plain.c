@@ -244,21 +244,28 @@ static void draw_line(struct ring *ring, struct point from, struct point to, enu
     }
 }
 
-/* Marks each cut link in its middle. A member that is cut off from all others gets one mark beside its box instead. */
+static const char *arrow(const struct ring *ring, size_t sender, size_t receiver)
+{
+    static const char *const arrows[2][8] = {{"→", "↘", "↓", "↙", "←", "↖", "↑", "↗"},
+                                             {">", ">", "v", "<", "<", "<", "^", ">"}};
+    const struct area *from = &ring->boxes[sender], *to = &ring->boxes[receiver];
+    long eighth = lround(atan2(2.5 * (to->y - from->y), to->x - from->x) / (M_PI / 4));
+    return arrows[ring->canvas->glyphs->ascii][(eighth + 8) % 8];
+}
+
+/* Marks each cut link in its middle, with an arrow if only that direction is cut. A member that is cut off from all
+ * others gets one mark beside its box instead. */
 static void draw_cut_links(struct ring *ring)
 {
     const struct lab_frame *frame = ring->picture->frame;
-    size_t cuts[LAB_MEMBERS_MAX] = {0};
-    for (size_t a = 0; a < frame->members; a++)
-        for (size_t b = 0; b < frame->members; b++) cuts[a] += frame->cut[a][b];
     for (size_t a = 0; a < frame->members; a++)
         for (size_t b = 0; b < frame->members; b++) {
-            if (!frame->cut[a][b] || (cuts[b] + 1 == frame->members && cuts[a] + 1 != frame->members))
-                continue;
-            struct point at = cuts[a] + 1 == frame->members
+            if (!frame->cut[a][b] || (lab_is_alone(frame, b) && !lab_is_alone(frame, a))) continue;
+            struct point at = lab_is_alone(frame, a)
                                   ? ring->ports[a]
-                                  : between(ring->ports[a < b ? a : b], ring->ports[a < b ? b : a], 0.5);
-            canvas_text(ring->canvas, at.x, at.y, STYLE_BAD, signs_of(ring->canvas)->wall);
+                                  : between(ring->ports[MIN(a, b)], ring->ports[MAX(a, b)], 0.5);
+            canvas_printf(ring->canvas, at.x, at.y, STYLE_BAD, "%s%s", signs_of(ring->canvas)->wall,
+                          frame->cut[b][a] ? "" : arrow(ring, a, b));
         }
 }
 
@@ -293,21 +300,13 @@ static bool find_room(const struct ring *ring, struct point at, struct area *lab
     return best >= 0;
 }
 
-static const char *arrow(const struct ring *ring, const struct lab_message *message)
-{
-    static const char *const arrows[2][8] = {{"→", "↘", "↓", "↙", "←", "↖", "↑", "↗"},
-                                             {">", ">", "v", "<", "<", "<", "^", ">"}};
-    const struct area *from = &ring->boxes[message->from], *to = &ring->boxes[message->to];
-    long eighth = lround(atan2(2.5 * (to->y - from->y), to->x - from->x) / (M_PI / 4));
-    return arrows[ring->canvas->glyphs->ascii][(eighth + 8) % 8];
-}
-
 /* Draws a message as a moving label with an arrow and its receiver. Returns false if there is no free space for it. */
 static bool draw_message(struct ring *ring, const struct lab_message *message, struct lab_places *places)
 {
     double part = 0.25 + 0.65 * draw_way_gone(ring->picture, message);
     struct lab_string words =
-        lab_printf("%s %s%s", lab_message_word(message).text, arrow(ring, message), lab_name(message->to));
+        lab_printf("%s %s%s", lab_message_word(message).text,
+                   arrow(ring, (size_t)message->from, (size_t)message->to), lab_name(message->to));
     struct area label = {.width = canvas_text_width(ring->canvas, bytes_from_string(words.text))};
     if (label.width > BOX_WIDTH) label.width = BOX_WIDTH;
 

@@ -321,7 +321,7 @@ static struct error *run_joint(struct player *player, struct lab_words *words)
 {
     struct lab_groups groups;
     TRY(lab_parse_groups(player_frame(player), words, 0, &groups));
-    if (words->count > 1) return lab_error(ERROR_INVALID, SAY_NEEDS_MEMBERS);
+    if (words->count > 1 || groups.is_one_way) return lab_error(ERROR_INVALID, SAY_NEEDS_MEMBERS);
     return stage_joint(player_stage(player), groups.one);
 }
 
@@ -474,6 +474,8 @@ static const struct lab_command commands[] = {
     MEMBER("crash", stage_crash, 'k', "k", SAY_KEY_CRASH, SAY_HELP_CRASH),
     MEMBER("restart", stage_restart, 'r', "r", SAY_KEY_RESTART, SAY_HELP_RESTART),
     KEY("cut", "A [B]", LAB_CHANGE, run_links, 'c', 0, "c", "cut {member}", SAY_KEY_CUT, SAY_HELP_CUT),
+    KEY("cut", "A>[B]", LAB_CHANGE, run_links, 'O', 0, "O", "cut {member}>", SAY_NOTHING, SAY_HELP_CUT_OUT),
+    KEY("cut", ">B", LAB_CHANGE, run_links, 'I', 0, "I", "cut >{member}", SAY_NOTHING, SAY_HELP_CUT_IN),
     KEY("heal", "[A [B]]", LAB_CHANGE, run_links, 'h', 0, "h", "heal", SAY_KEY_HEAL, SAY_HELP_HEAL),
     KEY("put", "[KEY=VALUE] [MEMBER]", LAB_CHANGE, run_request, 'p', 0, "p", "put {member}", SAY_KEY_PUT,
         SAY_HELP_PUT),

@@ -137,6 +137,8 @@ static struct error *check_words(const struct lab_command *command, struct lab_w
     }
     if (lab_command_is(command, "cut,heal,slow,joint") && strstr(words->rest, ", ") != NULL)
         return lab_error(ERROR_INVALID, SAY_SPACE_IN_GROUP);
+    if (lab_command_is(command, "cut,heal,slow") && strstr(words->rest, "> ") != NULL)
+        return lab_error(ERROR_INVALID, SAY_ONE_WAY_FORM);
     return check_count(command, words);
 }
 
@@ -152,8 +154,8 @@ static struct error *check_links(const struct lab_command *command, const struct
         for (size_t b = 0; b < frame->members; b++) {
             if (!lab_groups_have_link(groups, a, b)) continue;
             has_link = true;
-            has_whole_link |= !frame->cut[a][b] || !frame->cut[b][a];
-            has_cut_link |= frame->cut[a][b] || frame->cut[b][a];
+            has_whole_link |= !frame->cut[a][b];
+            has_cut_link |= frame->cut[a][b];
         }
     if (!has_link) return lab_error(ERROR_INVALID, SAY_NO_LINK);
     if (lab_command_is(command, "heal") && !has_cut_link) return lab_error(ERROR_EXISTS, SAY_NOT_CUT);

@@ -1,5 +1,8 @@
 #include "tui/lab/session/journal.h"
 
+#include "base/cstring.h"
+#include "tui/lab/frame/narration.h"
+
 #include <inttypes.h>
 #include <stddef.h>
 #include <stdio.h>
@@ -30,7 +33,7 @@ struct stage_options journal_defaults(void)
 
 int journal_format(const struct stage_options *options)
 {
-    if (options->behaviour == LAB_PAPER) return JOURNAL_FORMAT;
+    if (options->behaviour == LAB_PAPER) return JOURNAL_TWO_WAY;
     if (options->has_old_commands) return JOURNAL_OLD_COMMANDS;
     if (options->has_old_conditions) return JOURNAL_OLD_CONDITIONS;
     return options->has_old_grading ? JOURNAL_OLD_GRADING : JOURNAL_ONLY_ETCD;
@@ -114,20 +117,42 @@ void history_switch(struct history *history, size_t branch)
     history->outcomes.timeline++;
 }
 
+static bool needs_newest_format(const char *line)
+{
+    struct lab_words words;
+    lab_words_split(line, &words);
+    if (comma_list_has("cut,heal,slow", words.command)) return strchr(words.rest, '>') != NULL;
+    return strcmp(words.command, "rule") == 0 &&
+           strcmp(lab_word(&words, 0), lab_rule_name(LAB_RULE_KEEP_ENTRIES)) == 0;
+}
+
+/* Returns the oldest format for the run up to `event`, so that earlier releases open all that they can. A run with
+ * the semantics of an old format keeps its number, which is what selects them. */
+static int format_up_to(const struct journal *journal, uint64_t event)
+{
+    int format = journal_format(&journal->options);
+    for (size_t i = 0; i < journal->count && journal->actions[i].event <= event; i++)
+        if (format >= JOURNAL_ONLY_ETCD && needs_newest_format(journal->actions[i].line))
+            return JOURNAL_FORMAT;
+    return format;
+}
+
 void history_write(const struct history *history, uint64_t event, struct buf *out)
 {
     const struct journal *journal = &history->journal;
     const struct stage_options *options = &journal->options;
     uint64_t at = 0;
-    buf_printf(out, "members %zu\nseed %" PRIu64 "\nformat %d\n", options->members, options->seed,
-               journal_format(options));
+    int format = format_up_to(journal, event);
+    buf_printf(out, "members %zu\nseed %" PRIu64 "\nformat %d\n", options->members, options->seed, format);
     bool is_etcd = options->behaviour == LAB_ETCD;
-    if (!is_etcd) buf_append_string(out, "behaviour paper\n");
+    bool names_behaviour = format > JOURNAL_ONLY_ETCD;
+    if (names_behaviour) buf_printf(out, "behaviour %s\n", journal_behaviours[options->behaviour]);
     if (options->snapshot_count != 0) buf_printf(out, "snapshots %" PRIu64 "\n", options->snapshot_count);
     if (options->one_by_one) buf_append_string(out, "one-by-one on\n");
     if (is_etcd && !options->pre_vote) buf_append_string(out, "extensions off\n");
     if (options->holds_timers) buf_append_string(out, "timers off\n");
-    if (is_etcd && options->log != LAB_LOG_FULL) buf_printf(out, "log %s\n", journal_logs[options->log]);
+    if (is_etcd && (names_behaviour || options->log != LAB_LOG_FULL))
+        buf_printf(out, "log %s\n", journal_logs[options->log]);
 
     if (history->task[0] != 0) buf_printf(out, "task %s\n", history->task);
     for (size_t page = 0; page < JOURNAL_PAGES_MAX; page++)

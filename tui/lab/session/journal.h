@@ -16,7 +16,8 @@
 #include "tui/lab/stage/stage.h"
 
 enum {
-    JOURNAL_FORMAT = 6,         /* the newest file format; a file that names none has format 1 */
+    JOURNAL_FORMAT = 7,         /* the newest file format; a file that names none has format 1 */
+    JOURNAL_TWO_WAY = 6,        /* the last format without one-way links and the rule keep-entries */
     JOURNAL_ONLY_ETCD = 5,      /* the last format without the paper's model; etcd's runs still use it */
     JOURNAL_OLD_COMMANDS = 2,   /* the last format with stage_options.has_old_commands */
     JOURNAL_OLD_CONDITIONS = 3, /* the last format with has_old_conditions */
@@ -69,7 +70,7 @@ struct history {
 
 /* Returns the options that apply if a session file sets none. */
 struct stage_options journal_defaults(void);
-/* The format in which a run with these options is saved. */
+/* The format in which a run with these options is saved, unless one of its actions needs a newer one. */
 int journal_format(const struct stage_options *options);
 /* The values of the command `log`, in the order of enum lab_log, and NULL. */
 extern const char *const journal_logs[];

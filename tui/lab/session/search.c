@@ -18,12 +18,13 @@
 #define SEARCH_TIMEOUT (600 * SECOND)
 #define MOMENT         (10 * MILLISECOND)
 
-enum { MEMBERS = 3, ATTEMPTS = 3, MOVES_OF_A_STATE_MAX = 32 };
+enum { MEMBERS = 3, ATTEMPTS = 3, MOVES_OF_A_STATE_MAX = 40 };
 
 enum move_kind {
     MOVE_ELECT,  /* run an election until the member leads */
     MOVE_SETTLE, /* run an election, and continue until the member commits */
     MOVE_PUT,
+    MOVE_LATE_APPEND, /* two puts, and then a copy of the first append arrives */
     MOVE_GET,
     MOVE_RESTART,
     MOVE_SHRINK, /* the leader is asked to remove both others */
@@ -65,6 +66,11 @@ static bool leads(const struct stage_member *member, uint64_t unused)
 static bool has_committed(const struct stage_member *member, uint64_t index)
 {
     return member->commit >= index;
+}
+
+static bool has_logged(const struct stage_member *member, uint64_t index)
+{
+    return member->last >= index;
 }
 
 static bool has_applied(const struct stage_member *member, uint64_t index)
@@ -118,6 +124,24 @@ static bool elect(struct player *player, size_t member)
     return false;
 }
 
+/* The helper acknowledges two entries, and then hears nothing but the late copy. */
+static void append_late(struct player *player, const struct move *move)
+{
+    struct stage *stage = player_stage(player);
+    size_t from = move->member + 1, to = move->helper + 1;
+    uint64_t last = stage_member(stage, move->member)->last;
+    act(player, "put S%zu", from);
+    let_pass(stage, MOMENT);
+    act(player, "duplicate S%zu>S%zu", from, to);
+    act(player, "delay S%zu>S%zu 200ms", from, to);
+
+    act(player, "put S%zu", from);
+    reach(stage, move->helper, has_logged, last + 2, ROUND_TRIPS);
+    act(player, "cut S%zu>S%zu", from, to);
+    let_pass(stage, ROUND_TRIPS);
+    act(player, "heal S%zu>S%zu", from, to);
+}
+
 /* Returns false if the move has missed its goal, such as winning the election. */
 static bool make_move(struct player *player, const struct move *move, size_t *cut)
 {
@@ -142,6 +166,9 @@ static bool make_move(struct player *player, const struct move *move, size_t *cu
         return reach(stage, move->member, has_applied, last + 1,
                      move->helper == move->member ? MOMENT : ROUND_TRIPS) ||
                move->helper == move->member;
+    case MOVE_LATE_APPEND:
+        append_late(player, move);
+        return has_committed(member, last + 2);
     case MOVE_GET:
         act(player, "get x S%zu", number);
         let_pass(stage, MOMENT);
@@ -179,7 +206,7 @@ static bool play(struct player *player, const struct search_state *state, enum l
 }
 
 /* Lists the possible next moves. As the last move, only those that can expose a violation by themselves are tried. */
-static size_t list_moves(const struct search_state *state, struct move *moves)
+static size_t list_moves(const struct search_state *state, unsigned rules_off, struct move *moves)
 {
     size_t count = 0;
     bool is_last = state->count + 1 == SEARCH_MOVES_MAX;
@@ -191,6 +218,8 @@ static size_t list_moves(const struct search_state *state, struct move *moves)
             if (may_run) moves[count++] = (struct move){MOVE_SETTLE, member, helper};
             if (is_leader && !is_last) moves[count++] = (struct move){MOVE_PUT, member, helper};
             if (is_leader && !is_last) moves[count++] = (struct move){MOVE_SHRINK, member, helper};
+            if (is_leader && !is_last && lab_has(rules_off, LAB_RULE_KEEP_ENTRIES))
+                moves[count++] = (struct move){MOVE_LATE_APPEND, member, helper};
         }
         if (is_leader) moves[count++] = (struct move){MOVE_PUT, member, member};
         if (is_leader) moves[count++] = (struct move){MOVE_GET, member, member};
@@ -252,7 +281,7 @@ static bool find(struct search_progress *search, struct player *player, struct s
             looked = clock_read(CLOCK_MONOTONIC);
         }
         struct move moves[MOVES_OF_A_STATE_MAX];
-        size_t count = list_moves(&search->states[search->followed], moves);
+        size_t count = list_moves(&search->states[search->followed], search->rules_off, moves);
         for (size_t i = 0; i < count; i++) {
             *state = search->states[search->followed];
             state->moves[state->count++] = moves[i];

@@ -1,4 +1,5 @@
 /* Compares the cluster with its state before the last event or action, and records each change as a note. */
+#include "tui/lab/frame/narration.h"
 #include "tui/lab/frame/tally.h"
 #include "tui/lab/stage/stage_internal.h"
 
@@ -8,7 +9,7 @@
 
 struct lab_note *stage_note(struct stage *stage, enum lab_note_kind kind, size_t member)
 {
-    stage->is_notable = true;
+    stage->is_notable |= kind != LAB_NOTE_NO_VOTE;
     return lab_notes_add(&stage->notes, (struct lab_note){
                                             .at = stage->engine->now(stage),
                                             .event = stage->engine->event(stage),
@@ -46,6 +47,19 @@ void stage_note_arrival(struct stage *stage, enum lab_note_kind kind, int from, 
                                           .peer = from,
                                           .type = type};
     stage->has_delivered = true;
+}
+
+void stage_note_refusal(struct stage *stage, int from, int to, enum raft_message_type type, uint64_t term)
+{
+    bool asks_for_vote = type == RAFT_VOTE || type == RAFT_PRE_VOTE;
+    if (!asks_for_vote || lab_refusal_reason(stage->outcome.verdict) == SAY_NOTHING) return;
+
+    struct lab_note *note = stage_note(stage, LAB_NOTE_NO_VOTE, (size_t)to);
+    note->peer = from;
+    note->type = type;
+    note->term = term;
+    note->verdict = stage->outcome.verdict;
+    note->other = stage->outcome.other;
 }
 
 void stage_note_steps(struct stage *stage, int member, unsigned steps)
@@ -143,7 +157,10 @@ static bool compare_member(struct stage *stage, size_t member)
     bool keeps_last_entry = before.last < known->first ||
                             (before.last <= known->last &&
                              stage->engine->term_at(stage, member, before.last) == before.last_term);
-    if (!keeps_last_entry) stage_note(stage, LAB_NOTE_CUT_LOG, member)->index = before.last;
+    if (!keeps_last_entry && lab_has(stage->outcome.rules_missed, LAB_RULE_KEEP_ENTRIES))
+        stage_note(stage, LAB_NOTE_TRUNCATED, member)->index = known->last + 1;
+    else if (!keeps_last_entry)
+        stage_note(stage, LAB_NOTE_CUT_LOG, member)->index = before.last;
     if (is_without_raft(stage)) return has_changed;
 
     if (known->commit > stage->committed) {

@@ -44,6 +44,7 @@ static void on_outcome(void *context, const struct raft_message *message, const 
     stage->outcome = *outcome;
     stage->outcome.other = stage_member_of(stage, other);
     if (member == LAB_NOBODY) return;
+    stage_note_refusal(stage, stage_member_of(stage, message->from), member, message->type, message->term);
     stage_note_steps(stage, member, outcome->fired);
     if (stage_awaits_read(stage)) stage->is_asked[member] = true; /* raft's state does not show a read */
     if (outcome->verdict == LAB_FENCES) stage_save_disk_state(stage, (size_t)member);

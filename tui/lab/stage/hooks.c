@@ -105,7 +105,10 @@ struct error *hook_raft_new(struct raft **raft, const struct raft_config *config
 
 /* ---- entries ---- */
 
-/* With the rule previous-entry off, any term matches. Entries that would leave a gap are still refused. */
+/* With the rule previous-entry off, any term matches. Entries that would leave a gap are still refused.
+ *
+ * With keep-entries off, the message's last entry is written again, which deletes all after it. A WAL has no other way
+ * to delete, so a message without entries does no harm. */
 enum raft_append_result hook_raft_log_maybe_append(struct raft_log *log, uint64_t index, uint64_t term,
                                                    const struct raft_entry *items, size_t count,
                                                    uint64_t commit, uint64_t *last_new)
@@ -115,6 +118,13 @@ enum raft_append_result hook_raft_log_maybe_append(struct raft_log *log, uint64_
     if (own != 0 && own != term) {
         miss(LAB_RULE_PREVIOUS_ENTRY);
         term = own;
+    }
+
+    bool has_all = count > 0 && raft_log_matches(log, index, term) &&
+                   raft_log_matches(log, index + count, items[count - 1].term);
+    if (is_off(LAB_RULE_KEEP_ENTRIES) && has_all && raft_log_last_index(log) > index + count) {
+        miss(LAB_RULE_KEEP_ENTRIES);
+        raft_log_append(log, &items[count - 1], 1);
     }
     return real_raft_log_maybe_append(log, index, term, items, count, commit, last_new);
 }

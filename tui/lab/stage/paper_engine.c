@@ -193,6 +193,7 @@ static void deliver(struct stage *stage, const struct paper_message *message)
 
     stage->outcome = server->outcome;
     stage_note_arrival(stage, LAB_NOTE_DELIVERED, message->from, message->to, message->type);
+    stage_note_refusal(stage, message->from, message->to, message->type, message->term);
     stage_note_steps(stage, message->to, server->outcome.fired);
 }
 

@@ -173,8 +173,8 @@ bool stage_step_message(struct stage *stage)
 bool stage_step_change(struct stage *stage)
 {
     int64_t until = stage_now(stage) + WAIT_MAX;
-    uint64_t noted = stage->notes.count;
-    while (stage->notes.count == noted)
+    uint64_t noted = stage->notes.changes;
+    while (stage->notes.changes == noted)
         if (!stage_next(stage, until, NULL)) return false;
     return true;
 }

@@ -116,7 +116,7 @@ STAGE_ACTION struct error *stage_wipe(struct stage *stage, size_t member);
 STAGE_ACTION struct error *stage_freeze(struct stage *stage, size_t member);
 /* Makes the member start an election at its next tick. */
 STAGE_ACTION struct error *stage_time_out(struct stage *stage, size_t member);
-/* Cuts the links between the two groups in both directions, or restores them if `cut` is false. */
+/* Cuts the links that the groups select, or restores them if `cut` is false. */
 void stage_cut(struct stage *stage, struct lab_groups groups, bool cut);
 void stage_heal(struct stage *stage);
 void stage_slow(struct stage *stage, struct lab_groups groups, int64_t delay);

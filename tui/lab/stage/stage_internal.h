@@ -97,6 +97,8 @@ bool stage_detect_changes(struct stage *stage);
 void stage_reset_baseline(struct stage *stage);
 void stage_note_arrival(struct stage *stage, enum lab_note_kind kind, int from, int to,
                         enum raft_message_type type);
+/* Adds a note if stage->outcome says that this message asked for a vote in vain. */
+void stage_note_refusal(struct stage *stage, int from, int to, enum raft_message_type type, uint64_t term);
 void stage_note_steps(struct stage *stage, int member, unsigned steps);
 /* Returns the number of etcd's initial log entries that the display hides (enum lab_log). */
 uint64_t stage_hidden_entries(const struct stage *stage);

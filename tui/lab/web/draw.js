@@ -138,12 +138,18 @@ function drawMembers(moment, state, places) {
 function drawLinks(moment, places) {
   const pairs = places.flatMap((_, k) => places.slice(0, k).map((_, i) => [`S${i + 1} S${k + 1}`, [i, k]]));
   drawLayer($("links"), pairs, "rect", ([i, k], group, picture, target) => {
-    const a = places[i], b = places[k], isCut = moment.members[i].cut.includes(k), half = Math.hypot(b.x - a.x, b.y - a.y) / 2;
+    const a = places[i], b = places[k], half = Math.hypot(b.x - a.x, b.y - a.y) / 2;
+    const isCutForth = moment.members[i].cut.includes(k), isCutBack = moment.members[k].cut.includes(i), isCut = isCutForth || isCutBack;
+    const way = isCutForth - isCutBack, [one, other] = (way < 0 ? [k, i] : [i, k]).map(member => `S${member + 1}`);
     const angle = Math.atan2(b.y - a.y, b.x - a.x) * 180 / Math.PI, reach = half - RADIUS - 15;
-    set(group, { class: isCut ? "link cut" : "link", transform: `translate(${(a.x + b.x) / 2} ${(a.y + b.y) / 2}) rotate(${angle})` });
+    set(group, { class: way ? "link cut one-way" : isCut ? "link cut" : "link",
+                 transform: `translate(${(a.x + b.x) / 2} ${(a.y + b.y) / 2}) rotate(${angle})` });
     set(target, { x: -reach, y: -15, width: 2 * reach, height: 30, rx: 15, tabindex: engine.isLive ? 0 : -1,
-                  "aria-label": filled(isCut ? words.cutLink : words.link, { one: `S${i + 1}`, other: `S${k + 1}` }) });
-    update(picture, [isCut, half], () => [make("line", { x1: -half, x2: half }), ...(isCut ? [make("path", { d: "M-9 -9L9 9M9 -9L-9 9" })] : [])]);
+                  "aria-label": filled(way ? words.oneWay : isCut ? words.cutLink : words.link, { one, other }) });
+    // One cut direction is a crossed-out arrow, on the side of the link where its messages would travel.
+    const cross = "M-9 -9L9 9M9 -9L-9 9", arrow = "M-34 0H34M24 -7L34 0L24 7";
+    const mark = way ? { d: cross + arrow, transform: `scale(${way}) translate(0 15)` } : { d: cross };
+    update(picture, [isCut, way, half], () => [make("line", { x1: -half, x2: half }), ...(isCut ? [make("path", mark)] : [])]);
   });
 }
 

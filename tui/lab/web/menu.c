@@ -25,6 +25,8 @@ static const struct item member_items[] = {
     {SAY_KEY_RESTART, "r", "restart {it}", "not up {it}", BOTH},
     {SAY_KEY_TIMEOUT, "t", "timeout {it}", "up {it} and not leading {it}", BOTH},
     {SAY_KEY_CUT, "c", "cut {it}", NULL, BOTH},
+    {SAY_MENU_CUT_OUT, "O", "cut {it}>", NULL, BOTH},
+    {SAY_MENU_CUT_IN, "I", "cut >{it}", NULL, BOTH},
     {SAY_MENU_RECONNECT, "", "heal {it}", NULL, BOTH},
     {SAY_KEY_PUT, "p", "put {it}", "up {it}", BOTH},
     {SAY_NOTHING, "", NULL, "up {it}", BOTH}, /* stands for the puts that the open task mentions */
