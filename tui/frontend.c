@@ -14,6 +14,7 @@ void frontend_draw(struct frontend *frontend, struct canvas *canvas)
 {
     int width, height;
     screen_size(&width, &height);
+    canvas->area_colours = screen_area_colours();
     app_draw(frontend->app, canvas, width, height);
 }
 

@@ -138,7 +138,7 @@ def test_the_cluster_is_switched_in_place(etcdtop, server, member, sandbox, dead
     top.send("K").wait("first")
     enter(top, f"\\connect {dead}; put lost 1").wait("The session stays")
 
-    enter(top, "ctx").wait(like(r"\* - \(as started\)"), member.address)
+    enter(top, "ctx").wait(like(r"\* +- \(as started\)"), member.address)
     top.send(ENTER).wait("connected to other", "record.2", like(r"^ @other .*\Z"))
     top.send("K").wait("second", absent="first")
     top.send("Z").wait("nothing to undo")

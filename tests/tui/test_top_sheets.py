@@ -19,12 +19,45 @@ def own(etcdtop, member):
 
 
 def test_every_view_leads_to_every_other_and_back(top):
-    top.wait("Overview triage Keys W:clients raft watches leases members database users H M J", "q quit")
+    top.wait("Overview triage Keys W:clients raft watches leases members database users more>", "q quit")
     for first in TITLES:
         top.send(first).wait(TITLES[first], "q back")
         for second in TITLES:
             top.send(second).wait(TITLES[second])
         top.send("q").wait("findings")
+
+
+def test_every_tab_has_its_name_and_more_leads_to_the_others(top):
+    top.mouse(0, 77, 1)
+    top.wait("<more", "H:timeline Metrics J:log")
+    top.send("O").wait("more>")
+    top.resize(90, 24)
+    top.wait("users more>")
+    top.resize(100, 24)
+    top.wait("Overview", "users H:timeline Metrics J:log", absent="more>")
+
+
+def test_the_members_urls_are_never_cut(etcdtop, sandbox):
+    member = sandbox.member().start()
+    url = "unix://a-member-with-a-long-name.eu-central-1.compute.internal:2380"
+    member.ctl("member", "add", "far", "--learner", "--peer-urls", url)
+    top = etcdtop(on=member.address, width=90)
+    top.wait("leader")
+    top.send("m").wait(url, member.endpoint, "VERSION", absent="latency")
+    top.resize(160, 36)
+    top.wait("PEER", url, member.endpoint, absent="latency")
+
+
+def test_a_setting_that_all_members_share_is_written_once(etcdtop, sandbox):
+    top = etcdtop(on=sandbox.cluster().start()[0].address)
+    top.wait("m3")
+    top.send(":settings", ENTER).wait("all: 2147483648 (default)", "m1 (flag)", "m3 (flag)")
+
+
+@pytest.mark.parametrize(("settings", "sign"), [({}, "▆"), ({"NO_COLOR": "1"}, "░")], ids=["colour", "none"])
+def test_waits_are_hatched_only_without_colours(etcdtop, server, settings, sign):
+    top = etcdtop("-d", "200ms", width=120, height=50, **settings)
+    top.until("the legend", lambda: server.client.put(b"busy", b"") and f"{sign} processor" in top.text())
 
 
 @pytest.mark.quick
@@ -80,10 +113,10 @@ def test_views_fill_a_large_terminal(etcdtop, member):
         member.ctl(*words)
     top = etcdtop("-d", "200ms", on=member.address, width=200, height=60)
     top.wait("HEALTHY", like(r"··· +0%"))
-    for key, wanted in {"t": "read latency", "w": "events/s to watchers", "l": "│ leased", "d": "2.0G ········", "m": "resident memory",
-                        "r": "entries behind the leader", "u": '│ read        "k"', "v": "╭ etcd_", "W": "bytes/s to clients"}.items():
+    for key, wanted in {"t": "read latency", "w": "events/s to watchers", "l": "│ leased", "d": "2.0G  ········",
+                        "r": "entries behind the leader", "u": '│ read        "k"', "v": "╭ etcd_"}.items():
         top.send(key).wait(wanted, like(r"╯\n.*q back\Z"))
-    top.send("u").wait("busiest clients")
+    top.send("W").wait("MOSTLY", "REQUEST", absent="╭")
     top.send("K").wait("most written keys")
 
 

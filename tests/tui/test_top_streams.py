@@ -39,7 +39,7 @@ def test_a_watch_begins_at_a_time(top, server):
     then = time.time()
     server.client.put(b"/timed/after", b"v")
     top.wait("HEALTHY")
-    top.send(f":watch --prefix /timed/ --at=@{then}", ENTER).wait(like(r"\d\d:\d\d:\d\d +\d+ NEW +/timed/after"), absent="/timed/before")
+    top.send(f":watch --prefix /timed/ --at=@{then}", ENTER).wait(like(r"\d\d:\d\d:\d\d +\d+ +NEW +/timed/after"), absent="/timed/before")
     top.send(":watch /timed/ --at=2001-01-01", ENTER).wait("no revision is known")
 
 
@@ -68,7 +68,7 @@ def test_a_stream_is_paused_and_filtered(top, server):
 
 def test_streams_are_listed_saved_and_ended(top, server, sandbox):
     revisions = [server.client.put(b"/old/1", b"v%d" % i).header.revision for i in range(3)]
-    top.send(f":watch --prefix /old --rev={revisions[1]}", ENTER).wait(like(r"\d\d:\d\d:\d\d +\d+ PUT +/old/1 +v0→v1"), "v1→v2")
+    top.send(f":watch --prefix /old --rev={revisions[1]}", ENTER).wait(like(r"\d\d:\d\d:\d\d +\d+ +PUT +/old/1 +v0→v1"), "v1→v2")
     top.send("q", "w", "a", CLEAR, "k", ENTER).wait("stream  2 of 2")
     top.send("q").wait("YOUR STREAMS", "/old...", "2 yours", like("^▸ "))
     top.send("f", CLEAR, str(sandbox.path("events")), ENTER).wait("saving to")

@@ -81,7 +81,7 @@ def test_sizes_lead_to_the_largest_key(etcdtop, sandbox, release):
     top.wait("HEALTHY")
     total = "30K" if release is OURS else "10K"
     top.send("K").wait(like(f"/z/ +{total}\\S* +2 │") if release is OURS else "U adds up")
-    top.send("U").wait(like(rf"▸ +{total}.* 10K\S* +{'20K' if release is OURS else '[?]'}.* 2 /z/\n.* 40 /a/"))
+    top.send("U").wait(like(rf"▸ +{total}.* 10K\S* +{'20K' if release is OURS else '[?]'}.* 2 +/z/\n.* 40 +/a/"))
     top.send(DOWN, ENTER).wait("sizes  /a/")
     top.send(LEFT).wait(like("▸.* /a/"))
     top.send("B").wait(like("▸.* /z/deep/large"))
@@ -96,10 +96,10 @@ def test_sizes_ask_for_what_the_largest_keys_of_all_have_crowded_out(etcdtop, me
     top = etcdtop(on=member.address, width=100)
     top.wait("HEALTHY")
     top.send("K", "U").wait(like("▸.* /many/"))
-    top.send(DOWN, ENTER).wait("sizes  /few/", "1 tiny", absent="(smaller ones)")
+    top.send(DOWN, ENTER).wait("sizes  /few/", "1  tiny", absent="(smaller ones)")
     top.send(LEFT).wait(like("▸.* /few/"))
-    top.send(DOWN, ENTER).wait("sizes  /deep/", "1 in/")
-    top.send("B").wait("1 in/little")
+    top.send(DOWN, ENTER).wait("sizes  /deep/", "1  in/")
+    top.send("B").wait("1  in/little")
     # The answer for a directory that has been left must not take the place of the one that is shown.
     top.send(LEFT).wait(like("▸.* /deep/"), absent="reading the sizes")
     member.freeze()

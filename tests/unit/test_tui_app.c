@@ -232,7 +232,7 @@ static void check_frame(void)
     for (size_t i = 0; i < VIEW_COUNT; i++)
         if (view_types[i]->is_in_bar)
             assert_true(row_has(BAR_ROW, view_types[i]->name + 1) ||
-                        row_has(BAR_ROW, (char[]){' ', view_types[i]->shown[0], 0}));
+                        (view_types[i] != app_current_tab(bench.app) && row_has(BAR_ROW, "more")));
     if (bench.app->mode == MODE_VIEW) assert_true(row_has(bench.height - 1, " help"));
 }
 

@@ -6,55 +6,60 @@
 
 /* ---- The bar of views ---- */
 
-/* How compactly the bar of views is drawn. Names are never abbreviated. On a narrow screen, a shortcut is first
- * merged with a name that starts with the same letter. If that is not enough, the last views show only their
- * shortcuts. */
+/* How compactly the bar of views is drawn. Every tab has its whole name. */
 struct bar_form {
     bool joins_keys; /* "Keys" and "W:clients"; otherwise "K keys" and "W clients" */
     int gap;
-    size_t named; /* how many views show their names; the visible view always does */
+    size_t first, end; /* the tabs that are shown; a tab "more" leads to those on either side */
 };
 
-/* Positions the tabs of the bar in this form, and returns their total width. */
-static int place_tabs(struct app *app, struct bar_form form)
+static void add_tab(struct app *app, struct button tab, bool is_joined, int gap)
 {
-    int x = 1;
-    app->tab_count = 0;
-    for (size_t i = 0; i < VIEW_COUNT; i++) {
-        const struct view_type *type = view_types[i];
-        if (!type->is_in_bar || !app_can_show(app, type)) continue;
-        bool is_named = app->tab_count < form.named || type == app_current_tab(app);
-        bool is_joined = form.joins_keys && strncasecmp(type->shown, type->name, 1) == 0;
-        struct button tab = {.x = x,
-                             .key = bytes_of(type->shown, 1),
-                             .label = is_named ? type->name + is_joined : "",
-                             .view = type};
-        tab.end = x + 1 + (is_named && !is_joined) + (int)strlen(tab.label);
-        app->tabs[app->tab_count++] = tab;
-        x = tab.end + form.gap;
-    }
-    return x - form.gap + (form.gap > 1);
+    tab.x = app->tab_count == 0 ? 1 : app->tabs[app->tab_count - 1].end + gap;
+    tab.end = tab.x + (int)tab.key.size + !is_joined + (int)strlen(tab.label);
+    app->tabs[app->tab_count++] = tab;
 }
 
-/* Chooses the most readable form that fits. If none does, scrolls the bar to the visible view's tab. */
+/* Positions the tabs of these views in this form, and returns whether they fit. */
+static bool place_tabs(struct app *app, const struct view_type *const *views, size_t count,
+                       struct bar_form form)
+{
+    app->tab_count = 0;
+    if (form.first > 0)
+        add_tab(app, (struct button){.label = "<more", .view = views[form.first - 1]}, true, form.gap);
+    for (size_t i = form.first; i < form.end; i++) {
+        const struct view_type *type = views[i];
+        bool is_joined = form.joins_keys && strncasecmp(type->shown, type->name, 1) == 0;
+        struct button tab = {.key = bytes_of(type->shown, 1), .label = type->name + is_joined, .view = type};
+        add_tab(app, tab, is_joined, form.gap);
+    }
+    if (form.end < count)
+        add_tab(app, (struct button){.label = "more>", .view = views[form.end]}, true, form.gap);
+    return app->tabs[app->tab_count - 1].end + (form.gap > 1) <= app->width;
+}
+
+/* Chooses the most readable form that fits. If none does, leaves out the tabs at the end, or else at the beginning. */
 static void layout_bar(struct app *app)
 {
-    struct bar_form form = {.gap = 3, .named = VIEW_COUNT};
-    while (place_tabs(app, form) > app->width && form.named > 0) {
+    const struct view_type *views[VIEW_COUNT];
+    size_t count = 0, current = 0;
+    for (size_t i = 0; i < VIEW_COUNT; i++) {
+        if (view_types[i] == app_current_tab(app)) current = count;
+        if (view_types[i]->is_in_bar && app_can_show(app, view_types[i])) views[count++] = view_types[i];
+    }
+
+    struct bar_form form = {.gap = 3, .end = count};
+    while (!place_tabs(app, views, count, form) && form.first + 1 < form.end) {
         if (form.gap == 2 && !form.joins_keys)
             form.joins_keys = true;
         else if (form.gap > 1)
             form.gap--;
-        else
-            form.named--;
-    }
-    int shift = 0;
-    for (size_t i = 0; i < app->tab_count; i++)
-        if (app->tabs[i].view == app_current_tab(app) && app->tabs[i].end >= app->width)
-            shift = app->tabs[i].end + 1 - app->width;
-    for (size_t i = 0; i < app->tab_count; i++) {
-        app->tabs[i].x -= shift;
-        app->tabs[i].end -= shift;
+        else if (form.first > 0 && form.first < current)
+            form.first++;
+        else if (form.end > current + 1)
+            form.end--;
+        else /* the visible view is not among the first tabs */
+            form = (struct bar_form){.joins_keys = true, .gap = 1, .first = 1, .end = count};
     }
 }
 
@@ -69,8 +74,9 @@ static void draw_bar(const struct app *app, struct canvas *canvas)
     int margin = app->tab_count < 2 || app->tabs[1].x - app->tabs[0].end > 1;
     canvas_fill(canvas, 0, BAR_ROW, canvas->width, STYLE_NORMAL, " ");
     for (const struct button *tab = app->tabs; tab < app->tabs + app->tab_count; tab++) {
-        if (margin == 0 && tab->label[0] != 0) canvas_text(canvas, tab->x + 1, BAR_ROW, STYLE_KEY, ":");
+        if (margin == 0) canvas_text(canvas, tab->x + 1, BAR_ROW, STYLE_KEY, ":");
         draw_button(canvas, BAR_ROW, tab);
+        if (tab->key.size == 0) canvas_restyle(canvas, tab->x, BAR_ROW, tab->end - tab->x, STYLE_ACCENT);
         if (tab->view == app_current_tab(app))
             canvas_restyle(canvas, tab->x - margin, BAR_ROW, tab->end - tab->x + 2 * margin, STYLE_CURRENT);
     }

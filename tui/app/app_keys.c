@@ -12,7 +12,6 @@
 
 enum {
     LEAP = 30, /* steps per jump in the past or in a recording */
-    HELP_INDENT = 15,
     HELP_WIDTH = 63,
 };
 
@@ -357,10 +356,10 @@ static void append_bindings(const struct app *app, const struct binding *binding
         /* Skip the movement keys. They are the same in all views, so the help lists them only once. */
         if (app_only_moves(&bindings[i]) || bindings[i].help == NULL) continue;
         if (bindings[i].shown != NULL)
-            buf_printf(out, "  %-*s", HELP_INDENT - 2, bindings[i].shown);
+            buf_printf(out, "  %-*s", VIEW_HELP_INDENT - 2, bindings[i].shown);
         else
-            buf_printf(out, "  :%-*s", HELP_INDENT - 3, bindings[i].label);
-        wrap_append(out, bindings[i].help, HELP_INDENT, (struct wrap){.columns = HELP_WIDTH});
+            buf_printf(out, "  :%-*s", VIEW_HELP_INDENT - 3, bindings[i].label);
+        wrap_append(out, bindings[i].help, VIEW_HELP_INDENT, (struct wrap){.columns = HELP_WIDTH});
         if (app_is_disabled(app, &bindings[i]))
             buf_append_string(out, app_lacks_root_for(app, &bindings[i]) ? " (off: needs root)"
                                    : app_is_past(app)                    ? " (off: in the past)"
@@ -382,8 +381,8 @@ static void run_help(struct view *view, struct app *app)
     for (size_t i = 0; i < VIEW_COUNT; i++) {
         const struct view_type *type = view_types[i];
         if (!type->is_unlisted && app_can_show(app, type))
-            buf_printf(&text, "  %-*s:%-10s%s\n", HELP_INDENT - 2, type->shown != NULL ? type->shown : "",
-                       type->name, type->help);
+            buf_printf(&text, "  %-*s:%-10s%s\n", VIEW_HELP_INDENT - 2,
+                       type->shown != NULL ? type->shown : "", type->name, type->help);
     }
 
     buf_append_string(&text, "\nEverywhere\n\n");
@@ -396,9 +395,10 @@ static void run_help(struct view *view, struct app *app)
                              "  :\\?          the shell's own commands, which work here too\n"
                              "  :theme NAME  colour theme: auto, dark, light, mono, colour-blind\n"
                              "  :picture F   save a screenshot (SVG) to the file F\n");
-    buf_append_string(&text, "\nReading the screen\n\n"
-                             "  A value that could not be fetched shows as ? with the age of the last one.\n"
-                             "  What changed since the last refresh is bold for one refresh.\n");
+    buf_append_string(&text,
+                      "\nReading the screen\n\n"
+                      "  ?            a value that could not be fetched, with the age of the last one\n"
+                      "  bold         has changed since the last refresh\n");
 
     view_pager_start(page, "help", false);
     view_pager_append(page, buf_bytes(&text));

@@ -40,10 +40,16 @@ int page_row(struct page *page, bool *is_selected)
     size_t row = page->row_count++;
     bool selected = row == page->selected;
     if (selected) page->selected_line = page->at;
+    if (selected) page->selected_end = page->at + 1;
     if (selected) page->selected_width = page->width;
     if (is_selected != NULL) *is_selected = selected;
     if (page->row_at != NULL && is_in_window(page, page->at)) page->row_at[page->at - page->top] = row;
     return page_line(page);
+}
+
+void page_end_row(struct page *page)
+{
+    if (page->row_count - 1 == page->selected) page->selected_end = page->at;
 }
 
 void page_say(struct page *page, const char *label, const char *value)
@@ -153,7 +159,7 @@ void page_paragraph(struct page *page, const char *label, enum style style, cons
 void page_table(struct page *page, struct table_layout *layout, const struct table_column *columns,
                 size_t count)
 {
-    table_layout(layout, columns, count, 2, page->width - 3);
+    table_layout_without(layout, columns, count, 0, 2, page->width - 3);
     table_draw_header(page->canvas, layout, page_line(page));
 }
 
@@ -201,12 +207,12 @@ static void write_whole(const struct sheet *sheet, struct page *page, const stru
     page_join(page);
 }
 
-static void keep_inside(struct sheet *sheet, size_t selected_line)
+static void keep_inside(struct sheet *sheet, size_t selected_line, size_t selected_end)
 {
     size_t last = sheet->lines > sheet->height ? sheet->lines - sheet->height : 0;
     if (sheet->row_count > 0) {
+        if (selected_end > sheet->top + sheet->height) sheet->top = selected_end - sheet->height;
         if (selected_line < sheet->top) sheet->top = selected_line;
-        if (selected_line >= sheet->top + sheet->height) sheet->top = selected_line - sheet->height + 1;
         /* With the first row selected, the lines above it are visible, too. */
         if (sheet->selected == 0 && selected_line < sheet->height) sheet->top = 0;
     }
@@ -241,7 +247,7 @@ void sheet_layout(struct view *view, const struct model *model, int width, int h
     }
     sheet->lines = page.at;
     sheet->row_count = page.row_count;
-    keep_inside(sheet, page.selected_line);
+    keep_inside(sheet, page.selected_line, page.selected_end);
     if (sheet->top != page.top) page = measure(sheet, model, width);
     struct completeness own = view->type->completeness(view, model);
     view->tells_completeness = own.state == page.told.state && strcmp(own.text, page.told.text) == 0;

@@ -20,7 +20,7 @@ struct page {
     int x, width;               /* the columns to write in; half of the page after page_split */
     size_t top, height, at;     /* lines */
     size_t selected, row_count; /* of the rows that can be selected */
-    size_t selected_line;
+    size_t selected_line, selected_end;
     int selected_width;
     size_t *row_at; /* the row on each line of the window; SIZE_MAX: none; NULL: not needed */
     /* While the page is split: its width, and the lines where the halves begin and where the left one
@@ -70,6 +70,8 @@ bool sheet_passes_member(const struct sheet *sheet, const struct model_member *m
 int page_line(struct page *page);
 /* Begins a line that can be selected. *is_selected may be NULL. */
 int page_row(struct page *page, bool *is_selected);
+/* Makes the lines since page_row a part of that row, so that selecting it scrolls them into view. */
+void page_end_row(struct page *page);
 void page_say(struct page *page, const char *label, const char *value);
 /* On a terminal of at least `least` columns, what is written from page_split on stands in the left half, and what is written from
  * page_aside on stands beside it, until page_join. Rows that can be selected belong into the left half. On

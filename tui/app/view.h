@@ -220,6 +220,7 @@ bool view_transaction_add(struct view *view, struct bytes key, bool is_prefix);
 /* Takes a command line for txn, which may be `txn if ... end`. */
 bool view_transaction_load(struct view *view, const char *line, struct buf *reason);
 
+enum { VIEW_HELP_INDENT = 15 }; /* the width of the keys on the help page */
 /* The pager shows text that may still grow. With `follow`, it stays at the end until the user scrolls. */
 void view_pager_start(struct view *view, const char *title, bool follow);
 /* For changes that must be read whole: until the next start, breaks lines at this width, and colours those that begin

@@ -10,7 +10,7 @@
 #include "base/buf.h"
 #include "tui/screen/glyphs.h"
 
-enum { STYLE_TERMS = 6 };
+enum { STYLE_TERMS = 6, STYLE_AREAS = 9 };
 
 enum style {
     STYLE_NORMAL,
@@ -30,8 +30,8 @@ enum style {
     /* Log entries by term, six colours in rotation: committed, and not yet committed. */
     STYLE_TERM,
     STYLE_TERM_OPEN = STYLE_TERM + STYLE_TERMS,
-    STYLE_AREA = STYLE_TERM_OPEN + STYLE_TERMS, /* the same colours, softer, for filled graphs */
-    STYLE_COUNT = STYLE_AREA + STYLE_TERMS,
+    STYLE_AREA = STYLE_TERM_OPEN + STYLE_TERMS, /* for graphs: the same colours, softer, and more */
+    STYLE_COUNT = STYLE_AREA + STYLE_AREAS,
 };
 
 /* What lies behind a cell. On a band, styles keep their meaning. */
@@ -51,6 +51,7 @@ struct canvas {
     int width, height;
     struct canvas_cell *cells;
     const struct glyphs *glyphs;
+    int area_colours; /* how many styles from STYLE_AREA on the viewer can tell apart by colour alone */
     struct canvas_live {
         int x, y, width;
     } live[CANVAS_LIVE_MAX];

@@ -266,7 +266,17 @@ static size_t series_between(const struct chart *chart, size_t age, double low, 
     return found;
 }
 
-/* Draws one column of a stacked chart. A total of less than half a row is a thin line. */
+/* Fills the lower `part` of a cell, from 0 to 1. Hatching fills all of it or nothing. */
+static void draw_fill(struct canvas *canvas, int x, int y, int colour, const char *hatching, double part)
+{
+    bool is_solid = colour < canvas->area_colours;
+    long level = lround(part * GLYPHS_LEVELS);
+    if (is_solid ? level > 0 : part >= 0.5)
+        canvas_text(canvas, x, y, (enum style)(STYLE_AREA + colour),
+                    is_solid ? canvas->glyphs->levels[level - 1] : hatching);
+}
+
+/* Draws one column of a stacked chart. A total that is too small to show is a thin line. */
 static void draw_stack(const struct plot *plot, int column, const char *const *fills)
 {
     const struct chart *chart = plot->chart;
@@ -274,13 +284,11 @@ static void draw_stack(const struct plot *plot, int column, const char *const *f
     size_t age = peak_age(plot, column);
     double total = total_at(chart, age), cell = plot->top / plot->area.height;
     int x = plot->area.x + column, bottom = plot->area.y + plot->area.height - 1;
-    if (!(total >= cell / 2))
-        canvas_text(plot->canvas, x, bottom, STYLE_BORDER,
-                    isnan(total) ? glyphs->no_value : glyphs->levels[0]);
-    for (int row = 0; row < plot->area.height && total >= (row + 0.5) * cell; row++) {
+    canvas_text(plot->canvas, x, bottom, STYLE_BORDER, isnan(total) ? glyphs->no_value : glyphs->levels[0]);
+    for (int row = 0; row < plot->area.height && total > row * cell; row++) {
         size_t i = series_between(chart, age, row * cell, (row + 1) * cell);
-        canvas_text(plot->canvas, x, bottom - row, (enum style)(STYLE_AREA + chart->series[i].colour),
-                    fills[i]);
+        draw_fill(plot->canvas, x, bottom - row, chart->series[i].colour, fills[i],
+                  fmin(total / cell - row, 1));
     }
 }
 
@@ -300,9 +308,8 @@ static void draw_legend(const struct plot *plot, const char *const *fills)
         for (size_t k = 0; k < chart->series_count; k++)
             larger += k < i ? areas[k] >= areas[i] : areas[k] > areas[i];
         if (areas[i] <= 0 || larger >= plot->area.height) continue;
-        canvas_text(plot->canvas, x, y, (enum style)(STYLE_AREA + series->colour), fills[i]);
-        canvas_left(plot->canvas, x + 2, y, LEGEND_NAME, (enum style)(STYLE_TERM_OPEN + series->colour),
-                    series->name);
+        draw_fill(plot->canvas, x, y, series->colour, fills[i], 0.75);
+        canvas_left(plot->canvas, x + 2, y, LEGEND_NAME, STYLE_NORMAL, series->name);
         canvas_right(plot->canvas, x + 2 + LEGEND_NAME, y--, VALUE_WIDTH + 1,
                      value > 0 ? STYLE_NORMAL : STYLE_DIM,
                      value > 0 ? chart->format(value).text : plot->canvas->glyphs->none);

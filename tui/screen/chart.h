@@ -18,7 +18,7 @@ enum { CHART_HEIGHT_LEAST = 5, CHART_WIDTH_LEAST = 30, CHART_STACKED_MAX = 16 };
 struct chart_series {
     const char *name; /* may be "" */
     const struct ring *ring;
-    int colour; /* an index into the theme's palette, below STYLE_TERMS */
+    int colour; /* an index into the theme's palette, below STYLE_TERMS; in a stack, below STYLE_AREAS */
 };
 
 struct chart_mark {
@@ -42,8 +42,8 @@ struct chart {
 };
 
 void chart_draw(struct canvas *canvas, struct panel panel, const struct chart *chart);
-/* Draws the series stacked in one graph, the first at the bottom. Each is filled with its character from `fills`, so
- * that colour is not needed. A legend names the largest series, with their newest values. */
+/* Draws the series stacked in one graph, the first at the bottom. One whose colour the canvas lacks is hatched with
+ * its character from `fills`. A legend names the largest series, with their newest values. */
 void chart_draw_stacked(struct canvas *canvas, struct panel panel, const struct chart *chart,
                         const char *const *fills);
 

@@ -40,6 +40,12 @@ const struct theme *screen_theme(void)
     return theme_for(chosen_theme, background);
 }
 
+int screen_area_colours(void)
+{
+    int colours = shows_colour ? screen_theme()->area_colours : 0;
+    return COLORS < 256 && colours > STYLE_TERMS ? STYLE_TERMS : colours;
+}
+
 static struct theme_look look_of(int style, int ground)
 {
     return theme_look(screen_theme(), shows_colour ? COLORS : 0, (enum style)style, (enum ground)ground);

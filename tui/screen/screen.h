@@ -26,6 +26,8 @@ void screen_redraw(void);
 void screen_show(const struct canvas *canvas);
 /* The theme as it suits the background, for pictures. */
 const struct theme *screen_theme(void);
+/* The value for canvas.area_colours, by the terminal and the theme. */
+int screen_area_colours(void);
 /* Until the screen is closed, a paste is one input and not its keys, if the terminal can mark it. */
 void screen_mark_pastes(void);
 /* The next key or mouse event. False: there is none. */

@@ -20,8 +20,8 @@ static int width_up_to(const struct table_column *columns, size_t count, int ran
     return width;
 }
 
-void table_layout(struct table_layout *layout, const struct table_column *columns, size_t count, int x,
-                  int width)
+static void lay_out(struct table_layout *layout, const struct table_column *columns, size_t count, int x,
+                    int width, bool may_spread)
 {
     assert(count > 0 && count <= TABLE_COLUMNS_MAX);
     int rank = lowest_rank(columns, count, INT_MIN);
@@ -30,6 +30,13 @@ void table_layout(struct table_layout *layout, const struct table_column *column
          next = lowest_rank(columns, count, rank))
         rank = next;
     int left = width - width_up_to(columns, count, rank);
+
+    /* A second blank keeps titles from running together. It takes at most half of the room for stretching. */
+    int gaps = -1;
+    for (size_t i = 0; i < count; i++) gaps += columns[i].rank <= rank;
+    int gap = may_spread && left >= 2 * gaps ? 2 : 1;
+    left -= (gap - 1) * gaps;
+
     layout->count = 0;
     for (size_t i = 0; i < count; i++) {
         if (columns[i].rank > rank) continue;
@@ -39,8 +46,14 @@ void table_layout(struct table_layout *layout, const struct table_column *column
         left -= more;
         layout->shown[layout->count++] =
             (struct table_slot){i, columns[i].title, columns[i].align, x, columns[i].width + more};
-        x += columns[i].width + more + 1;
+        x += columns[i].width + more + gap;
     }
+}
+
+void table_layout(struct table_layout *layout, const struct table_column *columns, size_t count, int x,
+                  int width)
+{
+    lay_out(layout, columns, count, x, width, false);
 }
 
 void table_layout_without(struct table_layout *layout, const struct table_column *columns, size_t count,
@@ -52,7 +65,7 @@ void table_layout_without(struct table_layout *layout, const struct table_column
         left[i] = columns[i];
         if (i > 0 && (hidden >> i & 1) != 0) left[i].rank = INT_MAX; /* it never fits */
     }
-    table_layout(layout, left, count, x, width);
+    lay_out(layout, left, count, x, width, true);
 }
 
 /* A number that is too wide loses its commas first, and then its first digits: counters differ in the last. */

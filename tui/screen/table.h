@@ -45,7 +45,7 @@ struct table_row {
 void table_layout(struct table_layout *layout, const struct table_column *columns, size_t count, int x,
                   int width);
 /* Like table_layout, but without some columns: bit n of `hidden` hides columns[n]. The first column is always
- * shown. */
+ * shown. If there is room, the columns are two blanks apart. */
 void table_layout_without(struct table_layout *layout, const struct table_column *columns, size_t count,
                           uint32_t hidden, int x, int width);
 /* Returns the place of a column, for drawing something other than text. A column that is not shown has width 0. */

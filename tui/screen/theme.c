@@ -12,6 +12,13 @@ enum { RED = 1, GREEN, YELLOW, BLUE, MAGENTA, CYAN };
                   [STYLE_TERM_OPEN + (number)] = {colour256, colour8, 0},                                    \
                   [STYLE_AREA + (number)] = {area256, colour8, 0}
 
+/* The colours that only stacked charts need. */
+#define MORE_AREAS(first, second, third)                                                                     \
+    [STYLE_AREA + STYLE_TERMS] = {first, BLUE, 0}, {second, CYAN, 0},                                        \
+    {                                                                                                        \
+        third, YELLOW, 0                                                                                     \
+    }
+
 enum { AUTO, DARK, LIGHT, MONO, COLOUR_BLIND };
 
 const struct theme themes[] = {
@@ -19,6 +26,7 @@ const struct theme themes[] = {
     {.name = "auto",
      .description = "follows the terminal's background",
      .has_colour = true,
+     .area_colours = STYLE_AREAS,
      .bands = {&themes[DARK], 253, 236, 238},
      .rows = {[STYLE_NORMAL] = {-1, -1, 0},
               [STYLE_DIM] = {244, -1, 0},
@@ -39,10 +47,12 @@ const struct theme themes[] = {
               TERM(2, 65, GREEN, 65),
               TERM(3, 97, MAGENTA, 97),
               TERM(4, 244, -1, 244),
-              TERM(5, 131, RED, 131)}},
+              TERM(5, 131, RED, 131),
+              MORE_AREAS(63, 37, 166)}},
     {.name = "dark",
      .description = "for a dark background",
      .has_colour = true,
+     .area_colours = STYLE_AREAS,
      .bands = {&themes[DARK], 253, 236, 238},
      .rows = {[STYLE_NORMAL] = {-1, -1, 0},
               [STYLE_DIM] = {246, -1, 0},
@@ -63,11 +73,13 @@ const struct theme themes[] = {
               TERM(2, 108, GREEN, 65),
               TERM(3, 175, MAGENTA, 132),
               TERM(4, 145, -1, 243),
-              TERM(5, 173, RED, 131)}},
+              TERM(5, 173, RED, 131),
+              MORE_AREAS(99, 44, 185)}},
     {.name = "light",
      .description = "for a light background",
      .has_colour = true,
      .is_light = true,
+     .area_colours = STYLE_AREAS,
      .bands = {&themes[LIGHT], 234, 254, 189},
      .rows = {[STYLE_NORMAL] = {-1, -1, 0},
               [STYLE_DIM] = {242, -1, 0},
@@ -88,7 +100,8 @@ const struct theme themes[] = {
               TERM(2, 28, GREEN, 108),
               TERM(3, 90, MAGENTA, 182),
               TERM(4, 240, -1, 250),
-              TERM(5, 124, RED, 174)}},
+              TERM(5, 124, RED, 174),
+              MORE_AREAS(99, 37, 172)}},
     {.name = "mono",
      .description = "without colours",
      .rows = {[STYLE_NORMAL] = {-1, -1, 0},
@@ -104,11 +117,13 @@ const struct theme themes[] = {
               TERM(2, -1, -1, -1),
               TERM(3, -1, -1, -1),
               TERM(4, -1, -1, -1),
-              TERM(5, -1, -1, -1)}},
+              TERM(5, -1, -1, -1),
+              MORE_AREAS(-1, -1, -1)}},
     /* Nearly everybody can tell blue, yellow and orange apart, but not red and green. */
     {.name = "colour-blind",
      .description = "blue, yellow and orange instead of green and red",
      .has_colour = true,
+     .area_colours = 2,
      .bands = {&themes[COLOUR_BLIND], 253, 233, 235},
      .rows = {[STYLE_NORMAL] = {-1, -1, 0},
               [STYLE_DIM] = {244, -1, 0},
@@ -129,7 +144,8 @@ const struct theme themes[] = {
               TERM(2, 166, MAGENTA, 166),
               TERM(3, 98, -1, 98),
               TERM(4, 244, BLUE, 244),
-              TERM(5, 131, RED, 131)}},
+              TERM(5, 131, RED, 131),
+              MORE_AREAS(63, 37, 166)}},
     {.name = NULL},
 };
 

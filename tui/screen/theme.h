@@ -23,6 +23,7 @@ struct theme_bands {
 struct theme {
     const char *name, *description;
     bool has_colour, is_light;
+    int area_colours; /* as in struct canvas, on a terminal with 256 colours */
     struct theme_bands bands;
     struct theme_row rows[STYLE_COUNT];
 };

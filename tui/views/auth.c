@@ -378,15 +378,8 @@ static void draw(const struct view *view, const struct model *model, struct canv
             buf_append_bytes(&text, buf_bytes(&entry->text));
         if (list == LIST_ROLES && has_role(entry, selected->name)) buf_printf(&text, "%s\n", entry->name);
     }
-    int below = SHEET_HEADER + (int)auth->sheet.lines + 1, pane_rows = 3; /* its frame, and "none" */
-    for (size_t i = 0; i < text.size; i++) pane_rows += text.data[i] == '\n';
-    if (below < SHEET_HEADER + pane_rows) below = SHEET_HEADER + pane_rows;
-    struct panel pane = auth->pane, activity = {0, below, pane.x, canvas->height - 1 - below};
-    if (panel_shows_activity(activity, model)) { /* it also takes the rows that the pane does not need */
-        activity.width = canvas->width;
-        pane.height = below - pane.y;
-    }
-    panel_draw_activity(canvas, activity, model, false);
+
+    struct panel pane = auth->pane;
     if (selected != NULL && pane.height > 0) {
         buf_printf(&title, "%s %s", list == LIST_USERS ? "permissions of" : "users with the role",
                    selected->name);

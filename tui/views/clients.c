@@ -127,7 +127,7 @@ static bool is_text(const struct table_column *column)
     return column->align != TABLE_RIGHT && column->width >= 20;
 }
 
-/* Lays out the table and writes its header. On a screen wider than 80, a quarter of the extra width widens the text
+/* Lays out the table and writes its header. On a screen wider than 80, half of the extra width widens the text
  * columns, and the rest adds more columns. */
 static void begin_table(struct page *page, const struct sheet *sheet, const struct table_column *columns,
                         size_t count, struct table_layout *layout)
@@ -136,7 +136,7 @@ static void begin_table(struct page *page, const struct sheet *sheet, const stru
     bool is_own = columns == sheet->view.type->columns;
     int width = page->width - 3, texts = 0, shift = 0;
     table_layout_without(layout, columns, count, is_own ? sheet->hidden : 0, 2,
-                         width > NARROW ? (3 * width + NARROW) / 4 : width);
+                         width > NARROW ? (width + NARROW) / 2 : width);
     for (size_t i = 0; i < layout->count; i++) texts += is_text(&columns[layout->shown[i].column]);
     int left = 2 + width - layout->shown[layout->count - 1].x - layout->shown[layout->count - 1].width;
     for (size_t i = 0; i < layout->count; i++) {
@@ -503,6 +503,30 @@ static void write_locks(const struct clients *own, struct page *page)
         page_note(page, STYLE_DIM, "and %zu more locks", own->sum->n_locks - SHOWN);
 }
 
+static void write_requests(const struct cells *cells, struct page *page, const Cetcdpb__Client *client)
+{
+    struct table_layout table;
+    begin_table(page, &cells->own->sheet, kind_columns, ARRAY_COUNT(kind_columns), &table);
+    for (size_t i = 0; i < client->n_requests; i++)
+        draw_row(cells, page, &table,
+                 &(struct row){.kind = client->requests[i], .load = client->requests[i]->load},
+                 page_line(page));
+}
+
+/* Writes the selected client's whole name and its main requests, if the list leaves room. */
+static void write_preview(const struct cells *cells, struct page *page)
+{
+    enum { LINES_LEAST = 4 };
+    const struct row *row = selected_row(cells->own);
+    if (row == NULL || row->client == NULL || page->at + LINES_LEAST > page->height) return;
+
+    struct buf name = {0};
+    summary_write_caller(&name, row->client->caller);
+    page_heading(page, buf_string(&name));
+    if (row->client->n_requests > 0) write_requests(cells, page, row->client);
+    buf_deinit(&name);
+}
+
 static void write_list(const struct sheet *sheet, struct page *page, const struct model *model)
 {
     const struct clients *own = (const struct clients *)sheet;
@@ -513,6 +537,7 @@ static void write_list(const struct sheet *sheet, struct page *page, const struc
     for (size_t i = 0; i < own->row_count; i++) {
         draw_row(&cells, page, &table, &own->rows[i], page_row(page, NULL));
         if (own->rows[i].slow != NULL && i == sheet->selected) write_slow_details(page, own->rows[i].slow);
+        page_end_row(page);
     }
     if (own->row_count == 0)
         page_empty(page, sheet, completeness(&sheet->view, model),
@@ -521,6 +546,7 @@ static void write_list(const struct sheet *sheet, struct page *page, const struc
     write_alternatives(own, page);
     if (sheet->view.type == &view_clients) write_locks(own, page);
     if (own->sum != NULL) write_approximations(own, page);
+    write_preview(&cells, page);
 }
 
 static void write_rest(struct page *page, uint64_t all, size_t shown)
@@ -584,11 +610,7 @@ static void write_client(const struct sheet *sheet, struct page *page, const str
     buf_deinit(&totals);
 
     page_line(page);
-    begin_table(page, sheet, kind_columns, ARRAY_COUNT(kind_columns), &table);
-    for (size_t i = 0; i < client->n_requests; i++)
-        draw_row(&cells, page, &table,
-                 &(struct row){.kind = client->requests[i], .load = client->requests[i]->load},
-                 page_line(page));
+    write_requests(&cells, page, client);
 
     size_t shown = client->n_connections < CONNECTIONS_SHOWN ? client->n_connections : CONNECTIONS_SHOWN;
     if (shown > 0) {
@@ -601,17 +623,6 @@ static void write_client(const struct sheet *sheet, struct page *page, const str
                  page_line(page));
     write_rest(page, client->connection_count, shown);
     write_watchers_and_leases(page, client);
-}
-
-/* Draws the table with charts below it. A single client's page gets no charts, because they cover the whole cluster. */
-static void draw(const struct view *view, const struct model *model, struct canvas *canvas)
-{
-    static const enum panel_chart charts[] = {CHART_WAITS, CHART_REQUESTS, CHART_SENT,
-                                              CHART_READS, CHART_WRITES,   CHARTS};
-    if (view->type == &view_client)
-        sheet_draw(view, model, canvas);
-    else
-        panel_draw_sheet(view, model, canvas, charts, 0);
 }
 
 static void write_total(const struct clients *own, struct buf *out)
@@ -741,7 +752,7 @@ static const struct binding client_bindings[] = {BINDING_KILL, LIST_RELOAD, SHEE
 
 #define CLIENTS_FUNCTIONS                                                                                    \
     SHEET_FUNCTIONS, .size = sizeof(struct clients), .deinit = deinit, .enter = enter, .tick = tick,         \
-                     .layout = layout, .draw = draw, .headline = headline, .hint = hint,                     \
+                     .layout = layout, .draw = sheet_draw, .headline = headline, .hint = hint,               \
                      .next_request = next_request, .answer = answer, .reload = tick,                         \
                      .completeness = completeness
 

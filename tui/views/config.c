@@ -63,13 +63,26 @@ static void layout(struct view *view, const struct model *model, int width, int 
     sheet_layout(view, model, width, height);
 }
 
-/* A NULL row stands for the header. */
+static bool is_same_everywhere(const struct config *own, const struct setting_row *row)
+{
+    const char *first = setting_cell_text(row->cells[0], own->arena);
+    for (size_t i = 1; i < own->count; i++)
+        if (strcmp(setting_cell_text(row->cells[i], own->arena), first) != 0) return false;
+    return true;
+}
+
+/* What all members share is written once, so that differences stand out. A NULL row stands for the header. */
 static void write_cells(const struct config *own, struct page *page, int y, enum style style,
                         const struct setting_row *row)
 {
     int width = (page->width - NAME_WIDTH - 2) / (int)own->count;
     if (y < 0) return;
     canvas_left(page->canvas, 2, y, NAME_WIDTH - 1, style, row == NULL ? "SETTING" : row->name);
+    if (row != NULL && own->count > 1 && is_same_everywhere(own, row)) {
+        canvas_left(page->canvas, 2 + NAME_WIDTH, y, page->width - NAME_WIDTH - 3, style,
+                    arena_printf(own->arena, "all: %s", setting_cell_text(row->cells[0], own->arena)));
+        return;
+    }
     for (size_t i = 0; i < own->count && width > 1; i++)
         canvas_left(page->canvas, 2 + NAME_WIDTH + (int)i * width, y, width - 1, style,
                     row == NULL ? own->members[i] : setting_cell_text(row->cells[i], own->arena));

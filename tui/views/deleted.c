@@ -79,7 +79,7 @@ static void write_rows(const struct deleted *deleted, struct page *page)
 static void write_page(const struct sheet *sheet, struct page *page, const struct model *model)
 {
     const struct deleted *deleted = (const struct deleted *)sheet;
-    page_note(page, STYLE_DIM, "  AT REVISION  LEASE  KEY");
+    page_note(page, STYLE_HEADING, "  AT REVISION  LEASE  KEY");
     write_rows(deleted, page);
     if (page->row_count == 0)
         page_empty(page, sheet, completeness(&sheet->view, model), "no deleted keys in the retained history");

@@ -195,5 +195,5 @@ void keys_draw(const struct view *view, const struct model *model, struct canvas
         for (int y = KEYS_HEADER; y < bottom; y++)
             canvas_text(canvas, keys->tree_width, y, STYLE_BORDER, canvas->glyphs->vertical);
     if (keys->value_width > 0) draw_value(keys, canvas, bottom);
-    panel_draw_activity(canvas, activity, model, true);
+    panel_draw_activity(canvas, activity, model);
 }

@@ -7,13 +7,16 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <sys/param.h>
 
-static const struct table_column columns[] = {
-    {"ID", 16, 0, TABLE_LEFT, 0},    {"NAME", 10, 16, TABLE_LEFT, 1},   {"ROLE", 9, 11, TABLE_LEFT, 2},
-    {"PEER", 22, 32, TABLE_LEFT, 4}, {"CLIENT", 20, 32, TABLE_LEFT, 3}, {"VERSION", 8, 0, TABLE_LEFT, 5},
+enum { COLUMN_ID, COLUMN_NAME, COLUMN_ROLE, COLUMN_PEER, COLUMN_CLIENT, COLUMN_VERSION, COLUMNS };
+enum { ID_SIZE = 17 };
+
+/* These widths are the least. Each column is as wide as its content. */
+static const struct table_column columns[COLUMNS] = {
+    {"ID", 16, 0, TABLE_LEFT, 0},  {"NAME", 5, 0, TABLE_NAME, 0},   {"ROLE", 9, 0, TABLE_LEFT, 1},
+    {"PEER", 5, 0, TABLE_LEFT, 3}, {"CLIENT", 7, 0, TABLE_LEFT, 3}, {"VERSION", 7, 0, TABLE_LEFT, 2},
 };
-
-enum { ID_SIZE = 17, COLUMNS = sizeof(columns) / sizeof(columns[0]) };
 
 struct members {
     struct sheet sheet;
@@ -49,17 +52,41 @@ static struct sheet_value sort_value(const void *context, size_t item, size_t co
     return value;
 }
 
-static void write_row(struct page *page, const struct table_layout *layout, const struct model *model,
-                      const struct model_member *member)
+static void write_header(const struct sheet *sheet, struct page *page, const struct model *model,
+                         struct table_layout *layout)
+{
+    const struct canvas ruler = {.glyphs = glyphs_get(false)};
+    struct table_column fitted[COLUMNS];
+    char id[ID_SIZE];
+    for (size_t column = 0; column < COLUMNS; column++) {
+        fitted[column] = columns[column];
+        for (size_t i = 0; i < model->member_count; i++) {
+            struct bytes text = bytes_from_string(cell_text(model, model->members[i], column, id));
+            fitted[column].width = MAX(fitted[column].width, canvas_text_width(&ruler, text));
+        }
+    }
+    fitted[COLUMN_NAME].width = MIN(fitted[COLUMN_NAME].width, page->width / 2);
+    table_layout_without(layout, fitted, COLUMNS, sheet->hidden, 2, page->width - 3);
+    sheet_draw_header(sheet, layout, page->canvas, page_line(page));
+}
+
+/* URLs are never cut: if their columns do not fit, they get lines of their own. */
+static void write_row(const struct sheet *sheet, struct page *page, const struct table_layout *layout,
+                      const struct model *model, const struct model_member *member)
 {
     char id[ID_SIZE];
     const struct table_row row = {page->canvas, layout, .y = page_row(page, NULL)};
-    for (size_t column = 0; column < COLUMNS; column++) {
-        enum style style = column == 0                     ? STYLE_ACCENT
-                           : column == 2 && !member->is_up ? view_absence_style(member)
-                                                           : STYLE_NORMAL;
-        table_put(&row, column, style, cell_text(model, member, column, id));
-    }
+    enum style styles[COLUMNS] = {[COLUMN_NAME] = panel_member_style(model, member)};
+    if (member->id == model->leader) styles[COLUMN_ROLE] = STYLE_ACCENT;
+    if (!member->is_up) styles[COLUMN_ROLE] = view_absence_style(member);
+    for (size_t column = 0; column < COLUMNS; column++)
+        table_put(&row, column, styles[column], cell_text(model, member, column, id));
+
+    for (size_t column = COLUMN_PEER; column <= COLUMN_CLIENT; column++)
+        if (table_slot(layout, column).width == 0 && (sheet->hidden >> column & 1) == 0)
+            page_paragraph(page, column == COLUMN_PEER ? "peer" : "client", STYLE_NORMAL,
+                           cell_text(model, member, column, id));
+    page_end_row(page);
 }
 
 static void members_layout(struct view *view, const struct model *model, int width, int height)
@@ -72,9 +99,9 @@ static void write_page(const struct sheet *sheet, struct page *page, const struc
 {
     struct table_layout layout;
     size_t learners = 0;
-    page_own_table(page, sheet, &layout);
+    write_header(sheet, page, model, &layout);
     for (size_t i = 0; i < sheet->serial_count; i++)
-        write_row(page, &layout, model, model->members[sheet->order[i]]);
+        write_row(sheet, page, &layout, model, model->members[sheet->order[i]]);
     if (sheet->serial_count == 0)
         page_empty(page, sheet, view_members_completeness(&sheet->view, model), "no member is known");
     for (size_t i = 0; i < model->member_count; i++) learners += model->members[i]->is_learner;
@@ -232,13 +259,6 @@ static const struct binding bindings[] = {
     SHEET_BINDINGS,
 };
 
-static void draw(const struct view *view, const struct model *model, struct canvas *canvas)
-{
-    static const enum panel_chart charts[] = {CHART_READS,  CHART_WRITES, CHART_LAG, CHART_CPU,
-                                              CHART_MEMORY, CHART_SENT,   CHARTS};
-    panel_draw_sheet(view, model, canvas, charts, 0);
-}
-
 const struct view_type view_members = {
     .name = "members",
     .is_in_bar = true,
@@ -252,7 +272,7 @@ const struct view_type view_members = {
     VIEW_FILTER,
     .completeness = view_members_completeness,
     .layout = members_layout,
-    .draw = draw,
+    .draw = sheet_draw,
     .write = write_page,
     .choose = sheet_open_member,
     .hint = hint,

@@ -140,6 +140,15 @@ static enum style style_of(const struct pager *pager, size_t line)
     return pager->text.data[at] == '+' ? STYLE_GOOD : pager->text.data[at] == '-' ? STYLE_BAD : STYLE_NORMAL;
 }
 
+/* In the help, a heading is not indented, and all other lines begin with the column of keys. */
+static void style_help(struct canvas *canvas, int y, struct bytes line)
+{
+    if (!bytes_starts_with(line, BYTES_LITERAL(" ")))
+        canvas_restyle(canvas, 1, y, (int)line.size, STYLE_HEADING);
+    else
+        canvas_restyle(canvas, 1, y, VIEW_HELP_INDENT, STYLE_KEY);
+}
+
 static void pager_draw(const struct view *view, const struct model *model, struct canvas *canvas)
 {
     (void)model;
@@ -164,6 +173,7 @@ static void pager_draw(const struct view *view, const struct model *model, struc
         while (cut > 0 && cut < line.size && (line.data[cut] & 0xc0) == 0x80) cut++;
         canvas_put(canvas, 1, PAGER_HEADER + (int)i, canvas->width - 1,
                    style_of(pager, pager->shown[pager->top + i]), bytes_of(line.data + cut, line.size - cut));
+        if (view->type == &view_help && cut == 0) style_help(canvas, PAGER_HEADER + (int)i, line);
     }
 }
 

@@ -125,7 +125,7 @@ static void draw_waits(struct canvas *canvas, struct panel panel, const struct m
 {
     static const char *const fills[2][WAITS] = {{"╱", "░", "█", "▒", "╬", "≡", "╳", "○", "?"},
                                                 {"/", ":", "#", "%", "+", "=", "x", "o", "?"}};
-    static const int colours[WAITS] = {4, 1, 0, 2, 3, 4, 5, 1, 5};
+    static const int colours[WAITS] = {6, 1, 0, 2, 3, 7, 5, 8, 4};
     struct ring rings[WAITS] = {0};
     struct chart_series series[WAITS];
     for (enum wait wait = 0; wait < WAITS; wait++) {
@@ -237,14 +237,10 @@ bool panel_shows_activity(struct panel area, const struct model *model)
     return model->begun != 0 && area.height >= 3 * BELOW_ROWS && area.width >= WIDE_COLUMNS;
 }
 
-void panel_draw_activity(struct canvas *canvas, struct panel area, const struct model *model, bool of_keys)
+void panel_draw_activity(struct canvas *canvas, struct panel area, const struct model *model)
 {
     if (!panel_shows_activity(area, model)) return;
-    struct panel top = panel_take_rows(&area, area.height * 2 / 5);
-    if (of_keys)
-        panel_draw_writers(canvas, top, model, true);
-    else
-        panel_draw_clients(canvas, top, model);
+    panel_draw_writers(canvas, panel_take_rows(&area, area.height * 2 / 5), model, true);
     panel_draw_chart(canvas, area, model, CHART_REQUESTS, 0);
 }
 

@@ -50,8 +50,8 @@ bool panel_fits_below(const struct page *page);
 void panel_draw_sheet(const struct view *view, const struct model *model, struct canvas *canvas,
                       const enum panel_chart *charts, uint64_t only);
 
-/* Draws the most written keys or the busiest clients, and the request rate. Draws nothing if the area is small. */
-void panel_draw_activity(struct canvas *canvas, struct panel area, const struct model *model, bool of_keys);
+/* Draws the most written keys and the request rate. Draws nothing if the area is small. */
+void panel_draw_activity(struct canvas *canvas, struct panel area, const struct model *model);
 bool panel_shows_activity(struct panel area, const struct model *model);
 /* Lays out a sheet and a pane for the details of its selected row. The pane is beside the sheet on a wide terminal,
  * and otherwise below it. Returns the pane, whose height may be 0. */

@@ -231,6 +231,7 @@ static void write_load(struct page *page, const struct model *model)
 {
     const struct traffic *traffic = &model->traffic;
     page_heading(page, "who causes the load");
+    size_t first = page->at;
     if (traffic->writes > 0) {
         write_rows(page, "prefixes written", traffic, traffic->prefixes, traffic->prefix_count);
         write_rows(page, "keys written", traffic, traffic->keys, traffic->key_count);
@@ -249,6 +250,7 @@ static void write_load(struct page *page, const struct model *model)
                       units_whole(member->grant_rate).text);
         canvas_live(page->canvas, x + 17, y, page->width - 19);
     }
+    if (page->at == first) page_note(page, STYLE_DIM, "not known: no member has sent its metrics");
 }
 
 static void write_events(struct page *page, const struct model *model)

@@ -280,7 +280,7 @@ const struct view_type view_watches = {
     .is_in_bar = true,
     .keys = {'w'},
     .shown = "w",
-    .help = "your streams of changes, and the watchers of each member",
+    .help = "your streams of changes, and each member's watchers",
     .size = sizeof(struct watches),
     VIEW_BINDINGS(bindings),
     .completeness = view_always_complete,
