@@ -31,11 +31,10 @@ enum {
     CHART_HEIGHT = 8, /* comfortable */
 };
 
-/* Only the table functions of the sheet are used, for sorting and for selecting columns. */
+/* The sheet sorts and selects the members, but does not draw them. */
 struct overview {
     struct sheet sheet;
     struct selection members;
-    uint64_t selected;  /* serial of the selected member */
     const char *origin; /* or NULL */
     struct panel table, findings, links, charts[CHARTS_OF_OVERVIEW], events, writers, space, busiest;
 };
@@ -194,14 +193,6 @@ static struct overview *overview_of(struct view *view)
     return (struct overview *)view;
 }
 
-static void choose_members(struct overview *overview, const struct model *model)
-{
-    sheet_order_members(&overview->sheet, model, member_table_value, model);
-    overview->members.selected = 0;
-    for (size_t i = 0; i < overview->sheet.serial_count; i++)
-        if (overview->sheet.serials[i] == overview->selected) overview->members.selected = i;
-}
-
 static int least(int a, int b)
 {
     return a < b ? a : b;
@@ -281,10 +272,11 @@ static void arrange(struct overview *overview, const struct model *model, struct
 static void overview_layout(struct view *view, const struct model *model, int width, int height)
 {
     struct overview *overview = overview_of(view);
-    choose_members(overview, model);
+    sheet_order_members(&overview->sheet, model, member_table_value, model);
+    overview->members.selected = overview->sheet.selected;
     arrange(overview, model, (struct panel){0, HEADER_ROWS, width, most(height - HEADER_ROWS, 0)});
-    if (overview->sheet.serial_count > 0)
-        overview->selected = overview->sheet.serials[overview->members.selected];
+    overview->sheet.selected = overview->members.selected;
+    overview->sheet.row_count = overview->sheet.height = overview->sheet.serial_count;
 }
 
 void view_overview_set_origin(struct view *view, const char *origin)
@@ -392,7 +384,7 @@ void view_overview_print(const struct model *model, struct canvas *canvas, int w
 {
     enum { OTHER_ROWS = 24 };
     struct overview overview = {.sheet.view = {.type = &view_overview, .filter = (char[]){""}}};
-    choose_members(&overview, model);
+    sheet_order_members(&overview.sheet, model, member_table_value, model);
     selection_fit(&overview.members, overview.sheet.serial_count, overview.sheet.serial_count);
     int members = (int)model->member_count, events = least((int)model->event_count, EVENTS_PRINTED);
     canvas_resize(canvas, width, 3 * members + (int)model->finding_count + events + OTHER_ROWS, glyphs);
@@ -416,24 +408,9 @@ void view_overview_print(const struct model *model, struct canvas *canvas, int w
 
 /* ---- Keys ---- */
 
-static void move_by(struct view *view, long rows)
-{
-    struct overview *overview = overview_of(view);
-    selection_move(&overview->members, rows);
-    if (overview->sheet.serial_count > 0)
-        overview->selected = overview->sheet.serials[overview->members.selected];
-}
-
-static void run_member(struct view *view, struct app *app)
-{
-    if (overview_of(view)->sheet.serial_count == 0) return;
-    view_member_set(app_view(app, &view_member), overview_of(view)->selected);
-    app_open(app, &view_member);
-}
-
 static void run_copy(struct view *view, struct app *app)
 {
-    const struct model_member *member = model_member_by_serial(app_model(app), overview_of(view)->selected);
+    const struct model_member *member = sheet_selected_member(&overview_of(view)->sheet, app_model(app));
     if (member != NULL) app_copy(app, bytes_from_string(member->endpoint), "%s", member->endpoint);
 }
 
@@ -443,15 +420,10 @@ static const struct binding bindings[] = {
      "member",
      "open the page of the selected member",
      BINDING_BOTTOM,
-     run_member},
+     sheet_choose},
     LIST_COPY("copy the selected member's endpoint to the terminal's clipboard", run_copy),
     SHEET_TABLE,
-    {{INPUT_UP, 'k', INPUT_CONTROL('P')}, "Up k ^P", "up", "select the member above", 0, view_up},
-    {{INPUT_DOWN, 'j', INPUT_CONTROL('N')}, "Down j ^N", "down", "select the member below", 0, view_down},
-    {{INPUT_PAGE_UP}, "PgUp", "page up", "select the first member", 0, view_first},
-    {{INPUT_PAGE_DOWN}, "PgDn", "page down", "select the last member", 0, view_last},
-    {{INPUT_HOME, 'g'}, "Home g", "first", "select the first member", 0, view_first},
-    {{INPUT_END, 'G'}, "End G", "last", "select the last member", 0, view_last},
+    SHEET_MOVES,
 };
 
 static void overview_click(struct view *view, struct app *app, int x, int y)
@@ -462,9 +434,8 @@ static void overview_click(struct view *view, struct app *app, int x, int y)
     if (row < 0 || row >= (int)overview->members.height) return;
     size_t at = overview->members.top + (size_t)row;
     if (at >= overview->sheet.serial_count) return;
-    if (overview->selected == overview->sheet.serials[at]) run_member(view, app);
-    overview->members.selected = at;
-    overview->selected = overview->sheet.serials[at];
+    if (overview->sheet.selected == at) sheet_choose(view, app);
+    overview->sheet.selected = at;
 }
 
 const struct view_type view_overview = {
@@ -481,6 +452,8 @@ const struct view_type view_overview = {
     .layout = overview_layout,
     .draw = overview_draw,
     .click = overview_click,
-    .move = move_by,
+    .move = sheet_move,
+    .page = sheet_page,
+    .choose = sheet_open_member,
     .wheel_rows = 1,
 };
