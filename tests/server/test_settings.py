@@ -89,6 +89,16 @@ def test_a_lowered_limit_is_not_advised_for_the_others(cluster):
     assert "another --max-request-bytes" in text and "set --max-request-bytes=1000" not in text
 
 
+def test_a_limit_that_hurts_is_not_spread_though_most_members_have_it(cluster):
+    cluster[0].client.put(b"large", bytes(MIB))
+    for member in cluster[1:]:
+        member.stop()
+        member.start(f"--{QUOTA}=1000000")
+    cluster[1].ctl("put", "key", "value", status=1)
+    text = " ".join(cluster[0].ctl("diagnose", "-v", status=None).stdout.split())
+    assert f"another --{QUOTA}" in text and f"set --{QUOTA}=1000000" not in text
+
+
 def test_different_quotas_are_a_rollout_and_leave_the_same_data(sandbox):
     cluster = sandbox.cluster(3, f"--{QUOTA}={MIB}").start()
     apart = time.monotonic() + 1.5

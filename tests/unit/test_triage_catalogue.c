@@ -256,6 +256,36 @@ static void a_cause_takes_the_symptoms_that_it_can_have(void **state)
     }
 }
 
+static void the_network_ends_no_process(void **state)
+{
+    (void)state;
+    struct scene scene = {.voters = 3, .size = 3, .silent = facts_bit(1)};
+    note(&scene, 1, F_DOWN);
+    note(&scene, 1, F_LINK_LOSSY);
+    judge_scene(&scene, catalogue_row(0), catalogue_row(0));
+    assert_string_equal(judgement.findings[0].id, "member-down");
+
+    for (size_t i = 0; i < catalogue_size(); i++) {
+        const struct fact cause = {.kind = catalogue_row(i)->needs[0]}, kill = {.kind = F_WAS_KILLED};
+        if (fact_type(cause.kind)->layer == LAYER_LINK)
+            assert_false(judge_explains(&(struct judge_roles){0}, catalogue_row(i), &cause, &kill));
+    }
+}
+
+static void only_an_unstarted_member_that_matters_is_offered_for_removal(void **state)
+{
+    (void)state;
+    for (size_t voters = 3; voters <= 4; voters++) {
+        struct scene scene = {.voters = voters, .size = 4, .silent = facts_bit(3)};
+        note(&scene, 3, F_UNSTARTED);
+        scene.learners = voters == 3 ? facts_bit(3) : 0;
+        scene.notes[0].degree = voters == 3 ? -1 : 0;
+        judge_scene(&scene, catalogue_row(0), catalogue_row(0));
+        assert_string_equal(judgement.findings[0].id, "member-unstarted");
+        assert_int_equal(strstr(judgement.findings[0].command, "member remove") != NULL, voters == 4);
+    }
+}
+
 static void a_proved_cause_ranks_above_a_guess(void **state)
 {
     (void)state;
@@ -558,6 +588,8 @@ int main(void)
         cmocka_unit_test(each_row_is_found_on_its_own_facts),
         cmocka_unit_test(no_pair_of_rows_breaks_an_invariant),
         cmocka_unit_test(a_cause_takes_the_symptoms_that_it_can_have),
+        cmocka_unit_test(the_network_ends_no_process),
+        cmocka_unit_test(only_an_unstarted_member_that_matters_is_offered_for_removal),
         cmocka_unit_test(a_proved_cause_ranks_above_a_guess),
         cmocka_unit_test(nothing_outranks_the_alarm_that_alone_refuses_writes),
         cmocka_unit_test(no_forecast_outranks_harm_and_no_contradicted_cause_is_named),

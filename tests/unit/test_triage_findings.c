@@ -729,13 +729,41 @@ static void a_bulk_load_is_a_note_that_ends_with_it(void **state)
     for (int second = 1; second < 120; second++) {
         for (size_t i = 0; i < MEMBERS; i++) {
             told[i].growth = second <= 15 ? 1e-12 : 0; /* the metrics then have the size */
-            if (second < 15) told[i].size = told[i].in_use = 5 * second;
+            if (second < 15) told[i].size = told[i].in_use = 3 * second;
         }
         refresh(model);
         assert_int_equal(model->verdict.health, MODEL_HEALTHY);
         assert_int_equal(model->finding_count, second > 3 && second <= 15); /* one pause is no end */
     }
     model_free(model);
+}
+
+static void a_flood_is_no_note_once_room_is_short(void **state)
+{
+    (void)state;
+    struct model *model = new_cluster();
+    for (int used = 20; used < 80; used += 2) {
+        for (size_t i = 0; i < MEMBERS; i++) {
+            told[i].growth = 1e-12;
+            told[i].size = told[i].in_use = used;
+        }
+        refresh(model);
+        assert_int_equal(model->verdict.health, used < 50 ? MODEL_HEALTHY : MODEL_DEGRADED);
+    }
+    model_free(model);
+}
+
+static void a_few_free_pages_do_not_hide_the_history(void **state)
+{
+    (void)state;
+    for (int in_use = 75; in_use > 0; in_use -= 20) {
+        struct model *model = new_cluster();
+        for (size_t i = 0; i < MEMBERS; i++) {
+            told[i].size = 90;
+            told[i].in_use = in_use;
+        }
+        finds(model, in_use == 75 ? "quota-high.history" : "quota-high.free-pages", 1);
+    }
 }
 
 static void a_backup_is_no_large_read_and_a_pool_is_no_churn(void **state)
@@ -941,6 +969,8 @@ int main(void)
         cmocka_unit_test(a_slow_status_is_a_clue_only_if_it_accounts_for_the_reads),
         cmocka_unit_test(one_look_lasts_until_growth_can_be_predicted),
         cmocka_unit_test(a_bulk_load_is_a_note_that_ends_with_it),
+        cmocka_unit_test(a_flood_is_no_note_once_room_is_short),
+        cmocka_unit_test(a_few_free_pages_do_not_hide_the_history),
         cmocka_unit_test(a_backup_is_no_large_read_and_a_pool_is_no_churn),
         cmocka_unit_test(a_deposed_leader_is_no_second_one),
         cmocka_unit_test(a_fault_explains_only_the_symptoms_that_it_can_cause),

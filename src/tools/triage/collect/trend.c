@@ -8,7 +8,7 @@ static double value_at(const struct scrape *scrape, size_t offset)
     return *(const double *)(const void *)((const char *)scrape + offset);
 }
 
-/* Goes back in time while the steps outnumber the pauses. A step must start below all later values. The newest
+/* Goes back in time while every third scrape is a step. A step must start below all later values. The newest
  * scrape may be a pause: the size of a database changes only with a commit. */
 struct trend trend_of(const struct model_member *member, size_t offset, double least)
 {
@@ -17,13 +17,14 @@ struct trend trend_of(const struct model_member *member, size_t offset, double l
     double lowest = value_at(now, offset);
 
     for (size_t age = 1;
-         member->has_metrics && age < member->scrape_count && age <= MAX(2, 2 * trend.steps + 1); age++) {
+         member->has_metrics && age < member->scrape_count && age <= MAX(2, 3 * trend.steps + 1); age++) {
         const struct scrape *then = model_scrape(member, age);
         double value = value_at(then, offset),
                seconds = (double)(model_scrape(member, age - 1)->at - then->at) / 1e9;
         if (fabs(then->started - now->started) > 1 || seconds <= 0) break;
         if (lowest - value > least * seconds) {
             trend.steps++;
+            trend.scrapes = age;
             trend.span = now->at - then->at;
             trend.rate = scrape_rate(value, value_at(now, offset), trend.span);
         }

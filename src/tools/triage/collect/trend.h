@@ -7,9 +7,10 @@
 
 /* All zeros: the number does not rise now. */
 struct trend {
-    size_t steps; /* how many scrapes saw it rise */
-    int64_t span; /* from before the first of those until the newest scrape */
-    double rate;  /* its gain per second over that span */
+    size_t steps;   /* how many scrapes saw it rise */
+    int64_t span;   /* from before the first of those until the newest scrape */
+    size_t scrapes; /* how many were made in that span */
+    double rate;    /* its gain per second over that span */
 };
 
 /* The trend of a field of struct scrape. A gain of at most `least` a second is a pause. */

@@ -25,7 +25,8 @@ enum {
     CONNECTIONS_MANY = 15,
     OPEN_SOME = 10, /* connections of one client at one member */
     OPEN_MANY = 200,
-    LEAK_STEPS = 5,
+    LEAK_STEPS = 3,
+    LEAK_SCRAPES = 5,
     CALLS_MANY = 1000,
     EVENTS_MANY = 10000,
     SLOW_WATCHERS_MANY = 100,
@@ -139,7 +140,7 @@ static bool keeps_failing(const struct gathering *on, const Cetcdpb__RequestKind
 static bool is_leak(const struct gathering *on, struct trend trend)
 {
     if (trend.steps > 0) ADD_FACT(on, AWAIT_LOAD, .value = PATIENCE_MOST);
-    return trend.steps >= LEAK_STEPS;
+    return trend.steps >= LEAK_STEPS && trend.scrapes >= LEAK_SCRAPES;
 }
 
 /* Returns the client in another list, or NULL. */
@@ -168,9 +169,9 @@ static void gather_connections(const struct gathering *on)
     uint64_t most = OPEN_SOME;
     EACH_CLIENT (each, clients->now) {
         const Cetcdpb__Client *here = same_client(on->member->last_clients, *each);
-        if (here == NULL || here->connection_count <= most || !has_new_connection(clients, *each) ||
-            !is_leak(on, open))
-            continue;
+        if (here == NULL || here->connection_count <= most || !has_new_connection(clients, *each)) continue;
+        ADD_FACT(on, AWAIT_LOAD, .value = PATIENCE_MOST); /* it may leak in bursts */
+        if (!is_leak(on, open)) continue;
         most = here->connection_count;
         ADD_FACT(on, CONNECTIONS_GROW, .value = (double)most, .text = units_count(open.rate).text,
                  .degree = most > OPEN_MANY,

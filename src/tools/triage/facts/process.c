@@ -305,7 +305,7 @@ static void gather_differences(const struct gathering *on)
 {
     const char *values = NULL, *forward = NULL, *back = NULL;
     struct camp own = {0}, usual = {0};
-    bool is_ahead = true;
+    bool is_ahead = true, lowers = false;
     for (size_t i = 0; i < on->report->n_settings; i++) {
         const char *name = on->report->settings[i]->name;
         if (strcmp(name, "unsafe-no-fsync") == 0 ||
@@ -315,6 +315,7 @@ static void gather_differences(const struct gathering *on)
         usual = usual_camp(on, name);
         is_ahead &= own.oldest + STARTED_TOGETHER < usual.newest &&
                     !is_too_low(name, strtod(own.value, NULL), strtod(usual.value, NULL));
+        lowers |= is_too_low(name, strtod(usual.value, NULL), strtod(own.value, NULL));
 
         if (values == NULL) ADD_FACT(on, SETTING_DIFFERS, .text = name);
         if (strcmp(name, "election-timeout") == 0 || strcmp(name, "heartbeat-interval") == 0)
@@ -330,6 +331,9 @@ static void gather_differences(const struct gathering *on)
 
     uint64_t done = is_ahead ? own.members : usual.members, left = is_ahead ? usual.members : own.members;
     ADD_FACT(on, SETTING_VALUES, .text = values);
+    /* A limit that may already hurt is not spread, even if most members have it. */
+    bool hurts = HAS(on->cluster, ALARMED) || MEMBERS_WITH(on, QUOTA_HIGH) != 0 || gather_has_symptoms(on);
+    if (!is_ahead && lowers && hurts) return;
     ADD_FACT(on, SETTING_TO_DO, .text = is_ahead ? forward : back, .others = left);
     uint64_t here = left & MEMBERS_WITH(on, HOST_CHANGE_FLAG);
     if (here != 0)

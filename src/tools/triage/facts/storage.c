@@ -7,6 +7,7 @@
 #define WITHOUT_SYNC    1.5  /* seconds; must not exceed the silence after which a link is blamed */
 #define BUSY_SHARE      0.2  /* the share of time spent defragmenting that matters */
 #define QUOTA_NEARLY    0.95
+#define QUOTA_HALF      0.5
 #define REQUEST_LARGEST (1.5 * MIB)
 #define FREE_MUCH       0.30        /* the free share of the file that is worth a finding */
 #define FREE_WORTH      0.10        /* the free share at which defragmenting helps without a compaction */
@@ -264,7 +265,7 @@ static void gather_remedies(const struct gathering *on, double goal, enum measur
     const struct model_member *member = on->member;
     double history = history_of(on), room = goal * quota_of(member),
            in_use = (1 - free_part(member)) * (double)member->db_size;
-    double size = (double)usage_size(&model->usage.total), others = NAN;
+    double size = (double)usage_size(&model->usage.total), others = NAN, largest = 0;
 
     EACH_MEMBER (each, on) {
         const struct model_member *other = each->member;
@@ -272,20 +273,19 @@ static void gather_remedies(const struct gathering *on, double goal, enum measur
             ADD_FACT(on, KEYS_DELETED);
         if (each == on || !(other->quota_used > 0) || other->is_learner) continue;
         others = fmax(others, (double)other->db_size);
-        if ((double)member->db_size < goal * quota_of(other) && quota_of(other) > 1.1 * quota_of(member))
-            ADD_FACT(on, QUOTA_SMALLER, .text = TEXT("%.0f", quota_of(other)));
+        largest = fmax(largest, quota_of(other));
     }
 
-    const char *doubled = TEXT("%.0f", fmax(MIB, 2 * fmax(quota_of(member), (double)member->db_size)));
-    ADD_FACT(on, QUOTA_RAISED, .text = HAS(on, QUOTA_SMALLER) ? FACT_OF(on, QUOTA_SMALLER)->text : doubled);
+    bool is_smaller = (double)member->db_size < goal * largest && largest > 1.1 * quota_of(member);
+    double raised = is_smaller ? largest : fmax(MIB, 2 * fmax(quota_of(member), (double)member->db_size));
+    if (is_smaller) ADD_FACT(on, QUOTA_SMALLER, .text = TEXT("%.0f", raised));
+    ADD_FACT(on, QUOTA_RAISED, .text = TEXT("%.0f", raised));
     if ((double)member->db_size > 1.5 * others + MIB)
         ADD_FACT(on, GROWS_ALONE, .value = (double)member->db_size, .text = units_bytes(others).text);
     if (on->now != NULL && scrape_open(on->now, SCRAPE_SNAPSHOT) > 0 &&
         scrape_open(on->first, SCRAPE_SNAPSHOT) > 0)
         ADD_FACT(on, SNAPSHOT_OPEN);
 
-    if (in_use < room && free_part(member) >= FREE_WORTH)
-        ADD_FACT(on, PAGES_FREE, .value = free_part(member));
     if (held == MEASURE_LEASES)
         ADD_FACT(on, LEASES_FILL);
     else if (history_fills(on, held, in_use, room))
@@ -293,6 +293,9 @@ static void gather_remedies(const struct gathering *on, double goal, enum measur
     /* Pages freed by a compaction count as free only after the next write, which the quota may block. */
     else if (size > 0 ? size < room / 2 : history < 1 && free_part(member) >= FREE_SOME)
         ADD_FACT(on, PAGES_MAYBE_FREE);
+    /* If the history stays, a few free pages are soon used up again. */
+    if (in_use < room && free_part(member) >= (HAS(on, HISTORY_FILLS) ? FREE_MUCH : FREE_WORTH))
+        ADD_FACT(on, PAGES_FREE, .value = free_part(member));
     if (history == 0) ADD_FACT(on, HISTORY_SHORT);
 }
 
@@ -339,7 +342,8 @@ static void gather_quota(const struct gathering *on, bool is_refusing)
     } else if (used >= MODEL_QUOTA_HIGH || is_soon) {
         const struct filler filler = gather_filler(on, is_soon);
         /* A flood begins like a bulk load, so it is only a note until it has lasted, or room is short. */
-        bool may_end = used < MODEL_QUOTA_HIGH && member->growth_span < BULK_LOAD_LONGEST * SECOND;
+        double short_from = left < BULK_LOAD_LONGEST * SECOND ? QUOTA_HALF : MODEL_QUOTA_HIGH;
+        bool may_end = used < short_from && member->growth_span < BULK_LOAD_LONGEST * SECOND;
         if (may_end) ADD_FACT(on, AWAIT_GROWTH, .value = PATIENCE_MOST);
         ADD_FACT(on, QUOTA_HIGH, .value = used, .text = sizes,
                  .degree = may_end ? -1 : used >= QUOTA_NEARLY || (is_soon && left < HOUR),

@@ -182,6 +182,7 @@ static void write_command(const struct phrase *phrase, const struct model_verdic
     if (next == NEXT_NONE && phrase->client != NULL) next = NEXT_CLIENT;
     if (next == NEXT_DEFRAG && HOLDS(DEFRAG_ENDPOINTS)) next = NEXT_DEFRAG_SOME;
     if (next == NEXT_QUOTA && HAVING(ORIGINAL) != 0) next = NEXT_NONE;
+    if (next == NEXT_REMOVE && finding->severity == MODEL_NOTE) next = NEXT_NONE; /* it may be planned work */
     const struct next_entry *entry = catalogue_next(next);
     char words[sizeof(finding->command)];
     struct buf line = {0};

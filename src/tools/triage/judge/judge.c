@@ -128,7 +128,7 @@ static bool explains(const struct judge_roles *roles, const struct match *cause,
     uint64_t here = facts_bit(cause->subject), there = facts_bit(effect->subject);
     bool is_partner = (cause->lead->others & there) != 0;
     if ((cause->row->explains & layer) == 0 || is_unrelated(cause, effect)) return false;
-    if (fact_standing(cause->lead->kind) >= STANDING_INFERRED &&
+    if ((fact_standing(cause->lead->kind) >= STANDING_INFERRED || layer_of(cause) == LAYER_LINK) &&
         fact_standing(effect->lead->kind) == STANDING_RECORDED)
         return false;
     if (cause->subject == effect->subject || (is_partner && (cause->row->traits & COVERS) != 0)) return true;

@@ -39,8 +39,8 @@ struct judge_roles {
 /* Returns the likeliest row of the catalogue for a fact, which must be the lead fact of some row. */
 const struct row *judge_best_row(const struct facts *facts, const struct fact *lead)
     __attribute__((returns_nonnull));
-/* Whether `cause`, interpreted by the catalogue's `row`, can have led to `effect`. What is inferred explains
- * nothing that was recorded, and a refusal that names its reason is not blamed on a load or a delay. */
+/* Whether `cause`, interpreted by the catalogue's `row`, can have led to `effect`. What was recorded is not blamed
+ * on an inference or on the network, nor a refusal that names its reason on a load or a delay. */
 bool judge_explains(const struct judge_roles *roles, const struct row *row, const struct fact *cause,
                     const struct fact *effect);
 
