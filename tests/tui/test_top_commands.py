@@ -136,6 +136,12 @@ def test_a_transaction_is_a_form(top, server):
     top.send("\x18").wait("FAILURE", "/app/rps", 'did not hold: it was "800"')
 
 
+@pytest.mark.parametrize("earlier", ["members", "ctx"])
+def test_a_password_typed_alone_stays_out_of_the_history(top, earlier):
+    top.send(f":{earlier}", ENTER, ":hunter2", ENTER).wait("unknown command")
+    top.send(":", UP).wait(like(f"^:{earlier}"))
+
+
 def test_a_transaction_is_one_line_of_the_history(top, server):
     server.client.fill([(b"/d/1", b""), (b"/d/2", b"")])
     top.send(":txn if version(k) = 0 then del --prefix /d/ end", ENTER).wait("✔ holds now", "It deletes 2 keys on success")

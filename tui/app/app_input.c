@@ -3,6 +3,7 @@
 
 #include "base/memory.h"
 #include "base/text.h"
+#include "shell/repl/repl_secret.h"
 #include "tools/triage/units.h"
 
 #include <assert.h>
@@ -139,13 +140,24 @@ static void enter_secret(struct app *app)
     buf_clear(text);
 }
 
+/* Whether the typed line means nothing to the menu or the shell, as a password at the wrong prompt. */
+static bool is_stray(struct app *app)
+{
+    const struct menu *menu = &app->menu;
+    const char *typed = buf_string(&app->prompt.text);
+    const char *chosen =
+        menu->has_selection && menu->rows.count > 0 ? menu->items[menu->rows.selected].line : typed;
+    return chosen != NULL && repl_is_stray(chosen) &&
+           !app_is_builtin_command(app_format(app, "%.*s", (int)strcspn(chosen, " "), chosen));
+}
+
 static void prompt_entered(struct app *app)
 {
     struct view *view = app->asking_view;
     app->mode = MODE_VIEW;
     switch (app->prompt_use) {
     case USE_COMMAND:
-        app_remember_command(app, buf_string(&app->prompt.text));
+        if (!is_stray(app)) app_remember_command(app, buf_string(&app->prompt.text));
         app_menu_choose(app);
         break;
     case USE_FILTER:
