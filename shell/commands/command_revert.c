@@ -3,6 +3,7 @@
 #include "api/keys.h"
 #include "api/message.h"
 #include "base/duration.h"
+#include "base/number.h"
 #include "client/times.h"
 #include "shell/base/time_flag.h"
 #include "shell/commands/commands.h"
@@ -13,7 +14,7 @@
 
 #include "rpc.pb-c.h"
 
-enum { SAMPLES_MAX = 16 };
+enum { SAMPLES_MAX = 16, SEARCHED_REVISIONS = 10000 };
 
 static const struct flag revert_flags[] = {
     {"prefix", 0, FLAG_BOOL, "false", "all keys with the given prefix", NULL},
@@ -152,6 +153,26 @@ static struct error *read_stored(struct revert *revert, const char *path)
     return error == NULL ? NULL : error_wrap(error, "%s", path);
 }
 
+/* After a moment at which the keys were not found: names the revision before their last deletion, if that is recent. */
+static struct error *suggest_revision(const struct revert *revert)
+{
+    struct shell *shell = revert->plan.shell;
+    Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
+    Etcdserverpb__RangeResponse *response = NULL;
+    request.key = message_binary(revert->key.size > 0 ? revert->key : KEY_OPEN_END);
+    request.count_only = true;
+    TRY(bulk_error(bulk_range(plan_client(shell), &request, shell->arena, &response)));
+
+    int64_t from = max_int64(1, response->header->revision - SEARCHED_REVISIONS), deleted = 0;
+    TRY(keys_last_deletion(plan_client(shell), revert->key, revert->range_end, from, &deleted));
+    if (deleted == 0) return NULL;
+    request.revision = deleted - 1; /* which may have been compacted */
+    TRY(bulk_error(bulk_range(plan_client(shell), &request, shell->arena, &response)));
+    shell_print_error(shell, "To undo the last deletion there, use --rev=%lld\n",
+                      (long long)request.revision);
+    return NULL;
+}
+
 /* ---- The plan ---- */
 
 /* Filters the changes that would restore only a key's old lease. They stay in the plan only with --overwrite,
@@ -179,7 +200,7 @@ static struct error *make_plan(struct revert *revert)
     bool overwrites = flag_bool(&revert->line->flags, "overwrite"),
          prunes = flag_bool(&revert->line->flags, "prune");
     if (revert->old.count == 0 && (!prunes || revert->range_end.size > 0))
-        return error_new(ERROR_NOT_FOUND, "%s; try an earlier time",
+        return error_new(ERROR_NOT_FOUND, "%s; try another time",
                          revert->range_end.size > 0
                              ? "no key had this prefix then"
                              : "this key did not exist then (--prefix selects all keys with that prefix)");
@@ -280,7 +301,12 @@ static int run_revert(struct shell *shell, const struct invocation *line)
     struct error *error =
         from[0] != 0 ? read_stored(&revert, from) : read_old_keys(&revert, plan_client(shell));
     if (error == NULL) error = space.size > 0 ? plan_namespace(&revert) : make_plan(&revert);
-    if (error != NULL) return shell_fail_error(shell, SHELL_FAILED, error);
+    if (error != NULL) {
+        bool has_missed = error_is(error, ERROR_NOT_FOUND) && from[0] == 0 && space.size == 0;
+        status = shell_fail_error(shell, SHELL_FAILED, error);
+        if (has_missed) error_free(suggest_revision(&revert));
+        return status;
+    }
 
     if (revert.changed > 0)
         shell_print(shell,
@@ -313,7 +339,7 @@ const struct command command_revert = {
     .topic = TOPIC_PAST,
     .usage = "[options] <key>",
     .summary = "Undoes a delete or change, from history or a backup",
-    .examples = "# Bring back what was deleted in the last ten minutes\n"
+    .examples = "# Bring back deleted keys that existed ten minutes ago\n"
                 "revert --prefix /app/ --at 10m\n"
                 "revert --prefix /app/ --from backup.db\n"
                 "# Undo a change\n"

@@ -191,3 +191,38 @@ struct error *keys_of_lease(struct bulk_client bulk, int64_t lease, struct arena
     if (exists != NULL) *exists = response->ttl >= 0;
     return NULL;
 }
+
+struct error *keys_last_deletion(struct bulk_client bulk, struct bytes key, struct bytes range_end,
+                                 int64_t from, int64_t *deleted)
+{
+    const struct client_watch_options options = {.key = key,
+                                                 .range_end = range_end,
+                                                 .start_revision = from,
+                                                 .reports_catch_up = true};
+    struct blocking_inbox *inbox = blocking_inbox_new(bulk.client);
+    struct client_error *error = NULL;
+    int64_t compacted = 0;
+    blocking_watch(inbox, &options, NULL);
+
+    for (bool more = true; more;) {
+        struct blocking_event event;
+        if (blocking_next(inbox, 0, &event) != BLOCKING_EVENT) {
+            error = client_error_canceled();
+            break;
+        }
+        const Etcdserverpb__WatchResponse *response = (const Etcdserverpb__WatchResponse *)event.response;
+        more = event.kind == CLIENT_EVENT_MESSAGE && (response->n_events > 0 || response->canceled);
+        if (more) compacted = response->compact_revision;
+        for (size_t i = 0; more && i < response->n_events; i++)
+            if (response->events[i]->type == MVCCPB__EVENT__EVENT_TYPE__DELETE)
+                *deleted = response->events[i]->kv->mod_revision;
+        error = event.error;
+        event.error = NULL;
+        blocking_event_deinit(&event);
+    }
+
+    blocking_inbox_free(inbox);
+    if (compacted <= from) return bulk_error(error);
+    client_error_free(error);
+    return keys_last_deletion(bulk, key, range_end, compacted, deleted);
+}

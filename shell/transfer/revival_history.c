@@ -5,6 +5,7 @@
 #include "api/message.h"
 #include "base/number.h"
 #include "shell/present/value_text.h"
+#include "shell/transfer/key_reader.h"
 
 /* Reads a key at *revision; 0 means the newest, and is replaced by its number. A missing key is OBJECT_NONE. */
 static struct error *read_item(const struct revival *revival, struct bulk_client source, struct bytes key,
@@ -30,40 +31,6 @@ struct error *revival_rewind(const struct revival *revival, struct bulk_client s
         TRY(read_item(revival, source, item->record.key, revision, item));
     }
     return NULL;
-}
-
-/* Replays a key's events from revision `from`, or from the last compaction. Sets *deleted to its last deletion. */
-static struct error *replay(struct bulk_client source, struct bytes key, int64_t from, int64_t *deleted)
-{
-    const struct client_watch_options options = {.key = key,
-                                                 .start_revision = from,
-                                                 .reports_catch_up = true};
-    struct blocking_inbox *inbox = blocking_inbox_new(source.client);
-    struct client_error *error = NULL;
-    int64_t compacted = 0;
-    blocking_watch(inbox, &options, NULL);
-
-    for (bool more = true; more;) {
-        struct blocking_event event;
-        if (blocking_next(inbox, 0, &event) != BLOCKING_EVENT) {
-            error = client_error_canceled();
-            break;
-        }
-        const Etcdserverpb__WatchResponse *response = (const Etcdserverpb__WatchResponse *)event.response;
-        more = event.kind == CLIENT_EVENT_MESSAGE && (response->n_events > 0 || response->canceled);
-        if (more) compacted = response->compact_revision;
-        for (size_t i = 0; more && i < response->n_events; i++)
-            if (response->events[i]->type == MVCCPB__EVENT__EVENT_TYPE__DELETE)
-                *deleted = response->events[i]->kv->mod_revision;
-        error = event.error;
-        event.error = NULL;
-        blocking_event_deinit(&event);
-    }
-
-    blocking_inbox_free(inbox);
-    if (compacted <= from) return bulk_error(error);
-    client_error_free(error);
-    return replay(source, key, compacted, deleted);
 }
 
 /* An archive can be read at revisions that no watch reaches. Searches backwards from `absent` for the last revision
@@ -102,7 +69,7 @@ static struct error *find_last(const struct revival *revival, struct bulk_client
         newest.record.create_revision == live.record.create_revision && !live.object.is_terminating;
     if (exists && !lives_on) return NULL;
 
-    TRY(replay(source, key, 1, &deleted));
+    TRY(keys_last_deletion(source, key, BYTES_EMPTY, 1, &deleted));
     if (deleted == 0 && source.client != revival->plan->shell->client)
         *revision = search(revival, source, key, exists ? newest.record.create_revision : *revision);
     else

@@ -80,7 +80,8 @@ static struct error *explain_doubt(const Cetcdpb__RevisionTimesResponse *best, i
     if (best->revision == 0)
         return error_new(ERROR_NOT_FOUND,
                          "the revision at %s is not known: the members have kept times since %s",
-                         moment_text(time).text, moment_text(doubt->latest).text);
+                         moment_text(time).text,
+                         moment_text(doubt->latest + MILLISECOND).text); /* rounded up */
     if (best->revision_after_doubt == 0)
         return error_new(ERROR_NOT_FOUND,
                          "the revision at %s is not known: no member that answers has had a leader since %s, "

@@ -133,3 +133,22 @@ def test_revert_does_not_take_an_empty_time_for_the_newest_state(sandbox, member
     member.client.put(b"key")
     member.ctl("snapshot", "save", sandbox.path("saved"))
     assert "it is empty" in member.ctl("revert", "key", "--from", sandbox.path("saved"), "--at", "", status=1).stderr
+
+
+@pytest.mark.parametrize("moment", ["--at=10h", "--rev=1"])
+@pytest.mark.parametrize("keys", [["/shop/a"], ["--prefix", "/shop/"]])
+def test_a_missed_moment_leads_to_the_right_one(member, moment, keys):
+    member.client.put(b"/shop/a", b"1")
+    deleted = member.client.delete(b"/shop/a").header.revision
+    member.client.put(b"/other")
+    advised = re.search(r"use (--rev=\d+)", member.ctl("revert", *keys, moment, status=1).stderr)[1]
+    member.ctl("revert", *keys, advised)
+    assert contents(member)[b"/shop/a"] == b"1"
+    member.client.compact(deleted)
+    assert "use --rev=" not in member.ctl("revert", *keys, moment, status=1).stderr
+
+
+def test_the_earliest_time_that_an_error_names_is_accepted(member):
+    member.client.put(b"key")
+    since = re.search(r"kept times since (\S+)", member.ctl("get", "key", "--at=10h", status=1).stderr)[1]
+    member.ctl("get", "key", f"--at={since}")
