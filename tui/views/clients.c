@@ -127,7 +127,7 @@ static bool is_text(const struct table_column *column)
     return column->align != TABLE_RIGHT && column->width >= 20;
 }
 
-/* Lays out the table and writes its header. On a screen wider than 80, half of the extra width widens the text
+/* Lays out the table and writes its header. On a screen wider than 80, a quarter of the extra width widens the text
  * columns, and the rest adds more columns. */
 static void begin_table(struct page *page, const struct sheet *sheet, const struct table_column *columns,
                         size_t count, struct table_layout *layout)
@@ -136,7 +136,7 @@ static void begin_table(struct page *page, const struct sheet *sheet, const stru
     bool is_own = columns == sheet->view.type->columns;
     int width = page->width - 3, texts = 0, shift = 0;
     table_layout_without(layout, columns, count, is_own ? sheet->hidden : 0, 2,
-                         width > NARROW ? (width + NARROW) / 2 : width);
+                         width > NARROW ? (3 * width + NARROW) / 4 : width);
     for (size_t i = 0; i < layout->count; i++) texts += is_text(&columns[layout->shown[i].column]);
     int left = 2 + width - layout->shown[layout->count - 1].x - layout->shown[layout->count - 1].width;
     for (size_t i = 0; i < layout->count; i++) {
