@@ -214,6 +214,10 @@ static bool fits(const struct run *run, const struct lab_message *message)
         return said->raises_term && a->commit == b->commit;
     case LAB_SECOND_LEADER:
         return is_same && a->term == message->term && a->leader == said->other && a->leader != message->from;
+    case LAB_NOT_VERIFIED: /* a wiped member steps down, and uses up its vote on itself (raft_set_floor) */
+        return is_same ||
+               (!run->is_fair && b->role == RAFT_FOLLOWER && a->last == b->last && a->commit == b->commit &&
+                b->vote == (a->vote == LAB_NOBODY ? message->to : a->vote));
     case LAB_FENCES:
         return !run->is_fair;
     case LAB_UNKNOWN:
