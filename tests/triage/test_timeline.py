@@ -282,6 +282,7 @@ def test_a_member_that_complains_only_afterwards_was_not_seen_to_run(tmp_path):
     wakes = lasting("m3", "prober detected unhealthy status", AT + 30, 10, remote_peer_id=IDS["m1"], error=TIMEOUT)
     (episode,) = incidents(tmp_path, missed("m3", TIMEOUT) + wakes)
     assert (episode["members"], episode["is_guess"]) == (["m3"], True)
+    assert "stood still" not in episode["text"]
 
 
 def test_a_leaders_own_stall_contradicts_a_partition(tmp_path):
@@ -329,7 +330,7 @@ def test_no_part_of_a_healthy_history_has_a_likely_cause(release, tmp_path):
     """Three members on a busy host were started some seconds apart, and then restarted in turn."""
     with tarfile.open(SOURCE / "tests/triage/recorded/healthy-logs.tgz") as archive:
         logs = {member: archive.extractfile(f"{release}/{member}").read().decode().splitlines(keepends=True) for member in THREE}
-    for seed in options.seeds(range(60), share=1 / 3):
+    for seed in options.seeds([*range(60), 1078], share=1 / 3):
         assert asserted(told_from_parts(logs, tmp_path, random.Random(seed))) == [], f"seed {seed}"
 
 
@@ -341,6 +342,89 @@ def test_no_part_of_a_story_has_another_likely_cause(code, tmp_path):
     for seed in options.seeds(range(6), share=1 / len(STORIES)):
         for episode in asserted(told_from_parts(logs, tmp_path, random.Random(f"{seed} {code}"))):
             assert episode["code"] in (code, code.replace("healed", "unfit")), f"seed {seed}"
+
+
+def later(lines, delay):
+    return [(at + delay, member, fields) for at, member, fields in lines]
+
+
+def until(texts, at):
+    return [text for text in texts if seconds({"begin": json.loads(text)["ts"]}) < at]
+
+
+def killed(member, at, down):
+    return closes(member, at) + starts(member, at + down)
+
+
+@pytest.mark.parametrize("victim", ["m1", "m2"], ids=["leader", "follower"])
+def test_no_cut_hides_a_kill_that_the_logs_still_show(victim, tmp_path):
+    for seed in options.seeds(range(20), share=1 / 2):
+        rng = random.Random(seed)
+        down, end = rng.choice([2, 5, 15, 40]), rng.choice([1, 4, 7, 17, 42, 500])
+        logs = logs_of(killed(victim, AT, down))
+        given = [victim, *rng.sample(others(victim), rng.randint(end < down, 2))]
+        for member in given:
+            (tmp_path / member).write_text("".join(until(logs[member], AT + end)))
+        (episode,) = timeline(*given, cwd=tmp_path, status=1)["episodes"]
+        assert (episode["members"], episode["goes_on"]) == ([victim], end < down), f"seed {seed}"
+
+
+def test_the_end_of_a_sole_member_is_an_incident():
+    lines = logs_of(line("m1", AT, "received signal; shutting down"))["m1"]
+    diagnose("-", input="".join(text for text in until(lines, AT + 1) if "peer" not in text), status=1)
+
+
+# The stories in which m3 has no part, but for mere symptoms, which its loss may explain.
+WITHOUT_M3 = [code for code, (_, lines, *missing) in STORIES.items()
+              if not missing and not code.startswith(("unexplained", "errors-reported.past-unknown", "slow-requests", "calls-refused"))
+              and not re.search(f"m3|{IDS['m3']}|{IDS['m4']}", str(lines))]
+
+
+@pytest.mark.parametrize("code", WITHOUT_M3)
+def test_a_story_keeps_its_harm_while_another_member_is_down(code, tmp_path):
+    def told(lines):
+        for member, texts in logs_of(later(lines, 200)).items():  # between two of m3's periodic lines
+            (tmp_path / member).write_text("".join(texts))
+        episodes = timeline(tmp_path)["episodes"]
+        return sorted((episode["code"], episode["failed_seconds"], len(episode["steps"])) for episode in episodes)
+    story = STORIES[code][1]
+    for before in 8, 15, 100:
+        kill = killed("m3", AT - before, 120)
+        assert told(kill + story) == sorted(told(kill) + told(story))
+
+
+def test_no_pair_of_stories_hides_failed_calls(tmp_path):
+    for seed in options.seeds(range(40)):
+        rng = random.Random(seed)
+        lines = STORIES["certificate-expired.past"][1] + later(rng.choice(list(STORIES.values()))[1], rng.randint(5, 20))
+        assert "no slow or failed" not in diagnose("--verbose", save(tmp_path / str(seed), logs_of(lines), rng)).stdout
+
+
+@pytest.mark.parametrize("first_probe", [4, 29])
+def test_a_cut_link_that_costs_the_quorum_has_the_harm_and_the_election(first_probe, tmp_path):
+    lines = killed("m3", AT - 15, 100) + elected("m2", AT + 60, 3, others("m3"))
+    for member, peer in ("m1", "m2"), ("m2", "m1"):
+        lines += campaigns(member) + later(campaigns(member), 30) + slow(member, error="context deadline exceeded")
+        lines += later(misses(member, peer, TIMEOUT)[:2], first_probe)
+    link, kill = incidents(tmp_path, later(lines, 200))
+    assert (link["code"], seconds(link), link["failed_seconds"], kill["failed_seconds"]) == ("partition.past", AT + 200, 60, 0)
+
+
+@pytest.mark.parametrize(("is_learner", "then", "votes"), [
+    (False, [], True), (True, [], False),
+    (True, line("m1", AT + 4, "promote member", "info", promoted_member_id=IDS["m4"]), True),
+    (False, line("m1", AT + 4, "removed member", removed_remote_peer_id=IDS["m4"]), False)], ids=["voter", "learner", "promoted", "removed"])
+def test_only_an_unstarted_voter_makes_a_crash_cost_the_quorum(is_learner, then, votes, tmp_path):
+    lines = [one for member in THREE for one in line(member, AT, "added member", added_peer_id=IDS["m4"], added_peer_is_learner=is_learner)]
+    lines += misses("m1", "m4", REFUSED)[:1] + then + killed("m3", AT + 8, 30)
+    said = diagnose("--verbose", save(tmp_path / "logs", logs_of(lines), random.Random(1))).stdout
+    assert ("calls failed during 31s" in said) == ("had to do without" in said) == votes and "3 times" not in said
+
+
+def test_only_logs_that_are_missing_are_asked_for(tmp_path):
+    for missing in [], ["m3"]:
+        logs = save(tmp_path / str(missing), logs_of(STORIES["link-slow.past"][1], *missing), random.Random(1))
+        assert re.findall(r"run this again.* (\w+)", diagnose(logs).stdout) == missing
 
 
 def test_a_member_is_not_down_for_longer_than_any_log_shows(tmp_path):
@@ -485,6 +569,11 @@ def test_a_recorded_restart_is_no_fault_of_a_link():
     episodes = timeline(SOURCE / "tests/triage/recorded/restart.tgz")["episodes"]
     assert "link" not in [episode["resource"] for episode in episodes]
     assert any("cp1 ended without" in step["text"] for episode in episodes for step in episode["steps"])
+
+
+def test_a_fault_that_lines_and_samples_both_show_is_one_incident():
+    """The logs and samples of three members. For a minute, m3 listened for peers at the wrong port."""
+    assert [episode["id"] for episode in asserted(timeline(SOURCE / "tests/triage/recorded/wrong-port.tgz")["episodes"])] == ["peer-url-wrong"]
 
 
 def test_prose_beside_a_log_is_no_event():

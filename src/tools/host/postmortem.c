@@ -355,19 +355,24 @@ static bool inspect_end(const struct check *check, const struct postmortem_subje
 
 /* ---- A member with a process ---- */
 
-/* Returns the newest line of the last run that is classified as `sign`, or NULL. */
-static const struct member_log_line *find_step(const struct check *check, enum sign sign)
+/* Returns the newest line of the last run with this code, or NULL. */
+static const struct member_log_line *find_step(const struct check *check, enum log_code code)
 {
     for (size_t i = check->log.count; i-- > check->run;)
-        if (sign_of(AT_LINE, check->log.lines[i].message) == sign) return &check->log.lines[i];
+        if (check->log.lines[i].event.code == code) return &check->log.lines[i];
     return NULL;
 }
 
 /* Finds out why a starting member cannot reach its peers. An unreachable peer is the least specific reason. */
 static void inspect_peers(const struct check *check)
 {
-    const struct member_log_line *waits = find_step(check, SIGN_RUN_WAITS),
-                                 *told = find_step(check, SIGN_RUN_HEARS_END);
+    const struct member_log_line *waits = NULL, *told = find_step(check, LOG_CODE_PEER_ENDED);
+    for (size_t i = check->run; i < check->log.count; i++) {
+        const struct event *event = &check->log.lines[i].event;
+        if (event->kind == EVENT_CANNOT_JOIN || event->kind == EVENT_NO_LEADER ||
+            event->code == LOG_CODE_PEER_FAILS)
+            waits = &check->log.lines[i];
+    }
     int best = 0;
     if (waits == NULL || clock_wall() - waits->wall >= RECENT) return;
 
@@ -377,7 +382,7 @@ static void inspect_peers(const struct check *check)
     for (size_t i = check->log.count; i-- > check->run;) {
         const struct member_log_line *line = &check->log.lines[i];
         if (line->level < LOG_WARN || clock_wall() - line->wall >= RECENT ||
-            sign_of(AT_LINE, line->message) == SIGN_RUN_REFUSES_CLIENT)
+            line->event.code == LOG_CODE_REJECTS_CLIENT)
             continue;
 
         enum sign sign = sign_of(AT_PEER, line->error[0] != 0 ? line->error : line->message);
@@ -404,7 +409,7 @@ static void inspect_locks(const struct check *check)
     while (end > 0 && sign_of(AT_LINE, log->lines[end - 1].message) == SIGN_RUN_OPENS) end--;
     if (rival != NULL)
         ADD_FACT(HOST_LOCKED_OUT, .text = TEXT("%s has locked its database", rival));
-    else if (end > 0 && sign_of(AT_LINE, log->lines[end - 1].message) == SIGN_RUN_LOCKED_OUT)
+    else if (end > 0 && log->lines[end - 1].event.code == LOG_CODE_LOCKED_OUT)
         ADD_FACT(HOST_LOCKED_OUT, .text = run_end_quote(check->arena, &log->lines[end - 1]));
 }
 
@@ -412,7 +417,7 @@ static void inspect_process(const struct check *check, const struct postmortem_s
 {
     const struct host_member *member = check->member;
     const struct member_log *log = &check->log;
-    const struct member_log_line *stop = subject->is_refused ? find_step(check, SIGN_RUN_STOPS) : NULL;
+    const struct member_log_line *stop = subject->is_refused ? find_step(check, LOG_CODE_STOPS) : NULL;
     const struct host_url url = host_url_parse(check->arena, subject->endpoint);
 
     ADD_FACT(HOST_PROCESS, .text = TEXT("%d", member->pid));
@@ -429,8 +434,8 @@ static void inspect_process(const struct check *check, const struct postmortem_s
 
     if (run_has_served(log, check->run, log->count) || !(subject->is_late || subject->is_refused)) return;
     if (subject->is_late) {
-        const struct member_log_line *unfit = find_step(check, SIGN_UNFIT);
-        if (unfit != NULL && find_step(check, SIGN_RUN_IS_FIT) == NULL)
+        const struct member_log_line *unfit = find_step(check, LOG_CODE_UNFIT);
+        if (unfit != NULL && find_step(check, LOG_CODE_FIT) == NULL)
             ADD_FACT(UNFIT, .text = unfit->error, .sign = SIGN_UNFIT);
         inspect_peers(check);
         inspect_locks(check);

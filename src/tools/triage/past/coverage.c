@@ -45,16 +45,46 @@ bool coverage_includes(const struct history *history, size_t member, struct span
            coverage_reach(history, member, serves != NULL ? serves->end : time - STOP_TAKES) >= time;
 }
 
+/* Whether the member came back at this time, or had been removed. */
+static bool is_awaited_no_more(const struct history *history, size_t member, int64_t time)
+{
+    int64_t soon = time + SAMPLE_LAG;
+    return history->listed[member].end <= soon || history_has(history, EVENT_SERVES, member, time, soon) ||
+           history_has(history, EVENT_LEADER, member, time, soon) ||
+           history_first(history, EVENT_PEER_UP, ANY_MEMBER, member, time, soon) != NULL;
+}
+
+/* Whether what was seen of a fact agrees with an orderly restart. A span without an end has only a minimum length. */
+static bool fits_restart(const struct history *history, const struct timed_fact *timed)
+{
+    int64_t begin = timed->span.begin;
+    size_t member = timed->fact.subject;
+    enum fact_kind kind = timed->fact.kind;
+    if (kind == F_WAS_KILLED || kind == F_LINK_FAILED || span_length(timed->span) >= RESTART_TAKES)
+        return false;
+    /* A short excerpt need not mention the other members. */
+    bool knows_members = begin > history->seen.begin + EDGE_UNSEEN || history->events[EVENT_STARTS].count > 0;
+    if (kind == F_WAS_STOPPED) return !knows_members || downtime_of_quorum(history, timed->span) < 0;
+    if (kind != F_WAS_MISSED ||
+        history_first(history, EVENT_PEER_CLOSES, ANY_MEMBER, member, begin, begin) == NULL)
+        return true;
+    /* Its peers saw it go. A member that restarts hands over its leadership first, and comes back. */
+    return timed->has_ended && leaders_at(history, begin) != member;
+}
+
 void coverage_weigh(const struct history *history, struct timed_fact *timed)
 {
-    static const bool comes_with_restart[FACT_KINDS] = {
-        [F_WAS_STOPPED] = true,  [F_WAS_KILLED] = true,    [F_WAS_MISSED] = true,
-        [F_NAME_FAILED] = true,  [F_PORT_REFUSED] = true,  [F_LINK_BROKE] = true,
-        [F_WAS_ELECTION] = true, [F_HAD_NO_LEADER] = true, [F_COULD_NOT_JOIN] = true};
+    static const bool needs_witness[FACT_KINDS] = {
+        [F_WAS_STOPPED] = true,   [F_WAS_KILLED] = true,    [F_WAS_MISSED] = true,  [F_NAME_FAILED] = true,
+        [F_PORT_REFUSED] = true,  [F_LINK_BROKE] = true,    [F_LINK_FAILED] = true, [F_WAS_ELECTION] = true,
+        [F_HAD_NO_LEADER] = true, [F_COULD_NOT_JOIN] = true};
     const struct span span = timed->span;
     size_t member = timed->fact.subject;
     enum fact_kind kind = timed->fact.kind;
-    if (timed->event == NULL || (!comes_with_restart[kind] && kind != F_LINK_FAILED)) return;
+    bool is_away = (fact_type(kind)->traits & (MEMBER_DOWN | IN_TRANSIT)) != 0 || kind == F_HAD_NO_LEADER;
+    timed->has_ended = is_away ? is_awaited_no_more(history, member, max_int64(span.end, span.begin + 1))
+                               : timed->context == F_FIT_AGAIN;
+    if (timed->event == NULL || !needs_witness[kind]) return;
 
     /* A member that is down logs nothing, so the time just before counts. */
     bool is_end = fact_standing(kind) == STANDING_RECORDED;
@@ -65,31 +95,20 @@ void coverage_weigh(const struct history *history, struct timed_fact *timed)
             !coverage_includes(history, member, (struct span){span.begin - 2 * SAMPLE_LAG, span.begin});
     bool is_cut = timed->lacks_witness || coverage_reach(history, member, span.end) < span.end + SAMPLE_LAG;
     /* Lines without the level info were picked by somebody, who would have left out a mere restart. */
-    timed->may_be_routine = is_cut && comes_with_restart[kind] && span_length(span) < RESTART_TAKES &&
-                            history_is_complete(history, timed->event->member);
-}
-
-/* Returns the time in which the member may have existed: not before the cluster's founding, or its own addition. */
-static struct span life_of(const struct history *history, size_t member)
-{
-    const struct span seen = history->writers.members[member].seen;
-    struct span life = {0, history->seen.end};
-    EACH_IN (event, history->events[EVENT_LEADER])
-        if (event->value == FIRST_TERM && event->member == event->peer) life.begin = history->seen.begin;
-    EACH_IN (timed, history->facts) {
-        int64_t time = timed->span.begin;
-        if (timed->fact.subject != member) continue;
-        if (timed->fact.kind == F_MEMBER_CAME && (seen.begin == 0 || time < seen.begin)) life.begin = time;
-        if (timed->fact.kind == F_MEMBER_WENT && time > seen.end - EDGE_UNSEEN) life.end = time;
-    }
-    return life;
+    timed->may_be_routine =
+        is_cut && fits_restart(history, timed) && history_is_complete(history, timed->event->member);
 }
 
 static void find_gaps(struct timeline *timeline, size_t member)
 {
     const struct history *history = timeline->history;
     const struct span_list *spans = &history->covered[member];
-    const struct span life = life_of(history, member);
+    /* Nothing is missing before the cluster's founding, or while the member did not belong to it. */
+    struct span life = {history->listed[member].begin,
+                        min_int64(history->listed[member].end, history->seen.end)};
+    EACH_IN (event, history->events[EVENT_LEADER])
+        if (event->value == FIRST_TERM && event->member == event->peer)
+            life.begin = max_int64(life.begin, history->seen.begin);
     int64_t since = history->wanted.begin > 0 ? history->wanted.begin : history->seen.begin;
     for (size_t i = 0; i <= spans->count && spans->count > 0; i++) {
         const struct span gap = {max_int64(since, i > 0 ? spans->items[i - 1].end : life.begin),

@@ -11,6 +11,25 @@
 #define RESTART_GAP  (15 * MINUTE) /* in a rolling restart: the longest downtime, and the longest pause */
 #define PROBE_PERIOD (35 * SECOND) /* the longest gap between complaints about a member that is down */
 
+/* Notes a change of members once, however many log it. Skips the old changes that a starting member logs again. */
+static void follow_membership(struct history *history, const struct event *event)
+{
+    if (history_is_of_start(history, event)) return;
+    size_t member = attribution_member(&history->writers, event->peer_id);
+    if (member == FACTS_CLUSTER) return;
+    struct span *listed = &history->listed[member];
+    if (event->kind == EVENT_PROMOTED) {
+        history->votes_from[member] = event->end;
+    } else if (event->kind == EVENT_MEMBER_ADDED && listed->begin == 0) {
+        listed->begin = event->end;
+        history->votes_from[member] = event->value == 0 ? event->end : INT64_MAX;
+        history_conclude(history, F_MEMBER_CAME, event, span_of(event))->fact.subject = member;
+    } else if (event->kind == EVENT_MEMBER_REMOVED && listed->end == INT64_MAX) {
+        listed->end = event->end;
+        history_conclude(history, F_MEMBER_WENT, event, span_of(event))->fact.subject = member;
+    }
+}
+
 /* ---- From the member's own log ---- */
 
 /* One run of a member's process, from a start to its end. */
@@ -82,13 +101,6 @@ static struct absence *add_absence(struct history *history, struct absence absen
     return &absences->items[absences->count - 1];
 }
 
-static bool is_removed_at(const struct history *history, uint64_t id, int64_t time)
-{
-    const struct event *removal = history_first(history, EVENT_MEMBER_REMOVED, ANY_MEMBER, ANY_MEMBER,
-                                                time - START_BURST, time + START_BURST);
-    return removal != NULL && removal->peer_id == id;
-}
-
 /* Records the downtime after a run. `next` is the following start, or NULL at the end of the log. */
 static void end_run(const struct run *run, const struct event *next)
 {
@@ -122,8 +134,7 @@ static void end_run(const struct run *run, const struct event *next)
     } else if (run->end.record == NULL) {
         absence.span.begin = alive;
     } else if (end->sign == SIGN_REMOVED &&
-               (run->end.has_served ||
-                is_removed_at(history, history->writers.members[run->member].id, run->ended))) {
+               (run->end.has_served || llabs(history->listed[run->member].end - run->ended) < START_BURST)) {
         absence.kind = F_MEMBER_WENT;
     } else if (end->kind == EVENT_STOPS) {
         absence.kind = F_WAS_STOPPED;
@@ -207,17 +218,37 @@ int64_t downtime_within(const struct history *history, size_t member, struct spa
     return sum;
 }
 
+static bool is_voter(const struct history *history, size_t member, int64_t time)
+{
+    return history->votes_from[member] <= time && time < history->listed[member].end;
+}
+
+uint64_t downtime_voters(const struct history *history, int64_t time)
+{
+    uint64_t down = 0;
+    for (size_t i = 0; i < history->writers.member_count; i++)
+        if (is_voter(history, i, time) && downtime_within(history, i, (struct span){time, time}, 0) >= 0)
+            down |= facts_bit(i);
+    return down;
+}
+
 int64_t downtime_of_quorum(const struct history *history, struct span span)
 {
-    size_t down = 0;
+    uint64_t down = downtime_voters(history, span.begin);
+    int voters = 0;
     for (size_t i = 0; i < history->writers.member_count; i++) {
-        /* A member that is not heard of again may have been removed. */
-        if (history->writers.members[i].seen.end < span.end - START_TAKES) continue;
-        if (downtime_within(history, i, (struct span){span.begin, span.begin}, 0) < 0) continue;
-        span.end = span.begin + downtime_within(history, i, span, 0);
-        down++;
+        voters += is_voter(history, i, span.begin);
+        if ((down & facts_bit(i)) != 0) span.end = span.begin + downtime_within(history, i, span, 0);
     }
-    return 2 * down > history->writers.member_count ? span_length(span) : 0;
+    /* Logs that mention only two members most likely miss a third. */
+    return down != 0 && 2 * mask_count(down) >= (voters == 2 ? 3 : voters) ? span_length(span) : -1;
+}
+
+/* Whether the peer that the event complains about had just been added. */
+static bool is_newcomer(const struct history *history, const struct event *event)
+{
+    int64_t added = history->listed[event->peer].begin;
+    return added != 0 && llabs(event->begin - added) <= PROBE_PERIOD;
 }
 
 /* Infers a peer's downtime from a closed or refused connection, at a time for which its own log is missing. */
@@ -229,9 +260,11 @@ static void note_missing(const struct history *history, const struct event *even
         return;
     if (event->kind == EVENT_PEER_CLOSES && downtime_within(history, event->member, span, SECOND) >= 0)
         return;
-    if (is_removed_at(history, event->peer_id, span.begin)) return;
+    if (span.begin > history->listed[event->peer].end - START_BURST) return;
 
-    span = history_outage(history, event);
+    struct event state = *event;
+    state.is_state |= is_newcomer(history, event); /* it is missing until it is first heard */
+    span = history_outage(history, &state);
     /* Ignore failed connections just after a start, since members do not all start at the same instant. */
     const struct event *up = history_first(history, EVENT_PEER_UP, event->member, event->peer, span.begin,
                                            span.end + PROBE_PERIOD);
@@ -299,21 +332,18 @@ static size_t count_rolling(const struct history *history, const struct absence 
 
 static void conclude(struct history *history, const struct absence *absence, enum fact_kind kind)
 {
+    if (kind == F_MEMBER_WENT && history->listed[absence->member].end != INT64_MAX) return; /* told already */
     struct timed_fact *timed = history_conclude(history, kind, absence->event, absence->span);
-    int64_t begin = absence->span.begin;
     timed->fact.subject = absence->member;
     timed->fact.others = absence->kind == F_WAS_MISSED ? facts_bit(absence->event->member) : 0;
     timed->fact.value = (double)max_int64(absence->silence, span_length(absence->span)) / 1e9;
-    if (absence->kind == F_MEMBER_WENT) timed->span.end = begin;
+    if (absence->kind == F_MEMBER_WENT) timed->span.end = timed->span.begin;
     if (absence->kind != F_HAS_FAILED) timed->fact.sign = SIGN_NONE;
 
-    const struct event *added =
-        history_last(history, EVENT_MEMBER_ADDED, ANY_MEMBER, ANY_MEMBER, begin - PROBE_PERIOD, begin);
     timed->context = absence->context;
     if (absence->kind == F_WAS_MISSED && absence->event->kind == EVENT_PEER_CLOSES)
         timed->context = F_UNCONFIRMED;
-    else if (absence->kind == F_WAS_MISSED && added != NULL && added->peer_id == absence->event->peer_id &&
-             !history_is_of_start(history, added))
+    else if (absence->kind == F_WAS_MISSED && is_newcomer(history, absence->event))
         timed->context = F_JUST_ADDED;
     else if (absence->kind == F_WAS_STOPPED && may_be_planned(history, absence) &&
              span_length(absence->span) < 10 * SECOND)
@@ -323,6 +353,8 @@ static void conclude(struct history *history, const struct absence *absence, enu
 void downtime_conclude(struct history *history)
 {
     struct absence_list all = {0};
+    for (enum event_kind kind = EVENT_MEMBER_ADDED; kind <= EVENT_MEMBER_REMOVED; kind++)
+        EACH_IN (event, history->events[kind]) follow_membership(history, event);
     follow_runs(history);
     EACH_IN (timed, history->facts)
         if (timed->fact.kind == F_STOOD_STILL)

@@ -3,7 +3,6 @@
 #include "base/array.h"
 #include "base/crc32c.h"
 #include "base/duration.h"
-#include "base/log_code.h"
 #include "base/memory.h"
 #include "base/secret.h"
 #include "base/text.h"
@@ -160,7 +159,7 @@ static uint64_t peer_of(struct classifier *classifier, const struct log_line *li
 {
     const char *text = FIELD(line->message, "remote-peer-id", "peer-id", "remote-member-id", "added-peer-id",
                              "removed-remote-peer-id", "recovered-remote-peer-id", "updated-remote-peer-id",
-                             "remote-peer-server-name", "to");
+                             "promoted-member-id", "remote-peer-server-name", "to");
     return event_next_id(&text);
 }
 
@@ -342,6 +341,10 @@ static void read_details(struct classifier *classifier, const struct log_line *l
         /* Ignore a drift that the round trip explains: a delayed probe looks like a clock offset. */
         if (event->value < 2 * longest_duration(FIELD("", "rtt"))) event->kind = EVENT_NONE;
         break;
+    case EVENT_MEMBER_ADDED:
+        event->value = has(FIELD("", "added-peer-is-learner"), "true");
+        break;
+    case EVENT_PROMOTED:
     case EVENT_PEER_UP:
     case EVENT_MEMBER_REMOVED:
     case EVENT_DROPS:
@@ -392,6 +395,7 @@ static enum event_clue read_member(struct classifier *classifier, const struct l
     const struct message *message = find_message(classifier, line);
     event->kind = line->level == LOG_FATAL ? EVENT_FAILS : message != NULL ? message->kind : EVENT_NONE;
     if (message != NULL) {
+        event->code = message->code;
         if (message->clue == CLUE_PEER_URL || message->code == LOG_CODE_PEER_ENDED)
             event->peer_id = peer_of(classifier, line);
         if (event->kind == EVENT_NONE) return message->clue;

@@ -4,6 +4,7 @@
 #ifndef TOOLS_TRIAGE_PAST_EVENT_H
 #define TOOLS_TRIAGE_PAST_EVENT_H
 
+#include "base/log_code.h"
 #include "tools/logs/log_line.h"
 #include "tools/triage/error_signatures.h"
 
@@ -21,7 +22,8 @@ enum event_kind {
     EVENT_TRANSFER,
     EVENT_PEER_UP,
     EVENT_PEER_CLOSES,
-    EVENT_MEMBER_ADDED,
+    EVENT_MEMBER_ADDED, /* `value` is 1 for a learner */
+    EVENT_PROMOTED,
     EVENT_MEMBER_REMOVED,
     EVENT_QUOTA_ENDS,
     EVENT_CORRUPT_ENDS,
@@ -60,6 +62,7 @@ enum event_kind {
 
 struct event {
     enum event_kind kind;
+    enum log_code code; /* of its row in messages.def, also for a line without a code */
     enum sign sign;     /* the class of the line's error */
     bool is_mild;       /* a delay too short to fail a call or to cause an election */
     bool is_state;      /* logged once, but holds until the peer is up or the alarm is disarmed */

@@ -28,6 +28,7 @@ struct history *history_new(struct span wanted)
     struct history *history = mem_zalloc(1, sizeof(*history));
     history->arena = history->writers.arena = arena_new();
     history->classifier = classifier_new();
+    for (size_t i = 0; i < FACTS_SUBJECTS; i++) history->listed[i].end = INT64_MAX;
     history->wanted =
         (struct span){wanted.begin > 0 ? min_int64(wanted.begin, WALL_LATEST) : -WALL_LATEST / 2,
                       min_int64(wanted.end, WALL_LATEST)};
@@ -302,7 +303,7 @@ static void close_kind(struct history *history, enum event_kind kind)
     for (size_t i = 0; i < count; i++) {
         const struct writer *writer = &history->writers.items[events[i].writer];
         /* At its start, a member logs old membership changes again. Do not create members from their IDs. */
-        bool may_be_gone = kind == EVENT_MEMBER_ADDED || kind == EVENT_MEMBER_REMOVED ||
+        bool may_be_gone = (kind >= EVENT_MEMBER_ADDED && kind <= EVENT_MEMBER_REMOVED) ||
                            (events[i].is_loose && history->has_member_lines);
         int64_t shift = events[i].end == 0 ? writer->first : writer->shift;
         events[i].begin += shift;
@@ -456,7 +457,8 @@ bool history_has(const struct history *history, enum event_kind kind, size_t mem
 struct span history_outage(const struct history *history, const struct event *event)
 {
     if (!event->is_state || !history_is_complete(history, event->member)) return span_of(event);
-    int64_t end = coverage_reach(history, event->member, event->end);
+    int64_t end = min_int64(coverage_reach(history, event->member, event->end),
+                            max_int64(event->end, history->listed[event->peer].end));
     const struct event *start =
         history_first(history, EVENT_STARTS, event->member, ANY_MEMBER, event->end + 1, end);
     if (start != NULL) end = start->end;

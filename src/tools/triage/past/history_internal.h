@@ -40,6 +40,7 @@ struct timed_fact {
     const struct row *row;
     const char *title, *cause, *advice, *evidence;
     bool names_client, is_contradicted;
+    bool has_ended;      /* the member was seen to be back */
     bool lacks_witness;  /* the log that could refute the fact is missing, so it is a guess */
     bool may_be_routine; /* a start or a stop beyond the edge of a log would explain the fact */
 };
@@ -58,7 +59,9 @@ struct history {
     struct arena *arena;
     struct span wanted, seen;
     struct span_list covered[FACTS_SUBJECTS]; /* by each member's sources; sorted, without overlaps */
-    int64_t collected;                        /* when the sources were collected; 0 if unknown */
+    struct span listed[FACTS_SUBJECTS]; /* from each member's addition, or 0, to its removal, or INT64_MAX */
+    int64_t votes_from[FACTS_SUBJECTS];
+    int64_t collected; /* when the sources were collected; 0 if unknown */
     struct classifier *classifier;
     struct writers writers;
     uint64_t expected_id;
@@ -136,7 +139,7 @@ void coverage_find(struct history *history);
 int64_t coverage_reach(const struct history *history, size_t member, int64_t time);
 /* Whether the member's own log shows that it ran in the middle of the span, unless an absence says otherwise. */
 bool coverage_includes(const struct history *history, size_t member, struct span span);
-/* Sets the fact's lacks_witness and may_be_routine. */
+/* Sets the fact's has_ended, lacks_witness and may_be_routine. */
 void coverage_weigh(const struct history *history, struct timed_fact *timed);
 /* Fills in all of the timeline but its episodes. */
 void coverage_describe(struct history *history, struct timeline *timeline);
@@ -144,7 +147,9 @@ void coverage_describe(struct history *history, struct timeline *timeline);
 /* Returns how long the member was down within the span, with each absence widened by `margin` at both ends. Negative
  * if no absence touches the span. */
 int64_t downtime_within(const struct history *history, size_t member, struct span span, int64_t margin);
-/* Returns for how long, from the beginning of the span, the members that were down left no quorum. */
+/* Returns the set of voters that were down at this time. */
+uint64_t downtime_voters(const struct history *history, int64_t time);
+/* Returns for how long, from the beginning of the span, the members that were down left no quorum; or -1. */
 int64_t downtime_of_quorum(const struct history *history, struct span span);
 /* Whether a rejected connection came from a peer. Before 3.6, etcd does not log the port. */
 bool link_faults_is_of_peer(const struct history *history, const struct event *rejection);

@@ -40,6 +40,15 @@ static enum fact_kind kind_of(const struct event *event)
                                                                                 : F_LINK_FAILED;
 }
 
+/* Returns the member's last stretch of campaigns within the span if it is a lasting one, or NULL. A member without a
+ * leader logs every second, so this proves that it ran. */
+static const struct event *campaign_in(const struct history *history, size_t member, struct span span)
+{
+    const struct event *event =
+        history_last(history, EVENT_NO_LEADER, member, ANY_MEMBER, span.begin, span.end);
+    return event != NULL && span_length(span_of(event)) >= LASTING ? event : NULL;
+}
+
 static void add_complaint(const struct history *history, const struct event *event,
                           struct complaint_list *complaints)
 {
@@ -66,6 +75,14 @@ static void add_complaint(const struct history *history, const struct event *eve
     const struct event *up = history_first(history, EVENT_PEER_UP, event->member, event->peer,
                                            event->end - SECOND, event->end + SAME_FAULT / 2);
     if (up != NULL) complaint.span.end = max_int64(up->end, complaint.span.end);
+
+    /* Probes are rare and late. The writer's time without a leader dates a cut link better. */
+    const struct event *campaign = campaign_in(history, event->member, span_of(event));
+    if (complaint.kind == F_LINK_FAILED && campaign != NULL) {
+        if (campaign->begin > event->begin - SAME_FAULT)
+            complaint.span.begin = min_int64(event->begin, campaign->begin);
+        if (up == NULL) complaint.span.end = max_int64(complaint.span.end, campaign->end);
+    }
 
     /* Ignore errors while the cluster starts, when some names do not resolve and some ports are not open yet. */
     if (!needs_both || !history_awaits_peer(history, event, up))
@@ -100,6 +117,7 @@ struct group {
     uint64_t awake;            /* the members that kept logging, and so were not stalled */
     bool has_dial;             /* a connection attempt failed, so not even the peer's kernel answered */
     const struct event *event; /* the most informative event; NULL if the group is empty */
+    const struct event *against[FACTS_SUBJECTS]; /* the first that accuses each member */
 };
 
 /* Rates how informative an event is. An alert or a timeout says little, and the other side logs the reason. */
@@ -116,6 +134,7 @@ static void join(struct group *group, const struct complaint *complaint)
     const struct event *event = complaint->event;
     group->span = group->event == NULL ? complaint->span : span_join(group->span, complaint->span);
     if (group->event == NULL || weight_of(event) > weight_of(group->event)) group->event = event;
+    if (group->against[complaint->accused] == NULL) group->against[complaint->accused] = event;
     group->accusers[complaint->accused] |=
         facts_bit(complaint->other != FACTS_CLUSTER ? complaint->other : complaint->accused);
     group->partners[complaint->accused] |= facts_bit(complaint->other);
@@ -154,13 +173,16 @@ static void conclude(struct history *history, enum fact_kind kind, struct group 
     if (kind == F_PORT_REFUSED && group->accusers[blamed] == 0) kind = F_LINK_FAILED;
 
     /* The network is at fault only if both ends are known to have run. */
-    bool is_heard = group->accusers[blamed] == 0 || (group->awake & facts_bit(blamed)) != 0;
+    const struct span early = {group->span.begin, group->span.end - span_length(group->span) / 2};
+    bool is_heard = group->accusers[blamed] == 0 || (group->awake & facts_bit(blamed)) != 0 ||
+                    campaign_in(history, blamed, early) != NULL;
     bool is_sure = is_heard && (group->writers & group->partners[blamed]) != 0;
     if (kind == F_LINK_FAILED && !is_heard) kind = F_WAS_SILENT;
 
     if (kind == F_LINK_FAILED && is_sure && mask_count(group->partners[blamed]) == 1)
         blamed = cut_off_end(history, group->span, blamed, mask_first(group->partners[blamed]));
 
+    if (kind == F_WAS_SILENT) group->event = group->against[blamed];
     struct timed_fact *timed = history_conclude(history, kind, group->event, group->span);
     timed->fact.subject = blamed;
     timed->fact.others = group->partners[blamed] & ~facts_bit(blamed);

@@ -74,12 +74,13 @@ static struct phrase phrase_of(struct builder *builder, const struct timed_fact 
     arena_reset(builder->scratch);
     struct facts *facts = facts_new(builder->scratch);
     size_t subject = timed->fact.subject;
-    for (uint64_t left = subjects | timed->fact.others | facts_bit(subject); left != 0; left &= left - 1) {
-        size_t member = mask_first(left);
-        facts_add(facts, (struct fact){.kind = F_NAME,
-                                       .subject = member,
-                                       .text = builder->history->writers.members[member].name});
+    const struct writers *writers = &builder->history->writers;
+    struct fact unseen = {.kind = F_LOGS_MISSING, .subject = subject};
+    for (size_t i = 0; i < writers->member_count; i++) {
+        facts_add(facts, (struct fact){.kind = F_NAME, .subject = i, .text = writers->members[i].name});
+        if (!writers->members[i].is_complete) unseen.others |= facts_bit(i);
     }
+    facts_add(facts, unseen);
     if (timed->context != F_NONE) facts_add(facts, (struct fact){.kind = timed->context, .subject = subject});
     return (struct phrase){.facts = facts,
                            .subject = subject,
@@ -136,24 +137,36 @@ static bool explains(const struct builder *builder, const struct node *cause, co
 
     uint64_t leaders = facts_bit(leaders_at(builder->history, began)) |
                        facts_bit(leaders_at(builder->history, began - NOTICED_LATE));
-    bool is_shaky = began < cause->timed->span.begin + ONSET ||
+    uint64_t down = downtime_voters(builder->history, began) & ~facts_bit(fact_of(cause)->subject);
+    bool is_shaky = down != 0 || began < cause->timed->span.begin + ONSET ||
                     (layer_of(effect) == LAYER_LAG && !is_mild(effect)) ||
                     (layer_of(cause) < LAYER_PEERS && layer_of(cause) > LAYER_RUNS);
     const struct judge_roles roles = {.leaders = leaders, .is_shaky = is_shaky};
     return judge_explains(&roles, cause->row, fact_of(cause), fact_of(effect));
 }
 
+/* Rates a cause of this effect. Each criterion outweighs all that follow it. */
+static int closeness(const struct node *cause, const struct node *effect)
+{
+    int64_t delay = effect->timed->span.begin - cause->timed->span.begin;
+    size_t subject = fact_of(effect)->subject;
+    const bool criteria[] = {!is_mild(cause),
+                             llabs(delay) < AFTERMATH &&
+                                 layer_of(cause) < LAYER_BUSY, /* a fault with which the effect began */
+                             delay <= 10 * MINUTE,
+                             !is_guess(cause),
+                             fact_of(cause)->subject == subject,
+                             is_of_link(cause) && (fact_of(cause)->others & facts_bit(subject)) != 0};
+    int rating = 0;
+    for (size_t i = 0; i < ARRAY_COUNT(criteria); i++) rating = 2 * rating + criteria[i];
+    return rating;
+}
+
 /* Whether `a` explains the effect better than `b`, which may be NULL. */
 static bool is_closer(const struct node *a, const struct node *b, const struct node *effect)
 {
-    size_t subject = fact_of(effect)->subject;
-    if (b == NULL || is_mild(a) != is_mild(b)) return b == NULL || is_mild(b);
-    bool a_is_old = effect->timed->span.begin - a->timed->span.begin > 10 * MINUTE,
-         b_is_old = effect->timed->span.begin - b->timed->span.begin > 10 * MINUTE;
-    if (a_is_old != b_is_old) return b_is_old;
-    if (is_guess(a) != is_guess(b)) return is_guess(b);
-    if ((fact_of(a)->subject == subject) != (fact_of(b)->subject == subject))
-        return fact_of(a)->subject == subject;
+    int lead = b == NULL ? 1 : closeness(a, effect) - closeness(b, effect);
+    if (lead != 0) return lead > 0;
     if (standing_of(a) != standing_of(b)) return standing_of(a) < standing_of(b);
     return span_overlap(a->timed->span, effect->timed->span) >
            span_overlap(b->timed->span, effect->timed->span);
@@ -201,8 +214,10 @@ static bool is_same_episode(const struct node *first, const struct node *node)
 
     /* Merge different facts about one member or link: a log and a recorder describe one fault differently. */
     bool is_same_link = (a->others & facts_bit(b->subject)) != 0 && (b->others & facts_bit(a->subject)) != 0;
-    return (is_known_member || is_same_link) && pause < AFTERMATH && layer_of(first) == layer_of(node) &&
-           resource_of(first) == resource_of(node);
+    bool is_alike = (layer_of(first) == layer_of(node) && resource_of(first) == resource_of(node)) ||
+                    (pause < 0 && strncmp(first->row->code, node->row->code,
+                                          (size_t)catalogue_id_size(node->row->code)) == 0);
+    return (is_known_member || is_same_link) && pause < AFTERMATH && is_alike;
 }
 
 static void find_episodes(struct builder *builder)
@@ -277,6 +292,7 @@ static void add_harm(const struct history *history, struct episode *episode, con
         fails = span_length(failing) >= NOTICED_LATE;
     }
     if (!fails) return;
+    if (!episode->has_failures) episode->missing = downtime_voters(history, failing.begin);
     episode->has_failures = true;
     episode->failing |= facts_bit(fact->subject);
     if (node->timed->event != NULL && fact->kind != F_QUOTA_RAN_OUT) failing.end -= node->timed->event->idle;
@@ -303,7 +319,7 @@ static struct draft draft_of(struct builder *builder, const struct node *first)
     struct span_list failures = {0};
     int severity = MODEL_NOTE;
     size_t repeats = 0;
-    bool may_be_routine = true;
+    bool may_be_routine = true, has_crash = false;
     for (const struct node *node = first->head; node != NULL; node = node->next) {
         int own = (int)node->row->severity + fact_of(node)->degree;
         if (node->timed->title != NULL)
@@ -312,6 +328,9 @@ static struct draft draft_of(struct builder *builder, const struct node *first)
         if (!is_mild(node)) episode->span = span_join(episode->span, node->timed->span);
         if (own > severity) severity = own;
         if (node->cause == NULL) may_be_routine &= node->timed->may_be_routine;
+        has_crash |= fact_of(node)->kind == F_WAS_KILLED;
+        if (node->cause == NULL && !node->timed->has_ended)
+            episode->goes_on |= node->timed->span.end >= builder->history->seen.end - 2 * SECOND;
         bool is_restart =
             fact_of(node)->kind == F_WAS_STOPPED || (node->cause == NULL && node->timed->may_be_routine);
         repeats += is_restart && fact_of(node)->subject == fact_of(first)->subject;
@@ -324,7 +343,7 @@ static struct draft draft_of(struct builder *builder, const struct node *first)
     episode->failed_for = history_unite(&failures, 0);
     bool is_planned =
         first->row->severity == MODEL_NOTE && (episode->absent != 0 || fact_of(first)->kind == F_MEMBER_WENT);
-    bool is_routine = (is_planned || may_be_routine) && repeats < 3 &&
+    bool is_routine = (is_planned || may_be_routine) && !has_crash && repeats < 3 &&
                       episode->failed_for < (is_planned ? NOTICED_LATE : ELECTION);
     bool are_all_down = builder->history->writers.member_count == 1 && episode->absent != 0;
     episode->severity = is_routine                              ? MODEL_NOTE
@@ -344,8 +363,9 @@ static struct draft draft_of(struct builder *builder, const struct node *first)
         draft.lead->timed->event != NULL && fact_of(draft.lead)->kind != F_LOGGED_OTHER)
         episode->severity = severity_of_delays(&draft);
 
-    episode->goes_on =
-        !(is_routine && is_planned) && episode->cause_span.end >= builder->history->seen.end - 2 * SECOND &&
+    episode->missing &= ~(episode->absent | episode->members);
+    episode->goes_on &=
+        !(is_routine && is_planned) &&
         (episode->absent != 0 || episode->cause_span.end >= builder->history->collected - ONSET);
     if (!is_routine && span_overlap(episode->span, builder->history->wanted) >= 0)
         EACH_IN (span, failures) ARRAY_ADD(builder->failures.items, builder->failures.count, *span);
@@ -482,6 +502,11 @@ static struct episode episode_of(struct builder *builder, const struct draft *dr
             arena_printf(builder->history->arena, "%s; nothing that was seen shows the cause", episode.cause);
     if (!episode.goes_on && (timed->event == NULL || timed->fact.sign != SIGN_NONE))
         episode.advice = arena_printf(builder->history->arena, "if it happens again: %s", episode.advice);
+    episode.is_calm = true;
+    EACH_IN (span, builder->failures) episode.is_calm &= span_overlap(*span, episode.span) < 0;
+    for (const struct node *node = builder->nodes; node < builder->nodes + builder->count; node++)
+        if (span_overlap(node->timed->span, episode.span) >= 0)
+            episode.is_calm &= layer_of(node) != LAYER_FAILS && layer_of(node) != LAYER_WAITS;
     write_steps(builder, draft, &episode);
     return episode;
 }

@@ -35,8 +35,9 @@ struct episode {
     bool is_symptom; /* nothing points to a cause */
     bool goes_on;    /* the episode lasts until the sources end */
     /* The impact on clients. */
-    uint64_t failing, absent; /* the members at which calls failed, and those that were down */
-    bool has_failures;
+    uint64_t failing, absent;   /* the members at which calls failed, and those that were down */
+    uint64_t missing;           /* other voters that were already down when calls began to fail */
+    bool has_failures, is_calm; /* calm: no call suffered meanwhile, whatever the cause */
     int64_t failed_for;
     double longest_wait; /* seconds; 0: no slow call is known */
     bool has_waits, has_election;

@@ -80,14 +80,6 @@ static void conclude_rejection(struct history *history, const struct event *even
                (event->count < REPEATED && timed->context != F_DATES_WRONG && has_passed(history, event)));
 }
 
-/* Adds a fact for a membership change. Skips the old changes that a member logs again when it starts or joins. */
-static void conclude_membership(struct history *history, const struct event *event, enum fact_kind kind)
-{
-    if (history_is_of_start(history, event) || event->peer_id == 0) return;
-    size_t member = attribution_member(&history->writers, event->peer_id);
-    history_conclude(history, kind, event, span_of(event))->fact.subject = member;
-}
-
 /* Errors are normal while a member stops. Otherwise a known error matters if it ends the log or keeps recurring. */
 static void conclude_error(struct history *history, const struct event *event)
 {
@@ -153,9 +145,6 @@ void warnings_conclude(struct history *history)
             else if (kind == EVENT_REJECTS_CLIENT ||
                      (kind == EVENT_REJECTS && !link_faults_is_of_peer(history, event)))
                 conclude_rejection(history, event);
-            else if (kind == EVENT_MEMBER_ADDED || kind == EVENT_MEMBER_REMOVED)
-                conclude_membership(history, event,
-                                    kind == EVENT_MEMBER_ADDED ? F_MEMBER_CAME : F_MEMBER_WENT);
         }
 
     conclude_alarms(history, EVENT_QUOTA, EVENT_QUOTA_ENDS, F_QUOTA_RAN_OUT);

@@ -104,7 +104,11 @@ void timeline_say_harm(const struct timeline *timeline, const struct episode *ep
         say_names(timeline, episode->absent, out);
         buf_append_string(out, " served nobody while down");
     }
-    if (out->size == start) buf_append_string(out, "no slow or failed call is recorded");
+    if (episode->missing != 0) buf_append_string(out, "; the quorum already had to do without ");
+    say_names(timeline, episode->missing, out);
+    if (out->size == start)
+        buf_append_string(out, episode->is_calm ? "no slow or failed call is recorded"
+                                                : "calls suffered meanwhile, but not clearly from this");
 }
 
 void timeline_say_step(const struct episode_step *step, struct buf *out)
