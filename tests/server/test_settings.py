@@ -99,6 +99,15 @@ def test_a_limit_that_hurts_is_not_spread_though_most_members_have_it(cluster):
     assert f"another --{QUOTA}" in text and f"set --{QUOTA}=1000000" not in text
 
 
+def test_a_difference_that_hurt_nobody_is_no_incident(cluster):
+    cluster[2].stop()
+    cluster[2].start(f"--{QUOTA}={4096 * MIB}")
+    time.sleep(4)  # for a few samples of the recorders
+    report = json.loads(cluster[0].ctl("diagnose", "--since=1h", "-w", "json", status=None).stdout)
+    assert "settings-differ" in [finding["id"] for finding in report["findings"]]
+    assert "settings-differ" not in [episode["id"] for episode in report["timeline"]["episodes"]]
+
+
 def test_different_quotas_are_a_rollout_and_leave_the_same_data(sandbox):
     cluster = sandbox.cluster(3, f"--{QUOTA}={MIB}").start()
     apart = time.monotonic() + 1.5

@@ -376,7 +376,7 @@ def test_the_end_of_a_sole_member_is_an_incident():
 
 # The stories in which m3 has no part, but for mere symptoms, which its loss may explain.
 WITHOUT_M3 = [code for code, (_, lines, *missing) in STORIES.items()
-              if not missing and not code.startswith(("unexplained", "errors-reported.past-unknown", "slow-requests", "calls-refused"))
+              if not missing and not code.startswith(("unexplained", "errors-reported.past-unknown", "slow-requests"))
               and not re.search(f"m3|{IDS['m3']}|{IDS['m4']}", str(lines))]
 
 

@@ -330,6 +330,8 @@ static void no_forecast_outranks_harm_and_no_contradicted_cause_is_named(void **
         judge_scene(&scene, row, row);
         if (against != F_NONE)
             assert_false(has_code(row->code));
+        else if ((row->explains & LAYER(WAITS)) != 0) /* the forecast has come true */
+            assert_true(judgement.findings[0].hurts);
         else
             assert_string_equal(judgement.findings[0].id, "unexplained");
     }

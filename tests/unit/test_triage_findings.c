@@ -1,5 +1,6 @@
 /* Which findings triage reports, and which it must not. Each cluster is described in a few lines. */
 #include "tests/unit/triage_cluster.h"
+#include "tools/triage/collect/trend.h"
 
 static void a_healthy_cluster_has_no_findings(void **state)
 {
@@ -753,6 +754,22 @@ static void a_flood_is_no_note_once_room_is_short(void **state)
     model_free(model);
 }
 
+static void a_rise_in_bursts_is_a_trend(void **state)
+{
+    (void)state;
+    for (int period = 1; period <= 3; period++) {
+        struct model *model = new_cluster();
+        told[0].growth = 1e-12;
+        for (int second = 0; second <= 9; second++) {
+            told[0].size += second % period == 0;
+            refresh(model);
+        }
+        const struct trend trend = TREND(model->members[0], db_size, 0);
+        assert_true(trend.steps >= 3 && trend.scrapes >= 5);
+        model_free(model);
+    }
+}
+
 static void a_few_free_pages_do_not_hide_the_history(void **state)
 {
     (void)state;
@@ -970,6 +987,7 @@ int main(void)
         cmocka_unit_test(one_look_lasts_until_growth_can_be_predicted),
         cmocka_unit_test(a_bulk_load_is_a_note_that_ends_with_it),
         cmocka_unit_test(a_flood_is_no_note_once_room_is_short),
+        cmocka_unit_test(a_rise_in_bursts_is_a_trend),
         cmocka_unit_test(a_few_free_pages_do_not_hide_the_history),
         cmocka_unit_test(a_backup_is_no_large_read_and_a_pool_is_no_churn),
         cmocka_unit_test(a_deposed_leader_is_no_second_one),

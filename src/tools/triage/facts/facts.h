@@ -94,7 +94,7 @@ enum standing {
     STANDING_RECORDED, /* a member or its host says that it happened: a stop, a freeze, an alarm, a new member */
     STANDING_MEASURED, /* a time or a count that is bad in itself: a slow sync, a call that failed */
     STANDING_INFERRED, /* concluded from rates or from silence, which may have other reasons */
-    STANDING_FORECAST, /* harm that may come. It is never an incident */
+    STANDING_FORECAST, /* harm that may come. It is no incident before it has */
 };
 
 enum { FACT_AGAINST_MAX = 4 };

@@ -111,13 +111,13 @@ static bool is_shaky(const struct judge_state *state)
 }
 
 /* Whether calls are refused for a specific reason that `cause` cannot explain. A load provokes at most one. A delay
- * lets leases expire, and history be compacted. */
+ * or an outage lets leases and tokens expire, and history be compacted. */
 static bool is_unrelated(const struct match *cause, const struct match *effect)
 {
     enum sign sign = effect->key->sign;
     if ((sign_entry(sign)->places & AT_CALL) == 0 || sign == SIGN_OVERLOAD) return false;
-    if (layer_of(cause) == LAYER_PROCESSOR || layer_of(cause) == LAYER_DISK)
-        return sign != SIGN_LEASE_GONE && sign != SIGN_COMPACTED;
+    if ((1U << layer_of(cause) & (LAYER(PROCESSOR) | LAYER(DISK) | LAYER(LINK) | LAYER(DOWN))) != 0)
+        return sign != SIGN_LEASE_GONE && sign != SIGN_BAD_TOKEN && sign != SIGN_COMPACTED;
     return (layer_of(cause) == LAYER_LOAD || layer_of(cause) == LAYER_FLOOD) && sign != SIGN_RATE_LIMIT &&
            sign != cause->row->provokes;
 }

@@ -56,8 +56,9 @@ static void describe(const struct step *step, const struct fact *fact, const str
 static void record(const struct step *step, const struct fact *fact, const struct model_finding *finding)
 {
     struct history *history = step->history;
-    bool falls = (fact_type(fact->kind)->traits & FALLS) != 0, has_run_out = falls && fact->degree > 0;
-    int degree = fact_standing(fact->kind) == STANDING_FORECAST && !has_run_out ? -1 : 0;
+    bool falls = (fact_type(fact->kind)->traits & FALLS) != 0;
+    bool has_come_true = (falls && fact->degree > 0) || (finding != NULL && finding->hurts);
+    int degree = fact_standing(fact->kind) == STANDING_FORECAST && !has_come_true ? -1 : 0;
     if (degree < 0 && fact->client.name[0] == 0) return; /* a forecast is kept only to tell who caused it */
 
     size_t subject = subject_of(step, fact->subject), count = history->facts.count;
