@@ -421,6 +421,13 @@ def test_only_an_unstarted_voter_makes_a_crash_cost_the_quorum(is_learner, then,
     assert ("calls failed during 31s" in said) == ("had to do without" in said) == votes and "3 times" not in said
 
 
+def test_a_member_that_went_later_was_not_missing_already(tmp_path):
+    lines = killed("m2", AT, 48) + [one for one in restarts("m3", AT + 8, 30) if one[1] != "m2"]
+    lines += line("m1", AT + 25, "apply request took too long", took="1s", error="context deadline exceeded")
+    said = " ".join(diagnose("--verbose", save(tmp_path / "logs", logs_of(lines), random.Random(1))).stdout.split())
+    assert "do without m2" in said and "do without m3" not in said
+
+
 def test_only_logs_that_are_missing_are_asked_for(tmp_path):
     for missing in [], ["m3"]:
         logs = save(tmp_path / str(missing), logs_of(STORIES["link-slow.past"][1], *missing), random.Random(1))

@@ -226,6 +226,26 @@ def test_the_victim_of_a_full_quota_gets_no_rule(member):
     assert [one["next"] for one in look([member])["findings"] if (one["next"] or "").startswith("rule")] == []
 
 
+def test_a_client_that_lacks_a_permission_gets_no_rule(sandbox):
+    member = sandbox.member("--bcrypt-cost=4").start()
+    member.ctl("user", "add", "app:secret")
+    users.enable(member, "secret")
+    token = json.loads(member.http("/v3/auth/authenticate", {"name": "app", "password": "secret"}).text)["token"]
+    app = users.User(member, [("token", token)])
+    for _ in range(120):
+        assert app.call("KV/Put", {1: "key"}).status == users.DENIED
+    Outsider(member, POLITE).repeat(lambda *_: app.call("KV/Put", {1: "key"}), 0.1)
+    assert not (finding(member, "|".join(REFUSALS), "", "--user=root:secret")["next"] or "").startswith("rule")
+
+
+def test_what_a_throttle_delays_is_no_slowness(member):
+    member.ctl("rule", "throttle", f"address:{RUDE}", "--requests=1")
+    rude = Outsider(member, RUDE).repeat(lambda client, _: client.put("key"))
+    wait_for("it is delayed", lambda: rude.served > 3)
+    for _ in range(3):
+        assert "on average" not in member.ctl("diagnose", "-v", status=None).stdout
+
+
 def test_members_that_do_not_enforce_a_rule_are_named(sandbox):
     cluster = sandbox.cluster([OURS, OURS, ETCD35]).start()
     cluster[0].ctl("rule", "block", f"address:{RUDE}", "--name=out", status=None)

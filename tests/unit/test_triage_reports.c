@@ -886,6 +886,25 @@ static void a_clean_stop_is_a_note_until_the_member_stays_down(void **state)
     model_free(model);
 }
 
+static void a_guess_is_a_maybe_in_every_report(void **state)
+{
+    (void)state;
+    struct model *model = new_cluster();
+    refresh(model);
+    told[2].failure = MODEL_HANGS;
+    told[0].active[2] = told[1].active[2] = 0;
+    refresh(model);
+    assert_true(model->findings[0].is_guess);
+    for (int is_brief = 0; is_brief < 2; is_brief++) {
+        struct buf text = {0};
+        (is_brief ? report_brief : report_text)(model, NULL, &text);
+        assert_has(buf_string(&text), "  maybe  ");
+        assert_null(strstr(buf_string(&text), "  likely  "));
+        buf_deinit(&text);
+    }
+    model_free(model);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -936,6 +955,7 @@ int main(void)
         cmocka_unit_test(a_refused_client_counts_while_it_backs_off),
         cmocka_unit_test(a_stranger_that_shares_a_members_port_is_named),
         cmocka_unit_test(a_member_that_catches_up_is_no_burst_of_writes),
+        cmocka_unit_test(a_guess_is_a_maybe_in_every_report),
         cmocka_unit_test(a_clean_stop_is_a_note_until_the_member_stays_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

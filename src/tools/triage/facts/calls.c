@@ -50,10 +50,10 @@ static void gather_symptoms(const struct gathering *on)
 {
     const struct model_member *member = on->member;
     const struct experience *experience = &member->experience;
-    double ruled = gather_is_throttled(on, NULL) ? member->waits.of[WAIT_ADMISSION] : 0;
-    double mean = member->waits.source == WAITS_MEASURED && member->waits.calls >= 1
-                      ? (waits_service(&member->waits) - ruled) / member->waits.calls
-                      : 0;
+    /* The mean includes the calls that a rule delays on purpose. */
+    bool has_mean =
+        member->waits.source == WAITS_MEASURED && member->waits.calls >= 1 && !gather_is_throttled(on, NULL);
+    double mean = has_mean ? waits_service(&member->waits) / member->waits.calls : 0;
     if (member->has_lapsed && member->is_up) ADD_FACT(on, LAPSED);
     if (is_only_far(on)) return;
 

@@ -17,8 +17,9 @@
 #define ERRORS_HIGH      0.7   /* errors of one kind of request that suggest a retry loop */
 #define COMPACTIONS_HIGH 0.2
 enum {
-    SEVERAL = 4,      /* so many refusals in about ten seconds are worth reporting */
-    GRANTS_HIGH = 30, /* leases granted to one client */
+    SEVERAL = 4,           /* so many refusals in about ten seconds are worth reporting */
+    REFUSALS_A_LOAD = 200, /* and so many are worth a rule */
+    GRANTS_HIGH = 30,      /* leases granted to one client */
     GRANTS_MANY = 100,
     EXPIRIES_MANY = 50,
     LOGINS_MANY = 3,
@@ -88,7 +89,8 @@ static void add_refusal(const struct gathering *on, const Cetcdpb__Refusal *refu
 static struct fact_client spare_victim(struct fact_client client, const Cetcdpb__Refusal *refusal)
 {
     enum api_error error = refusal != NULL ? api_error_by_text(bytes_from_string(refusal->error)) : API_OK;
-    if (error == API_ERROR_NO_SPACE || error == API_ERROR_INVALID_AUTH_TOKEN)
+    bool lacks_permission = error == API_ERROR_PERMISSION_DENIED && refusal->weight < REFUSALS_A_LOAD;
+    if (error == API_ERROR_NO_SPACE || error == API_ERROR_INVALID_AUTH_TOKEN || lacks_permission)
         client.rule = client.caveat = NULL;
     return client;
 }

@@ -292,7 +292,7 @@ static void add_harm(const struct history *history, struct episode *episode, con
         fails = span_length(failing) >= NOTICED_LATE;
     }
     if (!fails) return;
-    if (!episode->has_failures) episode->missing = downtime_voters(history, failing.begin);
+    if (!episode->has_failures) episode->missing = downtime_voters(history, episode->cause_span.begin);
     episode->has_failures = true;
     episode->failing |= facts_bit(fact->subject);
     if (node->timed->event != NULL && fact->kind != F_QUOTA_RAN_OUT) failing.end -= node->timed->event->idle;

@@ -137,7 +137,7 @@ static void say_finding(const struct model_finding *finding, const struct report
     buf_printf(out, "  [%s, since %s]\n", finding->id, iso_time(finding->since, ISO_UTC).text);
     for (size_t i = 0; i < finding->evidence_count; i++)
         say_part(out, i == 0 ? "evidence" : "", finding->evidence[i]);
-    say_part(out, "likely", finding->cause);
+    say_part(out, finding->is_guess ? "maybe" : "likely", finding->cause);
     say_part(out, "do", finding->advice);
     say_command(finding, program, out);
     say_part(out, "then", finding->check);
