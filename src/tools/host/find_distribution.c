@@ -220,7 +220,7 @@ static void find_in(struct host *host, struct arena *arena, const struct distrib
 
     const char *unit = arena_strdup(arena, member.unit);
     if (row->manifests != NULL) host_find_pods(host, arena, expanded(&setup, row->manifests));
-    if (row->command != NULL && describe(&setup, &launch, &member))
+    if (describe(&setup, &launch, &member))
         host_add(host, &launch, &member);
     else
         arena_free(member.arena);

@@ -26,9 +26,8 @@ static const char *file_of(const struct process *process, const char *name)
 static struct words read_items(struct arena *arena, const char *path)
 {
     struct words items = {0};
-    struct bytes text = host_read(arena, path);
-    for (size_t at = 0; at < text.size; at += items.items[items.count - 1].size + 1)
-        words_add(&items, arena, bytes_from_string((const char *)text.data + at));
+    for (struct bytes rest = host_read(arena, path); rest.size > 0;)
+        words_add(&items, arena, bytes_split(&rest, 0));
     return items;
 }
 

@@ -600,10 +600,9 @@ int64_t postmortem_explain(void *context, struct model *model)
 
     for (size_t i = 0; i < model->member_count; i++) {
         struct postmortem_subject subject = postmortem_subject_of(model, model->members[i]);
-        if (!subject.is_silent) continue;
+        if (model->members[i]->local[0] != 0) continue;
         struct buf report = {0};
-        if (model->members[i]->local[0] == 0)
-            postmortem_write(&postmortem->host, &subject, postmortem->obstacle, &report);
+        postmortem_write(&postmortem->host, &subject, postmortem->obstacle, &report);
         if (report.size > 0) model_apply_local(model, subject.serial, buf_string(&report));
         buf_deinit(&report);
     }

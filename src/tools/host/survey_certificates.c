@@ -4,6 +4,7 @@
 #include "base/array.h"
 #include "base/cstring.h"
 #include "base/duration.h"
+#include "tls/certificate.h"
 
 #include <errno.h>
 #include <openssl/err.h>
@@ -31,19 +32,13 @@ struct inventory {
     STACK_OF(X509) * relied_on; /* the certificates in verified chains; borrowed from `files` */
 };
 
-static int64_t seconds_of(const ASN1_TIME *time)
-{
-    struct tm parts;
-    return ASN1_TIME_to_tm(time, &parts) == 1 ? timegm(&parts) : 0;
-}
-
 /* ---- Reading and checking ---- */
 
 /* Reads a certificate file into the inventory; NULL if there is no path. A file keeps the first of its roles. */
 static struct file *add_file(struct inventory *inventory, const char *path, enum certificate_role role)
 {
     const struct survey *survey = inventory->survey;
-    if (path == NULL || path[0] == 0 || inventory->count == FILES_MAX) return NULL;
+    if (!string_is_set(path) || inventory->count == FILES_MAX) return NULL;
     /* A path through /proc/PID/root is gone once the process has exited. */
     if (survey->member->pid == 0 && string_starts_with(host_plain_path(survey->host, path), "/proc/"))
         return NULL;
@@ -226,8 +221,8 @@ static struct model_certificate row_of(const struct inventory *inventory, const 
     if (certificate == NULL) return row;
 
     int64_t now = time(NULL);
-    row.begins = seconds_of(X509_get0_notBefore(certificate));
-    row.ends = seconds_of(X509_get0_notAfter(certificate));
+    row.begins = certificate_seconds(X509_get0_notBefore(certificate));
+    row.ends = certificate_seconds(X509_get0_notAfter(certificate));
     if (row.state <= CERTIFICATE_NOT_CHECKED)
         row.state = row.ends < now                                            ? CERTIFICATE_EXPIRED
                     : row.begins > now                                        ? CERTIFICATE_NOT_YET_VALID
@@ -286,7 +281,7 @@ static void advise_on_leaves(const struct survey *survey, bool are_renewable)
 static void advise_on_clients(const struct survey *survey)
 {
     const char *unit = survey->api_server.unit;
-    if (unit != NULL && unit[0] != 0)
+    if (string_is_set(unit))
         ADD_FACT(HOST_RESTART_CLIENTS, .text = TEXT("the API server with `systemctl restart %s`",
                                                     installer_path(survey->host, unit, survey->arena)));
     else if (unit != NULL && STEP(RESTART_CLIENTS)[0] != 0)

@@ -347,7 +347,7 @@ static void take_endpoints(const struct survey *survey, const struct query *answ
 void survey_peers(struct survey *survey)
 {
     const struct postmortem_subject *subject = survey->subject;
-    bool is_listed = subject->peer_url[0] != 0;
+    bool is_listed = !lacks_list(survey);
     bool advertises = survey->member->settings[HOST_ADVERTISE_PEER_URLS][0] != 0;
     enum host_setting setting = advertises ? HOST_ADVERTISE_PEER_URLS : HOST_PEER_URLS;
     survey->own_urls = host_setting_list(survey->member, setting, survey->arena);

@@ -167,9 +167,8 @@ static void take_report(struct incident *incident, const char *file, struct byte
 
     struct moment made;
     /* Older bundles have no time. */
-    struct error *error = moment_parse(text_in(incident, report, "time"), 0, &made);
-    if (error == NULL) history_add_end(incident->history, made.time);
-    error_free(error);
+    if (call_succeeds(moment_parse(text_in(incident, report, "time"), 0, &made)))
+        history_add_end(incident->history, made.time);
 
     if (report == NULL || incident->verdict_count == VERDICTS_MAX)
         history_add_note(incident->history, "%s: %s", file,

@@ -112,13 +112,11 @@ static struct error *add_key(const struct provider *provider, const json_t *key,
                           provider->least == SECRETBOX_KEY ? "32" : "16, 24 or 32");
 
     struct keyring *added = arena_alloc(arena, sizeof(*added));
-    *added = (struct keyring){provider, arena_copy(arena, buf_bytes(&name)),
-                              arena_copy(arena, buf_bytes(&secret)), *keyring};
+    *added = (struct keyring){provider, arena_take_bytes(arena, &name), arena_take_bytes(arena, &secret),
+                              *keyring};
     *keyring = added;
 
-    buf_deinit(&name);
     buf_deinit(&encoded);
-    buf_deinit(&secret);
     return error;
 }
 

@@ -156,25 +156,20 @@ bool kubernetes_is_key_of_secret(struct bytes key)
     return bytes_contains(key, "/registry/secrets/") || bytes_contains(key, "/kubernetes.io/secrets/");
 }
 
-static const uint8_t *skip_quotes_and_blanks(const uint8_t *at, const uint8_t *end)
-{
-    while (at < end && (isspace(*at) || *at == '"' || *at == '\'' || *at == '\\')) at++;
-    return at;
-}
-
 /* Whether JSON or YAML text appears to contain `name: word`. If `word` is "", any value matches. */
 static bool has_field(struct bytes text, const char *name, const char *word)
 {
-    const uint8_t *end = text.data + text.size;
+    static const char filler[] = WHITE_SPACE "\"'\\";
     size_t size = strlen(word);
-    for (const uint8_t *at = text.data; (at = memmem(at, (size_t)(end - at), name, strlen(name))) != NULL;) {
+    struct bytes rest = text;
+    for (const uint8_t *at; (at = bytes_find(rest, bytes_from_string(name))) != NULL;) {
         bool begins_name = at == text.data || !isalnum(at[-1]) || (at > text.data + 1 && at[-2] == '\\');
-        at = skip_quotes_and_blanks(at + strlen(name), end);
-        if (!begins_name || at == end || *at != ':') continue;
+        rest = bytes_trim_start(bytes_between(at + strlen(name), text.data + text.size), filler);
+        if (!begins_name || !bytes_starts_with(rest, BYTES_LITERAL(":"))) continue;
         if (size == 0) return true;
-        at = skip_quotes_and_blanks(at + 1, end);
-        bool matches = bytes_starts_with(bytes_of(at, (size_t)(end - at)), bytes_from_string(word));
-        if (matches && (at + size == end || !isalnum(at[size]))) return true;
+        rest = bytes_trim_start(bytes_skip(rest, 1), filler);
+        bool matches = bytes_starts_with(rest, bytes_from_string(word));
+        if (matches && (rest.size == size || !isalnum(rest.data[size]))) return true;
     }
     return false;
 }

@@ -2,6 +2,7 @@
 
 #include "api/message.h"
 #include "base/container.h"
+#include "base/cstring.h"
 #include "base/duration.h"
 #include "base/flag.h"
 #include "base/list.h"
@@ -97,9 +98,7 @@ struct model_intent collect_intent(const struct flag_set *flags)
 enum model_login collect_login(const struct client_options *options)
 {
     struct endpoint first;
-    if ((options->user == NULL || options->user[0] == 0) &&
-        (options->token == NULL || options->token[0] == 0))
-        return MODEL_LOGIN_NONE;
+    if (!string_is_set(options->user) && !string_is_set(options->token)) return MODEL_LOGIN_NONE;
     if (options->endpoint_count == 0 || !endpoint_parse(options->endpoints[0], &first))
         return MODEL_LOGIN_OPEN;
 
@@ -213,12 +212,14 @@ static void question_free(struct question *question)
         collector->handler.on_round(collector->handler.context);
 }
 
-static bool is_asked(const struct collector *collector, enum answer_kind kind, uint64_t serial)
+/* Returns NULL if no such question is open. There is never more than one. */
+static struct question *find_question(const struct collector *collector, enum answer_kind kind,
+                                      uint64_t serial)
 {
-    const struct question *question;
+    struct question *question;
     LIST_FOREACH (question, &collector->questions, all)
-        if (question->kind == kind && question->serial == serial) return true;
-    return false;
+        if (question->kind == kind && question->serial == serial) return question;
+    return NULL;
 }
 
 static void on_metrics_timer(struct loop *loop, struct loop_timer *timer);
@@ -430,7 +431,7 @@ static void on_reply(void *context, struct client_reply *reply)
 static struct question *ask(struct collector *collector, enum answer_kind kind, uint64_t serial,
                             const char *endpoint, enum client_rpc method, const ProtobufCMessage *request)
 {
-    if (is_asked(collector, kind, serial)) return NULL;
+    if (find_question(collector, kind, serial) != NULL) return NULL;
     struct client_call_options options = {.endpoint = endpoint,
                                           .is_automatic = true,
                                           .is_probe = kind == ANSWER_READ,
@@ -460,7 +461,7 @@ static void ask_read(struct collector *collector, const struct model_member *mem
         request.key = message_binary(access->is_limited ? access->ranges[0].key : BYTES_LITERAL("health"));
         request.count_only = true;
         ask(collector, ANSWER_READ, member->serial, member->endpoint, CLIENT_RANGE, &request.base);
-    } else if (!bytes_starts_with(bytes_from_string(member->version), BYTES_LITERAL("3.4."))) {
+    } else if (!string_starts_with(member->version, "3.4.")) {
         /* For a user who may read no key: since etcd 3.5, the member list can be read through the leader, too. */
         Etcdserverpb__MemberListRequest request = list_request;
         request.linearizable = true;
@@ -546,7 +547,7 @@ static bool is_due(int64_t *asked, int64_t period)
 static void ask_lists(struct collector *collector, const char *endpoint)
 {
     ask(collector, ANSWER_MEMBERS, 0, endpoint, CLIENT_MEMBER_LIST, &list_request.base);
-    if (is_asked(collector, ANSWER_LEASES, 0) ||
+    if (find_question(collector, ANSWER_LEASES, 0) != NULL ||
         !is_due(&collector->leases_asked, collector->model->lease_list.period))
         return;
     Etcdserverpb__LeaseLeasesRequest request = ETCDSERVERPB__LEASE_LEASES_REQUEST__INIT;
@@ -559,7 +560,7 @@ static void ask_access(struct collector *collector, const char *endpoint)
 {
     const struct model_fetch *access = &collector->model->key_read;
     bool has_failed = !access->good && access->trouble != MODEL_LOGIN && access->trouble != MODEL_FORBIDDEN;
-    if (is_asked(collector, ANSWER_ACCESS, 0) || collector->learning.is_running ||
+    if (find_question(collector, ANSWER_ACCESS, 0) != NULL || collector->learning.is_running ||
         keeps_losing_tokens(collector) ||
         !(is_due(&collector->access_asked, ACCESS_PERIOD) || (has_failed && access->failures == 1)))
         return;
@@ -782,15 +783,11 @@ void collector_hold_reads(struct collector *collector)
  * deadline and then say less. */
 static void cancel_status(struct collector *collector, uint64_t serial, struct model_failure failure)
 {
-    struct question *question;
-    LIST_FOREACH (question, &collector->questions, all) {
-        if (question->kind != ANSWER_STATUS || question->serial != serial || question->cancel_reason.size > 0)
-            continue;
-        buf_append_string(&question->cancel_reason, failure.why);
-        question->trouble = failure.trouble;
-        client_call_cancel(question->call);
-        return;
-    }
+    struct question *question = find_question(collector, ANSWER_STATUS, serial);
+    if (question == NULL || question->cancel_reason.size > 0) return;
+    buf_append_string(&question->cancel_reason, failure.why);
+    question->trouble = failure.trouble;
+    client_call_cancel(question->call);
 }
 
 static void fail_metrics(struct collector *collector, const struct question *question,
@@ -873,12 +870,11 @@ static void refuse_page(struct collector *collector, const struct question *ques
                         struct bytes body)
 {
     char why[64];
-    if (status == 400 && bytes_find(body, BYTES_LITERAL("HTTPS")) != NULL) {
-        fail_metrics(collector, question, (struct model_failure){MODEL_TLS, WORDS_WANTS_TLS});
-        return;
-    }
     snprintf(why, sizeof(why), WORDS_HTTP_STATUS " %d", status);
-    fail_metrics(collector, question, (struct model_failure){MODEL_OTHER_TROUBLE, why});
+    if (status == 400 && bytes_contains(body, "HTTPS"))
+        fail_metrics(collector, question, (struct model_failure){MODEL_TLS, WORDS_WANTS_TLS});
+    else
+        fail_metrics(collector, question, (struct model_failure){MODEL_OTHER_TROUBLE, why});
 }
 
 /* Its status would only wait for the deadline. */
@@ -935,13 +931,12 @@ static void on_metrics_response(struct http1_client_request *request, int status
     if (certificate_end != 0)
         buf_printf(&question->connection, "\n" SCRAPE_CERTIFICATE_ENDS " %lld\n", (long long)certificate_end);
     for (size_t i = 0; i < count; i++) {
-        char text[64];
+        char text[64] = "";
         struct tm time = {.tm_year = 0};
         struct bytes value = headers[i].value;
         question->is_waiting |= bytes_equal(value, BYTES_LITERAL(EARLY_TYPE));
         if (!bytes_equal(headers[i].name, BYTES_LITERAL("date")) || value.size >= sizeof(text)) continue;
         bytes_copy(text, value);
-        text[value.size] = 0;
         /* A late answer does not show when the member read its clock. */
         if (half_way > 1 || strptime(text, "%a, %d %b %Y %H:%M:%S", &time) == NULL) continue;
         buf_printf(&question->connection, "\n" SCRAPE_CLOCK_AHEAD " %.1f\n",
@@ -999,13 +994,12 @@ static void ask_metrics(struct collector *collector, const struct model_member *
 {
     static const struct http1_client_handler handler = {.on_response = on_metrics_response,
                                                         .on_done = on_metrics_done};
-    if (is_asked(collector, ANSWER_METRICS, member->serial)) return;
+    if (find_question(collector, ANSWER_METRICS, member->serial) != NULL) return;
     struct question *question = question_new(collector, ANSWER_METRICS, member->serial);
-    if (!collector_get(collector, member, "/metrics", &handler, question)) {
+    if (collector_get(collector, member, "/metrics", &handler, question))
+        find_scraper(collector, member->serial)->asked = clock_monotonic();
+    else
         question_free(question);
-        return;
-    }
-    find_scraper(collector, member->serial)->asked = clock_monotonic();
 }
 
 /* Requests the metrics of those members whose metrics were not requested in this round. */
@@ -1023,7 +1017,7 @@ static void ask_all_metrics(struct collector *collector)
 static void on_metrics_timer(struct loop *loop, struct loop_timer *timer)
 {
     (void)loop;
-    ask_all_metrics((struct collector *)(void *)((char *)timer - offsetof(struct collector, metrics_timer)));
+    ask_all_metrics(CONTAINER(timer, struct collector, metrics_timer));
 }
 
 /* Behind a load balancer, a connection may lead to another member, whose pages the model ignores. */
@@ -1037,7 +1031,7 @@ static bool waits_for_renewal(const struct collector *collector, const struct sc
         (collector->model->is_glance && model_same_endpoint(member->endpoint, member->client_url));
     bool is_hasty = !member->metrics.good && scraper->connect_timeout < connect_timeout(collector);
     return (is_astray || is_hasty || wants_samples || clock_monotonic() - scraper->begun >= RENEWAL_PERIOD) &&
-           !is_asked(collector, ANSWER_METRICS, scraper->serial);
+           find_question(collector, ANSWER_METRICS, scraper->serial) == NULL;
 }
 
 /* Drops the connections to members that have left the model, and those that must begin anew. */
@@ -1077,13 +1071,12 @@ static void log_in_at_peers(struct collector *collector)
 static void give_up_on_lost(struct collector *collector, const struct model_member *member)
 {
     const struct model *model = collector->model;
-    const struct question *question;
-    bool is_lost = false, is_overdue = false;
-    LIST_FOREACH (question, &collector->questions, all)
-        is_overdue |= question->kind == ANSWER_STATUS && question->serial == member->serial &&
-                      clock_monotonic() - question->started - question->delay.sum > 2 * USUAL_TIMEOUT;
+    const struct question *status = find_question(collector, ANSWER_STATUS, member->serial);
+    if (status == NULL || clock_monotonic() - status->started - status->delay.sum <= 2 * USUAL_TIMEOUT)
+        return;
 
-    for (size_t i = 0; is_overdue && i < model->member_count; i++) {
+    bool is_lost = false;
+    for (size_t i = 0; i < model->member_count; i++) {
         enum link_state state = link_of(model, model->members[i], member).state;
         if (link_carries(state)) return;
         is_lost |= state == LINK_CUT;

@@ -443,11 +443,10 @@ static bool has_alarm(const struct model_alarm *alarms, size_t count, struct mod
     return false;
 }
 
-static void add_alarm_event(struct model *model, struct model_alarm alarm, const char *change)
+static void add_alarm_event(struct model *model, enum model_severity severity, struct model_alarm alarm,
+                            const char *change)
 {
     const struct model_member *member = model_member_by_id(model, alarm.member);
-    bool is_over = strcmp(change, "cleared") == 0;
-    enum model_severity severity = is_over ? MODEL_NOTE : MODEL_ALERT;
     if (member == NULL)
         model_add_event(model, severity, "%s alarm of member %" PRIx64 " %s", alarm_name(alarm.kind),
                         alarm.member, change);
@@ -476,10 +475,10 @@ static void derive_alarms(struct model *model)
 
     for (size_t i = 0; i < model->alarm_count; i++)
         if (!has_alarm(before, before_count, model->alarms[i]))
-            add_alarm_event(model, model->alarms[i], were_known ? "raised" : "is active");
+            add_alarm_event(model, MODEL_ALERT, model->alarms[i], were_known ? "raised" : "is active");
     for (size_t i = 0; i < before_count; i++)
         if (!has_alarm(model->alarms, model->alarm_count, before[i]))
-            add_alarm_event(model, before[i], "cleared");
+            add_alarm_event(model, MODEL_NOTE, before[i], "cleared");
 }
 
 static void extend_histories(struct model *model)

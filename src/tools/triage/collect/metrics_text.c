@@ -22,6 +22,7 @@ static void skip_blanks(struct bytes *rest)
 
 static struct bytes take_name(struct bytes *rest)
 {
+    skip_blanks(rest);
     size_t size = 0;
     while (size < rest->size && is_name(rest->data[size])) size++;
     return bytes_take(rest, size);
@@ -53,7 +54,6 @@ static bool take_labels(struct bytes *rest, struct metrics_line *line)
     if (!take_byte(rest, '{')) return true;
     while (!take_byte(rest, '}')) {
         struct metrics_label label;
-        skip_blanks(rest);
         label.name = take_name(rest);
         if (label.name.size == 0 || !take_byte(rest, '=') || !take_quoted(rest, &label.value)) return false;
         if (line->label_count < METRICS_TEXT_LABELS_MAX) line->labels[line->label_count++] = label;
@@ -69,17 +69,15 @@ static bool take_number(struct bytes *rest, double *value)
     size_t size = 0;
     while (size < rest->size && !is_blank(rest->data[size])) size++;
     if (size == 0 || size >= sizeof(text)) return false;
-    memcpy(text, rest->data, size);
+    bytes_copy(text, bytes_take(rest, size));
     text[size] = 0;
-    bytes_take(rest, size);
     char *end;
     *value = strtod(text, &end);
-    return *end == 0 && end == text + size;
+    return end == text + size;
 }
 
 static bool read_line(struct bytes rest, struct metrics_line *line)
 {
-    skip_blanks(&rest);
     line->label_count = 0;
     line->name = take_name(&rest);
     return line->name.size > 0 && take_labels(&rest, line) && take_number(&rest, &line->value);

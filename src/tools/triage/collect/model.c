@@ -188,6 +188,16 @@ void model_fail(struct model_fetch *fetch, struct model_failure failure)
     set_text(fetch->why, sizeof(fetch->why), failure.why);
 }
 
+/* Rows that answer for this cluster. Silent ones count, too, unless another cluster has taken an address over. */
+static size_t count_rows(const struct model *model, uint64_t cluster_id, bool with_silent)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < model->member_count; i++)
+        count +=
+            model->members[i]->cluster_id == cluster_id && (with_silent || model->members[i]->status.good);
+    return count;
+}
+
 /* Chooses the cluster that most of the given endpoints belong to; on a tie, the first endpoint's. The choice
  * is final once the members are known. */
 static void choose_cluster(struct model *model)
@@ -196,10 +206,9 @@ static void choose_cluster(struct model *model)
     uint64_t first = 0; /* serials are in the order of the command line */
     if (model->member_list.answered != 0) return;
     for (size_t i = 0; i < model->member_count; i++) {
-        size_t same = 0;
         uint64_t id = model->members[i]->cluster_id;
         if (id == 0) continue;
-        for (size_t k = 0; k < model->member_count; k++) same += model->members[k]->cluster_id == id;
+        size_t same = count_rows(model, id, true);
         if (same < most || (same == most && model->members[i]->serial > first)) continue;
         most = same;
         first = model->members[i]->serial;
@@ -248,16 +257,6 @@ static struct model_member *release_endpoint(struct model *model, struct model_m
     member->advertised = (struct model_fetch){.asked = false};
     set_text(member->endpoint, sizeof(member->endpoint), member->client_url);
     return row;
-}
-
-/* Rows that answer for this cluster. Silent ones count, too, unless another cluster has taken an address over. */
-static size_t count_rows(const struct model *model, uint64_t cluster_id, bool with_silent)
-{
-    size_t count = 0;
-    for (size_t i = 0; i < model->member_count; i++)
-        count +=
-            model->members[i]->cluster_id == cluster_id && (with_silent || model->members[i]->status.good);
-    return count;
 }
 
 static bool is_replaced(const struct model *model)
@@ -316,12 +315,7 @@ static struct model_member *identify(struct model *model, struct model_member *m
         release_endpoint(model, other);
         other = model_member_by_id(model, id);
     }
-    if (other == NULL) {
-        member->has_id = true;
-        member->id = id;
-        return member;
-    }
-    if (other->from_user) {
+    if (other != NULL && other->from_user) {
         if (member->from_user && model->alias_count < MODEL_ALIASES_MAX) {
             struct model_alias *alias = &model->aliases[model->alias_count++];
             *alias = (struct model_alias){.serial = member->serial, .id = id};
@@ -332,6 +326,7 @@ static struct model_member *identify(struct model *model, struct model_member *m
     }
     member->has_id = true;
     member->id = id;
+    if (other == NULL) return member;
     set_text(member->name, sizeof(member->name), other->name);
     set_text(member->peer_url, sizeof(member->peer_url), other->peer_url);
     set_text(member->client_url, sizeof(member->client_url), other->client_url);
@@ -358,7 +353,6 @@ static bool read_alarm(const char *text, struct model_alarm *alarm)
 
 static void take_errors(struct model_member *member, const Etcdserverpb__StatusResponse *status)
 {
-    size_t used = 0;
     member->errors[0] = 0;
     member->alarm_count = 0;
     for (size_t i = 0; i < status->n_errors; i++) {
@@ -368,11 +362,10 @@ static void take_errors(struct model_member *member, const Etcdserverpb__StatusR
             continue;
         }
         /* That there is no leader shows by itself. */
-        bool is_known = api_error_by_text(bytes_from_string(status->errors[i])) == API_ERROR_NO_LEADER;
-        if (is_known || used + 1 >= sizeof(member->errors)) continue;
-        int wrote = snprintf(member->errors + used, sizeof(member->errors) - used, "%s%s",
-                             used > 0 ? "; " : "", status->errors[i]);
-        used += wrote > 0 ? (size_t)wrote : 0;
+        if (api_error_by_text(bytes_from_string(status->errors[i])) == API_ERROR_NO_LEADER) continue;
+        size_t used = strlen(member->errors);
+        snprintf(member->errors + used, sizeof(member->errors) - used, "%s%s", used > 0 ? "; " : "",
+                 status->errors[i]);
     }
 }
 

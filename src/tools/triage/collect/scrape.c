@@ -146,7 +146,7 @@ static void take_peer_line(struct scrape *scrape, const struct metrics_line *lin
 static bool is_call_of_clients(struct bytes method)
 {
     static const char *const methods[] = {"Range", "Put", "DeleteRange", "Txn", "LeaseGrant", "Authenticate"};
-    for (size_t i = 0; i < sizeof(methods) / sizeof(methods[0]); i++)
+    for (size_t i = 0; i < ARRAY_COUNT(methods); i++)
         if (bytes_equal(method, bytes_from_string(methods[i]))) return true;
     return false;
 }
@@ -185,7 +185,7 @@ double scrape_open(const struct scrape *scrape, enum scrape_method method)
 
 static void take_version(struct scrape *scrape, const struct metrics_line *line)
 {
-    char text[16];
+    char text[16] = "";
     int major, minor;
     if (line->value != 1) return;
     if (bytes_equal(line->name, BYTES_LITERAL("etcd_server_go_version")))
@@ -200,7 +200,6 @@ static void take_version(struct scrape *scrape, const struct metrics_line *line)
     struct bytes version = metrics_label(line, "cluster_version");
     if (version.size == 0 || version.size >= sizeof(text)) return;
     bytes_copy(text, version);
-    text[version.size] = 0;
     if (sscanf(text, "%3d.%3d", &major, &minor) == 2) scrape->cluster_version = major * 1000 + minor;
 }
 
@@ -243,11 +242,10 @@ static void take_line(struct scrape *scrape, const struct metrics_line *line)
             if (scrape->write.size == 0) scrape->write_is_of_grpc = is_of_grpc;
             if (scrape->write_is_of_grpc != is_of_grpc) continue;
         }
-        char bound[32];
+        char bound[32] = "";
         struct bytes text = metrics_label(line, "le");
         if (text.size == 0 || text.size >= sizeof(bound)) continue;
         bytes_copy(bound, text);
-        bound[text.size] = 0;
         histogram_add((struct histogram *)(void *)(base + histograms[i].at), strtod(bound, NULL),
                       line->value);
     }
