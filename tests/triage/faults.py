@@ -185,7 +185,9 @@ def disk_hangs(scene, victim):
 @fault("disk", "gone", "ours")
 def stop_waits_for_disk(scene, victim):
     scene.needs_repair(inject(victim, "delay_exit=100s"))
-    victim.wait_for_log("request stats", times=2 + victim.log().count("request stats"))
+    client, logged = victim.connect(timeout=2), victim.log().count("request stats")
+    scene.repeat((lambda: client.put(b"key"), 0.2))  # it may have no other client
+    victim.wait_for_log("request stats", times=logged + 2)
     victim.process.terminate()
     scene.repairs.append(victim.kill)
 
