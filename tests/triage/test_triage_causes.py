@@ -187,7 +187,7 @@ def test_a_default_peer_url_is_not_taken_for_a_move(cluster, sandbox):
 
 def test_the_next_command_runs_as_it_is_printed(member):
     name = r"CORP\Jo Smith"
-    member.ctl("member", "add", "m2", "--learner", f"--peer-urls=http://127.0.0.1:{member.sandbox.port()}")
+    member.ctl("rule", "block", "prefix:/old/")  # its note has a next command
     for user in "root", name:
         member.ctl("user", "add", f"{user}:secret")
         member.ctl("user", "grant-role", user, "root")
@@ -195,6 +195,15 @@ def test_the_next_command_runs_as_it_is_printed(member):
     report = member.ctl(f"--user={name}:secret", "diagnose", "--verbose", status=None).stdout
     commands = [shlex.split(line)[1:] for line in report.splitlines() if line.startswith("    next")]
     assert commands and all(f"--user={name}" in command for command in commands), report
+
+
+@only_ours
+def test_a_member_without_a_name_is_not_taken_for_another(member):
+    member.ctl("member", "add", "m2", "--learner", f"--peer-urls=http://127.0.0.1:{member.sandbox.port()}")
+    member.wait_for_log("prober detected")
+    report = wait_for("the addition is told", lambda: "was added to" in (
+        said := member.ctl("diagnose", "--since=1h", "-v", status=None).stdout) and said)
+    assert "m1 was added" not in report and "peer-url-wrong" not in report
 
 
 @pytest.mark.soak

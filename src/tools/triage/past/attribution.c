@@ -341,7 +341,7 @@ static void match(struct writers *writers, struct writer *writer)
     if (writer->is_left_out) return;
 
     /* A file with only kernel or client lines belongs to no member, unless there is only one member. */
-    if (writer->has_lines || writer->name[0] != 0 || writers->member_count == 0)
+    if (writer->has_lines || writer->id != 0 || writer->name[0] != 0 || writers->member_count == 0)
         writer->member = add_member(writers, writer->id, label_writer(writers, writer, is_alone));
     else if (writers->member_count == 1)
         writer->member = 0;
