@@ -88,9 +88,9 @@ def test_a_lock_has_its_waiters_and_its_holder_on_every_member(cluster):
 def test_etcdtop_charts_the_waits_and_names_the_lock(member, terminal):
     lock(member, "/jobs/a", 7).result()
     waiting = lock(member, "/jobs/a", 8)
-    screen = terminal(OURS.etcdtop, "--endpoints", member.address)
-    screen.wait("findings")
-    screen.send("W").wait("lock /jobs/a: 1 waiting", "lock holder")
+    screen = terminal(OURS.etcdtop, "--endpoints", member.address, width=120, height=36)
+    screen.wait("where the time goes", "lock holder")
+    screen.send("W").wait("lock /jobs/a: 1 waiting")
     waiting.cancel()
 
 
