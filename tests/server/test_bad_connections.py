@@ -2,6 +2,7 @@
 stalling, and its peak memory must be within bounds."""
 import contextlib
 import random
+import select
 import socket
 import statistics
 import struct
@@ -320,13 +321,17 @@ def test_unfinished_and_broken_handshakes_delay_nobody_and_are_closed(server, co
         raw.send(data)
         return raw
     before, generator, seconds = server.memory(), random.Random(12), []
-    oldest, *_, slow = [start(HELLO) for _ in range(1500)] + [start(b"")]
+    *older, slow = [start(HELLO) for _ in range(1500)] + [start(b"")]
     for byte in HELLO + b"x" * 10:
         slow.send(bytes([byte]))
         seconds.append(serve_another(server))
     assert statistics.median(seconds) < 1
     assert server.memory() - before < 200 * MIB
-    oldest.expect_closed("the oldest")
+    # One that was accepted before its first bytes came counts as newer, so the very first may stay.
+    closed = select.poll()
+    for raw in older:
+        closed.register(raw.socket, select.POLLRDHUP)
+    wait_for("all beyond the limit are closed", lambda: len(closed.poll(0)) >= len(older) - 1024, limit=5)
     garbage = [generator.randbytes(65536), bytes(5000), b"GET / HTTP/1.1\r\n\r\n", h2.PREFACE, b"\x15\x03\x01\0\2\2\x28",
                b"\x16\x03\x01\xff\xff" + b"x" * 70000, b"\x16\x03\x01\0\4\x01\xff\xff\xff" * 1000, b"\x16\x03\x01\0\0" * 10000,
                b"\x16\x03\x01\0\1\1" * 10000, HELLO + generator.randbytes(505),

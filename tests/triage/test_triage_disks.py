@@ -118,7 +118,8 @@ def test_disk_full(sandbox):
     assert acknowledged
     member.ended()
     assert "the disk is full; free space on it, then start this member again" in member.log()
-    os.truncate(junk, 104 * MIB)
+    # If its end has torn a write, the start also copies the used part of the segment.
+    os.truncate(junk, (104 - len(acknowledged) - 1) * MIB)
     assert member.start().client.everything(count_only=True).count >= len(acknowledged)
     member.kill()
     sandbox.small_disk(member.data, 2000)
