@@ -8,6 +8,7 @@ import pytest
 from harness import users
 from harness.certificates import Authority
 from harness.client import refusal
+from harness.flight import wait_for_samples
 from harness.programs import ETCD35, OURS, run
 from harness.waiting import wait_for
 from harness.wire import message
@@ -102,7 +103,7 @@ def test_a_limit_that_hurts_is_not_spread_though_most_members_have_it(cluster):
 def test_a_difference_that_hurt_nobody_is_no_incident(cluster):
     cluster[2].stop()
     cluster[2].start(f"--{QUOTA}={4096 * MIB}")
-    time.sleep(4)  # for a few samples of the recorders
+    wait_for_samples(cluster[2], 4)
     report = json.loads(cluster[0].ctl("diagnose", "--since=1h", "-w", "json", status=None).stdout)
     assert "settings-differ" in [finding["id"] for finding in report["findings"]]
     assert "settings-differ" not in [episode["id"] for episode in report["timeline"]["episodes"]]
