@@ -181,7 +181,7 @@ enum command_outcome command_read(const struct command *root, const struct words
     if (defaults != NULL) flag_set_take_defaults(&line->flags, defaults);
 
     struct buf reason = {0};
-    rest = operand_prepare(line->command, &rest, arena);
+    rest = operand_prepare(line, &rest);
     enum flag_outcome outcome = flag_set_parse(&line->flags, &rest, &line->words, &reason);
     const char *mistake = arena_take_text(arena, &reason);
     if (outcome == FLAG_PARSED) mistake = operand_settle(line);

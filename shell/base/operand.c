@@ -1,41 +1,97 @@
 #include "shell/base/operand.h"
 
-#include "base/text.h"
+#include "archive/restore/restore.h"
+#include "base/arena_text.h"
 
 #include <sys/stat.h>
 
-struct words operand_prepare(const struct command *command, const struct words *words, struct arena *arena)
+/* ---- A prefix ---- */
+
+/* Whether the words already make a whole line, in which `--prefix=1` sets the switch. */
+static bool is_whole(const struct invocation *line, const struct words *words)
 {
-    if (command->operand != OPERAND_PREFIX_WORD) return *words;
+    struct flag_set flags;
+    struct words operands;
+    struct buf reason = {0};
+    command_flags(&line->route, line->flags.arena, true, &flags);
+    bool is_parsed = flag_set_parse(&flags, words, &operands, &reason) == FLAG_PARSED;
+    buf_deinit(&reason);
+    return is_parsed && operands.count > 0 && operands.count >= command_words_least(line->command);
+}
+
+/* Returns KEY if the word is --prefix=KEY, or else nothing. An empty KEY thus stays a mistake: it may come from an
+ * unset variable, and would mean all keys. */
+static struct bytes joined_prefix(struct bytes word)
+{
     const struct bytes option = BYTES_LITERAL("--prefix=");
+    return bytes_starts_with(word, option) ? bytes_skip(word, option.size) : BYTES_EMPTY;
+}
+
+static bool is_operand(struct bytes word)
+{
+    return word.size > 0 && word.data[0] != '-';
+}
+
+/* Each of these two converts the words that begin at `index`, and returns how many it has used. */
+static size_t as_switch(const struct words *words, size_t index, struct words *out, struct arena *arena)
+{
+    struct bytes key = joined_prefix(words->items[index]);
+    bool is_key = is_operand(key) && !bytes_equal(key, BYTES_LITERAL("true")) &&
+                  !bytes_equal(key, BYTES_LITERAL("false"));
+    if (is_key) words_add(out, arena, BYTES_LITERAL("--prefix"));
+    words_add(out, arena, is_key ? key : words->items[index]);
+    return 1;
+}
+
+static size_t as_target(const struct words *words, size_t index, struct words *out, struct arena *arena)
+{
+    struct bytes word = words->items[index];
+    bool is_apart = bytes_equal(word, BYTES_LITERAL("--prefix")) && index + 1 < words->count &&
+                    is_operand(words->items[index + 1]);
+    struct bytes key = is_apart ? words->items[index + 1] : joined_prefix(word);
+
+    struct buf target = {0};
+    buf_append_string(&target, "prefix:");
+    buf_append_bytes(&target, key);
+    words_add(out, arena, key.size > 0 ? buf_bytes(&target) : word);
+    buf_deinit(&target);
+    return is_apart ? 2 : 1;
+}
+
+struct words operand_prepare(const struct invocation *line, const struct words *words)
+{
+    bool is_target = line->command->operand == OPERAND_PREFIX_TARGET;
+    if (!is_target && (line->command->operand != OPERAND_PREFIX_WORD || is_whole(line, words))) return *words;
+
+    struct arena *arena = line->flags.arena;
     struct words prepared = {0};
-    bool are_options = true, truth;
-    for (size_t i = 0; i < words->count; i++) {
-        struct bytes word = words->items[i];
-        are_options = are_options && !bytes_equal(word, BYTES_LITERAL("--"));
-        const char *value =
-            are_options && bytes_starts_with(word, option) ? word_string(words, i) + option.size : "";
-        /* An empty value stays a mistake: it may come from an unset variable, and would mean all keys. */
-        if (value[0] != 0 && value[0] != '-' && !text_parse_bool(value, &truth, NULL)) {
-            words_add(&prepared, arena, BYTES_LITERAL("--prefix"));
-            word = bytes_skip(word, option.size);
-        }
-        words_add(&prepared, arena, word);
-    }
+    size_t i = 0;
+    while (i < words->count && !bytes_equal(words->items[i], BYTES_LITERAL("--")))
+        i += (is_target ? as_target : as_switch)(words, i, &prepared, arena);
+    while (i < words->count) words_add(&prepared, arena, words->items[i++]);
     return prepared;
+}
+
+/* ---- A source ---- */
+
+/* The paths in a flag that is a list. The flag parser has split it at every comma, also within a file's name. */
+static struct archive_place paths_in(const struct flag_value *value, struct arena *arena)
+{
+    const char *list = arena_join(arena, (const char *const *)value->list, value->list_size, ",");
+    return archive_place_of(fs_real(), list, arena);
 }
 
 /* Makes words of the values of a flag, if the line has it. A flag that is no list has a meaning of its own, as
  * `log --from INDEX` has, so it only takes the place of a missing word. */
-static void move_to_words(struct invocation *line, const char *flag, const char *before)
+static void move_to_words(struct invocation *line, const char *flag)
 {
     struct arena *arena = line->flags.arena;
     struct flag_value *value = flag_find(&line->flags, flag);
     if (value == NULL || !value->changed) return;
 
-    for (size_t i = 0; i < value->list_size; i++)
-        words_add(&line->words, arena,
-                  bytes_from_string(arena_printf(arena, "%s%s", before, value->list[i])));
+    const struct archive_place paths = paths_in(value, arena);
+    for (size_t i = 0; i < paths.count; i++)
+        words_add(&line->words, arena, bytes_from_string(paths.directories[i]));
     if (value->flag->type == FLAG_STRING && line->words.count == 0) {
         words_add(&line->words, arena, bytes_from_string(value->string));
         value->string = value->flag->initial;
@@ -56,14 +112,18 @@ static void move_to_flag(struct invocation *line, const char *flag)
     }
 }
 
+/* Beside --data-dir, etcd ignores further words. In any other spelling, each could be the directory to change. */
 static const char *settle_data_directory(struct invocation *line)
 {
-    const struct flag_value *from = flag_find(&line->flags, "from");
+    const char *const mistake = "name only one data directory";
+    const struct archive_place from = paths_in(flag_find(&line->flags, "from"), line->flags.arena);
     struct flag_value *directory = flag_find(&line->flags, "data-dir");
-    if (from->list_size + directory->changed > 1) return "name only one data directory";
-    if (from->list_size == 1) (void)flag_set_assign(&line->flags, directory, from->list[0], NULL);
+    if (from.count + directory->changed > 1) return mistake;
+    if (directory->changed) return NULL;
+
+    if (from.count == 1) (void)flag_set_assign(&line->flags, directory, from.directories[0], NULL);
     move_to_flag(line, "data-dir");
-    return NULL;
+    return directory->changed && line->words.count > command_words_most(line->command) ? mistake : NULL;
 }
 
 const char *operand_settle(struct invocation *line)
@@ -72,14 +132,12 @@ const char *operand_settle(struct invocation *line)
     case OPERAND_NONE:
     case OPERAND_PREFIX_WORD:
         break;
-    case OPERAND_PREFIX_TARGET:
-        if (flag_changed(&line->flags, "prefix") && flag_find(&line->flags, "prefix")->list_size != 1)
-            return "--prefix takes one prefix; write one that has a comma as prefix:KEY";
-        move_to_words(line, "prefix", "prefix:");
-        break;
+    case OPERAND_PREFIX_TARGET: /* operand_prepare has converted each --prefix that had a key */
+        return flag_changed(&line->flags, "prefix") ? "--prefix needs a key after it, such as --prefix /app/"
+                                                    : NULL;
     case OPERAND_SOURCE_WORD:
-        move_to_words(line, "data-dir", "");
-        move_to_words(line, "from", "");
+        move_to_words(line, "data-dir");
+        move_to_words(line, "from");
         break;
     case OPERAND_SOURCE_FROM:
         move_to_flag(line, "from");

@@ -15,8 +15,8 @@
 #define SOURCE_FLAG(name) {name, 0, FLAG_STRINGS, "", "Another way to name the source", NULL}
 /* clang-format on */
 
-/* Returns the words to parse: where --prefix is a switch, --prefix=/app/ becomes two. */
-struct words operand_prepare(const struct command *command, const struct words *words, struct arena *arena);
+/* Returns the words to parse, with the prefix in the command's spelling. `line` has its command and flags. */
+struct words operand_prepare(const struct invocation *line, const struct words *words);
 /* After parsing, moves the operand to where the command reads it. Returns a mistake, or NULL. */
 const char *operand_settle(struct invocation *line);
 

@@ -1,6 +1,7 @@
 /* diagnose: reports the cluster's current problems, using etcdtop's rules, and a timeline of past events. */
 #include "base/array.h"
 #include "base/duration.h"
+#include "client/endpoint.h"
 #include "shell/base/environment.h"
 #include "shell/base/progress.h"
 #include "shell/base/time_flag.h"
@@ -83,10 +84,9 @@ static void warn_of_cluster(struct shell *shell, const struct invocation *line)
     }
 }
 
-static int diagnose_files(struct diagnosis *diagnosis)
+static int diagnose_files(struct diagnosis *diagnosis, const struct words *words)
 {
     struct shell *shell = diagnosis->shell;
-    const struct words *words = &diagnosis->line->words;
     const char **paths = (const char **)arena_alloc(shell->arena, words->count * sizeof(*paths));
     bool is_typed = false;
     for (size_t i = 0; i < words->count; i++) {
@@ -94,7 +94,7 @@ static int diagnose_files(struct diagnosis *diagnosis)
         is_typed |= strcmp(paths[i], "-") == 0 && isatty(STDIN_FILENO);
     }
 
-    warn_of_cluster(shell, diagnosis->line);
+    if (diagnosis->line->words.count > 0) warn_of_cluster(shell, diagnosis->line);
     if (is_typed)
         shell_print_error(shell, "Paste the lines, then press Enter and Control-D.\n");
     else
@@ -239,8 +239,13 @@ static void refine_diagnose(const struct invocation *line, struct command_traits
 static int run_diagnose(struct shell *shell, const struct invocation *line)
 {
     if (flag_changed(&line->flags, "explain")) return explain(shell, flag_string(&line->flags, "explain"));
-    struct span wanted = {asks_for_past(line) ? 0 : clock_wall() - HOUR, INT64_MAX};
-    int status = shell_take_format(shell, &line->flags);
+    struct words files = line->words;
+    int status = files.count > 0 ? shell_take_format(shell, &line->flags) : shell_prepare(shell, line);
+    /* The session or the environment may have a file in place of the cluster. */
+    if (status == SHELL_OK && files.count == 0 && shell->options.dial_file != NULL)
+        words_add(&files, shell->arena, bytes_from_string(endpoint_file(shell->options.endpoints[0])));
+
+    struct span wanted = {files.count > 0 || asks_for_past(line) ? 0 : clock_wall() - HOUR, INT64_MAX};
     if (status == SHELL_OK)
         status = time_flag_span(shell, line, "since", &wanted.begin,
                                 flag_changed(&line->flags, "until") ? NULL : &wanted.end);
@@ -255,7 +260,7 @@ static int run_diagnose(struct shell *shell, const struct invocation *line)
                                   .is_verbose = flag_bool(&line->flags, "verbose"),
                                   .wants_timeline = asks_for_past(line)};
     diagnosis.incident = incident_new(wanted, take_progress, &diagnosis);
-    status = line->words.count > 0 ? diagnose_files(&diagnosis) : diagnose_cluster(&diagnosis);
+    status = files.count > 0 ? diagnose_files(&diagnosis, &files) : diagnose_cluster(&diagnosis);
 
     /* Print nothing after an interrupt: a partial timeline would look complete. */
     if (shell->interrupted != 0 && diagnosis.out.size > 0) {
@@ -299,6 +304,7 @@ const struct command command_diagnose = {
                    "directories, folders of them, or - for standard input. Then it ends with 0 if they show "
                    "that all was well. -w json has all findings and episodes, for scripts.",
     .flags = diagnose_flags,
+    .operand = OPERAND_SOURCE_WORD,
     .check = check_diagnose,
     .run = run_diagnose,
     .properties = COMMAND_FINDS_CLUSTER | COMMAND_ONLY_READS,

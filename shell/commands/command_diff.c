@@ -257,6 +257,11 @@ static int run_diff(struct shell *shell, const struct invocation *line)
     if (status == SHELL_OK) status = open_other(shell, line, &other);
     if (status != SHELL_OK) return status;
 
+    if (shell->source != NULL && origins[0].file == NULL && origins[1].file == NULL && other == NULL)
+        shell_hint(
+            shell,
+            "both sides are read from the file; to compare it with a cluster, name it with --from-file");
+
     bool is_first_stored = origins[0].file != NULL || shell->source != NULL;
     comparison.logs[0] = flag_string(&line->flags, "wal-dir");
     comparison.logs[1] =

@@ -239,7 +239,7 @@ static int run_list(struct shell *shell, const struct invocation *line)
 
 /* clang-format off */
 #define SET_FLAGS \
-    {"prefix", 0, FLAG_STRINGS, "", "the same as the target prefix:KEY", NULL}, \
+    {"prefix", 0, FLAG_STRING, "", "the same as the target prefix:KEY", NULL}, \
     {"for", 0, FLAG_DURATION, "0s", "remove the rule after this time, such as 30m", NULL}, \
     {"observe", 0, FLAG_BOOL, "false", "only count what the rule would refuse or delay", NULL}, \
     {"dry-run", 0, FLAG_BOOL, "false", "change nothing, show whom the rule would hit", NULL}, \

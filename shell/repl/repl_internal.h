@@ -244,6 +244,8 @@ const struct command *repl_meta_command(const char *name);
 int repl_show_history(struct repl *repl, const struct words *words);
 /* Lists the keys below a prefix, one path segment deep. */
 int repl_list(struct repl *repl, const struct words *words);
+/* Finds the prefix among the words of `ls`. Returns a mistake, or NULL. */
+const char *repl_list_prefix(const struct words *words, struct bytes *prefix);
 
 /* Adds the existing names of this kind. If the cluster does not answer in time, there are none. */
 void repl_add_names(struct repl *repl, struct completions *completions, enum word_kind kind);

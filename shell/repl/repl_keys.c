@@ -54,9 +54,27 @@ static int list_below(struct repl *repl, struct bytes prefix, size_t *count)
     return status;
 }
 
+const char *repl_list_prefix(const struct words *words, struct bytes *prefix)
+{
+    const struct bytes joined = BYTES_LITERAL("--prefix=");
+    *prefix = BYTES_LITERAL("");
+    for (size_t i = 1; i < words->count; i++) {
+        struct bytes word = words->items[i];
+        bool is_joined = bytes_starts_with(word, joined);
+        if (bytes_equal(word, BYTES_LITERAL("--prefix"))) continue;
+        if (prefix->size > 0 || (!is_joined && word.data[0] == '-'))
+            return "ls takes one prefix and no options; get --prefix --keys-only lists all keys below it";
+        *prefix = is_joined ? bytes_skip(word, joined.size) : word;
+    }
+    return NULL;
+}
+
 int repl_list(struct repl *repl, const struct words *words)
 {
-    struct bytes typed = words->count > 1 ? words->items[words->count - 1] : BYTES_LITERAL("");
+    struct bytes typed;
+    const char *mistake = repl_list_prefix(words, &typed);
+    if (mistake != NULL) return repl_fail(repl, "%s", mistake);
+
     const struct access *access = access_query_wait(repl->shell->session, 0);
     enum access_share share = access_to_prefix(access, typed);
     if (share == ACCESS_TO_NONE)

@@ -503,9 +503,7 @@ static const char *check_arguments(const struct meta *meta, const struct words *
         return count != 1 || words->count > 3 ? "\\i takes a file, and optionally --dry-run" : NULL;
     if (meta->command == &command_undo)
         return count > 0 ? "\\undo reverts one command at a time; its only option is --dry-run" : NULL;
-    if (meta->run == repl_list && count == 2 && strcmp(word, "--prefix") == 0) return NULL;
-    if (meta->run == repl_list && (count > 1 || word[0] == '-'))
-        return "ls takes one prefix and no options; get --prefix --keys-only lists all keys below it";
+    if (meta->run == repl_list) return repl_list_prefix(words, &(struct bytes){0});
     if (meta->run == set_endpoints && count > 1) return "endpoints are separated by commas, without spaces";
     if (meta->run == login && count > 1) return "\\login takes a user, and then asks for the password";
     if (meta->run == quit && is_known && !read_exit_code(words, &code))

@@ -5,10 +5,12 @@ import pytest
 from harness.manuals import usages_of
 from harness.programs import OURS, run
 
-PREFIXES = [("export {}", "/app/"), ("du {}", "/app/"), ("diff {} /other/", "/app/"), ("cp {} /new/ --dry-run", "/app/ --prefix"),
-            ("mv {} /new/ --dry-run", "/app/ --prefix"), ("revert {} --from backup.db --dry-run", "/app/ --prefix"),
+PREFIXES = [("export {}", "/app/"), ("du {}", "/app/"), ("diff {} --rev=1", "/app/"), ("cp {} new/app/ --dry-run", "/app/ --prefix"),
+            ("mv {} new/app/ --dry-run", "/app/ --prefix"), ("revert {} --from backup.db --dry-run", "/app/ --prefix"),
             ("import all.json {} --dry-run", "--prefix /app/"), ("rule block {} --dry-run", "prefix:/app/"),
             ("rule cap {} --keys=1 --dry-run", "prefix:/app/"), ("rule throttle {} --requests=1 --dry-run", "prefix:/app/")]
+# These could be taken for a boolean, a list or another kind of target.
+ODD_KEYS = ["t", "1", "a,b", '"q"', "user:"]
 # What follows the source. Any other command of etcdutl needs nothing more.
 MORE = {"migrate": "--target-version=3.6", "member update": "m1=http://127.0.0.1:1", "rescue": "--output=new",
         "restore": "--dry-run --name=m1 --data-dir=new"}
@@ -20,44 +22,64 @@ def ctl(module_sandbox):
 
     def run_line(line, **options):
         return member.ctl(*line.split(), cwd=module_sandbox.folder, **options)
-    member.client.fill([(b"/app/a", b"1"), (b"/app/gone", b"2"), (b"/other/a", b"3")])
-    for line in ("snapshot save backup.db", "export -o all.json", "del /app/gone"):
+    member.client.fill([(b"/app/a", b"1"), (b"/app/gone", b"2"), (b"/other/a", b"3"), *((f"{key}a".encode(), b"4") for key in ODD_KEYS)])
+    for line in ("snapshot save backup.db", "export -o all.json", "del /app/gone", "snapshot save a,b.db"):
         run_line(line)
     return run_line
 
 
+@pytest.mark.parametrize("key", ["/app/", *ODD_KEYS])
 @pytest.mark.parametrize(("line", "earlier"), PREFIXES)
-def test_a_prefix(ctl, line, earlier):
+def test_a_prefix(ctl, line, earlier, key):
     def output(spelling):
-        done = ctl(line.format(spelling), status=1 if line.startswith("diff") else 0)
+        done = ctl(line.format(spelling).replace("/app/", key), status=1 if line.startswith("diff") else 0)
         return done.stdout.partition("\n")[0] if line.startswith("rule") else done.stdout
     assert output(earlier) == output("--prefix /app/") == output("--prefix=/app/") != ""
 
 
-@pytest.mark.parametrize("line", ["get --prefix=/app/", "mv --prefix= /new/", "rule block user:a --prefix=", "export --exact --prefix /app/a"])
+@pytest.mark.parametrize("line", ["get --prefix=/app/", "mv --prefix= /new/", "rule block user:a --prefix=", "export --exact --prefix /app/a",
+                                  "rule block --prefix --observe", "rule block user:a --prefix"])
 def test_a_doubtful_prefix_is_refused(ctl, line):
     assert ctl(line, status=None).returncode != 0
 
 
-def test_ls_takes_a_prefix(ctl):
-    assert ctl("", input="ls --prefix /app/\n").stdout == "/app/a\n"
+def test_the_switch_still_takes_a_boolean(ctl):
+    assert ctl("cp /app/ /new/ --prefix=1 --dry-run").stdout == ctl("cp /app/ /new/ --prefix --dry-run").stdout
+    assert ctl("export --prefix=true").stdout == ctl("export").stdout
+
+
+@pytest.mark.parametrize("words", ["--prefix /app/", "--prefix=/app/", "/app/ --prefix"])
+def test_ls_takes_a_prefix(ctl, words):
+    assert ctl("", input=f"ls {words}\n").stdout == "/app/a\n"
+
+
+def test_diff_says_when_it_compares_a_file_with_itself(ctl):
+    assert "both sides" in ctl("diff /app/ --from backup.db --rev 0").stderr
+
+
+def test_diagnose_never_takes_a_directory_for_a_cluster(member):
+    member.stop()
+    expected = run(OURS.etcdctl, "diagnose", member.data, status=None).stdout
+    assert run(OURS.etcdctl, "diagnose", "--from", member.data, status=None).stdout == expected != ""
+    assert run(OURS.etcdctl, "--from", member.data, input="diagnose\n", status=None).stdout == expected
 
 
 @pytest.mark.parametrize(("line", "earlier"), [("diff /app/ {}backup.db", "--from-file "), ("import {}all.json --dry-run", ""),
-                                               ("snapshot status {}backup.db", "")])
+                                               ("snapshot status {}a,b.db", "")])
 def test_a_source_of_etcdctl(ctl, line, earlier):
     assert ctl(line.format("--from "), status=None).stdout == ctl(line.format(earlier), status=None).stdout != ""
 
 
-def test_a_source_of_etcdutl(tmp_path):
+@pytest.mark.parametrize("source", ["source", "a,b"])
+def test_a_source_of_etcdutl(tmp_path, source):
     """Each spelling reaches the directory, which is empty."""
-    (tmp_path / "source").mkdir()
+    (tmp_path / source).mkdir()
     for path, usage in usages_of(OURS.etcdutl).items():
         if path.startswith(("cert", "version", "completion", "help")):
             continue
         has_data_dir = path not in ("restore", "rescue") and (not path.startswith("snapshot") or path == "snapshot status")
         errors = set()
-        for spelling in ["source", "--from source", *["--data-dir source"] * has_data_dir]:
+        for spelling in [source, f"--from {source}", *[f"--data-dir {source}"] * has_data_dir]:
             words = f"{path} {'point' * usage.startswith('<name>')} {spelling} {MORE.get(path, '')}".split()
             done = run(OURS.etcdutl, *words, input="pw\npw\n", status=None, cwd=tmp_path)
             assert "Usage:" not in done.stderr, words
@@ -65,8 +87,12 @@ def test_a_source_of_etcdutl(tmp_path):
         assert len(errors) == 1, (path, errors)
 
 
-def test_two_sources_are_refused_where_one_is_changed():
-    assert "only one" in run(OURS.etcdutl, "defrag", "--data-dir=a", "--from=b", status=1).stderr
+@pytest.mark.parametrize("command", ["defrag", "migrate --target-version=3.6", "auth disable"])
+@pytest.mark.parametrize("sources", ["--data-dir=a --from=b", "a b", "a --from b", "missing b", "--from a,b"])
+def test_two_sources_are_refused_where_one_is_changed(tmp_path, command, sources):
+    for name in "ab":
+        (tmp_path / name).mkdir()
+    assert "only one" in run(OURS.etcdutl, *f"{command} {sources}".split(), status=1, cwd=tmp_path).stderr
 
 
 def test_a_member(member):
