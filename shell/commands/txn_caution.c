@@ -4,6 +4,8 @@
 #include "base/escape.h"
 
 #include <ctype.h>
+#include <errno.h>
+#include <float.h>
 #include <stdlib.h>
 
 /* Longer values are not judged by eye. */
@@ -54,11 +56,14 @@ static const char *as_read(struct bytes value, struct arena *arena)
     return text;
 }
 
+/* Fails if two different numbers could be read as the same. */
 static bool read_number(const char *text, long double *number)
 {
     char *end;
+    errno = 0;
     *number = strtold(text, &end);
-    return end != text && *end == 0 && text[strspn(text, "0123456789+-.e")] == 0;
+    return errno == 0 && end != text && end - text <= LDBL_DIG && *end == 0 &&
+           text[strspn(text, "0123456789+-.e")] == 0;
 }
 
 static bool is_readable(struct bytes value)

@@ -146,6 +146,13 @@ void txn_editor_add_history(struct txn_editor *editor, struct bytes text)
     if (is_transaction(text)) words_add(&editor->history, editor->arena, text);
 }
 
+/* A lone word that is not valid is not worth recalling, and may be a password typed at the wrong prompt. */
+static bool is_worth_keeping(const struct txn_line *line)
+{
+    struct bytes text = bytes_trim(line->text, WHITE_SPACE);
+    return line->words.count > 0 || bytes_find_byte(text, ' ') != NULL || bytes_find_byte(text, '(') != NULL;
+}
+
 void txn_editor_write_entry(struct txn_editor *editor, bool opens_editor, const char *options,
                             struct buf *out)
 {
@@ -161,7 +168,7 @@ void txn_editor_write_entry(struct txn_editor *editor, bool opens_editor, const 
     }
     for (enum line_part_name part = LINE_IF; part < LINE_PARTS; part++) {
         for (size_t i = 0; i < draft->counts[part]; i++) {
-            if (bytes_trim(draft->lines[part][i].text, WHITE_SPACE).size == 0) continue;
+            if (!is_worth_keeping(&draft->lines[part][i])) continue;
             buf_append_bytes(out, draft->lines[part][i].text);
             buf_append_byte(out, '\n');
         }

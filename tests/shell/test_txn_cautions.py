@@ -4,7 +4,8 @@ from harness import users
 from harness.programs import ETCD35, OURS
 from harness.terminal import ENTER
 
-STORED = [(b"n", b"9"), (b"minus", b"-5"), (b"line", b"ok\n"), (b"tag", b"v1.9"), (b"/dir/a", b"1")]
+STORED = [(b"n", b"9"), (b"minus", b"-5"), (b"line", b"ok\n"), (b"tag", b"v1.9"), (b"/dir/a", b"1"),
+          (b"hash", b"12e34567"), (b"id", b"1" * 40)]
 LINES = [("value(n) > 100", "not as numbers"), ("value(n) < 10", "not as numbers"), ("value(n) = 9.0", "not as numbers"),
          ("value(minus) < -1", "not as numbers"), ("value(line) = ok", "newline"), ("value(tag) < v1.10", "from the left"),
          ("value(none) != a", "missing key"), ("\rdel z a --range", "always empty"), ("\rput n 1\rget n", "a line above"),
@@ -26,6 +27,7 @@ def test_a_surprising_line_is_explained(sandbox, server, typed, said):
 def test_plain_lines_get_no_remark(sandbox, server):
     server.client.fill(STORED)
     editor = editor_on(sandbox, server)
+    editor.send(f"value(hash) != 99e99999\rvalue(id) != {'1' * 39}2\r")
     editor.send("value(n) > 5\rvalue(n) != 100\rvalue(none) = a\r\rget n\rput n 1\r\rget tag\r").wait('is "v1.9"', "Enter sends", absent="▲")
 
 
@@ -62,3 +64,12 @@ def test_a_password_typed_alone_stays_out_of_the_history(sandbox, start_shell):
     shell.enter("exit").ended()
     kept = [line for line in sandbox.path(".etcdctl_history").read_text().splitlines() if not line.startswith("#")]
     assert kept == ["gte /a", "exit"]
+
+
+def test_so_does_one_that_was_typed_into_the_editor(sandbox, server):
+    editor = editor_on(sandbox, server).send("mod(a) = 0\rhunter9")
+    editor.wait("hunter9")
+    editor.send("\x03").ended()
+    history = sandbox.path(".etcdctl_history").read_text()
+    assert "mod(a)" in history
+    assert "hunter9" not in history
