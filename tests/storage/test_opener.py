@@ -211,6 +211,13 @@ def test_a_snapshot_of_another_cluster_beside_an_archive_is_only_named(here, sto
     assert f"revision {stock.revision} " in done.stdout and "it/foreign.db: it is from another cluster" in done.stderr
 
 
+def test_many_stray_files_do_not_hide_that_the_newest_snapshot_is_damaged(here):
+    here.make("cp -r $S/early it; for i in $(seq 20); do head -c 9000 $S/old.db >it/half$i.db; done")
+    here.utl("snapshot", "restore", "it", "--dry-run")
+    here.make("{ head -c -32 $S/new.db; printf %32s; } >it/x")
+    assert "it/x is damaged" in here.utl("snapshot", "restore", "it", "--data-dir=new", status=1).stderr
+
+
 def test_a_directory_without_its_log_is_not_restored(here):
     here.make(SPLIT)
     assert "--wal-dir" in here.utl("snapshot", "restore", "it", "--data-dir=new", status=1).stderr

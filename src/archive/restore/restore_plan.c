@@ -20,6 +20,17 @@
 
 enum { SERIES_SHOWN = 8 };
 
+/* Returns the last note of a full list that has the same kinds as an earlier one. Without it, every decision stays the
+ * same. There is one, because fewer combinations of kinds are in use than the list has places. */
+static size_t find_spare_note(const struct archive_notes *notes)
+{
+    for (size_t spare = notes->count - 1;; spare--) {
+        assert(spare > 0);
+        for (size_t i = 0; i < spare; i++)
+            if (notes->kinds[i] == notes->kinds[spare]) return spare;
+    }
+}
+
 void restore_plan_note(struct archive_notes *notes, struct arena *arena, unsigned kinds, const char *format,
                        ...)
 {
@@ -29,9 +40,9 @@ void restore_plan_note(struct archive_notes *notes, struct arena *arena, unsigne
     va_start(arguments, format);
     buf_vprintf(&text, format, arguments);
     va_end(arguments);
-    notes->count += notes->count < ARCHIVE_NOTES_MAX;
-    notes->texts[notes->count - 1] = arena_take_text(arena, &text);
-    notes->kinds[notes->count - 1] |= kinds;
+    size_t at = notes->count < ARCHIVE_NOTES_MAX ? notes->count++ : find_spare_note(notes);
+    notes->texts[at] = arena_take_text(arena, &text);
+    notes->kinds[at] = kinds;
 }
 
 #define NOTE(inventory, plan, kind, ...)                                                                     \
