@@ -326,3 +326,18 @@ def test_etcdtop_and_the_bundle_have_the_table(sandbox):
     top.wait("client certificate expired")
     top.send("t")
     top.wait(row)
+
+
+@pytest.mark.parametrize("quirk", ["key", "ca"])
+def test_files_that_the_member_accepts_are_no_fault(sandbox, quirk):
+    """Like etcd, it takes a key under another label, and a CA behind a damaged block. OpenSSL's reader takes neither."""
+    site = Installation(sandbox, "systemd")
+    key, ca = Path(site.pair("server").key), Path(site.pair("ca").certificate)
+    if quirk == "key":
+        key.write_text(re.sub("(BEGIN|END) .*PRIVATE KEY", r"\1 ECDSA PRIVATE KEY", key.read_text()))
+    else:
+        ca.write_text("-----BEGIN CERTIFICATE-----\n(removed)\n-----END CERTIFICATE-----\n" + ca.read_text())
+    site.member.kill()
+    site.member.spawn()
+    wait_for("it serves with these files", lambda: site.host.ctl("--local", "put", "k", "v", status=None).returncode == 0)
+    assert troubles(site.diagnose()) == {}

@@ -7,10 +7,10 @@
 
 #include "base/array.h"
 #include "base/text.h"
+#include "tls/pem.h"
 
 #include <errno.h>
 #include <openssl/err.h>
-#include <openssl/pem.h>
 #include <openssl/x509v3.h>
 #include <unistd.h>
 
@@ -30,12 +30,15 @@ static bool is_readable(const struct host_member *member, const char *path)
 STACK_OF(X509) * host_read_chain(int opened)
 {
     struct arena *arena = arena_new();
-    struct bytes text = host_read_opened(arena, opened);
+    struct bytes text = host_read_opened(arena, opened), type;
+    struct buf der = {0};
     STACK_OF(X509) *chain = sk_X509_new_null();
-    BIO *file = text.data == NULL ? NULL : BIO_new_mem_buf(text.data, (int)text.size);
-    for (X509 *next; file != NULL && (next = PEM_read_bio_X509(file, NULL, NULL, NULL)) != NULL;)
-        sk_X509_push(chain, next);
-    BIO_free(file);
+    while (pem_next_block(&text, &type, &der)) {
+        X509 *next = d2i_X509(NULL, &(const uint8_t *){der.data}, (long)der.size);
+        if (next == NULL && bytes_equal(type, BYTES_LITERAL("CERTIFICATE"))) break;
+        if (next != NULL) sk_X509_push(chain, next);
+    }
+    pem_forget(&der);
     arena_free(arena);
     ERR_clear_error();
     return chain;
@@ -53,16 +56,13 @@ static void free_chain(STACK_OF(X509) * chain)
 
 enum certificate_state host_check_key(int opened, const X509 *certificate)
 {
-    char no_password[] = ""; /* keeps OpenSSL from prompting */
     struct arena *arena = arena_new();
     struct bytes text = host_read_opened(arena, opened);
-    BIO *source = text.data == NULL ? NULL : BIO_new_mem_buf(text.data, (int)text.size);
-    EVP_PKEY *key = source == NULL ? NULL : PEM_read_bio_PrivateKey(source, NULL, NULL, no_password);
+    EVP_PKEY *key = pem_private_key(text);
     bool fits = key != NULL && certificate != NULL && X509_check_private_key(certificate, key) == 1;
     bool is_encrypted = key == NULL && bytes_contains(text, "ENCRYPTED");
 
     EVP_PKEY_free(key);
-    BIO_free(source);
     if (text.data != NULL) OPENSSL_cleanse((void *)(uintptr_t)text.data, text.size);
     arena_free(arena);
     ERR_clear_error();
