@@ -200,6 +200,7 @@ static void change(struct rng *rng)
 static struct model *model_of(unsigned given)
 {
     struct model *model = model_new(SECOND);
+    model->login = MODEL_LOGIN_NONE;
     for (int i = 0; i <= ADDRESSES; i++)
         if ((given >> i & 1) != 0) model_add_endpoint(model, urls[i]);
     return model;
@@ -237,6 +238,7 @@ static bool play(uint64_t seed)
     }
     for (int i = 0; i < SETTLE; i++) round_of(open);
     for (int i = 0; i < 4; i++) round_of(fresh);
+    assert_int_equal(open->login, fresh->login);
     bool sees_cluster = fresh->cluster_id == world.processes[0].cluster;
     /* Only the watcher knows whose endpoint it was, if that member runs and answers at no known address. */
     for (size_t i = 0; i < open->finding_count; i++)

@@ -280,6 +280,7 @@ void model_follow_endpoints(struct model *model)
     free(blank);
     model->program = old->program;
     model->intent = old->intent;
+    model->login = old->login;
     model->is_replayed = old->is_replayed;
     model->now = old->now;
     model->wall = model->renewed = old->wall;
