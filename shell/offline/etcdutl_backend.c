@@ -246,24 +246,19 @@ static void explain_target(struct shell *shell, const char *text, struct buf *re
 
 static int parse_target(struct shell *shell, const char *text, struct version *target)
 {
-    struct buf quoted = {0}, reason = {0};
-    int status = SHELL_OK;
-    size_t dots = 0;
-    for (const char *at = text; *at != 0; at++) dots += *at == '.';
-    if (dots == 1) explain_target(shell, text, &reason);
-    text_go_quote(&quoted, bytes_from_string(text));
-    if (dots != 1)
-        status = shell_fail(shell, SHELL_BAD_ARGUMENTS,
-                            "wrong target version format, expected \"X.Y\", got %s", buf_string(&quoted));
-    else if (!version_parse_target(bytes_from_string(text), target))
-        status =
-            shell_fail(shell, SHELL_BAD_ARGUMENTS, "failed to parse target version: %s", buf_string(&reason));
-    else if (version_compare_minor(*target, version_of(3, 5)) < 0)
-        status = shell_fail(shell, SHELL_BAD_ARGUMENTS, "target version %s not supported. Minimal \"3.5\"",
-                            buf_string(&quoted));
-    buf_deinit(&quoted);
-    buf_deinit(&reason);
-    return status;
+    struct buf words = {0};
+    text_go_quote(&words, bytes_from_string(text));
+    const char *quoted = arena_take_text(shell->arena, &words);
+    if (bytes_count(bytes_from_string(text), '.') != 1)
+        return shell_fail(shell, SHELL_BAD_ARGUMENTS, "wrong target version format, expected \"X.Y\", got %s",
+                          quoted);
+    if (!version_parse_target(bytes_from_string(text), target)) {
+        explain_target(shell, text, &words);
+        return shell_fail(shell, SHELL_BAD_ARGUMENTS, "failed to parse target version: %s",
+                          arena_take_text(shell->arena, &words));
+    }
+    if (version_compare_minor(*target, version_of(3, 5)) >= 0) return SHELL_OK;
+    return shell_fail(shell, SHELL_BAD_ARGUMENTS, "target version %s not supported. Minimal \"3.5\"", quoted);
 }
 
 static int run_migrate(struct shell *shell, const struct invocation *line)

@@ -89,7 +89,6 @@ static void read_numbers(struct scrape *scrape, const Cetcdpb__FlightSample *sam
     scrape->has_leader = status->leader != 0;
     scrape->proposals_committed = (double)status->raftindex;
     scrape->proposals_applied = (double)status->raftappliedindex;
-    scrape->current_revision = (double)status->header->revision;
     scrape->quota = (double)status->dbsizequota;
     scrape->db_size = (double)status->dbsize;
     scrape->db_in_use = (double)status->dbsizeinuse;

@@ -162,10 +162,7 @@ static void on_times(struct grpc_call *call, struct bytes message)
         refuse(call, error);
         return;
     }
-    struct buf encoded = {0};
-    message_pack(&encoded, &response->base);
-    grpc_call_reply(call, blob_from(buf_bytes(&encoded)));
-    buf_deinit(&encoded);
+    grpc_call_reply(call, message_blob(&response->base));
 }
 
 /* ---- watches, which show the history ---- */

@@ -386,12 +386,17 @@ static void on_reply(void *context, struct client_reply *reply)
 {
     struct question *question = context;
     struct collector *collector = question->collector;
+    if (collector->closed) {
+        question_free(question);
+        return;
+    }
+
     enum answer_kind kind = question->kind;
     const struct model_member *member = model_member_by_serial(collector->model, question->serial);
     bool was_silent = member != NULL && !member->status.good;
-    if (!collector->closed) account_for(collector, question, reply);
-    if (!collector->closed && reply->error == NULL) take_reply(collector, question, reply->response);
-    if (!collector->closed && reply->error != NULL) {
+    account_for(collector, question, reply);
+    if (reply->error == NULL) take_reply(collector, question, reply->response);
+    if (reply->error != NULL) {
         struct model_failure failure = {failure_of_call(reply->error), failure_words(reply->error)};
         /* A call that waits for a new connection ends with the error of the last one, which may be long past. */
         if (failure.trouble == MODEL_REFUSED && member != NULL && !member->metrics.good &&
@@ -410,18 +415,16 @@ static void on_reply(void *context, struct client_reply *reply)
             failure = (struct model_failure){question->trouble, buf_string(&question->cancel_reason)};
         take_failure(collector, question, failure);
     }
-    if (!collector->closed) notice_refused_tokens(collector);
-    if (!collector->closed) collector_learn_access(collector);
+    notice_refused_tokens(collector);
+    collector_learn_access(collector);
     question->is_over = true;
     member = model_member_by_serial(collector->model, question->serial); /* the answer may have removed it */
-    if (!collector->closed && kind == ANSWER_STATUS && was_silent && member != NULL)
-        ask_details(collector, member);
-    if (!collector->closed && kind == ANSWER_CLIENTS && member != NULL) ask_rules(collector, member);
+    if (kind == ANSWER_STATUS && was_silent && member != NULL) ask_details(collector, member);
+    if (kind == ANSWER_CLIENTS && member != NULL) ask_rules(collector, member);
     bool is_timed = kind == ANSWER_STATUS || kind == ANSWER_READ;
-    if (!collector->closed && is_timed && !waits_for_status(collector)) ask_all_metrics(collector);
+    if (is_timed && !waits_for_status(collector)) ask_all_metrics(collector);
     /* Asks about the cluster once all endpoints have said who they are or have failed. */
-    if (!collector->closed && kind == ANSWER_STATUS && collector->model->member_list.answered == 0)
-        ask_cluster(collector);
+    if (kind == ANSWER_STATUS && collector->model->member_list.answered == 0) ask_cluster(collector);
     question_free(question);
 }
 
@@ -837,7 +840,7 @@ static bool probe_tls(struct collector *collector, struct question *question, co
     bool has_hung_up = error->kind != ERROR_REFUSED && error->kind != ERROR_TIMEOUT &&
                        error->kind != ERROR_CANCELED && strstr(error->text, "dial ") == NULL;
     if (!has_hung_up || member == NULL || member->status.good || scraper == NULL) return false;
-    if (!scraper->is_plain && failure_is_of_connection(failure_of_request(error))) return false;
+    if (!scraper->is_plain && failure_is_of_connection(failure_of_kind(error->kind))) return false;
     /* With TLS 1.3 a missing certificate is refused after the handshake, and that alert is often lost. */
     const struct tls_config trusting = {.role = TLS_CLIENT, .skip_verify = true, .maximum = TLS_VERSION_1_2};
     if (collector->probe_tls == NULL) error_free(tls_new(&trusting, &collector->probe_tls));
@@ -850,7 +853,7 @@ static bool probe_tls(struct collector *collector, struct question *question, co
     if (scraper->probe == NULL) scraper->probe = http1_client_new(collector->loop, &config);
     endpoint_deinit(&endpoint);
     question->was_plain = scraper->is_plain;
-    question->trouble = failure_of_request(error);
+    question->trouble = failure_of_kind(error->kind);
     buf_clear(&question->connection);
     buf_append_string(&question->connection, error->text);
     http1_client_request(scraper->probe,
@@ -902,7 +905,7 @@ static void on_metrics_done(struct http1_client_request *request, const struct e
     int status = http1_client_request_status(request);
     if (!collector->closed && error != NULL) {
         if (probe_tls(collector, question, error)) return;
-        fail_metrics(collector, question, (struct model_failure){failure_of_request(error), error->text});
+        fail_metrics(collector, question, (struct model_failure){failure_of_kind(error->kind), error->text});
     } else if (!collector->closed && question->is_waiting) {
         take_waiting(collector, question, http1_client_request_body(request));
     } else if (!collector->closed && status != 200) {

@@ -4,7 +4,7 @@
 
 #include <string.h>
 
-static enum model_trouble of_kind(enum error_kind kind)
+enum model_trouble failure_of_kind(enum error_kind kind)
 {
     switch (kind) {
     case ERROR_REFUSED:
@@ -24,7 +24,7 @@ static enum model_trouble of_kind(enum error_kind kind)
 
 enum model_trouble failure_of_call(const struct client_error *error)
 {
-    if (error->cause != NULL) return of_kind(error->cause_kind);
+    if (error->cause != NULL) return failure_of_kind(error->cause_kind);
     switch (error->known) {
     case API_ERROR_USER_EMPTY:
         return MODEL_LOGIN;
@@ -36,11 +36,6 @@ enum model_trouble failure_of_call(const struct client_error *error)
     default:
         return error->code == GRPC_DEADLINE_EXCEEDED ? MODEL_HANGS : MODEL_OTHER_TROUBLE;
     }
-}
-
-enum model_trouble failure_of_request(const struct error *error)
-{
-    return of_kind(error->kind);
 }
 
 enum model_trouble failure_of_words(const char *text)

@@ -75,7 +75,6 @@ static const struct source {
     {"etcd_debugging_lease_revoked_total", NULL, NULL, FIELD(leases_revoked)},
     {"etcd_debugging_server_lease_expired_total", NULL, NULL, FIELD(leases_expired)},
     {"etcd_debugging_mvcc_compact_revision", NULL, NULL, FIELD(compact_revision)},
-    {"etcd_debugging_mvcc_current_revision", NULL, NULL, FIELD(current_revision)},
     {"etcd_debugging_auth_revision", NULL, NULL, FIELD(auth_revision)},
 };
 

@@ -75,11 +75,10 @@ struct scrape {
     double sent, received; /* counters: bytes sent to and received from clients */
     double leases_granted, leases_revoked, leases_expired; /* counters */
     double compact_revision;                               /* -1: no compaction since the start */
-    double current_revision;
-    double auth_revision;   /* counter: changes of users and roles */
-    double backup_interval; /* seconds; NAN: the member makes no backups */
-    double backup_at;       /* when the newest backup was made, seconds since 1970; 0: there is none */
-    double backup_failed;   /* 1: the last attempt failed */
+    double auth_revision;                                  /* counter: changes of users and roles */
+    double backup_interval;                                /* seconds; NAN: the member makes no backups */
+    double backup_at;      /* when the newest backup was made, seconds since 1970; 0: there is none */
+    double backup_failed;  /* 1: the last attempt failed */
     double restorable_age; /* of the newest point that can be restored, in seconds; INFINITY: there is none */
     double ship_failing;   /* 1: the command fails; NAN: the member has none */
     double ship_waiting;   /* seconds for which files have been waiting */
