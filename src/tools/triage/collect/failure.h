@@ -7,7 +7,7 @@
 #include "tools/triage/collect/model.h"
 
 enum model_trouble failure_of_call(const struct client_error *error);
-/* Classifies the error of a request to the member's HTTP server. */
+/* Classifies the error of a connection, or of a request to the member's HTTP server. */
 enum model_trouble failure_of_kind(enum error_kind kind);
 /* Classifies an error by its text, which is all that recordings of the first releases contain. */
 enum model_trouble failure_of_words(const char *text);

@@ -177,7 +177,8 @@ void examine_look(struct examination *examination, const struct examine_hooks *h
 /* ---- Pages ---- */
 
 struct visit {
-    const struct model_member *member;
+    const struct model *model;
+    uint64_t serial; /* of the member, which a late member list may remove meanwhile */
     examine_page_fn *take;
     void *context;
     bool is_over;
@@ -188,7 +189,8 @@ static void on_page(struct http1_client_request *request, const struct error *er
     struct visit *visit = http1_client_request_context(request);
     int status = http1_client_request_status(request);
     const char *why = error != NULL ? error->text : status != 200 ? "the member has no such page" : NULL;
-    visit->take(visit->context, visit->member, http1_client_request_body(request), why);
+    const struct model_member *member = model_member_by_serial(visit->model, visit->serial);
+    if (member != NULL) visit->take(visit->context, member, http1_client_request_body(request), why);
     visit->is_over = true;
 }
 
@@ -197,7 +199,7 @@ void examine_pages(struct examination *examination, const char *target, examine_
     static const struct http1_client_handler handler = {.on_done = on_page};
     const struct model *model = examination->model;
     for (size_t i = 0; i < model->member_count; i++) {
-        struct visit visit = {model->members[i], take, context, false};
+        struct visit visit = {model, model->members[i]->serial, take, context, false};
         if (!model->members[i]->is_up ||
             !collector_get(examination->collector, model->members[i], target, &handler, &visit))
             continue;
