@@ -1,7 +1,7 @@
 #include "shell/base/operand.h"
 
-#include "archive/restore/restore.h"
 #include "base/arena_text.h"
+#include "fs/path_list.h"
 
 #include <sys/stat.h>
 
@@ -75,10 +75,10 @@ struct words operand_prepare(const struct invocation *line, const struct words *
 /* ---- A source ---- */
 
 /* The paths in a flag that is a list. The flag parser has split it at every comma, also within a file's name. */
-static struct archive_place paths_in(const struct flag_value *value, struct arena *arena)
+static struct path_list paths_in(const struct flag_value *value, struct arena *arena)
 {
     const char *list = arena_join(arena, (const char *const *)value->list, value->list_size, ",");
-    return archive_place_of(fs_real(), list, arena);
+    return path_list_split(fs_real(), list, arena);
 }
 
 /* Makes words of the values of a flag, if the line has it. A flag that is no list has a meaning of its own, as
@@ -89,9 +89,9 @@ static void move_to_words(struct invocation *line, const char *flag)
     struct flag_value *value = flag_find(&line->flags, flag);
     if (value == NULL || !value->changed) return;
 
-    const struct archive_place paths = paths_in(value, arena);
-    for (size_t i = 0; i < paths.count; i++)
-        words_add(&line->words, arena, bytes_from_string(paths.directories[i]));
+    const struct path_list list = paths_in(value, arena);
+    for (size_t i = 0; i < list.count; i++)
+        words_add(&line->words, arena, bytes_from_string(list.paths[i]));
     if (value->flag->type == FLAG_STRING && line->words.count == 0) {
         words_add(&line->words, arena, bytes_from_string(value->string));
         value->string = value->flag->initial;
@@ -116,12 +116,12 @@ static void move_to_flag(struct invocation *line, const char *flag)
 static const char *settle_data_directory(struct invocation *line)
 {
     const char *const mistake = "name only one data directory";
-    const struct archive_place from = paths_in(flag_find(&line->flags, "from"), line->flags.arena);
+    const struct path_list from = paths_in(flag_find(&line->flags, "from"), line->flags.arena);
     struct flag_value *directory = flag_find(&line->flags, "data-dir");
     if (from.count + directory->changed > 1) return mistake;
     if (directory->changed) return NULL;
 
-    if (from.count == 1) (void)flag_set_assign(&line->flags, directory, from.directories[0], NULL);
+    if (from.count == 1) (void)flag_set_assign(&line->flags, directory, from.paths[0], NULL);
     move_to_flag(line, "data-dir");
     return directory->changed && line->words.count > command_words_most(line->command) ? mistake : NULL;
 }

@@ -7,6 +7,7 @@
 #include "base/escape.h"
 #include "base/number.h"
 #include "fs/files.h"
+#include "fs/path_list.h"
 #include "lease/lessor.h"
 #include "member/restore.h"
 #include "member/snapshot_file.h"
@@ -466,20 +467,8 @@ struct error *archive_locate(const struct archive_place *place, struct archive_t
 
 struct archive_place archive_place_of(struct fs *fs, const char *list, struct arena *arena)
 {
-    const char **directories = arena_alloc(arena, (strlen(list) + 1) * sizeof(char *));
-    size_t count = 0;
-    while (*list != '\0') {
-        size_t size = strcspn(list, ",");
-        for (size_t longer = size; list[longer] != '\0';) {
-            bool exists = false;
-            longer += 1 + strcspn(list + longer + 1, ",");
-            error_free(fs_exists(fs, arena_string(arena, bytes_of(list, longer)), &exists));
-            if (exists) size = longer;
-        }
-        if (size > 0) directories[count++] = arena_string(arena, bytes_of(list, size));
-        list += size + (list[size] == ',');
-    }
-    return (struct archive_place){fs, directories, .count = count};
+    const struct path_list directories = path_list_split(fs, list, arena);
+    return (struct archive_place){fs, directories.paths, .count = directories.count};
 }
 
 void archive_describe_passed(struct buf *out, const char *path, const char *reason)
