@@ -213,6 +213,11 @@ void access_query(struct client *client, const char *endpoint, int64_t deadline,
     start(client, endpoint, deadline, false, done, context);
 }
 
+void access_query_for_writes(struct client *client, int64_t deadline, access_query_fn *done, void *context)
+{
+    start(client, NULL, deadline, true, done, context);
+}
+
 /* ---- The blocking form ---- */
 
 #define WAIT_MAX (2 * SECOND)

@@ -21,6 +21,8 @@ typedef void access_query_fn(void *context, const struct access *learnt);
 /* `done` runs once, like the callback of client_call. `endpoint` is the member to ask; NULL: any. */
 void access_query(struct client *client, const char *endpoint, int64_t deadline, access_query_fn *done,
                   void *context);
+/* Like access_query at any member, but also learns `writes` for a user who may read all keys. */
+void access_query_for_writes(struct client *client, int64_t deadline, access_query_fn *done, void *context);
 
 /* The blocking form of access_query, which waits at most two seconds. The client caches the result for `age_max`, and
  * forgets its refused calls when the result changes. Without a user, it asks nothing and allows all keys. The result

@@ -125,3 +125,17 @@ def test_a_refused_list_is_read_again_after_f5(etcdtop, sandbox):
 
     root.must("Lease/LeaseRevoke", {1: 7})
     top.send(F5).wait("no leases")
+
+
+def test_the_form_marks_a_forbidden_write_of_a_user_who_may_read_everything(etcdtop, guarded):
+    guarded.root.add_role("auditor", (users.READ, b"\0", b"\0"), (users.WRITE, b"/app/", b"/app0"))
+    guarded.root.add_user("carol", "pw", "auditor")
+    top = etcdtop(FAST, "--user=carol:pw", on=guarded.address)
+    top.wait("leader")
+    top.send(":txn\r").wait("[ send ]")
+    top.send("\r", "put /app/color red\r", "put /secret/plan y\r")
+    top.wait("carol may not write /secret/plan", "It will be refused", absent="write /app/")
+
+    guarded.root.must("Auth/UserGrantRole", {1: "carol", 2: "root"})
+    top.send(ESCAPE).wait(absent="[ send ]")
+    top.send(":txn\r").wait("put /secret/plan y", absent="may not")

@@ -3,6 +3,7 @@
 #include "api/message.h"
 #include "base/duration.h"
 #include "base/memory.h"
+#include "client/access_query.h"
 #include "client/auth_status.h"
 #include "http/http1.h"
 #include "tools/triage/collect/failure.h"
@@ -69,12 +70,24 @@ static void pending_free(struct pending *pending)
     free(pending);
 }
 
-/* Copies the fields of a Range or LeaseTimeToLive response into the answer. Other responses are passed on whole. */
-static void unpack_response(struct key_answer *answer, const ProtobufCMessage *response)
+/* Passes the answer to the handler, and frees the request. */
+static void deliver(struct pending *pending, struct key_answer answer)
 {
-    if (answer->kind >= KEY_REQUEST_CALL) {
+    const struct requester *requester = pending->requester;
+    answer.id = pending->id;
+    answer.kind = pending->kind;
+    answer.now = clock_monotonic();
+    if (!requester->closed) requester->handler.on_answer(requester->handler.context, &answer);
+    pending_free(pending);
+}
+
+/* Copies the fields of a Range or LeaseTimeToLive response into the answer. Other responses are passed on whole. */
+static void unpack_response(struct key_answer *answer, enum key_request_kind kind,
+                            const ProtobufCMessage *response)
+{
+    if (kind >= KEY_REQUEST_CALL) {
         answer->message = response;
-    } else if (answer->kind == KEY_REQUEST_LEASE) {
+    } else if (kind == KEY_REQUEST_LEASE) {
         const Etcdserverpb__LeaseTimeToLiveResponse *lease = (const void *)response;
         answer->lease = lease->id;
         answer->left = lease->ttl;
@@ -95,14 +108,10 @@ static void on_reply(void *context, struct client_reply *reply)
 {
     struct pending *pending = context;
     struct requester *requester = pending->requester;
-    struct key_answer answer = {.id = pending->id,
-                                .kind = pending->kind,
-                                .now = clock_monotonic(),
-                                .member = pending->member,
-                                .name = buf_bytes(&pending->name)};
+    struct key_answer answer = {.member = pending->member, .name = buf_bytes(&pending->name)};
     if (!requester->closed) collector_note_reply(requester->collector, pending->rpc, reply);
 
-    if (reply->response != NULL) unpack_response(&answer, reply->response);
+    if (reply->response != NULL) unpack_response(&answer, pending->kind, reply->response);
     if (reply->error != NULL) {
         answer.error = failure_words(reply->error);
         answer.code = reply->error->code;
@@ -110,8 +119,7 @@ static void on_reply(void *context, struct client_reply *reply)
         answer.is_compacted = reply->error->known == API_ERROR_COMPACTED;
     }
 
-    if (!requester->closed) requester->handler.on_answer(requester->handler.context, &answer);
-    pending_free(pending);
+    deliver(pending, answer);
 }
 
 /* Starts the call at `endpoint`, or at any member if that is NULL. */
@@ -154,14 +162,11 @@ static void send_lease(struct requester *requester, const struct key_request *re
 static void on_page_done(struct http1_client_request *request, const struct error *error)
 {
     struct pending *pending = http1_client_request_context(request);
-    struct requester *requester = pending->requester;
-    struct key_answer answer = {.id = pending->id, .kind = pending->kind, .now = clock_monotonic()};
-    answer.page = http1_client_request_body(request);
+    struct key_answer answer = {.page = http1_client_request_body(request)};
     answer.error = error != NULL                                 ? error->text
                    : http1_client_request_status(request) != 200 ? "the page was not found"
                                                                  : NULL;
-    if (!requester->closed) requester->handler.on_answer(requester->handler.context, &answer);
-    pending_free(pending);
+    deliver(pending, answer);
 }
 
 static void send_page(struct requester *requester, const struct key_request *request)
@@ -208,10 +213,18 @@ static void send_call(struct requester *requester, const struct key_request *req
          member != NULL ? member->endpoint : NULL);
 }
 
+static void on_access(void *pending, const struct access *learnt)
+{
+    deliver(pending, (struct key_answer){.access = learnt});
+}
+
 void requester_send(struct requester *requester, const struct key_request *request)
 {
     if (request->kind == KEY_REQUEST_LEASE)
         send_lease(requester, request);
+    else if (request->kind == KEY_REQUEST_ACCESS)
+        access_query_for_writes(requester->client, client_deadline_after(COLLECT_TIMEOUT_SECONDS * SECOND),
+                                on_access, pending_new(requester, request));
     else if (request->kind == KEY_REQUEST_CALL)
         send_call(requester, request);
     else if (request->kind == KEY_REQUEST_METRICS || request->kind == KEY_REQUEST_RAFT)

@@ -19,6 +19,7 @@ enum key_request_kind {
     KEY_REQUEST_LEASE,   /* the remaining time of the lease `lease`, and its keys */
     KEY_REQUEST_METRICS, /* the metrics page of the member `member` */
     KEY_REQUEST_RAFT,    /* its variables, which include the state of raft */
+    KEY_REQUEST_ACCESS,  /* what the user may read and write; it goes through the raft log */
     KEY_REQUEST_CALL,  /* any call of `method` with `message` at `member`; 0: at any, and it may take long */
     KEY_REQUEST_AUTH,  /* whether authentication is enabled */
     KEY_REQUEST_USERS, /* the names of all users */
@@ -59,7 +60,8 @@ struct key_answer {
     int64_t lease, left, granted; /* seconds; left: -1 when it is gone */
     const ProtobufCBinaryData *keys;
     size_t key_count;
-    struct bytes page; /* METRICS, RAFT */
+    struct bytes page;           /* METRICS, RAFT */
+    const struct access *access; /* ACCESS */
     /* CALL: the member that was asked, and the code of the error. */
     uint64_t member;
     enum grpc_code code;

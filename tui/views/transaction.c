@@ -17,7 +17,7 @@ enum {
 
 /* The ids of requests. Each new form takes the next id from ID_FILL on, so that answers for an older form are
  * dropped. */
-enum { ID_EDITOR, ID_FILL };
+enum { ID_EDITOR, ID_ACCESS, ID_FILL };
 
 struct transaction {
     struct view view;
@@ -31,6 +31,10 @@ struct transaction {
     size_t layouts;
     bool is_ascii;
     Etcdserverpb__RangeRequest read;
+    /* For a user who may read all keys, the model does not know which ones are writable. The form asks for that when
+     * it is opened, and after a command. */
+    struct access access;
+    bool wants_access;
     /* Keys whose values are being read to fill the form. */
     struct arena *arena;
     struct words wanted;
@@ -119,6 +123,11 @@ bool view_transaction_load(struct view *view, const char *line, struct buf *reas
 static bool next_request(struct view *view, struct key_request *request)
 {
     struct transaction *transaction = transaction_of(view);
+    if (transaction->wants_access && transaction->editor.draft.access == &transaction->access) {
+        transaction->wants_access = false;
+        *request = (struct key_request){.id = ID_ACCESS, .kind = KEY_REQUEST_ACCESS};
+        return true;
+    }
     if (transaction->wanted_asked < transaction->wanted.count) {
         *request = (struct key_request){.id = transaction->fill_id,
                                         .kind = KEY_REQUEST_VALUE,
@@ -138,6 +147,8 @@ static void answer(struct view *view, const struct key_answer *answer)
     if (answer->id == ID_EDITOR)
         txn_editor_take(&transaction->editor, (const Etcdserverpb__RangeResponse *)answer->message,
                         answer->error);
+    else if (answer->access != NULL)
+        (void)access_update(&transaction->access, answer->access);
     else if (answer->id == transaction->fill_id && answer->kv_count > 0)
         add_key(transaction, answer->kvs[0]);
 }
@@ -151,6 +162,7 @@ static void tick(struct view *view, struct app *app)
 static void reload(struct view *view, struct app *app)
 {
     (void)app;
+    transaction_of(view)->wants_access = true;
     txn_editor_refresh(editor_of(view), true);
 }
 
@@ -278,7 +290,8 @@ static void layout(struct view *view, const struct model *model, int width, int 
     static const char *const headings[LINE_PARTS] = {"if all of these hold", "then", "else"};
     struct transaction *transaction = transaction_of(view);
     struct txn_layout *rows = &transaction->rows;
-    transaction->editor.draft.access = &model->access;
+    bool lacks_writes = model->access.kind == ACCESS_ALL && model->access.user != NULL;
+    transaction->editor.draft.access = lacks_writes ? &transaction->access : &model->access;
     transaction->layouts++;
     txn_layout_clear(rows);
     *rows = (struct txn_layout){.columns = width > 2 * MARGIN ? (size_t)width - 2 * MARGIN : 0,
@@ -367,7 +380,7 @@ static void enter(struct view *view, struct app *app)
 {
     transaction_of(view)->is_ascii = app_glyphs(app)->ascii;
     editor_of(view)->values = app_values(app);
-    txn_editor_refresh(editor_of(view), true);
+    reload(view, app);
 }
 
 static void init(struct view *view, struct app *app)
@@ -382,6 +395,7 @@ static void deinit(struct view *view)
     struct transaction *transaction = transaction_of(view);
     txn_editor_deinit(&transaction->editor);
     txn_layout_clear(&transaction->rows);
+    access_deinit(&transaction->access);
     prompt_deinit(&transaction->line);
     arena_free(transaction->arena);
 }
