@@ -1,4 +1,4 @@
-/* The config view shows the members' settings side by side, and begins the commands that change them. */
+/* The config view shows the members' settings side by side, and changes them after asking. */
 #include "api/message.h"
 #include "rules/setting_table.h"
 #include "tui/app/sheet.h"
@@ -9,6 +9,8 @@ enum { NAME_WIDTH = 30 };
 struct config {
     struct sheet sheet;
     struct member_poll poll;
+    struct buf subject; /* what a prompt or question is about: NAME, and then NAME=VALUE */
+    struct buf before;  /* the value that it has had so far */
     /* `layout` rebuilds the rest from the responses. */
     struct arena *arena;
     struct setting_table table;
@@ -35,6 +37,8 @@ static void answer(struct view *view, const struct key_answer *answer)
 static void deinit(struct view *view)
 {
     member_poll_clear(&((struct config *)view)->poll);
+    buf_deinit(&((struct config *)view)->subject);
+    buf_deinit(&((struct config *)view)->before);
     arena_free(((struct config *)view)->arena);
 }
 
@@ -109,33 +113,76 @@ static void write_page(const struct sheet *sheet, struct page *page, const struc
     }
 }
 
-static void begin(struct view *view, struct app *app, const char *command, const char *end)
+/* ---- Key bindings ---- */
+
+/* Notes the selected setting, because a refresh may move the rows. Returns NULL if there is none. */
+static const struct setting_row *choose_subject(struct config *own)
 {
-    const struct config *own = (struct config *)view;
-    if (own->sheet.selected >= own->table.count) return;
-    const char *name = app_word(app, bytes_from_string(own->table.rows[own->sheet.selected].name));
-    app_begin_command(app, bytes_from_string(app_format(app, "config %s %s%s", command, name, end)));
+    if (own->sheet.selected >= own->table.count) return NULL;
+    const struct setting_row *row = &own->table.rows[own->sheet.selected];
+    buf_clear(&own->subject);
+    buf_append_string(&own->subject, row->name);
+    buf_clear(&own->before);
+    buf_append_string(&own->before, is_same_everywhere(own, row)
+                                        ? setting_cell_text(row->cells[0], own->arena)
+                                        : "not the same everywhere");
+    return row;
+}
+
+static void run_on_subject(struct view *view, struct app *app, const char *verb)
+{
+    app_command(app, app_format(app, "config %s %s", verb,
+                                app_word(app, buf_bytes(&((struct config *)view)->subject))));
 }
 
 static void run_show(struct view *view, struct app *app)
 {
-    begin(view, app, "show", "");
+    if (choose_subject((struct config *)view) != NULL) run_on_subject(view, app, "show");
+}
+
+static void set(struct view *view, struct app *app)
+{
+    run_on_subject(view, app, "set");
+}
+
+static void take_value(struct view *view, struct app *app, const char *const *answers)
+{
+    struct config *own = (struct config *)view;
+    buf_append_byte(&own->subject, '=');
+    buf_append_bytes(&own->subject, bytes_trim(bytes_from_string(answers[0]), " "));
+    app_ask(app, set, "set %s at all members? Now it is %s.", buf_string(&own->subject),
+            buf_string(&own->before));
 }
 
 static void run_set(struct view *view, struct app *app)
 {
-    begin(view, app, "set", "=");
+    const struct setting_row *row = choose_subject((struct config *)view);
+    if (row == NULL) return;
+    const struct app_field field = {.label = row->name,
+                                    .hint = "For a limited time, use :config set NAME=VALUE --for 15m.",
+                                    .may_be_empty = true};
+    if (row->is_changeable)
+        app_prompt(app, &field, 1, take_value);
+    else
+        app_message(app, MODEL_NOTE, "to change %s, edit each member's configuration and restart it",
+                    row->name);
+}
+
+static void reset(struct view *view, struct app *app)
+{
+    run_on_subject(view, app, "reset");
 }
 
 static void run_reset(struct view *view, struct app *app)
 {
-    begin(view, app, "reset", "");
+    const struct setting_row *row = choose_subject((struct config *)view);
+    if (row != NULL) app_ask(app, reset, "return %s to each member's own configuration?", row->name);
 }
 
 static const struct binding bindings[] = {
     {{INPUT_ENTER}, "Enter", "open", "show the values in full", BINDING_BOTTOM, run_show},
-    LIST_EDIT("change the setting at all members", BINDING_CHANGES | BINDING_ROOT, run_set),
-    LIST_DELETE("remove", "remove the override; Enter confirms", BINDING_CHANGES | BINDING_ROOT, run_reset),
+    LIST_EDIT("change the setting at all members; asks first", BINDING_CHANGES | BINDING_ROOT, run_set),
+    LIST_DELETE("remove", "remove the override; asks first", BINDING_CHANGES | BINDING_ROOT, run_reset),
     SHEET_BINDINGS,
 };
 
