@@ -213,3 +213,11 @@ def test_read_only_turns_off_every_key_that_changes_something(etcdtop, server):
             top.send(view).wait(TITLES[view], absent="is disabled by")
             top.send(key).wait("is disabled by --read-only")
     assert server.client.leases() == [lease]
+
+
+def test_backups_are_told_for_the_cluster_and_not_as_lacking_at_members(etcdtop, sandbox):
+    cluster = sandbox.cluster(3, "--backup-dir", sandbox.path("backups"), "--backup-interval=1h").start()
+    top = etcdtop(on=cluster[0].address)
+    top.wait("m3")
+    top.send("d").wait("One member backs up the cluster every 60m")
+    assert not re.search(r"m\d +none", top.text())

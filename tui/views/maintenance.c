@@ -101,39 +101,51 @@ static void write_alarms(const struct sheet *sheet, struct page *page, const str
         page_empty(page, sheet, alarms, "none");
 }
 
-/* Shows the backups that members make themselves. */
+/* Writes the member's newest backup, and what is wrong with its backups. Writes nothing if it has neither. */
+static void write_backup(struct page *page, const struct model *model, const struct model_member *member)
+{
+    const struct scrape *scrape = model_scrape(member, 0);
+    struct buf text = {0};
+    if (scrape->backup_at > 0)
+        buf_printf(&text, ", %s ago", units_age(model->wall - (int64_t)(scrape->backup_at * 1e9)).text);
+    if (scrape->backup_failed == 1) buf_append_string(&text, ", the last attempt failed");
+    buf_append_string(&text, scrape->ship_failing == 1        ? ", not shipped"
+                             : scrape->ship_trial_failed == 1 ? ", the remote copy failed its test"
+                             : scrape->ship_proved_at == 0    ? ", the remote copy is untested"
+                                                              : "");
+    if (text.size > 0) page_say(page, model_member_label(member).text, buf_string(&text) + strlen(", "));
+    buf_deinit(&text);
+}
+
+/* Shows the automatic backups. Only one member makes each, so it is normal for the others to have none. */
 static void write_backups(struct page *page, const struct model *model)
 {
-    bool any = false, is_known = true;
-    double restorable_age = NAN;
+    bool has_backup = false, is_known = true;
+    double interval = NAN, restorable_age = NAN;
     page_heading(page, "backups");
     for (size_t i = 0; i < model->member_count; i++) {
         const struct model_member *member = model->members[i];
         const struct scrape *scrape = model_scrape(member, 0);
         is_known &= member->has_metrics;
         if (!member->has_metrics || isnan(scrape->backup_interval)) continue;
-        char text[MODEL_TEXT];
-        int64_t age = model->wall - (int64_t)(scrape->backup_at * 1e9);
-        snprintf(text, sizeof(text), "%s%s%s%s", scrape->backup_at > 0 ? units_age(age).text : "none",
-                 scrape->backup_at > 0 ? " ago" : "",
-                 scrape->backup_failed == 1 ? ", the last attempt failed" : "",
-                 scrape->ship_failing == 1        ? ", not shipped"
-                 : scrape->ship_trial_failed == 1 ? ", the remote copy failed its test"
-                 : scrape->ship_proved_at == 0    ? ", the remote copy is untested"
-                                                  : "");
-        page_say(page, model_member_label(member).text, text);
+        write_backup(page, model, member);
+        has_backup |= scrape->backup_at > 0;
+        interval = fmin(interval, scrape->backup_interval);
         restorable_age = fmin(restorable_age, scrape->restorable_age);
-        any = true;
     }
+
+    if (!is_known && !has_backup)
+        page_note(page, STYLE_DIM, "? not all members answer");
+    else if (isnan(interval))
+        page_note(page, STYLE_DIM, "No member makes automatic backups (--backup-dir).");
+    else
+        page_note(page, STYLE_DIM, "%sOne member backs up the cluster every %s.",
+                  has_backup ? "" : "There is no backup yet. ", units_age((int64_t)(interval * 1e9)).text);
     if (isinf(restorable_age))
         page_note(page, STYLE_NORMAL, "Nothing can be restored.");
     else if (!isnan(restorable_age))
         page_note(page, STYLE_NORMAL, "The newest point that can be restored is %s old.",
                   units_age((int64_t)(restorable_age * 1e9)).text);
-    if (!any)
-        page_note(page, STYLE_DIM,
-                  is_known ? "No member makes automatic backups (--backup-dir)."
-                           : "? not all members answer");
 }
 
 static void write_archives(struct page *page, const struct model *model)
