@@ -131,3 +131,14 @@ def test_a_rule_is_made_for_a_client_or_a_prefix_and_removed(etcdtop, member):
     top.send("\r").wait("no rules")
     top.send("\t").wait("Put /reports/")
     top.send("/reports\r", "Q").wait("rule throttle prefix:/reports/ --requests=1")
+
+
+def test_long_names_are_cut_so_that_they_still_differ(etcdtop, member):
+    for region in "eu", "us":
+        caller = Caller(member, f"checkout-service-of-the-web-shop-{region}-production grpc-go/1.65.0")
+        member.sandbox.defer(caller.socket.close)
+        caller.watch(b"/w/")
+    top = etcdtop(on=member.address)
+    top.wait("★ leader")
+    top.send("W")
+    top.until("the rows differ", lambda: all(part in first_rows(top, 3) for part in ("-eu-", "-us-")))

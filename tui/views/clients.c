@@ -10,6 +10,7 @@
 #include "tui/data/member_poll.h"
 #include "tui/views/field.h"
 #include "tui/views/panels.h"
+#include "tui/views/short_names.h"
 
 #include <inttypes.h>
 #include <math.h>
@@ -156,6 +157,7 @@ struct cells {
     const struct clients *own;
     const struct model *model;
     const char *ellipsis;
+    const struct short_names *callers; /* one for each of the first rows; only for drawing the list */
 };
 
 static struct model_label member_label(const struct model *model, uint64_t id)
@@ -243,6 +245,14 @@ static enum style style_of(const struct row *row, size_t column, double number)
     return column == COLUMN_NAME && row->connection == NULL ? STYLE_ACCENT : STYLE_NORMAL;
 }
 
+/* Returns the client that this cell names, or NULL. */
+static const Cetcdpb__Caller *caller_in(const struct row *row, size_t column)
+{
+    if (row->slow != NULL) return column == SLOW_CLIENT ? row->slow->caller : NULL;
+    return column == COLUMN_NAME && row->client != NULL && row->connection == NULL ? row->client->caller
+                                                                                   : NULL;
+}
+
 static void draw_row(const struct cells *cells, struct page *page, const struct table_layout *table,
                      const struct row *row, int y)
 {
@@ -251,7 +261,12 @@ static void draw_row(const struct cells *cells, struct page *page, const struct 
         size_t column = table->shown[place].column;
         buf_clear(&text);
         enum style style = style_of(row, column, write_cell(cells, row, column, &text));
-        table_put(&(struct table_row){page->canvas, table, .y = y}, column, style, buf_string(&text));
+        size_t index = caller_in(row, column) != NULL ? (size_t)(row - cells->own->rows) : SIZE_MAX;
+        if (cells->callers != NULL && index < cells->callers->count)
+            short_names_draw(cells->callers, index, page->canvas, table->shown[place].x, y,
+                             table->shown[place].width, style);
+        else
+            table_put(&(struct table_row){page->canvas, table, .y = y}, column, style, buf_string(&text));
     }
     buf_deinit(&text);
 }
@@ -297,7 +312,7 @@ static struct row row_of_connection(const Cetcdpb__Connection *connection, struc
 static void arrange(struct clients *own, const struct model *model)
 {
     enum { CONNECTIONS_SHOWN = 4 };
-    const struct cells cells = {own, model, ""};
+    const struct cells cells = {own, model, .ellipsis = ""};
     size_t *order = arena_alloc(own->arena, own->row_count * sizeof(*order)), count = 0;
     struct row *rows = arena_alloc(own->arena, own->row_count * (1 + CONNECTIONS_SHOWN) * sizeof(*rows));
     struct load all = load_of_message(own->sum == NULL ? NULL : own->sum->load);
@@ -530,7 +545,12 @@ static void write_preview(const struct cells *cells, struct page *page)
 static void write_list(const struct sheet *sheet, struct page *page, const struct model *model)
 {
     const struct clients *own = (const struct clients *)sheet;
-    const struct cells cells = {own, model, page->glyphs->ellipsis};
+    struct short_names callers = {.cuts_ends = true};
+    for (size_t i = 0; i < own->row_count && i < CANVAS_SIZE_MAX; i++)
+        panel_add_caller(&callers,
+                         caller_in(&own->rows[i], own->rows[i].slow != NULL ? SLOW_CLIENT : COLUMN_NAME));
+
+    const struct cells cells = {own, model, page->glyphs->ellipsis, &callers};
     struct table_layout table;
     if (own->row_count > 0)
         begin_table(page, sheet, sheet->view.type->columns, sheet->view.type->column_count, &table);
@@ -547,6 +567,7 @@ static void write_list(const struct sheet *sheet, struct page *page, const struc
     if (sheet->view.type == &view_clients) write_locks(own, page);
     if (own->sum != NULL) write_approximations(own, page);
     write_preview(&cells, page);
+    short_names_deinit(&callers);
 }
 
 static void write_rest(struct page *page, uint64_t all, size_t shown)
@@ -591,7 +612,7 @@ static void write_client(const struct sheet *sheet, struct page *page, const str
 {
     enum { CONNECTIONS_SHOWN = 10 };
     const struct clients *own = (const struct clients *)sheet;
-    const struct cells cells = {own, model, page->glyphs->ellipsis};
+    const struct cells cells = {own, model, .ellipsis = page->glyphs->ellipsis};
     const Cetcdpb__Client *client = client_on_page(own);
     struct buf totals = {0};
     struct table_layout table;

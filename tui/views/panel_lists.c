@@ -256,12 +256,20 @@ static const struct model_fetch *clients_of(const void *context, const struct mo
     return model_member_is_original(member) ? NULL : &member->clients;
 }
 
+void panel_add_caller(struct short_names *names, const Cetcdpb__Caller *caller)
+{
+    struct buf name = {0};
+    if (caller != NULL) summary_write_caller(&name, caller);
+    short_names_add(names, buf_bytes(&name));
+    buf_deinit(&name);
+}
+
 void panel_draw_clients(struct canvas *canvas, struct panel panel, const struct model *model)
 {
     enum { NUMBERS = 33 };
     const Cetcdpb__ClientListResponse *list = model->clients.now;
     struct panel area = panel_inside(panel);
-    struct buf name = {0};
+    struct short_names names = {.cuts_ends = true};
     struct completeness completeness = fetch_status_of_members(model, clients_of, NULL, "the clients");
     if (list == NULL) completeness = completeness_worse(completeness, completeness_reading(0, "the clients"));
     int x = panel_draw(canvas, panel, STYLE_TITLE, "busiest clients");
@@ -272,20 +280,21 @@ void panel_draw_clients(struct canvas *canvas, struct panel panel, const struct 
         if (panel_only_polls(client, list)) continue;
         const Cetcdpb__Load *load = client->load;
         struct panel row = panel_take_rows(&area, 1);
-        buf_clear(&name);
-        summary_write_caller(&name, client->caller);
-        canvas_put(canvas, row.x, row.y, row.width - NUMBERS, STYLE_ACCENT, buf_bytes(&name));
+        panel_add_caller(&names, client->caller);
         canvas_printf(canvas, row.x + row.width - NUMBERS, row.y, STYLE_NORMAL, " %5s/s  %5s/s out %6s node",
                       load_text(load, MEASURE_CALLS).text, load_text(load, MEASURE_OUT).text,
                       load_text(load, MEASURE_TIME).text);
     }
-    if (area.y == first)
+    for (size_t i = 0; i < names.count; i++)
+        short_names_draw(&names, i, canvas, area.x, first + (int)i, area.width - NUMBERS, STYLE_ACCENT);
+
+    if (names.count == 0)
         view_draw_empty(canvas, area.x, area.y, area.width, &completeness,
                         list != NULL && list->clients_left_out > 0 ? "the busiest are dashboards"
                                                                    : "no other client has made a request");
     else if (completeness.state == COMPLETENESS_STOPPED)
         panel_remark(canvas, panel, x, STYLE_WARNING, completeness.text);
-    buf_deinit(&name);
+    short_names_deinit(&names);
 }
 
 void panel_draw_space(struct canvas *canvas, struct panel panel, const struct model *model)

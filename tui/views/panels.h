@@ -6,6 +6,7 @@
 #include "accounting/load.h"
 #include "tui/app/sheet.h"
 #include "tui/screen/panel.h"
+#include "tui/views/short_names.h"
 
 /* ---- panel_charts.c ---- */
 
@@ -72,6 +73,8 @@ void panel_draw_events(struct canvas *canvas, struct panel panel, const struct m
 void panel_draw_writers(struct canvas *canvas, struct panel panel, const struct model *model, bool of_keys);
 /* Whether the client is an etcdtop that only polls. Its requests are not counted as load on the cluster. */
 bool panel_only_polls(const Cetcdpb__Client *client, const Cetcdpb__ClientListResponse *list);
+/* Adds the client's name, or for NULL an empty one. */
+void panel_add_caller(struct short_names *names, const Cetcdpb__Caller *caller);
 void panel_draw_clients(struct canvas *canvas, struct panel panel, const struct model *model);
 void panel_draw_space(struct canvas *canvas, struct panel panel, const struct model *model);
 /* Draws lines of text, each ending in a newline. `more` is the number of lines that the caller has left out. */

@@ -62,12 +62,13 @@ static void write_parts(struct bytes name, const struct parts *parts, const stru
     }
 }
 
-/* Widens the parts in turn for as long as they fit. The end of the name grows twice as fast as its beginning. */
-static void grow(struct bytes name, struct parts *parts, const struct canvas *canvas, int width,
-                 struct buf *out)
+/* Widens the parts in turn for as long as they fit. The end of the name grows twice as fast as its beginning, or
+ * with `cuts_end` not at all. */
+static void grow(struct bytes name, struct parts *parts, bool cuts_end, const struct canvas *canvas,
+                 int width, struct buf *out)
 {
     for (int round = 0; round < width; round++)
-        for (size_t step = 2 * parts->count; step-- > 0;) {
+        for (size_t step = 2 * (parts->count - cuts_end); step-- > 0;) {
             struct part *part = &parts->items[step / 2], before = *part;
             if (step % 2 == 1 && step / 2 + 1 < parts->count)
                 part->end = character_end(name, part->end);
@@ -113,7 +114,7 @@ void short_names_draw(const struct short_names *names, size_t index, struct canv
     struct buf shown = {0};
     for (;;) {
         struct parts parts = seeds;
-        grow(name, &parts, canvas, width, &shown);
+        grow(name, &parts, names->cuts_ends, canvas, width, &shown);
         size_t at = hidden_difference(names, name, &parts), place = seeds.count;
         if (at == SIZE_MAX || seeds.count == PARTS_MAX) break;
         for (; seeds.items[place - 1].start > at; place--) seeds.items[place] = seeds.items[place - 1];

@@ -15,6 +15,7 @@ struct short_names {
     struct buf text;
     size_t ends[CANVAS_SIZE_MAX];
     size_t count;
+    bool cuts_ends; /* a long name loses its end instead of its middle */
 };
 
 void short_names_deinit(struct short_names *names);
