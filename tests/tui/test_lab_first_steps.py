@@ -135,7 +135,7 @@ def test_a_seed_of_the_simulator_opens_where_it_ends(terminal):
     assert last > 1000
     assert event(session.send(LEFT, LEFT, LEFT).wait("q quit", absent=f"event {last}")) < last
     session.send("r").wait("is read-only")
-    session.send("b").wait("q quit")
+    session.send("b").wait("q quit", absent="is read-only")
 
 
 def test_it_is_told_in_chinese(terminal):
@@ -190,3 +190,18 @@ def test_a_window_that_hides_the_lesson_says_so(terminal):
 
 def test_it_needs_a_terminal():
     assert "not a terminal" in run_lab(status=2).stderr
+
+
+@pytest.mark.parametrize("language", ["en", "zh"])
+def test_the_first_screen_of_the_help_has_the_common_things(language):
+    first = run_lab("--language", language, "--help").stdout.splitlines()[:23]
+    assert max(map(len, first)) <= 80
+    for part in "--lesson 1", "--members 5", "--export", "--grade", ":until leader", "q ":
+        assert part in "\n".join(first)
+
+
+def test_the_keys_for_commands_and_to_quit_stay_beside_a_message(lab):
+    session = lab()
+    session.wait("Space play", ": command  ? help  q quit")
+    session.send(":until leader", ENTER, ":cut S1,S2 S3", ENTER).wait("╳")
+    session.send("1kk").wait(like("S1 .*down.* : command  . help  q quit"))

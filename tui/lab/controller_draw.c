@@ -308,7 +308,7 @@ static int draw_button(struct controller *controller, struct canvas *canvas, int
     x += canvas_put(canvas, x, y, CANVAS_SIZE_MAX, STYLE_KEY, bytes_of(command->shown, (size_t)size)) + 1;
     x += canvas_text(canvas, x, y, STYLE_KEY_LABEL, label) + 2;
     controller->buttons[controller->button_count++] =
-        (struct button){.x = start, .width = x - start - 2, .command = command};
+        (struct button){.x = start, .width = x - start - 2, .typed = command->typed};
     return x;
 }
 
@@ -321,14 +321,27 @@ enum lab_text controller_enter_label(const struct controller *controller)
     return asks ? SAY_KEY_ANSWER : SAY_KEY_GO_ON;
 }
 
+/* Draws the keys for the prompt, for help and to quit at the right, unless they would begin before column `least`.
+ * Returns the column where they begin. */
+static int draw_fixed_buttons(struct controller *controller, struct canvas *canvas, int y, int least)
+{
+    static const struct lab_command prompt = {.shown = ":", .label = SAY_KEY_COMMAND};
+    const struct lab_command *fixed[] = {&prompt, lab_command_of_line("help"), lab_command_of_line("quit")};
+    int start = canvas->width + 1;
+    for (size_t i = 0; i < ARRAY_COUNT(fixed); i++)
+        start -= canvas_text_width(canvas, bytes_from_string(lab_text(fixed[i]->label))) + 4;
+    if (start < least) return canvas->width;
+
+    int x = start;
+    for (size_t i = 0; i < ARRAY_COUNT(fixed); i++)
+        x = draw_button(controller, canvas, x, y, fixed[i], lab_text(fixed[i]->label));
+    return start;
+}
+
 static void draw_buttons(struct controller *controller, struct canvas *canvas, int y)
 {
-    const struct lab_command *last[] = {lab_command_of_line("help"), lab_command_of_line("quit")};
     const struct lab_command *command = NULL;
-    int x = 1, end = canvas->width;
-    controller->button_count = 0;
-    for (size_t i = 0; i < ARRAY_COUNT(last); i++)
-        end -= canvas_text_width(canvas, bytes_from_string(lab_text(last[i]->label))) + 4;
+    int x = 1;
 
     if (controller_page_open(controller) != NULL) {
         bool waits = controller_lesson(controller) == CONTROLLER_WAITS_FOR_TASK;
@@ -341,28 +354,28 @@ static void draw_buttons(struct controller *controller, struct canvas *canvas, i
             x = draw_button(controller, canvas, x, y, command, lab_text(SAY_KEY_HINT));
     }
 
+    int end = draw_fixed_buttons(controller, canvas, y, x);
     for (size_t i = 0; i < lab_command_count(); i++) {
         command = lab_command_at(i);
         const char *label = lab_text(command->label);
         if (session_frame(controller->session)->is_live && !live_knows(command->name)) continue;
-        if (*label == 0 || command == last[0] || command == last[1]) continue;
+        if (*label == 0 || lab_command_is(command, "help,quit")) continue;
         int width = canvas_text_width(canvas, bytes_from_string(label)) +
                     canvas_text_width(canvas, bytes_of(command->shown, strcspn(command->shown, " "))) + 2;
-        if (x + width + 2 <= end) x = draw_button(controller, canvas, x, y, command, label);
+        if (x + width < end) x = draw_button(controller, canvas, x, y, command, label);
     }
-
-    for (size_t i = 0; i < ARRAY_COUNT(last); i++)
-        end = draw_button(controller, canvas, end, y, last[i], lab_text(last[i]->label));
 }
 
 /* Draws the status message. A long error takes several rows instead of being cut, because its end says what to do. */
-static void draw_status(const struct controller *controller, struct canvas *canvas)
+static void draw_status(struct controller *controller, struct canvas *canvas)
 {
     int rows = controller->status_is_error ? paragraph_rows(canvas, controller->status) : 1;
     if (rows > STATUS_ROWS_MAX) rows = STATUS_ROWS_MAX;
     enum style style = controller->status_is_error ? STYLE_BAD : STYLE_GOOD;
     if (rows <= 1 || rows >= canvas->height) {
-        canvas_left(canvas, 1, canvas->height - 1, canvas->width - 2, style, controller->status);
+        int used = canvas_put(canvas, 1, canvas->height - 1, canvas->width - 2, style,
+                              bytes_from_string(controller->status));
+        draw_fixed_buttons(controller, canvas, canvas->height - 1, used + 3);
         return;
     }
     for (int y = canvas->height - rows; y < canvas->height; y++)
@@ -374,6 +387,7 @@ static void draw_bottom(struct controller *controller, struct canvas *canvas)
 {
     int y = canvas->height - 1;
     canvas_fill(canvas, 0, y, canvas->width, STYLE_NORMAL, " ");
+    controller->button_count = 0;
     if (controller->is_searching)
         canvas_left(canvas, 1, y, canvas->width - 2, STYLE_WARNING, lab_text(SAY_SEARCHING));
     else if (controller->has_prompt)

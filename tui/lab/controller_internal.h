@@ -41,7 +41,7 @@ enum overlay {
 
 struct button {
     int x, width;
-    const struct lab_command *command;
+    const char *typed; /* the command line that a click enters; NULL: it opens the prompt */
 };
 
 struct controller {

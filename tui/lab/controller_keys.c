@@ -123,8 +123,11 @@ static void handle_click(struct controller *controller, const struct input *inpu
     if (input->y == places->bottom) {
         for (size_t i = 0; i < controller->button_count; i++) {
             const struct button *button = &controller->buttons[i];
-            if (input->x >= button->x && input->x < button->x + button->width)
-                type_line(controller, button->command->typed);
+            if (input->x < button->x || input->x >= button->x + button->width) continue;
+            if (button->typed != NULL)
+                type_line(controller, button->typed);
+            else
+                open_prompt(controller, "");
         }
     } else if (input->y == places->time_line && input->x >= places->width) {
         type_line(controller, "branch");
