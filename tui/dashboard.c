@@ -145,8 +145,9 @@ static void draw(void *context)
                          app_shows(app, &view_log) ? view_log_wanted(app_view(app, &view_log)) : SIZE_MAX);
 }
 
-static void draw_soon(struct dashboard *dashboard)
+static void draw_soon(void *context)
 {
+    struct dashboard *dashboard = context;
     int64_t at = clock_monotonic() + FRAME_GATHER;
     if (loop_timer_is_set(&dashboard->frame_timer) && dashboard->frame_timer.at <= at) return;
     loop_timer_set(dashboard->core.loop, &dashboard->frame_timer, at);
@@ -249,37 +250,6 @@ static void on_key_answer(void *context, const struct key_answer *answer)
     struct dashboard *dashboard = context;
     app_answer(dashboard->frontend.app, answer);
     draw_soon(dashboard);
-}
-
-static void on_command_output(void *context, struct bytes text)
-{
-    struct dashboard *dashboard = context;
-    app_command_output(dashboard->frontend.app, text);
-    draw_soon(dashboard);
-}
-
-static void on_command_question(void *context, const char *question)
-{
-    struct dashboard *dashboard = context;
-    app_command_asks(dashboard->frontend.app, question);
-    draw_soon(dashboard);
-}
-
-static void on_command_prompt(void *context, enum shell_question kind, const char *prompt, struct bytes text)
-{
-    struct dashboard *dashboard = context;
-    if (kind == SHELL_ASKS_SECRET)
-        app_command_asks_secret(dashboard->frontend.app, prompt);
-    else
-        app_command_asks_value(dashboard->frontend.app, prompt, text);
-    draw_soon(dashboard);
-}
-
-static bool on_command_watch(void *context, const struct words *words)
-{
-    struct dashboard *dashboard = context;
-    draw_soon(dashboard);
-    return app_command_watches(dashboard->frontend.app, words);
 }
 
 static void on_command_end(void *context, struct repl_outcome outcome)
@@ -467,11 +437,6 @@ static void edge_pause(void *context, bool paused)
 
 /* ---- Beginning ---- */
 
-static void on_past(void *context)
-{
-    draw_soon(context);
-}
-
 static void begin_with_cluster(struct dashboard *dashboard, const struct shell_found *found)
 {
     struct app *app = dashboard->frontend.app;
@@ -481,7 +446,7 @@ static void begin_with_cluster(struct dashboard *dashboard, const struct shell_f
         host_reader_new(dashboard->core.loop, getenv(HOST_ROOT_VARIABLE), found->obstacle, is_local,
                         &(struct host_reader_handler){dashboard, on_account, on_log});
     dashboard->frontend.rewind =
-        rewind_of_cluster(app, dashboard->core.client, dashboard->core.model, on_past, dashboard);
+        rewind_of_cluster(app, dashboard->core.client, dashboard->core.model, draw_soon, dashboard);
     view_log_await(app_view(app, &view_log));
     view_overview_set_origin(app_view(app, &view_overview), found->note);
 }
@@ -612,15 +577,6 @@ struct error *dashboard_run(struct options *options, int *status)
                                   .refresh_timer.run = on_refresh_timer,
                                   .frame_timer.run = on_frame_timer,
                                   .route_timer.run = on_route_timer};
-    const struct runner_handler runner = {.context = &dashboard,
-                                          .on_output = on_command_output,
-                                          .on_question = on_command_question,
-                                          .on_prompt = on_command_prompt,
-                                          .on_end = on_command_end,
-                                          .on_editor = on_editor,
-                                          .on_terminal = on_terminal,
-                                          .on_watch = on_command_watch,
-                                          .on_switch = on_switch};
     const struct app_edges edges = {.command = edge_command,
                                     .stop_command = edge_stop_command,
                                     .answer_command = edge_answer_command,
@@ -650,6 +606,14 @@ struct error *dashboard_run(struct options *options, int *status)
         error_free(recorder_close(dashboard.recorder));
         return error;
     }
+
+    const struct runner_handler runner = {.context = &dashboard,
+                                          .app = dashboard.frontend.app,
+                                          .on_change = draw_soon,
+                                          .on_end = on_command_end,
+                                          .on_editor = on_editor,
+                                          .on_terminal = on_terminal,
+                                          .on_switch = on_switch};
     dashboard.runner =
         runner_new(dashboard.core.loop, &options->shell, &options->flags, !options->glyphs->ascii, &runner);
     begin(&dashboard);

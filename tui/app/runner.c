@@ -197,10 +197,13 @@ static void pass_request(struct runner *runner, const struct request *request)
 
     switch (request->kind) {
     case REQUEST_CONFIRM:
-        handler->on_question(handler->context, request->text);
+        app_command_asks(handler->app, request->text);
         break;
     case REQUEST_TEXT:
-        handler->on_prompt(handler->context, request->question, request->text, buf_bytes(request->answer));
+        if (request->question == SHELL_ASKS_SECRET)
+            app_command_asks_secret(handler->app, request->text);
+        else
+            app_command_asks_value(handler->app, request->text, buf_bytes(request->answer));
         break;
     case REQUEST_EDITOR:
         handler->on_editor(handler->context,
@@ -210,7 +213,7 @@ static void pass_request(struct runner *runner, const struct request *request)
         handler->on_terminal(handler->context, request->statement);
         break;
     case REQUEST_WATCH:
-        runner_answer(runner, handler->on_watch(handler->context, &request->statement->words));
+        runner_answer(runner, app_command_watches(handler->app, &request->statement->words));
         break;
     case REQUEST_SWITCH:
         handler->on_switch(handler->context, &runner->shell);
@@ -229,8 +232,9 @@ static void on_wake(uv_async_t *wake)
     bool ended = runner->ended;
     pthread_mutex_unlock(&runner->mutex);
 
-    if (output.size > 0) runner->handler.on_output(runner->handler.context, buf_bytes(&output));
+    if (output.size > 0) app_command_output(runner->handler.app, buf_bytes(&output));
     if (request != NULL) pass_request(runner, request);
+    if (output.size > 0 || request != NULL) runner->handler.on_change(runner->handler.context);
     buf_deinit(&output);
 
     pthread_mutex_lock(&runner->mutex);
@@ -321,9 +325,8 @@ void runner_start(struct runner *runner, const struct repl_line *line)
     runner->is_running =
         runner->repl != NULL && thread_start(&runner->thread, "command", run_thread, runner) == 0;
     if (!runner->is_running) {
-        runner->handler.on_output(runner->handler.context,
-                                  BYTES_LITERAL(
-                                      "Error: there is no thread or descriptor left for commands\n"));
+        app_command_output(runner->handler.app,
+                           BYTES_LITERAL("Error: there is no thread or descriptor left for commands\n"));
         runner->handler.on_end(runner->handler.context, (struct repl_outcome){.status = SHELL_FAILED});
     }
 }

@@ -14,16 +14,13 @@ struct runner;
 
 struct runner_handler {
     void *context;
-    void (*on_output)(void *context, struct bytes text);
-    void (*on_question)(void *context, const char *question); /* the answer is given by runner_answer */
-    /* The answer is given by runner_give. */
-    void (*on_prompt)(void *context, enum shell_question kind, const char *prompt, struct bytes text);
+    /* It gets the command's output, questions and watches. runner_answer and runner_give answer the questions. */
+    struct app *app;
+    void (*on_change)(void *context); /* the app has something new to draw */
     void (*on_end)(void *context, struct repl_outcome outcome);
     /* These run an editor, or etcdctl for a statement, on the terminal. runner_answer tells whether it succeeded. */
     void (*on_editor)(void *context, char **arguments);
     void (*on_terminal)(void *context, const struct line_statement *statement);
-    /* See app_command_watches. */
-    bool (*on_watch)(void *context, const struct words *words);
     /* The session has another cluster or user. Its shell may be read during the call, and what its options point to
      * until runner_free. */
     void (*on_switch)(void *context, const struct shell *shell);
