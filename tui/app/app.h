@@ -91,6 +91,7 @@ struct app_job {
     struct bytes input;
     bool is_typed;        /* the line is in the shell's language; otherwise its words are quoted as in Go */
     bool is_for_programs; /* it formats its output for programs, and asks nothing */
+    bool has_page;        /* its output goes to a page from the start, instead of the status line */
     const char *done;     /* says that it has succeeded, in place of its output */
     const char *conflict; /* says why a transaction's comparisons have failed */
     const char *retry;    /* says how to try again, after the reason of a failure */
@@ -206,9 +207,6 @@ void app_remember_command(struct app *app, const char *line);
 void app_begin_command(struct app *app, struct bytes text);
 /* Returns a word for a command line, in quotes if it needs them. It is allocated in app_scratch. */
 const char *app_word(struct app *app, struct bytes word);
-/* Like app_command; `judge` appends what the hashes that the command has read mean. */
-void app_command_judged(struct app *app, const char *line,
-                        void (*judge)(const struct endpoint_hashes *hashes, struct buf *verdict));
 /* The user's watch streams. app_watch opens the stream for this range, and makes it if there is none. */
 void app_watch(struct app *app, struct bytes key, struct bytes range_end);
 /* Returns NULL after showing why the line is invalid. */

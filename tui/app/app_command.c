@@ -23,7 +23,7 @@ static struct view *pager_of(struct app *app)
 static void clear_page(struct app *app)
 {
     view_pager_start(pager_of(app), arena_printf(app->run.arena, ":%s", app->run.job.title), true);
-    if (!app->run.has_page) view_pager_show_changes(pager_of(app), (size_t)app->width - 1);
+    if (!app->run.job.has_page) view_pager_show_changes(pager_of(app), (size_t)app->width - 1);
 }
 
 static const char *copy_or_null(struct arena *arena, const char *text)
@@ -31,8 +31,7 @@ static const char *copy_or_null(struct arena *arena, const char *text)
     return text == NULL ? NULL : arena_strdup(arena, text);
 }
 
-static void start(struct app *app, const struct app_job *job, bool has_page,
-                  void (*judge)(const struct endpoint_hashes *hashes, struct buf *verdict))
+void app_run(struct app *app, const struct app_job *job)
 {
     struct run *run = &app->run;
     if (app_refuses_in_past(app, "a command")) return;
@@ -40,7 +39,7 @@ static void start(struct app *app, const struct app_job *job, bool has_page,
         app_message(app, MODEL_WARNING, "a command is still running: Ctrl-C stops it");
         return;
     }
-    if (!has_page && app_shows(app, &view_pager)) app_leave(app); /* the job overwrites the pager */
+    if (!job->has_page && app_shows(app, &view_pager)) app_leave(app); /* the job overwrites the pager */
 
     struct arena *arena = arena_new();
     const struct app_job copy = {.line = copy_or_null(arena, job->line),
@@ -49,34 +48,24 @@ static void start(struct app *app, const struct app_job *job, bool has_page,
                                                                   ? repl_without_secret(job->line, arena)
                                                                   : job->line),
                                  .is_typed = job->is_typed,
+                                 .has_page = job->has_page,
                                  .input = arena_copy(arena, job->input),
                                  .done = copy_or_null(arena, job->done),
                                  .conflict = copy_or_null(arena, job->conflict),
                                  .retry = copy_or_null(arena, job->retry),
                                  .then = job->then};
     arena_free(run->arena);
-    *run = (struct run){copy, arena, app_current(app), judge, .is_running = true, .has_page = has_page};
+    *run = (struct run){copy, arena, app_current(app), .is_running = true};
 
     clear_page(app);
-    if (has_page) app_open(app, &view_pager);
+    if (copy.has_page) app_open(app, &view_pager);
     /* The pager's text begins in the second column. */
     app->edges.command(app->edges.context, &copy, job->is_for_programs ? 0 : (size_t)app->width - 1);
 }
 
-void app_run(struct app *app, const struct app_job *job)
-{
-    start(app, job, false, NULL);
-}
-
 void app_command(struct app *app, const char *line)
 {
-    start(app, &(struct app_job){.line = line}, !runner_writes(line), NULL);
-}
-
-void app_command_judged(struct app *app, const char *line,
-                        void (*judge)(const struct endpoint_hashes *hashes, struct buf *verdict))
-{
-    start(app, &(struct app_job){.line = line, .is_for_programs = true}, true, judge);
+    app_run(app, &(struct app_job){.line = line, .has_page = !runner_writes(line)});
 }
 
 void app_stop_command(struct app *app)
@@ -110,7 +99,7 @@ void app_remember_command(struct app *app, const char *line)
 
 static void start_typed(struct app *app, const char *line)
 {
-    start(app, &(struct app_job){.line = line, .is_typed = true}, runner_wants_page(line), NULL);
+    app_run(app, &(struct app_job){.line = line, .is_typed = true, .has_page = runner_wants_page(line)});
 }
 
 static void enter_picture(struct app *app, const char *path)
@@ -228,7 +217,7 @@ static bool may_ask(struct app *app)
 static void borrow_page(struct app *app)
 {
     struct run *run = &app->run;
-    run->borrows_page = !run->has_page && view_pager_text(pager_of(app)).size > 0;
+    run->borrows_page = !run->job.has_page && view_pager_text(pager_of(app)).size > 0;
     if (run->borrows_page) app_open(app, &view_pager);
 }
 
@@ -288,7 +277,7 @@ void app_command_answered(struct app *app, bool goes_on)
     app->run.is_declined = !goes_on;
     view_pager_set_asking(pager_of(app), false);
     return_page(app);
-    if (!app->run.has_page) clear_page(app);
+    if (!app->run.job.has_page) clear_page(app);
 }
 
 /* ---- Showing the result ---- */
@@ -304,8 +293,6 @@ static void end_page(struct app *app, const struct app_outcome *outcome)
         buf_printf(&text, "(exit status %d)\n", outcome->status);
     else if (outcome->output.size == 0)
         buf_append_string(&text, "(no output)\n");
-    else if (app->run.judge != NULL && outcome->hashes != NULL)
-        app->run.judge(outcome->hashes, &text);
     view_pager_append(pager_of(app), buf_bytes(&text));
     buf_deinit(&text);
 }
@@ -364,10 +351,11 @@ void app_command_ended(struct app *app, struct app_outcome outcome)
     return_page(app);
     outcome.is_declined = run->is_declined;
     outcome.output = view_pager_text(pager_of(app));
-    if (outcome.can_undo || (!run->has_page && outcome.status == SHELL_OK)) app->can_undo = outcome.can_undo;
+    if (outcome.can_undo || (!run->job.has_page && outcome.status == SHELL_OK))
+        app->can_undo = outcome.can_undo;
     app->is_dry = outcome.is_dry;
     app_set_identity(app, app->identity);
-    if (run->has_page)
+    if (run->job.has_page)
         end_page(app, &outcome);
     else
         end_job(app, &outcome);

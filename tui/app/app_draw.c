@@ -210,7 +210,7 @@ static int draw_status(const struct app *app, struct canvas *canvas, int y)
     struct buf text = {0};
     if (app->message[0] != 0)
         buf_printf(&text, " %s %s", view_severity_glyph(canvas->glyphs, severity), app->message);
-    else if (app->run.is_slow && !app->run.has_page && app->mode == MODE_VIEW)
+    else if (app->run.is_slow && !app->run.job.has_page && app->mode == MODE_VIEW)
         buf_printf(&text, " %s running %.*s; Ctrl-C stops it", canvas->glyphs->ellipsis, MODEL_TEXT,
                    app->run.job.title);
     else if (app->mode == MODE_VIEW && app_login_advice(app) != NULL)

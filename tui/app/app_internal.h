@@ -53,10 +53,7 @@ struct run {
     struct app_job job; /* its strings are in `arena` */
     struct arena *arena;
     struct view *view; /* the view that started the command */
-    /* Appends a comparison of the members' hashes to the output; may be NULL. */
-    void (*judge)(const struct endpoint_hashes *hashes, struct buf *verdict);
     bool is_running, is_stopped, is_declined;
-    bool has_page;     /* the output goes to the pager instead of the status line */
     bool borrows_page; /* the pager is open only to show what a question is about */
     bool is_slow;      /* the command has been running since the last refresh */
 };

@@ -197,10 +197,21 @@ static void run_defragment(struct view *view, struct app *app)
     if (member != NULL) app_command(app, app_format(app, "--endpoints=%s defrag", member->endpoint));
 }
 
+static void compare_hashes(struct view *view, struct app *app, const struct app_outcome *outcome)
+{
+    struct buf verdict = {0};
+    (void)view;
+    if (outcome->status == 0 && outcome->hashes != NULL) hash_verdict(outcome->hashes, &verdict);
+    app_command_output(app, arena_take_bytes(app_scratch(app), &verdict));
+}
+
 static void run_hash(struct view *view, struct app *app)
 {
     (void)view;
-    app_command_judged(app, "endpoint hashkv --cluster", hash_verdict);
+    app_run(app, &(struct app_job){.line = "endpoint hashkv --cluster",
+                                   .is_for_programs = true,
+                                   .has_page = true,
+                                   .then = compare_hashes});
 }
 
 static void run_disarm(struct view *view, struct app *app)
