@@ -32,6 +32,7 @@ struct view *view_new(const struct view_type *type, struct app *app)
 
     struct view *view = mem_zalloc(1, type->size);
     view->type = type;
+    view->app = app;
     view->filter = mem_strdup("");
     if (type->init != NULL) type->init(view, app);
     return view;

@@ -156,12 +156,12 @@ extern const struct view_type *const view_types[VIEW_COUNT];
 /* The beginning of every view's state. */
 struct view {
     const struct view_type *type;
+    struct app *app;         /* NULL in the laboratory, which uses only the pager */
     char *filter;            /* "": none */
     struct filter *matcher;  /* the same, for filter_passes */
     bool tells_completeness; /* set by `layout` if `draw` is going to show it */
 };
 
-/* `app` is only passed to the type's `init`. */
 struct view *view_new(const struct view_type *type, struct app *app)
     __attribute__((returns_nonnull, warn_unused_result));
 /* Accepts NULL. */

@@ -30,7 +30,6 @@ struct auth {
     struct sheet sheet;
     bool status_asked, lists_asked[LISTS];
     struct model_fetch lists[LISTS];
-    const struct access *access;
     uint64_t access_generation; /* when the lists were last asked for */
     bool only_own;              /* the lists have just the present user and their roles */
     bool known, enabled;
@@ -70,7 +69,6 @@ static void ask_anew(struct auth *auth)
 
 static void enter(struct view *view, struct app *app)
 {
-    auth_of(view)->access = &app_model(app)->access;
     auth_of(view)->access_generation = app_model(app)->access.generation;
     ask_anew(auth_of(view));
 }
@@ -190,11 +188,11 @@ static void take_role(struct entry *entry, const Etcdserverpb__AuthRoleGetRespon
 static void take_users(struct auth *auth, const struct key_answer *answer)
 {
     const Etcdserverpb__AuthUserListResponse *users = (const void *)answer->message;
-    const struct access *access = auth->access;
+    const struct access *access = &app_present(auth->sheet.view.app)->access;
     fetch_status_record(&auth->lists[LIST_USERS], answer);
     if (users == NULL && !answer->is_refused) return;
 
-    bool only_own = users == NULL && access != NULL && access->user != NULL && !access_needs_login(access);
+    bool only_own = users == NULL && access->user != NULL && !access_needs_login(access);
     if (only_own != auth->only_own) {
         take_names(auth, LIST_ROLES, NULL, 0);
         auth->lists[LIST_ROLES] = (struct model_fetch){0};

@@ -13,7 +13,6 @@ enum { REVISION_X = 2, REVISION_WIDTH = 13, LEASE_X = 17, KEY_X = 24 };
 
 struct deleted {
     struct sheet sheet;
-    struct app *app;
     struct deleted_keys keys;
     /* The selected key, so that the selection stays on it when new deletions move the rows. */
     struct buf key;
@@ -125,13 +124,8 @@ static void note(struct view *view, const struct model *model)
 {
     struct deleted *deleted = (struct deleted *)view;
     (void)model;
-    if (deleted->keys.source != NULL && !app_has_open(deleted->app, &view_deleted))
+    if (deleted->keys.source != NULL && !app_has_open(view->app, &view_deleted))
         deleted_keys_close(&deleted->keys);
-}
-
-static void init(struct view *view, struct app *app)
-{
-    ((struct deleted *)view)->app = app;
 }
 
 static void deinit(struct view *view)
@@ -166,7 +160,6 @@ const struct view_type view_deleted = {
     .completeness = completeness,
     SHEET_FUNCTIONS,
     VIEW_FILTER,
-    .init = init,
     .deinit = deinit,
     .layout = deleted_layout,
     .draw = sheet_draw,

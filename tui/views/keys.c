@@ -46,7 +46,7 @@ bool keys_is_empty(const struct keys_view *keys)
 
 struct key_sizes *keys_sizes(const struct keys_view *keys)
 {
-    return view_sizes_data(app_view(keys->app, &view_sizes));
+    return view_sizes_data(app_view(keys->view.app, &view_sizes));
 }
 
 /* Waits until the keys are counted, and until the member has had a rest. */
@@ -166,7 +166,7 @@ void view_keys_show(struct view *view, struct bytes key)
 /* What was listed with other permissions, or is being listed, is void. */
 static void follow_access(struct keys_view *keys)
 {
-    uint64_t generation = app_model(keys->app)->access.generation;
+    uint64_t generation = app_model(keys->view.app)->access.generation;
     if (keys->access_generation != generation) keyspace_reload(keys->keyspace);
     keys->access_generation = generation;
 }
@@ -257,7 +257,7 @@ static void keys_layout(struct view *view, const struct model *model, int width,
         keys->has_moved = false;
     follow_selection(keys);
     ask_for_sizes(keys, model->now);
-    const struct value_look look = {keys->value_width, value_options_of(keys), keys->glyphs};
+    const struct value_look look = {keys->value_width, value_options_of(keys), app_glyphs(view->app)};
     value_pane_update(&keys->lines, &keys->detail, &look);
     write_facts(keys, model);
     text_box_fit(&keys->lines.box, rows > keys->pane_header ? (size_t)(rows - keys->pane_header) : 1);
@@ -718,7 +718,7 @@ static const char *keys_filter_text(const struct view *view)
 static bool keys_next_request(struct view *view, struct key_request *request)
 {
     struct keys_view *keys = keys_of(view);
-    if (!app_model(keys->app)->access.is_known) return false;
+    if (!app_model(keys->view.app)->access.is_known) return false;
     follow_access(keys);
     enum source source = deletion_next(&keys->deletion, request)   ? FROM_DELETION
                          : key_detail_next(&keys->detail, request) ? FROM_DETAIL
@@ -763,9 +763,7 @@ static void keys_tick(struct view *view, struct app *app)
 static void keys_init(struct view *view, struct app *app)
 {
     keys_of(view)->keyspace = keyspace_new(&app_model(app)->access);
-    keys_of(view)->app = app;
     keys_of(view)->values = app_values(app);
-    keys_of(view)->glyphs = app_glyphs(app);
 }
 
 static void keys_deinit(struct view *view)

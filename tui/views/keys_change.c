@@ -22,8 +22,8 @@ static void prepare(struct keys_view *keys, struct bytes key, bool is_prefix)
 /* Formats the key that is being changed for a question or a message, and cuts it if it is long. */
 static const char *shown_key(const struct keys_view *keys)
 {
-    const char *key = value_line_text(buf_bytes(&keys->change_key), app_scratch(keys->app));
-    return app_format(keys->app, "%.*s%s", PATH_SHOWN, key, strlen(key) > PATH_SHOWN ? "..." : "");
+    const char *key = value_line_text(buf_bytes(&keys->change_key), app_scratch(keys->view.app));
+    return app_format(keys->view.app, "%.*s%s", PATH_SHOWN, key, strlen(key) > PATH_SHOWN ? "..." : "");
 }
 
 static void run_transaction(struct app *app, const char *text, struct app_job job)
@@ -53,7 +53,7 @@ static void added(struct view *view, struct app *app, const struct app_outcome *
 /* Whether a transaction can check that the new key does not exist. That needs the permission to read it. */
 static bool can_guard(const struct keys_view *keys)
 {
-    return access_covers(&app_model(keys->app)->access, buf_bytes(&keys->change_key), BYTES_EMPTY);
+    return access_covers(&app_model(keys->view.app)->access, buf_bytes(&keys->change_key), BYTES_EMPTY);
 }
 
 static void store_new_key(struct view *view, struct app *app)
@@ -329,9 +329,9 @@ void keys_take_count(struct keys_view *keys, const struct key_answer *answer)
 {
     enum deletion_state state = deletion_answer(&keys->deletion, answer);
     if (state == DELETION_FAILED)
-        app_message(keys->app, MODEL_ALERT, "not done: the keys cannot be counted: %s", answer->error);
-    if (state == DELETION_COUNTED && app_may_ask(keys->app, &keys->view))
-        ask_to_delete_counted(keys, keys->app);
+        app_message(keys->view.app, MODEL_ALERT, "not done: the keys cannot be counted: %s", answer->error);
+    if (state == DELETION_COUNTED && app_may_ask(keys->view.app, &keys->view))
+        ask_to_delete_counted(keys, keys->view.app);
 }
 
 /* Starts counting the keys under the marked rows or, if none is marked, under the selected row. keys_take_count

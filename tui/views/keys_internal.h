@@ -22,10 +22,9 @@ struct keys_view {
     int pane_header;  /* the number of rows above the value */
     bool focus_value, with_history;
     struct value_options values; /* as on the command line, except that managed fields can be toggled */
-    const struct glyphs *glyphs;
-    struct buf revealed;        /* the key whose Secret is shown, as long as it stays selected */
-    size_t version;             /* the index of the selected version in the history; 0: the current one */
-    uint64_t access_generation; /* identifies the permissions with which the tree was listed */
+    struct buf revealed;         /* the key whose Secret is shown, as long as it stays selected */
+    size_t version;              /* the index of the selected version in the history; 0: the current one */
+    uint64_t access_generation;  /* identifies the permissions with which the tree was listed */
     bool wants_sizes;
     int64_t listed, listed_revision;      /* the time and revision at which the tree was last requested */
     bool has_moved;                       /* the selection has moved since the last page was loaded */
@@ -39,7 +38,6 @@ struct keys_view {
     bool changes_prefix;
     struct deletion deletion;
     bool deletes_marked;
-    struct app *app; /* for asking the user once the keys to delete are counted */
     /* The path to select as soon as it is loaded; empty: none. */
     struct buf wanted;
     bool wants_directory;

@@ -51,7 +51,6 @@ struct stream_view {
     struct stream_list *streams;
     struct pane panes[PANES_MAX];
     size_t pane_count, focus;
-    const char *arrow;
     int64_t wall;
     /* The event whose Secret is shown, as long as it stays selected; NULL: none. */
     const struct stream_event *revealed;
@@ -139,7 +138,8 @@ static void layout(struct view *view, const struct model *model, int width, int 
         pane->window = &pane->stream->window;
         stream_window_show(pane->window, own->view.filter, events);
         for (size_t row = 0; visible_event(pane, row) != NULL; row++)
-            stream_event_summarize(visible_event(pane, row), &pane->stream->values, own->arrow);
+            stream_event_summarize(visible_event(pane, row), &pane->stream->values,
+                                   app_glyphs(view->app)->arrow);
     }
 
     const struct stream_event *selected = selected_event(focused(own));
@@ -696,7 +696,6 @@ static void answer(struct view *view, const struct key_answer *answer)
 static void init(struct view *view, struct app *app)
 {
     view_of(view)->streams = app_streams(app);
-    view_of(view)->arrow = app_glyphs(app)->arrow;
 }
 
 static void tick(struct view *view, struct app *app)

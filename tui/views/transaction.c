@@ -29,7 +29,6 @@ struct transaction {
     /* Counts calls of `layout` since the last Enter. Handling a key makes one call, so a higher count means that a
      * frame was drawn in between. */
     size_t layouts;
-    bool is_ascii;
     Etcdserverpb__RangeRequest read;
     /* For a user who may read all keys, the model does not know which ones are writable. The form asks for that when
      * it is opened, and after a command. */
@@ -296,7 +295,7 @@ static void layout(struct view *view, const struct model *model, int width, int 
     txn_layout_clear(rows);
     *rows = (struct txn_layout){.columns = width > 2 * MARGIN ? (size_t)width - 2 * MARGIN : 0,
                                 .indent = INDENT,
-                                .is_ascii = transaction->is_ascii,
+                                .is_ascii = app_glyphs(view->app)->ascii,
                                 .headings = headings};
     transaction->editor.reached = LINE_ELSE;
     txn_layout_add_draft(rows, &transaction->editor);
@@ -378,7 +377,6 @@ static void click(struct view *view, struct app *app, int x, int y)
 
 static void enter(struct view *view, struct app *app)
 {
-    transaction_of(view)->is_ascii = app_glyphs(app)->ascii;
     editor_of(view)->values = app_values(app);
     reload(view, app);
 }

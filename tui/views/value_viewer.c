@@ -190,6 +190,7 @@ static void layout(struct view *view, const struct model *model, int width, int 
     struct text_box *box = &viewer->box;
     (void)model;
     view->tells_completeness = true;
+    viewer->look.glyphs = app_glyphs(view->app);
     viewer->look.columns = width > MARGIN ? width - MARGIN : 1;
     bool is_new =
         viewer->built_from.changes != viewer->cursor.changes || viewer->built_from.is_diff != is_diff(viewer);
@@ -550,11 +551,6 @@ static void tick(struct view *view, struct app *app)
     if (!cursor->has_failed) version_cursor_refresh(cursor);
 }
 
-static void init(struct view *view, struct app *app)
-{
-    viewer_of(view)->look.glyphs = app_glyphs(app);
-}
-
 static void deinit(struct view *view)
 {
     struct viewer *viewer = viewer_of(view);
@@ -570,7 +566,6 @@ const struct view_type view_value = {
     .size = sizeof(struct viewer),
     VIEW_BINDINGS(bindings),
     .completeness = completeness,
-    .init = init,
     .deinit = deinit,
     .tick = tick,
     .reload = run_reload,

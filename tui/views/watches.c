@@ -37,7 +37,6 @@ enum { COLUMNS = sizeof(columns) / sizeof(columns[0]), COLUMN_SLOW = 3 };
 
 struct watches {
     struct sheet sheet;
-    struct stream_list *streams;
     size_t shown[STREAMS_MAX], shown_count; /* the streams that pass the filter */
     size_t order[MODEL_MEMBERS_MAX];        /* order of the members' rows */
 };
@@ -83,7 +82,7 @@ static void write_stream(struct page *page, const struct table_layout *layout, c
 
 static void write_streams(const struct watches *watches, struct page *page)
 {
-    const struct stream_list *streams = watches->streams;
+    const struct stream_list *streams = app_streams(watches->sheet.view.app);
     struct table_layout layout;
     if (watches->shown_count == 0) {
         page_empty(page, &watches->sheet, completeness_complete(),
@@ -133,10 +132,11 @@ static void write_row(struct page *page, const struct table_layout *layout, cons
 static void watches_layout(struct view *view, const struct model *model, int width, int height)
 {
     struct watches *watches = watches_of(view);
+    const struct stream_list *streams = app_streams(view->app);
     watches->shown_count = 0;
-    for (size_t i = 0; i < watches->streams->count; i++) {
+    for (size_t i = 0; i < streams->count; i++) {
         struct buf name = {0};
-        stream_name(watches->streams->items[i], &name);
+        stream_name(streams->items[i], &name);
         if (sheet_passes(&watches->sheet, buf_string(&name))) watches->shown[watches->shown_count++] = i;
         buf_deinit(&name);
     }
@@ -180,7 +180,7 @@ static void draw(const struct view *view, const struct model *model, struct canv
 
 static void headline(const struct sheet *sheet, const struct model *model, struct buf *out)
 {
-    size_t own = ((const struct watches *)sheet)->streams->count;
+    size_t own = app_streams(sheet->view.app)->count;
     buf_printf(out, "%s watcher%s", units_whole(model->watchers).text, model->watchers == 1 ? "" : "s");
     if (own > 0) buf_printf(out, ", %zu yours", own);
 }
@@ -191,14 +191,14 @@ static void headline(const struct sheet *sheet, const struct model *model, struc
 static struct stream *selected_stream(const struct watches *watches)
 {
     size_t at = watches->sheet.selected;
-    return at < watches->shown_count ? watches->streams->items[watches->shown[at]] : NULL;
+    return at < watches->shown_count ? app_streams(watches->sheet.view.app)->items[watches->shown[at]] : NULL;
 }
 
 static void choose(struct sheet *sheet, struct app *app)
 {
     struct watches *watches = watches_of(&sheet->view);
     if (selected_stream(watches) != NULL) {
-        watches->streams->selected = watches->shown[sheet->selected];
+        app_streams(app)->selected = watches->shown[sheet->selected];
         app_open(app, &view_stream);
         return;
     }
@@ -270,11 +270,6 @@ static const struct binding bindings[] = {
     SHEET_BINDINGS,
 };
 
-static void init(struct view *view, struct app *app)
-{
-    watches_of(view)->streams = app_streams(app);
-}
-
 const struct view_type view_watches = {
     .name = "watches",
     .is_in_bar = true,
@@ -287,7 +282,6 @@ const struct view_type view_watches = {
     SHEET_FUNCTIONS,
     SHEET_COLUMNS(columns),
     VIEW_FILTER,
-    .init = init,
     .layout = watches_layout,
     .draw = draw,
     .write = write_page,
