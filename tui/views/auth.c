@@ -35,7 +35,6 @@ struct auth {
     bool known, enabled;
     struct entry entries[LISTS][NAMES_MAX];
     size_t counts[LISTS], totals[LISTS];
-    uint64_t next_id;
     size_t ticks;
     struct panel pane;
     /* The user or role that a prompt is about, or that is selected once it is listed. */
@@ -80,12 +79,6 @@ static void tick(struct view *view, struct app *app)
         enter(view, app);
 }
 
-static void make_request(struct auth *auth, struct key_request *request, enum key_request_kind kind,
-                         struct bytes name)
-{
-    *request = (struct key_request){.id = ++auth->next_id, .kind = kind, .key = name};
-}
-
 static bool next_request(struct view *view, struct key_request *request)
 {
     static const enum key_request_kind lists[LISTS] = {KEY_REQUEST_USERS, KEY_REQUEST_ROLES};
@@ -93,20 +86,20 @@ static bool next_request(struct view *view, struct key_request *request)
     struct auth *auth = auth_of(view);
     if (!auth->status_asked) {
         auth->status_asked = true;
-        make_request(auth, request, KEY_REQUEST_AUTH, BYTES_EMPTY);
+        *request = (struct key_request){.kind = KEY_REQUEST_AUTH};
         return true;
     }
     for (size_t list = 0; list < LISTS; list++) {
         if (!auth->lists_asked[list]) {
             auth->lists_asked[list] = true;
-            make_request(auth, request, lists[list], BYTES_EMPTY);
+            *request = (struct key_request){.kind = lists[list]};
             return true;
         }
         for (size_t i = 0; i < auth->counts[list]; i++) {
             struct entry *entry = &auth->entries[list][i];
             if (entry->asked) continue;
             entry->asked = true;
-            make_request(auth, request, items[list], bytes_from_string(entry->name));
+            *request = (struct key_request){.kind = items[list], .key = bytes_from_string(entry->name)};
             return true;
         }
     }
@@ -333,14 +326,9 @@ static const struct entry *selected_entry(const struct auth *auth, enum list *li
 
 static bool has_role(const struct entry *user, const char *role)
 {
-    struct buf lines = {0}, line = {0};
-    buf_append_byte(&lines, '\n');
-    buf_append_bytes(&lines, buf_bytes(&user->text));
-    buf_printf(&line, "\n%s\n", role);
-    bool has = strstr(buf_string(&lines), buf_string(&line)) != NULL;
-    buf_deinit(&lines);
-    buf_deinit(&line);
-    return has;
+    for (struct bytes rest = buf_bytes(&user->text); rest.size > 0;)
+        if (bytes_equal(bytes_split(&rest, '\n'), bytes_from_string(role))) return true;
+    return false;
 }
 
 static void select_subject(struct auth *auth)

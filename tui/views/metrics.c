@@ -24,6 +24,7 @@ struct metrics {
     uint64_t serial; /* serial of the member; 0: the first one */
     struct sample *samples;
     size_t count;
+    size_t *rows, row_count; /* the samples that pass the filter, in order; set by `layout` */
     struct model_fetch fetch;
     bool wanted;
     uint64_t generation; /* of the model, when the histories were last extended */
@@ -50,7 +51,7 @@ static void forget(struct metrics *metrics)
 {
     drop(metrics->samples, metrics->count);
     metrics->samples = NULL;
-    metrics->count = 0;
+    metrics->count = metrics->row_count = 0;
     metrics->fetch = (struct model_fetch){0};
     metrics->outdated_id = metrics->next_id;
     metrics->wanted = true;
@@ -58,16 +59,11 @@ static void forget(struct metrics *metrics)
 
 /* ---- the page that is read ---- */
 
-static bool ends_with(struct bytes name, const char *end)
-{
-    size_t size = strlen(end);
-    return name.size > size && memcmp(name.data + name.size - size, end, size) == 0;
-}
-
 static bool is_counter(const struct sample *sample)
 {
     struct bytes name = bytes_of(sample->name, strcspn(sample->name, "{"));
-    return ends_with(name, "_total") || ends_with(name, "_sum") || ends_with(name, "_count");
+    return bytes_ends_with(name, BYTES_LITERAL("_total")) || bytes_ends_with(name, BYTES_LITERAL("_sum")) ||
+           bytes_ends_with(name, BYTES_LITERAL("_count"));
 }
 
 static char *full_name(const struct metrics_line *line)
@@ -101,12 +97,12 @@ static void answer(struct view *view, const struct key_answer *answer)
     fetch_status_record(&metrics->fetch, answer);
     if (answer->error != NULL) return;
     metrics->samples = NULL;
-    metrics->count = 0;
+    metrics->count = metrics->row_count = 0;
     struct bytes text = answer->page;
     struct metrics_line line;
     size_t at = 0;
     while (metrics_text_next(&text, &line)) {
-        if (ends_with(line.name, "_bucket")) continue;
+        if (bytes_ends_with(line.name, BYTES_LITERAL("_bucket"))) continue;
         struct sample sample = {.name = full_name(&line), .value = line.value, .rate = NAN};
         struct sample *old = find_before(&before, &at, sample.name);
         if (old != NULL) {
@@ -188,6 +184,14 @@ static void metrics_layout(struct view *view, const struct model *model, int wid
         forget(metrics);
         metrics->serial = model->members[0]->serial;
     }
+
+    metrics->rows = mem_realloc(metrics->rows, (metrics->count + 1) * sizeof(*metrics->rows));
+    metrics->row_count = 0;
+    sheet_order(&metrics->sheet, metrics->rows, metrics->count, sample_value, metrics);
+    for (size_t i = 0; i < metrics->count; i++)
+        if (sheet_passes(&metrics->sheet, metrics->samples[metrics->rows[i]].name))
+            metrics->rows[metrics->row_count++] = metrics->rows[i];
+
     if (width >= CHART_FROM) {
         metrics->pane = panel_layout_sheet(view, model, width, height);
         return;
@@ -210,30 +214,12 @@ static struct completeness completeness(const struct view *view, const struct mo
 static void write_page(const struct sheet *sheet, struct page *page, const struct model *model)
 {
     const struct metrics *metrics = (const struct metrics *)sheet;
-    size_t *order = mem_alloc((metrics->count + 1) * sizeof(*order));
     struct table_layout layout;
-    sheet_order(sheet, order, metrics->count, sample_value, metrics);
     page_own_table(page, sheet, &layout);
-    for (size_t i = 0; i < metrics->count; i++)
-        if (sheet_passes(sheet, metrics->samples[order[i]].name))
-            write_sample(page, &layout, &metrics->samples[order[i]]);
-    free(order);
+    for (size_t i = 0; i < metrics->row_count; i++)
+        write_sample(page, &layout, &metrics->samples[metrics->rows[i]]);
     if (page->row_count == 0)
         page_empty(page, sheet, completeness(&sheet->view, model), "the page has no metrics");
-}
-
-/* NULL: there is no row. */
-static const struct sample *selected_sample(const struct metrics *metrics)
-{
-    const struct sample *found = NULL;
-    size_t *order = mem_alloc((metrics->count + 1) * sizeof(*order));
-    sheet_order(&metrics->sheet, order, metrics->count, sample_value, metrics);
-    for (size_t i = 0, row = 0; i < metrics->count && found == NULL; i++)
-        if (sheet_passes(&metrics->sheet, metrics->samples[order[i]].name) &&
-            row++ == metrics->sheet.selected)
-            found = &metrics->samples[order[i]];
-    free(order);
-    return found;
 }
 
 static void draw(const struct view *view, const struct model *model, struct canvas *canvas)
@@ -243,8 +229,8 @@ static void draw(const struct view *view, const struct model *model, struct canv
     const struct metrics *metrics = (const struct metrics *)view;
     struct panel rest = metrics->pane;
     sheet_draw(view, model, canvas);
-    const struct sample *sample = rest.height > 0 ? selected_sample(metrics) : NULL;
-    if (sample == NULL) return;
+    if (rest.height <= 0 || metrics->sheet.selected >= metrics->row_count) return;
+    const struct sample *sample = &metrics->samples[metrics->rows[metrics->sheet.selected]];
     char *title = mem_printf("%s%s", sample->name, is_counter(sample) ? " per second" : "");
     panel_draw_history(canvas, panel_take_rows(&rest, rest.height < 24 ? rest.height : rest.height / 2),
                        model, title, sample->history == NULL ? &empty : sample->history,
@@ -285,6 +271,7 @@ static const struct binding bindings[] = {
 static void deinit(struct view *view)
 {
     drop(metrics_of(view)->samples, metrics_of(view)->count);
+    free(metrics_of(view)->rows);
 }
 
 const struct view_type view_metrics = {

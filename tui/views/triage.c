@@ -41,14 +41,8 @@ static void write_finding(struct page *page, const struct model *model, const st
 {
     bool is_selected;
     int y = page_row(page, &is_selected);
-    if (y >= 0) {
-        enum style style = view_severity_style(finding->severity);
-        int x = page->x;
-        canvas_text(page->canvas, x + 2, y, style, view_severity_glyph(page->glyphs, finding->severity));
-        canvas_put(page->canvas, x + 4, y, page->width - 14, style, bytes_from_string(finding->text));
-        canvas_right(page->canvas, x + page->width - 9, y, 8, STYLE_DIM,
-                     view_since(model, finding->since).text);
-    }
+    if (y >= 0)
+        panel_draw_finding(page->canvas, (struct panel){page->x + 2, y, page->width - 3, 1}, model, finding);
     if (!is_selected) return;
 
     struct buf next = {0};
