@@ -3,6 +3,7 @@
 
 Runs in the build folder. `make pictures` calls it.
 """
+import contextlib
 import math
 import sys
 import time
@@ -25,15 +26,14 @@ def fill(client):
             client.put(b"/services/%s/%d" % (service, i), b'{"host":"10.0.0.%d","port":80%d0}' % (i + 10, i))
 
 
-def host_of(sandbox, member):
-    """A host on which only this member is set up."""
-    root = sandbox.path("host")
-    (root / "etc/etcd").mkdir(parents=True)
-    (root / "data").symlink_to(member.data)
-    (root / "etcd.log").symlink_to(member.log_path)
-    (root / "etc/etcd/etcd.yml").write_text(f"name: {member.name}\ndata-dir: /data\nlisten-client-urls: {member.endpoint}\n"
-                                            "log-outputs: [/etcd.log]\n")
-    return root
+def install(member):
+    """Makes the current folder the root of a host with only this member. Relative paths keep the folder out of the pictures."""
+    for folder in "etc/etcd", "var/lib", "var/log":
+        Path(folder).mkdir(parents=True)
+    member.data = Path("var/lib/etcd")
+    Path("var/log/etcd.log").symlink_to(member.log_path)
+    Path("etc/etcd/etcd.yml").write_text(f"name: {member.name}\ndata-dir: /var/lib/etcd\nlisten-client-urls: {member.endpoint}\n"
+                                         "log-outputs: [/var/log/etcd.log]\n")
 
 
 def take_pictures(sandbox, folder):
@@ -56,11 +56,13 @@ def take_pictures(sandbox, folder):
             top.read(0)
             time.sleep(0.1)
 
-    cluster = sandbox.cluster().start()
+    cluster = sandbox.cluster()
+    install(cluster[2])
+    cluster.start()
     client = cluster[0].client
     fill(client)
     top = sandbox.terminal(OURS.etcdtop, "--theme=dark", "--endpoints", ",".join(member.address for member in cluster), "-d", "400ms",
-                           width=120, height=36, HOST_ROOT=host_of(sandbox, cluster[2]))
+                           width=120, height=36, HOST_ROOT=".")
     top.settle_limit = 0.1  # a busy cluster never rests
     top.wait("● HEALTHY", "★ leader")
     make_waves(20)
@@ -147,7 +149,7 @@ def take_pictures_of_values(sandbox, folder):
 if __name__ == "__main__":
     target = Path(sys.argv[1]).resolve() if len(sys.argv) == 2 else sys.exit(__doc__)
     target.mkdir(parents=True, exist_ok=True)
-    with Sandbox(in_memory=True) as made:
+    with Sandbox(in_memory=True) as made, contextlib.chdir(made.folder):
         take_pictures(made, target)
     with Sandbox(in_memory=True) as made:
         take_client_pictures(made, target)
