@@ -6,6 +6,7 @@
 #include "base/duration.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "client/auth_status.h"
 #include "client/internal.h"
 
 #include <jansson.h>
@@ -133,11 +134,15 @@ static void ask_for_user(struct query *query)
     client_call(query->client, CLIENT_USER_GET, &request.base, &query->options, on_user, query);
 }
 
-/* Some releases refuse this call to all but root, which also shows that authentication is on. */
+/* Some releases refuse this call to all but root, which also shows that authentication is on. etcd 3.4 cannot be
+ * asked, but there a login shows it. */
 static void on_auth_status(void *context, struct client_reply *reply)
 {
     const Etcdserverpb__AuthStatusResponse *status = (const void *)reply->response;
-    if (status != NULL ? status->enabled : client_error_is(reply->error, API_ERROR_PERMISSION_DENIED))
+    const struct client *client = ((struct query *)context)->client;
+    bool has_logged_in = client->may_log_in && client->token != NULL;
+    if (status != NULL ? status->enabled
+                       : has_logged_in || client_error_is(reply->error, API_ERROR_PERMISSION_DENIED))
         ask_for_user(context);
     else
         finish_as(context, ACCESS_ALL);
@@ -162,12 +167,11 @@ static void on_watch_message(struct operation *operation, ProtobufCMessage *mess
 {
     const Etcdserverpb__WatchResponse *response = (const void *)message;
     struct query *query = CONTAINER(operation, struct query, watch);
-    const Etcdserverpb__AuthStatusRequest status = ETCDSERVERPB__AUTH_STATUS_REQUEST__INIT;
     operation_abandon(operation);
     if (response->canceled)
         on_watch_end(operation, client_error_from_text(response->cancel_reason));
     else if (query->needs_writes)
-        client_call(query->client, CLIENT_AUTH_STATUS, &status.base, &query->options, on_auth_status, query);
+        auth_status_ask(query->client, query->options.deadline, on_auth_status, query);
     else
         finish_as(query, ACCESS_ALL);
     arena_free(arena);

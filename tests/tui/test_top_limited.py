@@ -139,3 +139,14 @@ def test_the_form_marks_a_forbidden_write_of_a_user_who_may_read_everything(etcd
     guarded.root.must("Auth/UserGrantRole", {1: "carol", 2: "root"})
     top.send(ESCAPE).wait(absent="[ send ]")
     top.send(":txn\r").wait("put /secret/plan y", absent="may not")
+
+
+def test_the_form_does_not_stop_an_etcd_34_member_by_asking_whether_authentication_is_on(etcdtop, sandbox):
+    newer, old = sandbox.cluster([ETCD35, ETCD34]).start()
+    top = etcdtop(FAST, "--user=carol:pw", on=newer.address)
+    top.wait("leader", old.name)
+    top.send(":txn\r").wait("[ send ]")
+    top.until("it has checked the cluster's version", lambda: newer.metric("grpc_server_handled_total", grpc_method="Downgrade", default=0))
+    top.send("\r", "put a b\r").wait("new key", absent="may not")
+    assert newer.metric("grpc_server_started_total", grpc_method="AuthStatus") == 0
+    old.client.put(b"still", b"running")
