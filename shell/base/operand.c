@@ -90,8 +90,7 @@ static void move_to_words(struct invocation *line, const char *flag)
     if (value == NULL || !value->changed) return;
 
     const struct path_list list = paths_in(value, arena);
-    for (size_t i = 0; i < list.count; i++)
-        words_add(&line->words, arena, bytes_from_string(list.paths[i]));
+    for (size_t i = 0; i < list.count; i++) words_add(&line->words, arena, bytes_from_string(list.paths[i]));
     if (value->flag->type == FLAG_STRING && line->words.count == 0) {
         words_add(&line->words, arena, bytes_from_string(value->string));
         value->string = value->flag->initial;
