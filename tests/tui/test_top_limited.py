@@ -150,3 +150,17 @@ def test_the_form_does_not_stop_an_etcd_34_member_by_asking_whether_authenticati
     top.send("\r", "put a b\r").wait("new key", absent="may not")
     assert newer.metric("grpc_server_started_total", grpc_method="AuthStatus") == 0
     old.client.put(b"still", b"running")
+
+
+def test_a_member_that_refuses_every_token_causes_no_storm_of_logins(etcdtop, sandbox):
+    """etcd 3.4 does not understand a password that was set through 3.5."""
+    newer, _ = sandbox.cluster([ETCD35, ETCD34], "--bcrypt-cost=4").start()
+    root = users.enable(newer)
+    root.add_role("app", (users.READWRITE, b"/app/", b"/app0"))
+    root.add_user("carol", "pw", "app")
+
+    def calls(method):
+        return newer.metric("grpc_server_started_total", grpc_method=method)
+    before = calls("Status")
+    etcdtop(FAST, "--user=carol:pw", on=newer.address).until("it has refreshed often", lambda: calls("Status") - before >= 15)
+    assert calls("UserGet") < calls("Status") - before
