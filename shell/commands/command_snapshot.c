@@ -170,6 +170,7 @@ static int save(struct shell *shell, const char *path, const struct client_call_
 
 static int refuse_endpoints(struct shell *shell, const struct flag_value *endpoints)
 {
+    shell_hint(shell, "with several endpoints, add --any-endpoint, which picks one");
     return shell_fail(shell, SHELL_INTERRUPTED,
                       "snapshot must be requested to one selected node, not multiple [%s]",
                       arena_join(shell->arena, endpoints->list, endpoints->list_size, " "));

@@ -105,3 +105,9 @@ def test_a_member(member):
             done = member.ctl(*path.split(), word, *urls, status=None)
             return done.returncode, done.stdout.partition("\n")[0], re.findall("^Error.*", done.stderr.replace(word, member.name, 1), re.MULTILINE)
         assert outcome(member.name) == outcome(f"{member.id():x}") == outcome(member.peer_url) != outcome("nobody"), path
+
+
+def test_a_snapshot_from_several_endpoints_names_the_option_that_picks_one(member, tmp_path):
+    words = [OURS.etcdctl, f"--endpoints={member.endpoint},{member.address}", "snapshot", "save", tmp_path / "saved.db"]
+    run(*words, re.search(r"add (--[\w-]+)", run(*words, status=5).stderr)[1])
+    assert (tmp_path / "saved.db").exists()
