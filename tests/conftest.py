@@ -105,6 +105,7 @@ def pytest_collection_modifyitems(config, items):
         return
     config.hook.pytest_deselected(items=list(filter(_is_for_soak, items)))
     items[:] = [item for item in items if not _is_for_soak(item)]
+    items.sort(key=lambda item: not item.get_closest_marker("long"))
 
 
 @pytest.hookimpl(hookwrapper=True)

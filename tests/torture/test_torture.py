@@ -10,6 +10,8 @@ from harness.sandbox import Sandbox
 
 from . import disk, faults, schedule
 
+pytestmark = pytest.mark.long
+
 SEEDS = 1496, 2631, 15596  # three of ours; two of ours beside etcd 3.5; five of ours
 
 

@@ -12,6 +12,8 @@ from harness import options
 from harness.programs import ETCD35, OURS, SOURCE, run
 from harness.waiting import wait_for
 
+pytestmark = pytest.mark.long
+
 BEGIN = datetime.datetime(2026, 3, 4, 3, 0, tzinfo=datetime.timezone.utc)
 IDS = {"m1": "8e9e05c52164694d", "m2": "91bc3c398fb3c146", "m3": "fd422379fda50e48", "m4": "4a5b6c7d8e9f0a1b"}
 THREE = ("m1", "m2", "m3")

@@ -9,7 +9,7 @@ from harness.options import first_seed, scale
 from harness.programs import BUILD, OURS, SOURCE, built, run
 from harness.waiting import wait_for
 
-pytestmark = pytest.mark.skipif(not CHROMIUM, reason="chromium is not installed")
+pytestmark = [pytest.mark.long, pytest.mark.skipif(not CHROMIUM, reason="chromium is not installed")]
 PAGE = BUILD / "laboratory.html"
 FREE_PLAY = PAGE.as_uri() + "#lesson="
 live = pytest.mark.skipif(not PAGE.exists(), reason="configure has found no compiler for WebAssembly")

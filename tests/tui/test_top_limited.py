@@ -7,6 +7,8 @@ from harness.programs import ETCD34, ETCD35, ETCD36, ETCD37, OURS, run
 from harness.terminal import ESCAPE, F5, PAGE_DOWN, like
 from harness.waiting import wait_for
 
+pytestmark = pytest.mark.long
+
 FAST = "--interval=200ms"
 
 

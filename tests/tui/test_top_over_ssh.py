@@ -12,6 +12,8 @@ from harness.programs import ETCD35, OURS, PORTABLE
 from harness.sandbox import Sandbox
 from harness.terminal import CLEAR, ENTER, UP, like, paste
 
+pytestmark = pytest.mark.long
+
 PASSWORD = "geheim-größe"
 LANGUAGES = {"root": None, "guest": "en_US.UTF-8"}
 LIMITS = json.dumps({f"queue{number}": number for number in range(60)} | {"owner": "Søren"}, ensure_ascii=False)
