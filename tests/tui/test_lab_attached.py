@@ -1,6 +1,8 @@
 """`etcdtop lab --attach` with a cluster of real processes."""
 import re
 import signal
+import subprocess
+import sys
 from pathlib import Path
 
 import pytest
@@ -9,6 +11,15 @@ from harness.terminal import ENTER, like
 from harness.waiting import wait_for
 
 ALL_HAVE_IT = like("x=1 +x=1 +x=1")
+CROWD = """
+import resource, socket, sys
+most = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
+first = socket.create_server(("127.0.0.1", 0), reuse_port=True)
+others = [socket.create_server(first.getsockname(), reuse_port=True) for _ in range(min(4200, most // 2))]
+print(flush=True)
+sys.stdin.read()
+"""
 
 
 @pytest.fixture
@@ -41,7 +52,16 @@ def test_a_frozen_process_goes_on_when_the_laboratory_ends(attached, cluster):
     assert not is_stopped()
 
 
-def test_real_links_are_cut_and_mended(attached):
+@pytest.fixture
+def crowded_host():
+    """Another program has thousands of sockets. They share one port, so that no test lacks one."""
+    with subprocess.Popen([sys.executable, "-c", CROWD], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as crowd:
+        assert crowd.stdout.readline()
+        yield
+        crowd.kill()
+
+
+def test_real_links_are_cut_and_mended(attached, crowded_host):
     old = leader(attached)
     if re.search("does not let|not permitted", attached.send(old, "c").text()):
         pytest.skip("this system keeps the sockets of processes apart")
