@@ -146,10 +146,12 @@ void txn_editor_add_history(struct txn_editor *editor, struct bytes text)
     if (is_transaction(text)) words_add(&editor->history, editor->arena, text);
 }
 
-/* A lone word that is not valid is not worth recalling, and may be a password typed at the wrong prompt. */
+/* A lone word that begins no valid line is not worth recalling, and may be a password typed at the wrong prompt. */
 static bool is_worth_keeping(const struct txn_line *line)
 {
     struct bytes text = bytes_trim(line->text, WHITE_SPACE);
+    for (struct bytes rest = BYTES_LITERAL("put get del value version create mod lease"); rest.size > 0;)
+        if (bytes_starts_with(bytes_split(&rest, ' '), text)) return text.size > 0;
     return line->words.count > 0 || bytes_find_byte(text, ' ') != NULL || bytes_find_byte(text, '(') != NULL;
 }
 
