@@ -316,7 +316,7 @@ def test_a_member_that_joins_drops_the_origin_of_another_cluster(sandbox, member
 
 def test_restored_members_ignore_one_that_was_down_meanwhile(sandbox):
     """Its term is higher, and only a snapshot has its entries."""
-    cluster = sandbox.cluster(3, *FLAGS, "--snapshot-count=10", "--snapshot-catchup-entries=1").start()
+    cluster = sandbox.cluster(3, *FLAGS, "--snapshot-count=10", "--snapshot-catchup-entries=1").start_together()
     put(cluster, b"saved")
     *restored, old = cluster
     file = save(old)

@@ -47,7 +47,7 @@ def test_defragmentation_keeps_owner_and_mode(member):
 
 
 def test_linked_database_stays_on_its_volume(sandbox):
-    cluster = sandbox.cluster(3, *FEW_ENTRIES).start()
+    cluster = sandbox.cluster(3, *FEW_ENTRIES).start_together()
     member = cluster.followers()[0]
     member.stop()
     target = move_to_other_volume(sandbox, member)
