@@ -54,12 +54,13 @@ def test_a_call_without_a_quorum_waits_for_the_quorum(cluster, call):
 def test_a_write_to_a_slow_disk_waits_for_the_log_and_counts_once(sandbox, member):
     member.client.put(b"k")
     tracer = sandbox.spawn("strace", "-f", "-p", member.pid, "-o", os.devnull, "-e", "trace=fdatasync",
-                           "-e", "inject=fdatasync:delay_enter=3s")
+                           "-e", "inject=fdatasync:delay_enter=600s")
     wait_for("strace attaches", lambda: "attached" in tracer.log())
     before = waited(member, *SERVICE)
     calls = member.metric("etcd_server_wait_calls_total")
-    comes_to_dominate(member, "log", lambda: member.client.later("put_", key=b"k")).result()
+    write = comes_to_dominate(member, "log", lambda: member.client.later("put_", key=b"k"))
     tracer.kill()
+    write.result()
     slowest = json.loads(member.ctl("slowlog", "-w", "json").stdout)["requests"][0]["nanoseconds"] / 1e9
     assert slowest <= waited(member, *SERVICE) - before + 1e-3 < 1.5 * slowest
     assert member.metric("etcd_server_wait_calls_total") > calls

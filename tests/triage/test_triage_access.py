@@ -3,6 +3,7 @@ import os
 import re
 import time
 import types
+from pathlib import Path
 
 import pytest
 from diagnosis import CLOCK_SHIFT, comes, first_is, goes, look, rules
@@ -131,9 +132,14 @@ def test_clock_off(sandbox):
 
 
 def test_login_slow(sandbox):
-    member = sandbox.member("--bcrypt-cost=13").start()
+    """The threads that check passwords are held, so the speed of the machine plays no part."""
+    member = sandbox.member("--bcrypt-cost=4").start()
     users.enable(member, "secret")
-    first_is("login-slow", [member], "--user=root:secret", "--dial-timeout=100ms", health="UNKNOWN")
+    helpers = [name.parent.name for name in Path(f"/proc/{member.pid}/task").glob("*/comm") if name.read_text() == "etcd-helper\n"]
+    tracer = sandbox.spawn("strace", "-p", ",".join(helpers), "-o", os.devnull, "-e", "inject=all:delay_exit=600s")
+    tracer.wait_for_log("attached", times=len(helpers))
+    first_is("login-slow", [member], "--user=root:secret", "--dial-timeout=1s", health="UNKNOWN")
+    tracer.kill()
 
 
 @pytest.mark.soak

@@ -16,7 +16,7 @@ ROOT = "--user=root:secret"
 
 
 def started(sandbox, *flags):
-    cluster = sandbox.cluster(3, "--backend-batch-interval=10ms", f"--scrub-rate={400 << 20}", *flags).start()
+    cluster = sandbox.cluster(3, "--backend-batch-interval=10ms", f"--scrub-rate={400 << 20}", "--bcrypt-cost=4", *flags).start()
     cluster[0].client.fill((b"%d" % number, b"value") for number in range(20))
     cluster[0].client.put(b"balance", MARK)
     cluster.catch_up()
