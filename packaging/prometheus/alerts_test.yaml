@@ -1,5 +1,6 @@
 # For `promtool test rules`. Each alert must fire for the job etcd-bad, and stay quiet for etcd-good.
 rule_files: [alerts.yaml]
+evaluation_interval: 5m
 tests:
   - name: EtcdNotScraped
     interval: 1m

@@ -1,8 +1,7 @@
 """What client libraries conclude from etcd's responses holds with ours, too."""
-import itertools
-
 import pytest
-from harness.client import grpc, range_op, refusal, rpc
+from harness import raw_http2 as h2
+from harness.client import range_op, rpc
 from harness.programs import ETCD35, OURS
 from harness.waiting import wait_for
 
@@ -61,9 +60,19 @@ def test_headers_do_not_show_the_terms_of_failed_elections(sandbox, release):
 
 def test_a_stream_with_too_many_unread_responses_ends_so_that_clients_resume(member):
     """The Go client and jetcd give up all their watches at any other code."""
-    create = rpc.WatchRequest(create_request=rpc.WatchCreateRequest(key=b"a"))
-    channel = grpc.insecure_channel(member.address, [("grpc.http2.bdp_probe", 0), ("grpc.enable_http_proxy", 0)])
-    member.sandbox.defer(channel.close)
-    stream = channel.stream_stream("/etcdserverpb.Watch/Watch")(itertools.repeat(create.SerializeToString(), 200_000))
-    wait_for("the member ends it", lambda: member.metric("grpc_server_handled_total", grpc_method="Watch", default=0), limit=120, pause=0.2)
-    assert refusal(list, stream).code() == grpc.StatusCode.UNAVAILABLE
+    create = rpc.WatchRequest(create_request=rpc.WatchCreateRequest(key=b"a")).SerializeToString()
+    batch = h2.grpc_message(create) * 1000  # a client library would take seconds to send as many as are needed
+    with h2.Raw(member) as raw:
+        def has_ended():
+            return member.metric("grpc_server_handled_total", grpc_method="Watch", default=0)
+
+        raw.send(h2.frame(h2.HEADERS, h2.END_HEADERS, 1, h2.request_headers(b"/etcdserverpb.Watch/Watch")))
+        for sent in range(1000, 200_000, 1000):
+            raw.send(h2.frame(h2.DATA, 0, 1, batch))
+            wait_for("it has taken the batch", lambda sent=sent: member.metric("etcd_debugging_mvcc_watcher_total") >= sent or has_ended())
+            if has_ended():
+                break
+
+        raw.send(b"".join(h2.frame(h2.WINDOW_UPDATE, 0, stream, (1 << 30).to_bytes(4, "big")) for stream in (0, 1)))
+        trailers = next(payload for kind, flags, _, payload in raw.frames(30) if kind == h2.HEADERS and flags & h2.END_STREAM)
+    assert b"\x0214" in trailers, "grpc-status is Unavailable"
