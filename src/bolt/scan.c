@@ -13,9 +13,9 @@
 
 struct scan {
     struct bolt *db;
-    atomic_ulong *seen; /* one bit per page */
-    atomic_ulong *now;  /* pages of the current level */
-    atomic_ulong *next; /* pages of the next level */
+    _Atomic uint64_t *seen; /* one bit per page */
+    _Atomic uint64_t *now;  /* pages of the current level */
+    _Atomic uint64_t *next; /* pages of the next level */
     size_t words;
     struct page_checksums *checksums;
     uint64_t wanted; /* number of pages of the next level */
@@ -32,18 +32,18 @@ struct share {
     struct error *error;
 };
 
-static unsigned long bit_of(uint64_t id)
+static uint64_t bit_of(uint64_t id)
 {
-    return 1UL << (id % 64);
+    return UINT64_C(1) << (id % 64);
 }
 
-static bool has_bit(const atomic_ulong *bits, uint64_t id)
+static bool has_bit(const _Atomic uint64_t *bits, uint64_t id)
 {
     return (atomic_load_explicit(&bits[id / 64], memory_order_relaxed) & bit_of(id)) != 0;
 }
 
 /* Sets the bit of a page. Returns false if the bit was already set. */
-static bool set_bit(atomic_ulong *bits, uint64_t id)
+static bool set_bit(_Atomic uint64_t *bits, uint64_t id)
 {
     return (atomic_fetch_or_explicit(&bits[id / 64], bit_of(id), memory_order_relaxed) & bit_of(id)) == 0;
 }
@@ -114,9 +114,9 @@ static void *scan_share(void *argument)
 {
     struct share *share = argument;
     for (size_t word = share->from; word < share->to; word++) {
-        unsigned long bits = atomic_load_explicit(&share->scan->now[word], memory_order_relaxed);
+        uint64_t bits = atomic_load_explicit(&share->scan->now[word], memory_order_relaxed);
         for (; bits != 0 && share->error == NULL; bits &= bits - 1)
-            share->error = scan_page(share, word * 64 + (uint64_t)__builtin_ctzl(bits));
+            share->error = scan_page(share, word * 64 + (uint64_t)__builtin_ctzll(bits));
     }
     return NULL;
 }
@@ -146,7 +146,7 @@ static struct error *scan_all(struct scan *scan)
     struct share top = {.scan = scan};
     TRY(scan_want(&top, scan->db->meta.root));
     for (scan->wanted = 1; scan->wanted > 0;) {
-        atomic_ulong *visited = scan->now;
+        _Atomic uint64_t *visited = scan->now;
         uint64_t pages = scan->wanted;
         scan->wanted = 0;
         scan->now = scan->next;
