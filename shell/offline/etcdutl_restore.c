@@ -85,9 +85,10 @@ static bool parse_plan(struct job *job, const char *text)
 {
     job->plan.is_newest = bytes_starts_with(bytes_from_string(text), BYTES_LITERAL(NEWEST));
     const char *point = job->plan.is_newest ? text + strlen(NEWEST) : text;
-    char *end = strchr(point, '.');
-    if (end == NULL || !point_parse(TEXT("%.*s", (int)(end - point), point), &job->plan.point)) return false;
-    job->plan.revision = strtoll(end + 1, &end, 10);
+    const char *dot = strchr(point, '.');
+    if (dot == NULL || !point_parse(TEXT("%.*s", (int)(dot - point), point), &job->plan.point)) return false;
+    char *end;
+    job->plan.revision = strtoll(dot + 1, &end, 10);
     if (*end == '.') job->plan.check = (uint32_t)strtoul(end + 1, NULL, 16);
     return job->plan.point.has_check && strcmp(plan_text(job), text) == 0;
 }

@@ -77,11 +77,12 @@ struct restore_marker marker_read_restore(const struct member *member)
     struct buf content = {0};
     error_free(load(member, "restored", &content));
 
-    char *at = strstr(buf_string(&content), REPLACES);
+    const char *at = strstr(buf_string(&content), REPLACES);
     if (at != NULL && bytes_starts_with(buf_bytes(&content), BYTES_LITERAL(RESTORED_HEAD))) {
         restore.revision = strtoll(buf_string(&content) + strlen(RESTORED_HEAD), NULL, 10);
-        for (at += strlen(REPLACES); *at == ' ' && restore.replaced_count < MARKER_REPLACED_MAX;)
-            restore.replaced[restore.replaced_count++] = strtoull(at + 1, &at, 16);
+        at += strlen(REPLACES);
+        for (char *end; *at == ' ' && restore.replaced_count < MARKER_REPLACED_MAX; at = end)
+            restore.replaced[restore.replaced_count++] = strtoull(at + 1, &end, 16);
     }
     buf_deinit(&content);
     return restore;

@@ -62,8 +62,8 @@ static void draw_node(const struct keys_view *keys, const struct key_node *node,
         canvas_right(canvas, size_x, y, COUNT_WIDTH, STYLE_NORMAL,
                      units_bytes((double)usage_size(&size->usage)).text);
     if (!node->is_directory) return;
-    const char *count = node->count >= 0 ? units_count((double)node->count).text : "?";
-    canvas_right(canvas, width - COUNT_WIDTH - 1, y, COUNT_WIDTH, STYLE_DIM, count);
+    canvas_right(canvas, width - COUNT_WIDTH - 1, y, COUNT_WIDTH, STYLE_DIM,
+                 node->count >= 0 ? units_count((double)node->count).text : "?");
     canvas_live(canvas, width - COUNT_WIDTH - 1, y, COUNT_WIDTH);
 }
 
