@@ -149,7 +149,7 @@ build() {
         CFLAGS="-O2 -g -ffile-prefix-map=$work/= -ffile-prefix-map=$source/=" \
         LIBARCHIVE_CFLAGS=" " LIBARCHIVE_LIBS="$(sed -n 's/^PORTABLE_LIBARCHIVE = //p' "$source/packaging/module.am") -lzstd -lz" \
         LDFLAGS="-Wl,-Map=$work/maps"
-    make -s -j"$(nproc)" $goal
+    make -s -j"$(nproc)" $goal check-compiler
     check_names
 }
 

@@ -8,7 +8,7 @@ static uint32_t table[8][256];
 
 static uint32_t shift_bit(uint32_t crc)
 {
-    return (crc & 1) != 0 ? crc >> 1 ^ CASTAGNOLI_REFLECTED : crc >> 1;
+    return crc >> 1 ^ ((crc & 1) != 0 ? CASTAGNOLI_REFLECTED : 0);
 }
 
 /* Tables for slicing-by-8: table[k][b] is the checksum of byte b followed by k zero bytes. */

@@ -214,7 +214,8 @@ static struct error *copy_bucket(struct output *output, const struct bolt_bucket
                    leaf->bytes <= output->tx->meta.page_size / INLINE_FRACTION;
     if (error == NULL && !inlined) error = finish_tree(builder, &root);
     if (error == NULL) {
-        size_t size = BUCKET_HEADER_SIZE + (inlined ? (size_t)leaf->bytes : 0);
+        size_t size = BUCKET_HEADER_SIZE;
+        if (inlined) size += (size_t)leaf->bytes;
         uint8_t *at = arena_alloc(output->arena, size);
         store64(at, root);
         store64(at + 8, bucket->sequence);

@@ -219,7 +219,7 @@ static struct error *copy_opened(struct copy *copy, struct fs *fs, const char *t
     uint64_t size;
     TRY(fs_file_size(copy->from, &size));
     copy->has_digest = snapshot_file_has_digest(size);
-    copy->size = copy->has_digest ? size - SNAPSHOT_DIGEST_SIZE : size;
+    copy->size = size - (copy->has_digest ? SNAPSHOT_DIGEST_SIZE : 0);
     if (!copy->has_digest && !skip_digest)
         return error_new(ERROR_CORRUPT, "snapshot missing hash but --skip-hash-check=false");
     if (to != NULL) TRY(create_copy(copy, fs, to));

@@ -87,7 +87,8 @@ static void change_key(struct history_store *store, int key)
     bool exists = before != NULL && before->version > 0;
     struct change change = {.key = key, .revision = store->revision, .before = before};
     if (!exists || rng_chance(&store->rng, 4, 5)) {
-        change.version = exists ? before->version + 1 : 1;
+        change.version = 1;
+        if (exists) change.version += before->version;
         change.created = exists ? before->created : store->revision;
         change.value = draw_value(store);
     }
