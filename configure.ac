@@ -1,6 +1,6 @@
 AC_PREREQ([2.69])
 dnl Programs, manual pages and packages take name and version from here. A test compares README and NEWS with them.
-AC_INIT([cetcd], [0.6.0], [], [cetcd])
+AC_INIT([cetcd], [0.7.0], [], [cetcd])
 AC_CONFIG_SRCDIR([src/base/bytes.h])
 AC_CONFIG_AUX_DIR([build-aux])
 AC_CONFIG_MACRO_DIR([m4])
@@ -11,6 +11,22 @@ AM_SILENT_RULES([yes])
 
 AC_USE_SYSTEM_EXTENSIONS
 AC_PROG_CC
+
+dnl REQUIRE_HOST(CONDITION, MESSAGE): refuses a target for which this condition of the preprocessor is false.
+AC_DEFUN([REQUIRE_HOST], [AC_COMPILE_IFELSE([AC_LANG_PROGRAM([[#include <limits.h>
+#if !($1)
+#error
+#endif]])], [], [AC_MSG_ERROR([$2])])])
+REQUIRE_HOST([defined __linux__],
+  [only Linux is supported. Use a Linux virtual machine; the laboratory that './quickstart lab' builds there runs in any browser.])
+REQUIRE_HOST([__SIZEOF_POINTER__ == 8],
+  [32-bit systems are not supported. Use a 64-bit one; the laboratory that './quickstart lab' builds there runs in any browser.])
+dnl The database is in the byte order of the machine that wrote it, and src/bolt reads it as little-endian.
+REQUIRE_HOST([__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__],
+  [big-endian machines are not supported: the programs would mistake etcd's database for a damaged one. Use etcd itself here.])
+REQUIRE_HOST([__GLIBC__ * 100 + __GLIBC_MINOR__ >= 231],
+  [the C library must be glibc 2.31 or later, not musl. The static etcdtop and etcdctl that './quickstart portable' builds on Debian run here.])
+
 AC_PROG_SED
 AC_PROG_RANLIB
 dnl Without the "u" of automake's default, which ar ignores with a warning when it writes deterministic archives.
@@ -27,26 +43,25 @@ AC_DEFINE([ETCD_API_LEVEL], ["3.6"], [etcd minor version whose behaviour this is
 AC_DEFINE([ETCD_VERSION], ["3.6.14"], [etcd version reported to clients and peers])
 AC_DEFINE([ETCD_LATER_VERSION], ["3.7.1"], [the same in a cluster whose version is above ETCD_API_LEVEL])
 
-dnl The database is in the byte order of the machine that wrote it, and src/bolt reads it as little-endian.
-AC_COMPILE_IFELSE([AC_LANG_PROGRAM([[_Static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "");]])], [],
-  [AC_MSG_ERROR([big-endian machines are not supported: the programs would mistake etcd's database for a damaged one. Use etcd itself here.])])
+AC_MSG_CHECKING([whether $CC evaluates the unused branch of some conditional expressions])
+AS_IF([bash "$srcdir/packaging/miscompiled.sh" --probe $CC],
+  [AC_MSG_RESULT([yes; the source avoids them, and 'make check-compiler' verifies that])], [AC_MSG_RESULT([no])])
 
 AC_ARG_ENABLE([server], [AS_HELP_STRING([--disable-server], [build only the tools: etcdctl, etcdutl and etcdtop])])
 AM_CONDITIONAL([SERVER], [test "x$enable_server" != xno])
 
-dnl MISSING(WHAT, DEBIAN-PACKAGE, RPM-PACKAGE, [MORE])
-AC_DEFUN([MISSING], [AC_MSG_ERROR([$1 is missing. Install it with
-    apt-get install $2    (Debian, Ubuntu)
-    dnf install $3    (Fedora; RHEL with the CRB and EPEL repositories)
-$4])])
+dnl MISSING(WHAT, DEBIAN-PACKAGE, RPM-PACKAGE) adds to the lists for one message, which follows the last check.
+missing= missing_debs= missing_rpms= too_old= llhttp_advice=
+AC_DEFUN([MISSING], [missing="${missing:+$missing, }$1" missing_debs="$missing_debs $2" missing_rpms="$missing_rpms $3"])
 
 AC_CHECK_PROGS([PROTOC_C], [protoc-c])
 AS_IF([test -z "$PROTOC_C"], [MISSING([protoc-c], [protobuf-c-compiler], [protobuf-c-compiler])])
 
 dnl NEED_LIBRARY(PREFIX, MODULE, DEBIAN-PACKAGE, RPM-PACKAGE)
-AC_DEFUN([NEED_LIBRARY], [PKG_CHECK_MODULES([$1], [$2], [], [MISSING([$2], [$3], [$4],
-[If that is too old, install the library from source and add its pkgconfig directory to PKG_CONFIG_PATH.
-$$1_PKG_ERRORS])])])
+AC_DEFUN([NEED_LIBRARY], [PKG_CHECK_MODULES([$1], [$2], [], [
+  module="$2"
+  AS_IF([found=`$PKG_CONFIG --modversion "${module%% *}" 2>/dev/null` && $PKG_CONFIG --exists "${module%% *}"],
+    [too_old="${too_old:+$too_old, }$2 (found $found)"], [MISSING([$2], [$3], [$4])])])])
 NEED_LIBRARY([UV], [libuv >= 1.40], [libuv1-dev], [libuv-devel])
 NEED_LIBRARY([NGHTTP2], [libnghttp2 >= 1.43], [libnghttp2-dev], [libnghttp2-devel])
 NEED_LIBRARY([ZLIB], [zlib], [zlib1g-dev], [zlib-devel])
@@ -55,7 +70,7 @@ NEED_LIBRARY([LIBARCHIVE], [libarchive >= 3.3], [libarchive-dev], [libarchive-de
 NEED_LIBRARY([SODIUM], [libsodium >= 1.0.16], [libsodium-dev], [libsodium-devel])
 AS_IF([test "x$enable_server" != xno], [NEED_LIBRARY([SECCOMP], [libseccomp >= 2.5], [libseccomp-dev], [libseccomp-devel])])
 NEED_LIBRARY([PROTOBUF_C], [libprotobuf-c >= 1.3], [libprotobuf-c-dev], [protobuf-c-devel])
-NEED_LIBRARY([OPENSSL], [openssl >= 1.1.1], [libssl-dev], [openssl-devel])
+NEED_LIBRARY([OPENSSL], [openssl >= 3.0], [libssl-dev], [openssl-devel])
 NEED_LIBRARY([JANSSON], [jansson >= 2.13], [libjansson-dev], [jansson-devel])
 NEED_LIBRARY([CRYPT], [libxcrypt], [libcrypt-dev], [libxcrypt-devel])
 NEED_LIBRARY([YAML], [yaml-0.1], [libyaml-dev], [libyaml-devel])
@@ -77,9 +92,10 @@ dnl they are compiled in (src/http/llhttp_api.c).
 AC_ARG_WITH([llhttp-source], [AS_HELP_STRING([--with-llhttp-source=DIR], [folder of llhttp.c, api.c and http.c (default /usr/share/llhttp)])],
   [llhttp_source=$withval], [llhttp_source=/usr/share/llhttp])
 AC_CHECK_LIB([llhttp], [llhttp_init], [LLHTTP_LIBS=-lllhttp],
-  [AS_IF([test ! -f "$llhttp_source/llhttp.c"], [MISSING([llhttp], [libllhttp-dev], [llhttp-devel],
-[Debian 12 and Ubuntu 24.04 call it node-llhttp. Without a package, unpack a release of llhttp (a tag release/vX.Y.Z of
-https://github.com/nodejs/llhttp) and pass --with-llhttp-source=DIR/src.])])
+  [AS_IF([test ! -f "$llhttp_source/llhttp.c"], [MISSING([llhttp], [libllhttp-dev], [llhttp-devel])
+    llhttp_advice="
+Debian 12 and Ubuntu 24.04 call libllhttp-dev node-llhttp. Without a package, unpack a release of llhttp (a tag release/vX.Y.Z of
+https://github.com/nodejs/llhttp) and pass --with-llhttp-source=DIR/src."])
   llhttp_headers=$llhttp_source/../include
   test -f "$llhttp_headers/llhttp.h" || llhttp_headers=/usr/share/include/llhttp
   LLHTTP_CFLAGS="-isystem $llhttp_source -isystem $llhttp_headers"])
@@ -130,9 +146,14 @@ AS_IF([test "x$with_jemalloc" != xno && test "x$enable_server" != xno && test -z
       [AC_MSG_WARN([jemalloc is missing (libjemalloc-dev or jemalloc-devel): the server will be slower])])])])
 AM_CONDITIONAL([JEMALLOC], [test -n "$JEMALLOC_LIBS"])
 
-dnl Another compiler's warnings must not stop a user's build. An archive has MANIFEST, also after a packager has put it into git.
-AC_ARG_ENABLE([werror], [AS_HELP_STRING([--enable-werror], [turn warnings into errors (default: only in a git checkout)])], [],
-  [AS_IF([test -e "$srcdir/.git" && test ! -e "$srcdir/MANIFEST"], [enable_werror=yes])])
+AS_IF([test -n "$too_old"], [AC_MSG_ERROR([this system's libraries are too old: the build needs $too_old${missing:+, and lacks $missing}. \
+Add newer ones to PKG_CONFIG_PATH, or run 'make release' on Debian: that archive runs here.])])
+AS_IF([test -n "$missing"], [AC_MSG_ERROR([missing: $missing. Install with
+    apt-get install$missing_debs    (Debian, Ubuntu)
+    dnf install$missing_rpms    (Fedora; RHEL with the CRB and EPEL repositories)$llhttp_advice])])
+
+dnl The warnings of a newer compiler or library must not stop a user's build.
+AC_ARG_ENABLE([werror], [AS_HELP_STRING([--enable-werror], [turn warnings into errors, as CI does])])
 WARNING_CFLAGS="-Wall -Wextra -Wshadow -Wconversion -Wsign-conversion -Wstrict-prototypes -Wmissing-prototypes -Wold-style-definition -Wvla -Wundef"
 AS_IF([test "x$enable_werror" = xyes], [WARNING_CFLAGS="$WARNING_CFLAGS -Werror"])
 AM_CONDITIONAL([WERROR], [test "x$enable_werror" = xyes])

@@ -29,7 +29,7 @@ def build(folder: Path, programs: list[str]) -> None:
     folder.mkdir(exist_ok=True)
     if not (folder / "Makefile").exists():
         compiler = "ccache clang" if shutil.which("ccache") else "clang"
-        subprocess.run([SOURCE / "configure", "--quiet", "--disable-werror", f"CC={compiler}", f"CFLAGS={CFLAGS}",
+        subprocess.run([SOURCE / "configure", "--quiet", f"CC={compiler}", f"CFLAGS={CFLAGS}",
                         "--enable-sanitizers=address,undefined,fuzzer-no-link"], cwd=folder, check=True)
     runtime = Path(subprocess.check_output(["clang", "-print-runtime-dir"], text=True).strip())
     libfuzzer = next(path for name in (f"-{platform.machine()}.a", ".a") if (path := runtime / f"libclang_rt.fuzzer_no_main{name}").exists())

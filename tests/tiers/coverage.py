@@ -26,7 +26,7 @@ class Line:
 def run_tests(folder: Path, tests: list[str]) -> bool:
     folder.mkdir(exist_ok=True)
     subprocess.run(["cc", "-c", "-D_GNU_SOURCE", SOURCE / "tests/tiers/coverage_dump.c"], cwd=folder, check=True)
-    subprocess.run([SOURCE / "configure", "--quiet", "--disable-hardening", "--disable-werror",
+    subprocess.run([SOURCE / "configure", "--quiet", "--disable-hardening",
                     "CFLAGS=-O0 --coverage -fprofile-update=atomic",
                     f"LIBS={folder}/coverage_dump.o -Wl,--wrap=raise,--wrap=_exit,--wrap=syscall"], cwd=folder, check=True)
     for counts in folder.rglob("*.gcda"):
