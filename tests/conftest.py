@@ -1,14 +1,16 @@
 """The fixtures and the tiers of the tests that start processes. harness/__init__.py tells what else there is."""
 import faulthandler
+import os
 import sys
 import threading
 
 import pytest
-from harness import options
+from harness import options, ports
 from harness.certificates import Certificates
 from harness.dns import Dns
 from harness.programs import Release, need_root, run
 from harness.sandbox import Sandbox
+from tiers import capacity, environment
 
 
 @pytest.fixture
@@ -73,14 +75,31 @@ def pytest_addoption(parser):
     parser.addoption("--soak", action="store_true", help="the long sizes, new seeds, and the tests that only the soak has")
     parser.addoption("--seed", type=int, help="the seed for generators; with --soak, the first")
     parser.addoption("--seconds", type=int, default=options.seconds, help="how long each generator runs with --soak")
+    parser.addoption("--processors", type=int, help="GOMAXPROCS for all programs; by default it differs between test files")
     parser.addoption("--keep", action="store_true", help="keep the folders of the tests, etcd-test-* in /tmp and /dev/shm")
     parser.addoption("--write-docs", action="store_true", help="regenerate the table in doc/metrics.md")
     parser.addoption("--write-frames", action="store_true", help="write the key frames in tui/lab/ anew; read the diff afterwards")
 
 
 def pytest_configure(config):
+    environment.use_short_paths()
     for name in "soak", "seed", "seconds", "keep":
         setattr(options, name, config.getoption(name))
+
+
+def pytest_xdist_auto_num_workers():
+    """The tests mostly wait, so there are four workers for each processor."""
+    return min(capacity.jobs(per_processor=4), ports.MOST_PROCESSES)
+
+
+def pytest_xdist_setupnodes():
+    """Each worker starts from the user's environment, as this process did."""
+    os.environ.update(environment.USER_VARIABLES)
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_runtest_setup(item):
+    os.environ["GOMAXPROCS"] = str(item.config.getoption("processors") or environment.processors_for(item.path))
 
 
 def _releases(value):
@@ -114,7 +133,7 @@ def pytest_runtest_makereport():
     report = (yield).get_result()
     for made in Sandbox.open if report.failed else ():
         made.failed = True
-        report.sections.append(("logs", made.logs()))
+        report.sections.append((f"logs, with GOMAXPROCS={os.environ['GOMAXPROCS']}", made.logs()))
 
 
 def pytest_timeout_set_timer(settings):

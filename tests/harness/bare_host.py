@@ -1,7 +1,7 @@
 """A host as bare as can be, behind a real sshd: its root file system has busybox, /dev, /proc and what was copied with scp.
 
 There is no /etc, /tmp, /lib or home. sshd has its own port on loopback, keys and accounts, in namespaces for mounts and
-processes. `./quickstart check` unpacks sshd and busybox into build-tools/.
+processes. `./quickstart check-all` unpacks sshd and busybox into build-tools/.
 """
 import pytest
 
@@ -39,7 +39,7 @@ class BareHost:
     def __init__(self, sandbox):
         need_root("run sshd")
         if not (UNPACKED / "usr/sbin/sshd").exists():
-            pytest.skip("`./quickstart check` has not unpacked sshd")
+            pytest.skip("`./quickstart check-all` has not unpacked sshd")
         folder, port = sandbox.folder, sandbox.port()
         for key in "host_key", "user_key":
             run(installed("ssh-keygen"), "-q", "-t", "ed25519", "-N", "", "-f", folder / key)

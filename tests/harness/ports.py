@@ -16,6 +16,8 @@ import threading
 
 _FIRST, _LAST, _BLOCK = 10000, 32000, 100
 _RESTING = 1000  # ports that were given back, and whose old connections may linger
+# How many processes can run tests at once. Each keeps its resting ports, and a few blocks for the servers that run.
+MOST_PROCESSES = (_LAST - _FIRST) // (_RESTING + 3 * _BLOCK)
 _reservations, _given_back = [], collections.deque()
 
 

@@ -3,7 +3,7 @@
     BUILD_DIR    our build; by default the current folder if it is one, else build-check/ or build/ in the source tree
     RELEASE_DIR  a build without sanitizers, for tests of memory and system calls; by default build/
     ETCD34_BIN, ETCD35_BIN, ETCD36_BIN, ETCD37_BIN
-                 folders with the programs of etcd; by default, the 3.4 and 3.5 that `./quickstart check` unpacks
+                 folders with the programs of etcd; by default, build-etcd-VERSION/, where quickstart unpacks 3.4 and 3.5
 """
 import functools
 import os
@@ -12,6 +12,7 @@ import subprocess
 from pathlib import Path
 
 import pytest
+from tiers.environment import USER_VARIABLES
 
 SOURCE = Path(__file__).resolve().parents[2]
 UNPACKED = SOURCE / "build-tools/debian"  # the packages that quickstart does not install
@@ -65,7 +66,8 @@ def node_modules():
     lock, stamp = (source / "package-lock.json").read_text(), folder / "installed"
     if not stamp.exists() or stamp.read_text() != lock:
         shutil.copytree(source, folder, dirs_exist_ok=True)
-        download = run(installed("npm"), "ci", "--ignore-scripts", "--no-audit", "--no-fund", cwd=folder, status=None, timeout=600)
+        download = run(installed("npm"), "ci", "--ignore-scripts", "--no-audit", "--no-fund", cwd=folder, env=USER_VARIABLES,
+                       status=None, timeout=600)
         if download.returncode != 0:
             pytest.skip(f"npm cannot install etcd3: {download.stderr.strip()[:300]}")
         stamp.write_text(lock)
@@ -109,11 +111,11 @@ def _portable():
     return folder if (folder / "etcdtop").exists() else pytest.skip("run `./quickstart portable`")
 
 
-def _real(version, usual="/nonexistent", in_check=True):
+def _real(version, in_check=True):
     variable = f"ETCD{version.replace('.', '')}_BIN"
 
     def find():
-        folder = Path(os.environ.get(variable) or usual).resolve()
+        folder = Path(os.environ.get(variable) or SOURCE / f"build-etcd-{version}").resolve()
         if not (folder / "etcd").exists() or f"Version: {version}." not in run(folder / "etcd", "--version").stdout:
             pytest.skip(f"{variable} names no folder with etcd {version}")
         return folder
@@ -122,7 +124,7 @@ def _real(version, usual="/nonexistent", in_check=True):
 
 def _earlier(commit):
     def find():
-        folder = run(SOURCE / "tests/harness/old_release.sh", commit, cwd=BUILD, timeout=3600).stdout.strip()
+        folder = run(SOURCE / "tests/harness/old_release.sh", commit, cwd=BUILD, env=USER_VARIABLES, timeout=3600).stdout.strip()
         return Path(folder) if folder else pytest.skip(f"there is no git history with the release {commit}")
     return Release(commit, find, ours=True, in_check=False)
 
@@ -132,6 +134,6 @@ OPTIMIZED = Release("optimized", _optimized, ours=True)
 PORTABLE = Release("portable", _portable, ours=True)
 FIRST_RELEASE, SECOND_RELEASE, THIRD_RELEASE, FOURTH_RELEASE = map(_earlier, ("a36cc9e", "58d8b03", "ea46e15d", "095f0506"))
 LAST_RELEASE = _earlier("a4af88dc")
-ETCD34 = _real("3.4", UNPACKED / "usr/bin")
-ETCD35 = _real("3.5", SOURCE / "build-etcd-3.5")
+ETCD34 = _real("3.4")
+ETCD35 = _real("3.5")
 ETCD36, ETCD37 = _real("3.6", in_check=False), _real("3.7", in_check=False)

@@ -15,6 +15,7 @@ import pytest
 from harness.guides import blocks_of, certificate_blocks, indented_blocks
 from harness.programs import SOURCE, installed, need_root, run
 from harness.waiting import wait_for
+from tiers.environment import USER_VARIABLES
 
 PARTS = SOURCE / "build-hosts"
 LIMIT = 1800  # seconds for one step; the longest take a few minutes under emulation
@@ -31,7 +32,7 @@ VERSION = re.search(r"AC_INIT\(\[.+?\], \[(.+?)\]", (SOURCE / "configure.ac").re
 @functools.cache
 def parts():
     need_root("make the guest")
-    run(SOURCE / "tests/hosts/make_guest.sh", PARTS, timeout=3600)
+    run(SOURCE / "tests/hosts/make_guest.sh", PARTS, env=USER_VARIABLES, timeout=3600)
     return PARTS
 
 

@@ -15,6 +15,7 @@ from harness.options import first_seed
 from harness.programs import SOURCE, installed, run
 from harness.waiting import wait_for
 from ssh_hosts import ETCD_UID, Hosts, section
+from tiers.environment import USER_VARIABLES
 
 QUOTA = str(8 << 30), "override"
 
@@ -208,7 +209,8 @@ def rotate_the_ca(admin, homes):
 @pytest.mark.timeout(1800)
 def test_planned_jobs_fail_no_request_and_each_slip_is_caught(sandbox):
     writer = sandbox.path("writer")
-    run(installed("go"), "build", "-buildvcs=false", "-o", writer, "./writer", cwd=SOURCE / "tests/bench/go", timeout=900)
+    run(installed("go"), "build", "-buildvcs=false", "-o", writer, "./writer", cwd=SOURCE / "tests/bench/go", env=USER_VARIABLES,
+        timeout=900)
     admin = Administrator(sandbox)
     make_a_cluster(admin)
     founders, first_ca = admin.members(), sandbox.path("certificates/ca.crt").read_text()

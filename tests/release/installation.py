@@ -6,11 +6,12 @@ import pytest
 from harness.guides import Reader, blocks_of
 from harness.programs import BUILD, SOURCE, Release, installed, need_root, run
 from harness.sandbox import Sandbox
+from tiers.environment import USER_VARIABLES
 
 PROGRAMS = ("etcd", "etcdctl", "etcdutl", "etcdtop")
 NAME, VERSION = re.search(r"AC_INIT\(\[(.+?)\], \[(.+?)\]", (SOURCE / "configure.ac").read_text()).groups()
-# The make that runs the tests must not pass its variables on.
-OWN_MAKE = {"MAKEFLAGS": "", "MFLAGS": ""}
+# A build needs the user's settings, but not the options of the make that runs the tests, nor its language.
+OWN_MAKE = USER_VARIABLES | {"MAKEFLAGS": "", "MFLAGS": "", "MAKELEVEL": "0", "LC_ALL": "C.UTF-8", "LANGUAGE": ""}
 # The libraries of glibc, of the compiler and of its sanitizers.
 SYSTEM_LIBRARY = re.compile(r"ld-linux.*|lib(c|c_nonshared|m|dl|rt|pthread|resolv|gcc|gcc_s|gcc_eh|asan|ubsan|tsan)")
 

@@ -313,6 +313,8 @@ def test_a_disk_that_hangs_stops_nothing_and_the_loss_is_marked(sandbox):
 def test_refusals_that_an_overloaded_member_cannot_record_are_counted(sandbox):
     member, count = start(sandbox, "--audit-log-events=changes,refusals"), 18000
     with Caller(member, "garbler") as caller, stopped_thread(member, "etcd-node"):
+        # An I/O thread runs the node itself, until a long request makes it hand the node over to the stopped thread.
+        caller.call(b"Lease/LeaseLeases", rpc.StatusRequest())  # both messages are empty
         for _ in range(count // 500):
             for path in [b"Lease/LeaseGrant"] * 499 + [b"Lease/LeaseRevoke"]:  # the last is too rare to be paced
                 caller.call(path, rpc.PutRequest(key=b"no number"))

@@ -9,15 +9,16 @@ import struct
 import time
 
 import pytest
-from harness import DESCRIPTOR_LIMIT
 from harness import raw_http2 as h2
 from harness.client import Client, rpc
+from harness.member import SMALL_QUARANTINE
 from harness.options import scale
 from harness.programs import installed, run
 from harness.raw_http2 import END_HEADERS, END_STREAM, Raw, frame, grpc_message, literal
 from harness.waiting import LIMIT, holds_for, wait_for
 from harness.wire import varint
 from http2_calls import NO_WINDOW, begin, call, cancel, window
+from tiers.environment import DESCRIPTOR_LIMIT
 
 MIB = 1 << 20
 ROUNDS = scale(1, in_soak=20)
@@ -313,11 +314,13 @@ def test_idle_connections_cost_little(server, connect):
     assert (server.memory() - before) / count < 150000
 
 
-@only_tls
-def test_unfinished_and_broken_handshakes_delay_nobody_and_are_closed(server, connect):
-    """There are too many, so the member closes the oldest. What may still become a handshake has ten seconds."""
+def test_unfinished_and_broken_handshakes_delay_nobody_and_are_closed(sandbox, certificates):
+    """There are too many for the one I/O thread, so it closes the oldest. What may still become a handshake has ten seconds."""
+    server = sandbox.member("--io-threads=1", env=SMALL_QUARANTINE, security=certificates.security(mutual=True)).start()
+
     def start(data):
-        raw = connect(plain=True, preface=False)
+        raw = Raw(server, plain=True, preface=False)
+        sandbox.defer(raw.socket.close)
         raw.send(data)
         return raw
     before, generator, seconds = server.memory(), random.Random(12), []
@@ -339,6 +342,7 @@ def test_unfinished_and_broken_handshakes_delay_nobody_and_are_closed(server, co
     for data, raw in [(data, start(data)) for data in garbage]:
         raw.expect_closed(f"{data[:30]}", LIMIT)
     slow.expect_closed("the slow one", LIMIT)
+    serve_another(server)
 
 
 @only_tls

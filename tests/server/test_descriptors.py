@@ -22,7 +22,9 @@ def test_too_few_descriptors_are_refused(sandbox, limit):
 
 def test_a_warning_comes_when_four_fifths_of_the_descriptors_are_open(sandbox):
     warning = "80% of file descriptors are used"
-    script = 'ulimit -n 200; for i in {1..100}; do exec {fd}</dev/null; done; exec "$@"'
+    # A member's own descriptors depend on its threads. Inherited ones fill the gap, so that a few connections reach the mark.
+    inherited = 135 - int(sandbox.member().start().metric("os_fd_used"))
+    script = f'ulimit -n 200; for i in $(seq {inherited}); do exec {{fd}}</dev/null; done; exec "$@"'
     member = sandbox.member(wrapper=["bash", "-c", script, "bash"]).start()
     missing = 160 - int(member.metric("os_fd_used"))
     assert 0 < missing < 45

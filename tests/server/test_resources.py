@@ -5,10 +5,10 @@ import socket
 from pathlib import Path
 
 import pytest
-from harness import DESCRIPTOR_LIMIT
 from harness.client import range_op
 from harness.programs import OPTIMIZED, need_root, run
 from harness.waiting import wait_for
+from tiers.environment import DESCRIPTOR_LIMIT
 
 MIB = 1 << 20
 

@@ -2,15 +2,18 @@
 """Runs one test for make, and writes the result, the seconds and the reason of each case into its .trs file.
 
 A script of this folder has the cases of its pytest run. Any other program is one case, plus one for each skip of cmocka.
-A test named by --timed runs with no other beside it. The others, except for pytest, get only the processor time that is left.
+A test named by --timed runs with no other beside it. The others, except for pytest, run at a lower priority.
 """
 import argparse
 import fcntl
+import os
 import re
 import subprocess
 import time
 from pathlib import Path
 from xml.etree import ElementTree
+
+import environment
 
 SKIPPED = 77
 
@@ -60,7 +63,10 @@ def run(options):
         if is_pytest:
             status = run_pytest(options.test_name, command, output)
         else:
-            status = subprocess.call(command if is_timed else ["nice", "-n", "19", *command],
+            environment.enter()
+            environment.use_short_paths()
+            os.environ["GOMAXPROCS"] = str(environment.processors_for(options.test_name))
+            status = subprocess.call(command if is_timed else ["nice", "-n", "5", *command],
                                      stdin=subprocess.DEVNULL, stdout=output, stderr=output)
         seconds = time.monotonic() - begun
     cases = list(pytest_cases(report)) if report.exists() else []
@@ -71,7 +77,7 @@ def run(options):
 
 def main():
     parser = argparse.ArgumentParser()
-    for name in "test-name", "log-file", "trs-file", "timed", "color-tests", "enable-hard-errors", "expect-failure":
+    for name in "test-name", "log-file", "trs-file", "timed", "color-tests", "collect-skipped-logs", "enable-hard-errors", "expect-failure":
         parser.add_argument(f"--{name}", default="")
     parser.add_argument("command", nargs="+")
     options = parser.parse_args()

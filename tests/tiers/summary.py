@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""summary.py TEST...: prints the slowest cases, the skips and the failures of a run, and last "N passed, N failed, N skipped".
+"""summary.py TEST...: prints the slowest cases, the skips by reason, the failures, and last "N passed, N failed, N skipped".
 
 A test without a result has failed. If EXPECTED_SKIPS names a file, so has a skipped case whose name begins with none of its lines.
 """
@@ -34,6 +34,16 @@ def print_failure(test):
     print(f"\nFrom {log.absolute()}:", *(line[:400] for line in (crash[0].splitlines() if crash else []) + lines), sep="\n")
 
 
+def print_skips(cases):
+    files = collections.defaultdict(list)
+    for case in cases:
+        if case.result == "SKIP":
+            files[case.reason].append(case.name.partition("::")[0])
+    for reason, names in sorted(files.items(), key=lambda row: -len(row[1])):
+        where = names[0] if len(set(names)) == 1 else f"{len(set(names))} files"
+        print(f"SKIP: {len(names)} in {where}: {reason}")
+
+
 def main():
     cases = [case for test in sys.argv[1:] for case in cases_of(test)]
     if os.environ.get("EXPECTED_SKIPS"):
@@ -44,9 +54,7 @@ def main():
     for test in dict.fromkeys(case.test for case in cases if case.result == "FAIL"):
         print_failure(test)
     print()
-    skips = collections.Counter((case.name.partition("::")[0], case.reason) for case in cases if case.result == "SKIP")
-    for (name, reason), count in sorted(skips.items()):
-        print(f"SKIP: {count} in {name}: {reason}")
+    print_skips(cases)
     for case in cases:
         if case.result == "FAIL":
             print(f"FAIL: {case.name}: {case.reason}")

@@ -16,6 +16,7 @@ from harness.programs import (
     THIRD_RELEASE,
     Release,
 )
+from tiers.environment import PROCESSOR_COUNTS
 
 from .faults import DAMAGE, FAULTS, Role
 
@@ -46,12 +47,13 @@ class Schedule:
     has_proxies: bool    # the port of a dead member accepts connections and resets them
     shares_proxy: bool   # the client URL that a member advertises fails together with its peer URL; our clients know another
     snapshot_count: int
+    processors: int      # for which the members size their thread pools
     steps: tuple
     without: tuple
 
     def __str__(self):
         return (f"seed {self.seed}: {'+'.join(map(str, self.releases))}, election timeout {self.election_timeout} s, "
-                f"latency {self.latency * 1000:.0f} ms, snapshot count {self.snapshot_count}"
+                f"latency {self.latency * 1000:.0f} ms, snapshot count {self.snapshot_count}, GOMAXPROCS {self.processors}"
                 f"{', no fast election' * (not self.fast_election)}{', behind proxies' * self.has_proxies}"
                 f"{', client URLs at the relays' * self.shares_proxy}")
 
@@ -82,9 +84,10 @@ def draw(seed, without=()):
     faults = [fault for fault in FAULTS if partner is not OURS or not fault.needs_partner]
     settings = {"latency": rng.choice((0, 0, 0.002, 0.01)), "fast_election": rng.random() < 0.8, "has_proxies": rng.random() < 0.3,
                 "shares_proxy": rng.random() < (0.3 if partner is OURS else 0.6), "snapshot_count": rng.choice((50, 200, 10000))}
+    processors = random.Random(f"processors {seed}").choice(PROCESSOR_COUNTS)
     steps = [_draw_step(rng, faults, election_timeout) for _ in range(STEPS)]
     for _ in range(0 if DAMAGE.name in without else DAMAGE_STEPS):
         steps.insert(rng.randint(1, len(steps)), _draw_step(rng, faults, election_timeout, DAMAGE))
     steps = tuple(step._replace(faults=tuple(fault for fault in step.faults if fault.name not in without)) for step in steps)
     return Schedule(seed, partner, (partner,) * foreign + (OURS,) * (size - foreign), election_timeout, steps=steps,
-                    without=tuple(without), **settings)
+                    without=tuple(without), processors=processors, **settings)

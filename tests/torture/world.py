@@ -96,7 +96,7 @@ class World:
 
     def start(self, member):
         """Does not wait, so that the next fault may strike while it recovers."""
-        member.env = self._settings(member.release)
+        member.env = self._settings(member.release) | {"GOMAXPROCS": str(self.schedule.processors)}
         member.initial_cluster = ",".join(f"{other}={other.relay_url}" for other in self.members)
         self.network.open_port(member)
         member.spawn(f"--initial-advertise-peer-urls={member.relay_url}",

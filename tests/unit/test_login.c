@@ -382,8 +382,8 @@ static void invalid_token_options_are_refused(void **state)
     expect_refused("jwt,sign-method=RS256,ttl=5", invalid);
     expect_refused("jwt,sign-method=RS256", "auth: missing key data");
     expect_refused("jwt,sign-method=HS256", "auth: missing key data");
-    expect_refused("jwt,sign-method=RS256,pub-key=/nonexistent",
-                   "open /nonexistent: No such file or directory");
+    expect_refused("jwt,sign-method=RS256,pub-key=/proc/missing",
+                   "open /proc/missing: No such file or directory");
     snprintf(option, sizeof(option), "jwt,sign-method=RS256,pub-key=%s/rsa.pub,priv-key=%s/rsa2.key", folder,
              folder);
     expect_refused(option, "auth: public and private keys don't match");
