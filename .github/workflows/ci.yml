@@ -12,9 +12,13 @@ jobs:
   check:
     runs-on: ubuntu-latest
     timeout-minutes: 120
+    strategy:
+      fail-fast: false
+      matrix:
+        debian: [12, 13]
     # quickstart installs Debian's packages. Some tests need namespaces and mounts, hence --privileged.
     container:
-      image: debian:12
+      image: debian:${{ matrix.debian }}
       options: --privileged --init
     steps:
       - name: Install git, so that the checkout is a clone

@@ -28,36 +28,60 @@ def test_quickstart_names_words_that_it_does_not_know(quickstart, tmp_path, word
     assert "./quickstart check" in result.stderr
 
 
-def build_without_two_packages(quickstart, tmp_path, **scripts):
-    """Runs `quickstart build` as a user whose PATH has hardly more than these scripts, and returns its messages.
-    It fails at the latest for lack of autoreconf."""
+@pytest.mark.parametrize("name", ["my clone", "a&b", "it's", "a:b", "copy(2)"])
+def test_quickstart_refuses_a_path_that_make_cannot_quote_in_one_line(quickstart, tmp_path, name):
+    (tmp_path / "clone").rename(tmp_path / name)
+    line, = run(tmp_path / name / "quickstart", "check", status=1).stderr.splitlines()
+    assert name in line and "move this folder" in line
+
+
+def run_without_packages(quickstart, tmp_path, command="build", packages="*llhttp* | *jansson*", **scripts):
+    """Runs quickstart as a user whose PATH has hardly more than these scripts, and returns its messages.
+    It fails at the latest for lack of the source."""
     folder = tmp_path / "bin"
     folder.mkdir()
-    for name in "bash", "dirname", "env", "sed":
+    for name in "bash", "dirname", "env", "mkdir", "rm", "sed":
         (folder / name).symlink_to(shutil.which(name))
-    scripts |= {"id": "echo 1000", "dpkg_query": 'case "$*" in *llhttp* | *jansson*) ;; *) echo installed ;; esac'}
+    scripts |= {"id": "echo 1000", "dpkg_query": f'case "$*" in {packages}) ;; *) echo installed ;; esac'}
     for name, text in scripts.items():
         script = folder / name.replace("_", "-")
         script.write_text(f"#!/bin/sh\n{text}\n")
         script.chmod(0o755)
-    return run(folder / "bash", quickstart, "build", cwd=tmp_path, env={"PATH": str(folder)}, status=1).stderr
+    return run(folder / "bash", quickstart, command, cwd=tmp_path, env={"PATH": str(folder)}, status=1).stderr
 
 
 @pytest.mark.parametrize("scripts, advice", [
     ({"apt_get": "exit 100"}, "install them as root"),
     ({"apt_get": "exit 100", "sudo": "exit 1"}, "apt-get update failed"),
-    ({}, "see README"),
-], ids=["no sudo", "sudo refuses", "no apt"])
+], ids=["no sudo", "sudo refuses"])
 def test_quickstart_names_the_packages_that_it_cannot_install(quickstart, tmp_path, scripts, advice):
-    said = build_without_two_packages(quickstart, tmp_path, **scripts)
+    said = run_without_packages(quickstart, tmp_path, **scripts)
     assert "missing packages: libllhttp-dev (or node-llhttp) libjansson-dev\n" in said
     assert advice in said
 
 
 def test_quickstart_installs_what_is_offered_and_lets_systemd_start_nothing(quickstart, tmp_path):
-    said = build_without_two_packages(quickstart, tmp_path, sudo='exec "$@"', apt_cache='[ "$2" = libllhttp-dev ] || echo offered',
-                                      apt_get='echo "offline=$SYSTEMD_OFFLINE $*" >&2')
+    said = run_without_packages(quickstart, tmp_path, sudo='exec "$@"', apt_cache='[ "$2" = libllhttp-dev ] || echo offered',
+                                apt_get='echo "offline=$SYSTEMD_OFFLINE $*" >&2')
     assert re.search(r"^offline=1 .* install -y node-llhttp libjansson-dev$", said, re.M)
+
+
+def test_an_optional_package_that_is_absent_or_broken_does_not_keep_out_the_others(quickstart, tmp_path):
+    said = run_without_packages(quickstart, tmp_path, "check-all", "*chromium | *tmux | *restic", sudo='exec "$@"',
+                                apt_cache='[ "$2" = chromium ] || echo offered',
+                                apt_get='case "$*" in *restic*) exit 100 ;; *) echo "done: $*" >&2 ;; esac')
+    assert re.search(r"^done: .* install -y tmux$", said, re.M)
+    assert "cannot install chromium restic\n" in said and "going on" in said
+
+
+def test_without_apt_quickstart_names_all_missing_programs(quickstart, tmp_path):
+    assert "missing programs: autoreconf automake pkg-config." in run_without_packages(quickstart, tmp_path, make="", gcc="")
+
+
+def test_without_apt_quickstart_leaves_the_libraries_to_configure(quickstart, tmp_path):
+    (tmp_path / "clone/configure").write_text("#!/bin/sh\necho configure decides >&2; exit 1\n")
+    (tmp_path / "clone/configure").chmod(0o755)
+    assert run_without_packages(quickstart, tmp_path).endswith("configure decides\n")
 
 
 def test_git_that_converts_line_ends_leaves_our_files_alone(tmp_path):
@@ -103,6 +127,7 @@ def test_the_check_of_a_release_runs_every_tier_and_resumes(tmp_path):
     script = shutil.copy(SOURCE / "tests/tiers/release.sh", tmp_path / "tests/tiers")
     files = {"quickstart": "#!/bin/sh\necho check >>build/ran; echo 7 passed, 0 failed, 2 skipped\n",
              ".ci/run": "#!/bin/sh\necho ci >>build/ran; test -e build/mended\n", ".gitignore": "/build*\n",
+             "tests/tiers/debian.sh": "#!/bin/sh\necho $1-$2 >>build/ran\n",
              "build/Makefile": "list-soaks: ; @echo soak-a soak-b\nsoak-%: ; echo $@ >>ran\n"}
     for name, text in files.items():
         (tmp_path / name).parent.mkdir(exist_ok=True)
@@ -115,8 +140,9 @@ def test_the_check_of_a_release_runs_every_tier_and_resumes(tmp_path):
     said = run(script, env=OWN_MAKE, status=1).stdout
     assert "optimized: passed, but 2 skipped" in said and "ci: FAILED" in said
     (tmp_path / "build/mended").touch()
-    assert run(script, env=OWN_MAKE).stdout.endswith("tiers: 4 passed, 0 failed\n")
-    assert (tmp_path / "build/ran").read_text().split() == ["check", "ci", "soak-a", "soak-b", "ci"]
+    assert run(script, env=OWN_MAKE).stdout.endswith("tiers: 8 passed, 0 failed\n")
+    assert (tmp_path / "build/ran").read_text().split() == ["check", "ci", "bookworm-user", "bookworm-root", "trixie-user", "trixie-root",
+                                                            "soak-a", "soak-b", "ci"]
 
 
 def test_no_soak_is_left_out_of_a_release():

@@ -9,7 +9,7 @@ mkdir -p tests/tiers
 status=0
 for round in $(seq "$rounds"); do
     log=tests/tiers/busy-$round.log
-    "$(dirname "$0")/parallel.sh" -q -rfE "$@" >"$log" 2>&1 || status=1
+    "$(dirname "$0")/parallel.sh" -m "not timed and not analysis" -q -rfE "$@" >"$log" 2>&1 || status=1
     grep -E '^(FAILED|ERROR) ' "$log" || true
     echo "round $round: $(tail -n 1 "$log")"
 done

@@ -1,3 +1,3 @@
 #!/bin/sh
-# The process tests of make check-quick.
-exec "$(dirname "$0")/../pytest" -m quick --numprocesses=4 "$@"
+# The process tests of `./quickstart check`.
+exec "$(dirname "$0")/../pytest" -m "quick and not timed and not analysis" --numprocesses=auto "$@"

@@ -27,8 +27,12 @@ tier() {
     fi
 }
 
-tier optimized env SANITIZE=0 ./quickstart check # some races show only without sanitizers
+tier optimized env SANITIZE=0 ./quickstart check-all # some races show only without sanitizers
 tier ci .ci/run
+for release in bookworm trixie; do
+    tier "$release-user" tests/tiers/debian.sh "$release" user demo check
+    tier "$release-root" tests/tiers/debian.sh "$release" root demo check check-rest
+done
 soaks=$(make -C build -s --no-print-directory list-soaks)
 for soak in $soaks; do
     tier "$soak" make -C build "$soak"
