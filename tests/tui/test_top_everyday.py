@@ -45,6 +45,7 @@ def test_adding_overwrites_nothing(top, server):
     assert stored(server) == {b"/app/a": b"old", b"/b": b"new"}
 
 
+@pytest.mark.quick
 def test_an_earlier_value_is_restored(top, server):
     first = server.client.put(b"k", b"first").header.revision
     for value in b"second", b"third":
@@ -129,7 +130,8 @@ def test_a_snapshot_is_saved_but_replaces_no_file(etcdtop, sandbox):
     assert top.send(":q", ENTER).ended() == 0
 
 
-def test_browsing_is_not_shown_as_load(etcdtop, member):
+def test_browsing_is_not_shown_as_load(etcdtop, sandbox):
+    member = sandbox.member("--io-threads=1").start()  # so that no scrape overtakes the answer to a read that it counts
     member.client.fill((b"/%d/k" % i, b"v") for i in range(10))
     top = etcdtop("-d", "200ms", on=member.address, width=200, height=60)
     top.wait("HEALTHY")

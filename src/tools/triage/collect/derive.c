@@ -114,6 +114,12 @@ int64_t model_quota_full_in(const struct model_member *member)
     return left > 0 && left < HORIZON * (double)member->growth_span ? (int64_t)left : 0;
 }
 
+static double others_read_rate(const struct scrape *before, const struct scrape *now, int64_t span)
+{
+    return scrape_rate(before->ranges, now->ranges, span) -
+           scrape_rate(before->own_reads, now->own_reads, span);
+}
+
 static void derive_metrics(struct model *model, struct model_member *member)
 {
     member->put_rate = member->range_rate = member->delete_rate = member->txn_rate = NAN;
@@ -129,8 +135,11 @@ static void derive_metrics(struct model *model, struct model_member *member)
     int64_t span = now->at - last->at;
 
     member->put_rate = scrape_rate(last->puts, now->puts, span);
-    member->range_rate =
-        scrape_rate(last->ranges, now->ranges, span) - scrape_rate(last->own_reads, now->own_reads, span);
+    /* A read of our own can be counted here one scrape earlier than by the member. Over two intervals, that evens out. */
+    const struct scrape *before_last = model_scrape(member, member->scrape_count > 2 ? 2 : 1);
+    member->range_rate = others_read_rate(last, now, span);
+    if (before_last->ranges <= last->ranges && others_read_rate(before_last, now, span) < member->range_rate)
+        member->range_rate = others_read_rate(before_last, now, span);
     if (member->range_rate < 0) member->range_rate = 0;
 
     member->delete_rate = scrape_rate(last->deletes, now->deletes, span);
