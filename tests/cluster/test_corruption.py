@@ -83,6 +83,7 @@ def check_behaviour(member):
     assert seen["/readyz/data_corruption"][0] == 503
 
 
+@pytest.mark.quick
 def test_under_the_alarm_a_member_answers_as_etcd_does(sandbox):
     ours, real = (filled(sandbox.cluster([release]))[0] for release in (OURS, ETCD35))
     for member in ours, real:

@@ -10,6 +10,7 @@ from harness.programs import ETCD35, OURS, installed, run
 from harness.waiting import wait_for
 
 
+@pytest.mark.quick
 def test_three_members_find_each_other_by_srv_records(sandbox, dns):
     """One gives only the first part of the domain; the resolver's search list completes it."""
     members = [seeker(sandbox, f"--discovery-srv={domain}", "--discovery-srv-name=x", wrapper=dns.wrapper)

@@ -122,6 +122,7 @@ REFUSALS = {
 }
 
 
+@pytest.mark.quick
 @pytest.mark.parametrize("case", REFUSALS)
 def test_a_bad_url_or_service_ends_the_member_with_the_reason(sandbox, service, case):
     flags, reason = REFUSALS[case]

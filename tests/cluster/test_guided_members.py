@@ -30,6 +30,7 @@ def start_as_printed(member, said):
     member.launch(member.release.etcd, *flags)
 
 
+@pytest.mark.quick
 @pytest.mark.parametrize(("release", "form", "mark"), [
     (OURS, "env", "ETCD_NAME=b2"), pytest.param(ETCD35, "yaml", 'name: "b2"', marks=pytest.mark.soak)])
 def test_a_cluster_grows_and_its_leader_moves(sandbox, release, form, mark):

@@ -152,6 +152,7 @@ def test_a_call_that_was_given_up_at_a_lonely_member_does_not_take_away_what_its
     assert [kv.key for kv in client.everything().kvs] == [b"lock/7"]
 
 
+@pytest.mark.quick
 def test_a_candidate_whose_key_has_gone_does_not_win(member):
     member.client.put(b"lock/held")
     call = contend(member.client, CAMPAIGN, member.client.grant(TTL, LEASE).ID)

@@ -76,6 +76,7 @@ def test_it_heals_although_its_flags_name_only_itself(sandbox, damage, flags):
     assert victim.id() == victim_id
 
 
+@pytest.mark.quick
 def test_it_heals_if_only_its_flags_are_left(cluster):
     victim = write_and_stop(cluster)
     for path in segment(victim), victim.db:

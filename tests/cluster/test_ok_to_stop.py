@@ -27,6 +27,7 @@ def test_only_what_the_quorum_can_spare_may_stop(sandbox, cluster):
     assert waiting.ended() == 0
 
 
+@pytest.mark.quick
 def test_a_member_that_is_listed_at_its_client_port_does_not_count(cluster):
     first, second, _ = cluster
     wait_for("the update", lambda: first.ctl("member", "update", "m2", f"--peer-urls={second.endpoint}", status=None).returncode == 0, pause=0.5)

@@ -93,6 +93,7 @@ def ask(member, method, path, body=None, headers=None):
     return status, seen, text
 
 
+@pytest.mark.quick
 @pytest.mark.parametrize("question", QUESTIONS.values(), ids=QUESTIONS)
 def test_the_answer_is_etcds(members, question):
     assert ask(members[OURS], *question) == ask(members[ETCD35], *question)

@@ -8,6 +8,7 @@ def names(member):
     return sorted(listed.name for listed in member.client.member_list_().members)
 
 
+@pytest.mark.quick
 def test_nothing_is_removed_without_need_or_without_a_quorum(sandbox, cluster):
     first, second, third = cluster
     assert "--force" in first.ctl("member", "replace", second.name, status=1).stderr

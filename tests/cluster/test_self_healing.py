@@ -144,6 +144,7 @@ def test_the_scrub_finds_damage_that_the_page_cache_hides(sandbox):
     check_healed(cluster, victim)
 
 
+@pytest.mark.quick
 def test_an_unfit_member_turns_clients_away_and_still_makes_the_quorum(sandbox):
     cluster = filled(sandbox.cluster(3, "--self-heal=false"))
     leader, (victim, other) = cluster.leader(), cluster.followers()
@@ -344,6 +345,7 @@ def test_repeated_damage_backs_off_and_names_the_disk(sandbox):
     assert f"{os.major(device)}:{os.minor(device)}" in victim.records("again and again")[0]["disk"]
 
 
+@pytest.mark.quick
 def test_the_archive_of_a_healed_member_restores_the_right_data(sandbox):
     cluster = sandbox.cluster(3)
     victim, backups = cluster[0], sandbox.path("backups")

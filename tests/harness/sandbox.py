@@ -18,13 +18,14 @@ from .terminal import Terminal
 class Sandbox:
     """At the end, our servers that still run must stop cleanly, so that the sanitizers see their leaks.
 
-    in_memory: for tests whose verdict a busy disk would change. A test that loops over seeds makes a Sandbox for each."""
+    in_memory: for tests whose verdict a busy disk would change. on_disk: for those that need one, since /tmp may be in memory.
+    A test that loops over seeds makes a Sandbox for each."""
 
     open = []  # all that are in use
 
-    def __init__(self, in_memory=False):
+    def __init__(self, in_memory=False, on_disk=False):
         has_room = in_memory and Path("/dev/shm").is_dir() and shutil.disk_usage("/dev/shm").free > 1 << 30
-        self.folder = Path(tempfile.mkdtemp(prefix="etcd-test-", dir="/dev/shm" if has_room else None))
+        self.folder = Path(tempfile.mkdtemp(prefix="etcd-test-", dir="/dev/shm" if has_room else "/var/tmp" if on_disk else None))
         self.processes = []
         self.failed = False
         self._clients = contextlib.ExitStack()   # closed before the processes end

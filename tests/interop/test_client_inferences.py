@@ -11,6 +11,7 @@ def release(request):
     return request.param
 
 
+@pytest.mark.quick
 def test_a_watch_that_resumes_after_each_header_gets_every_event(sandbox, release):
     """Node's etcd3, APISIX and etcd's grpc-proxy resume there."""
     client = sandbox.member(release=release).start().client

@@ -33,6 +33,7 @@ def first_lines(command, count):
     return command.log().splitlines()[:count]
 
 
+@pytest.mark.quick
 def test_keys_are_put_read_and_deleted(ctl):
     assert ctl("put", "a", "1").stdout == "OK\n"
     assert ctl("put", "b", "2").stdout == "OK\n"
@@ -45,6 +46,7 @@ def test_keys_are_put_read_and_deleted(ctl):
     assert ctl("del", "", "--from-key").stdout == "1\n"
 
 
+@pytest.mark.quick
 def test_a_transaction_takes_the_branch_that_its_comparison_chooses(ctl):
     ctl("put", "a", "3")
     assert ctl("txn", input='value("a") = "3"\n\nput a 4\nget a\n\nput a 5\n\n').stdout == "SUCCESS\n\nOK\n\na\n4\n"

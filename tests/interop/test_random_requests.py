@@ -332,6 +332,7 @@ def test_random_requests_have_the_same_effect_as_in(reference, kind):
     print(f"{rounds} rounds")
 
 
+@pytest.mark.quick
 @pytest.mark.parametrize("reference", [ETCD35, ETCD36])
 def test_the_hash_of_a_revision_that_deletes_all_keys_and_puts_one_again_is_that_of(reference):
     rewrite = [{"request_delete_range": {"key": b"\0", "range_end": b"\0"}}, {"request_put": {"key": b"a"}}]

@@ -15,6 +15,7 @@ def quickstart(tmp_path):
     return "clone/quickstart"
 
 
+@pytest.mark.quick
 @pytest.mark.parametrize("shell", ["bash", "sh"])
 def test_quickstart_prints_its_help_from_any_folder(quickstart, tmp_path, shell):
     assert "./quickstart check" in run(shell, quickstart, "--help", cwd=tmp_path).stdout
@@ -28,6 +29,7 @@ def test_quickstart_names_words_that_it_does_not_know(quickstart, tmp_path, word
     assert "./quickstart check" in result.stderr
 
 
+@pytest.mark.quick
 @pytest.mark.parametrize("name", ["my clone", "a&b", "it's", "a:b", "copy(2)"])
 def test_quickstart_refuses_a_path_that_make_cannot_quote_in_one_line(quickstart, tmp_path, name):
     (tmp_path / "clone").rename(tmp_path / name)

@@ -21,7 +21,6 @@ def offered(script, *words):
         $(complete -p {words[0]} | cut -d' ' -f3) && echo ${{COMPREPLY[*]}}""").stdout.split()
 
 
-@pytest.mark.quick
 def test_installed_programs_work_without_the_source(sandbox, root):
     take_first_steps(sandbox, root / PREFIX / "bin")
 

@@ -49,6 +49,7 @@ def test_every_section_with_commands_has_its_situation():
     assert {name for name in SECTIONS if f"test_{name}" not in globals()} == set()
 
 
+@pytest.mark.quick
 def test_a_member_does_not_start(member, follow):
     fill(member)
     member.stop()

@@ -9,6 +9,7 @@ from tiers import capacity, environment
 SHOW = "env | grep -v etcd-test-home | sort; umask; ulimit -Sn; ulimit -Ss; ulimit -Sc; ls -A ~; grep SigIgn /proc/self/status"
 
 
+@pytest.mark.quick
 def test_a_test_sees_the_same_environment_whatever_the_user_has(tmp_path):
     def seen_after(preparation):
         driver = sys.executable, SOURCE / "tests/tiers/driver.py", "--test-name=show", "--log-file=tests/log", "--trs-file=tests/trs"
@@ -21,12 +22,14 @@ def test_a_test_sees_the_same_environment_whatever_the_user_has(tmp_path):
                                "ETCDCTL_USER=a HOME=$PWD TMPDIR=$PWD; umask 077; ulimit -Sn 256; ulimit -Ss 1024; trap '' HUP INT QUIT")
 
 
+@pytest.mark.quick
 def test_most_files_run_with_several_io_threads_and_some_with_one(member):
     counts = [environment.processors_for(file) for file in SOURCE.glob("tests/*/test_*.py")]
     assert 0 < sum(count < 4 for count in counts) < len(counts) / 3
     assert member.records("starting an etcd server")[0]["max-cpu-set"] == int(os.environ["GOMAXPROCS"])
 
 
+@pytest.mark.quick
 @pytest.mark.parametrize("free_gib, limits, jobs", [
     (1000, {}, 256), (3, {}, 4), (0, {}, 1), (1000, {"a/memory.max": 3 << 30, "a/b/memory.max": "max"}, 4),
     (1000, {"a/b/memory.high": 3 << 30}, 4), (1000, {"cpu.max": "150000 100000", "a/cpu.max": "max 100000"}, 8)])

@@ -61,6 +61,7 @@ def attempts(member, count=1):
     return {line for line in member.log().splitlines() if line.startswith("intruder: ")}
 
 
+@pytest.mark.quick
 def test_no_thread_can_write_outside_the_data_directory_or_start_a_program(sandbox):
     (logs := sandbox.path("logs") / "etcd").mkdir(parents=True)
     member = need_confinement(intruded(sandbox, f"--audit-log-path={logs}/audit", f"--backup-dir={sandbox.path('backups')}").start())

@@ -65,6 +65,7 @@ def scene(module_sandbox):
     return types.SimpleNamespace(member=member, root=root, guest=as_user(member, "guest", "guestpw"), added=added, command=command)
 
 
+@pytest.mark.quick
 @pytest.mark.parametrize(("service", "method", "response"), METHODS)
 def test_each_call_answers_those_that_the_manual_names(scene, service, method, response):
     who, = (who for who, cells in MANUAL.items() if method in cells[0])

@@ -8,6 +8,7 @@ import re
 import socket
 import tarfile
 
+import pytest
 from harness.kubernetes import PASSWORD, metadata, secret, tells, wrapped
 from harness.manuals import usages_of
 from harness.options import each_seed
@@ -113,6 +114,7 @@ def test_every_view_shows_text(sandbox, terminal, seed):
     assert_is_harmless(top.raw)
 
 
+@pytest.mark.quick
 def test_files_with_data_are_for_their_owner_alone(sandbox, member, terminal):
     (folder := sandbox.path("made")).mkdir()
     member.client.put(b"key", b"value")

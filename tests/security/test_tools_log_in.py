@@ -20,6 +20,7 @@ def member(sandbox):
     return member
 
 
+@pytest.mark.quick
 def test_the_shell_hides_passwords_and_logs_in_again(member, terminal):
     shell = terminal(*member.ctl_command("--user=root"), TERM="dumb")
     shell.expect("Password: ")

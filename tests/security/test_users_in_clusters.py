@@ -76,6 +76,7 @@ def test_all_members_allow_the_same_ranges(members, root):
         assert_everywhere(members, User(members[0]), path, {1: b"a"}, USER_EMPTY)
 
 
+@pytest.mark.quick
 def test_a_change_through_one_member_applies_on_all(members, root):
     root.add_role("changing", (READ, b"a", b"e"), (READWRITE, b"x", b"\0"))
     root.add_user("cat", "catpw", "changing")

@@ -44,6 +44,7 @@ def prepare_trouble(member, kind):
     return switch
 
 
+@pytest.mark.quick
 def test_it_keeps_events_at_any_log_level_but_no_values_and_is_only_for_root(sandbox):
     audit = sandbox.path("audit.log")
     member = sandbox.member("--log-level=fatal", "--bcrypt-cost=4", "--warning-apply-duration=1ns", "--warning-unary-request-duration=1ns",

@@ -68,6 +68,7 @@ def test_a_leak_of_connections_costs_only_its_own(sandbox, kind, host):
     assert wait_for("the warning", lambda: member.records("too many connections"))[0]["remote-addr"].startswith(host + ":")
 
 
+@pytest.mark.quick
 def test_of_connections_that_look_alike_one_in_use_stays(sandbox):
     member = sandbox.member(wrapper=FEW_DESCRIPTORS).start()
     busy = Outsider(member, OWN)

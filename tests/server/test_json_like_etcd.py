@@ -100,6 +100,7 @@ def answer(member, path, body, method="POST", headers=None):
     return method, path, body, headers, status, {name: found[name] for name in HEADERS}, text
 
 
+@pytest.mark.quick
 def test_calls(compare):
     compare(lambda member: [answer(member, f"/v3/{path}", body) for path, body in CALLS])
 

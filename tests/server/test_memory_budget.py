@@ -69,6 +69,7 @@ def test_a_stalled_connection_is_closed_for_one_of_the_same_client(member, rude)
         wait_for("it is counted", lambda: member.metric("etcd_server_stalled_connections_closed_total"))
 
 
+@pytest.mark.quick
 def test_answers_beyond_the_budget_get_through(member):
     member.client.fill((b"data/large/%d" % number, bytes(1000000)) for number in range(6))
     for answer in [member.client.later("range", **LIST) for _ in range(5)]:

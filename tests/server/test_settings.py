@@ -39,6 +39,7 @@ def check(member, *flags, status=1):
     return run(*member.command(*flags), "--check-config", status=status).stderr
 
 
+@pytest.mark.quick
 def test_an_override_reaches_all_members_lasts_and_yields_to_a_later_edit(sandbox):
     cluster = sandbox.cluster(3, f"--{QUOTA}={MIB}").start()
     first, second, third = cluster
@@ -228,6 +229,7 @@ def test_a_configuration_is_checked_beside_its_member(sandbox, certificates, tmp
         assert cause in check(member, f"--{side}cert-file={pair.certificate}", f"--{side}key-file={pair.key}")
 
 
+@pytest.mark.quick
 def test_an_environment_file_is_checked_and_nothing_is_written(tmp_path):
     file = tmp_path / "etcd"
     for line, status, text in (("ETCD_QOUTA=1", 0, "ETCD_QOUTA"), (f'DAEMON_ARGS="--name a --{QUOTA} 8192"', 1, "no room"),

@@ -8,6 +8,7 @@ from harness.programs import OURS
 QUESTION = r"Put the new value\? \[y/N\] "
 
 
+@pytest.mark.quick
 @pytest.mark.parametrize("command", ["edit", "\\e"])
 def test_a_value_is_put_back_after_its_changes_were_shown(start_shell, server, command):
     lease = server.ctl("lease", "grant", "600").stdout.split()[1]

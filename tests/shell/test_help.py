@@ -30,6 +30,7 @@ def examples_of(program, path):
     return examples
 
 
+@pytest.mark.quick
 @pytest.mark.parametrize("name", ["etcdctl", "etcdutl"])
 def test_the_overview_names_every_command_under_a_job(name):
     program = getattr(OURS, name)

@@ -9,6 +9,7 @@ from harness.programs import ETCD35, OURS
 from harness.waiting import LIMIT, wait_for
 
 
+@pytest.mark.quick
 @pytest.mark.parametrize("command", [("lock", "name"), ("elect", "name", "value")], ids=lambda command: command[0])
 def test_signals_until_the_very_end_leave_no_key_and_a_clean_exit(sandbox, member, command):
     for _ in range(5):

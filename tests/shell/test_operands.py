@@ -48,6 +48,7 @@ def test_the_switch_still_takes_a_boolean(ctl):
     assert ctl("export --prefix=true").stdout == ctl("export").stdout
 
 
+@pytest.mark.quick
 @pytest.mark.parametrize("words", ["--prefix /app/", "--prefix=/app/", "/app/ --prefix"])
 def test_ls_takes_a_prefix(ctl, words):
     assert ctl("", input=f"ls {words}\n").stdout == "/app/a\n"

@@ -71,6 +71,7 @@ def test_neither_typing_ahead_nor_pasting_is_an_answer(shell, server, sandbox):
     assert keys(server) == ["a"]
 
 
+@pytest.mark.quick
 def test_a_paste_of_one_line_stops_too_and_no_paste_switches_to_a_dry_run(shell, server):
     shell.paste("put a 1 --lease=1234; put b 1").expect("the rest was not run")
     shell.prompt()

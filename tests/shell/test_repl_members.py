@@ -49,6 +49,7 @@ class TestThreeMembers:
         assert shell.run("put k v") == "OK\n"
 
 
+@pytest.mark.quick
 def test_a_doubtful_peer_url_is_asked_about_in_the_shell_and_can_be_undone_at_a_terminal(start_shell, member):
     def urls():
         return list(member.client.member_list_().members[0].peerURLs)

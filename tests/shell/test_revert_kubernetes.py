@@ -102,6 +102,7 @@ def test_no_object_of_a_drawn_graph_returns_before_its_owners(member, registry, 
         assert all(back[root] == back[path] if lives else back[root] < back[path] < back["Namespace/shop"] for path in dependents)
 
 
+@pytest.mark.quick
 def test_only_the_namespace_returns_as_it_was_before_its_last_deletion(server):
     registry = Registry(server, "/other/")
     strangers = "Namespace/shop-2", "Pod/shop-2/shop", "shop/cluster-wide", "Tenant/shop"

@@ -31,6 +31,7 @@ def test_plain_lines_get_no_remark(sandbox, server):
     editor.send("value(n) > 5\rvalue(n) != 100\rvalue(none) = a\r\rget n\rput n 1\r\rget tag\r").wait('is "v1.9"', "Enter sends", absent="▲")
 
 
+@pytest.mark.quick
 def test_a_failed_comparison_is_explained_afterwards(shell, server):
     server.client.fill(STORED)
     assert "not as numbers" in shell.run("txn if value(n) < 10 then get n end")

@@ -21,6 +21,7 @@ def write(member, generator):
     write_some(member.client, generator, member.release.name.encode(), generator.choice((10, 70, 200)), generator.random() < 0.6)
 
 
+@pytest.mark.quick
 @pytest.mark.parametrize("releases", [
     pytest.param([OURS, ETCD35] * ROUNDS, id="ours first"), pytest.param([ETCD35, OURS] * ROUNDS, id="etcd3.5 first"),
     [ETCD34, OURS, ETCD35, OURS], pytest.param([ETCD34, ETCD35, OURS, ETCD35], marks=pytest.mark.soak)])

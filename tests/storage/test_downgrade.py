@@ -105,6 +105,7 @@ def test_members_follow_a_cluster_at_3_7_and_its_downgrade(sandbox):
 
 
 @pytest.mark.parametrize(("setting", "release"), [("", "3.6.14"), ("3.5", "3.6.14"), ("x", "3.6.14"), ("3.7", "3.7.1")])
+@pytest.mark.quick
 def test_one_setting_decides_which_release_every_program_reports(setting, release):
     environment = {"ETCD_MAX_CLUSTER_VERSION": setting}
     assert f"etcd Version: {release}\n" in run(BUILD / "etcd", "--version", env=environment).stdout

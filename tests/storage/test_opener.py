@@ -151,6 +151,7 @@ def test_a_member_starts_from_a_data_directory_that_came_through_a_pipe(sandbox,
     assert contents(member.start().client) == stock.contents
 
 
+@pytest.mark.quick
 def test_etcdtop_opens_a_packed_directory_with_its_log(sandbox, here, terminal):
     here.make(SPLIT + "tar -czf it.tgz it")
     screen = terminal(OURS.etcdtop, "--from", sandbox.path("it.tgz"), "--wal-dir", sandbox.path("logs"))

@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 from harness.client import range_op
+from harness.sandbox import Sandbox
 from harness.waiting import are_at_rest, wait_for
 
 KEYS, VALUE = 40, 200000
@@ -47,6 +48,18 @@ def would_wait(file, offset):
     except OSError as error:
         return isinstance(error, BlockingIOError)
     return False
+
+
+@pytest.fixture
+def sandbox():
+    with Sandbox(on_disk=True) as made:
+        yield made
+
+
+@pytest.fixture(scope="module")
+def module_sandbox():
+    with Sandbox(on_disk=True) as made:
+        yield made
 
 
 @pytest.fixture(scope="module", autouse=True)

@@ -3,6 +3,7 @@ import contextlib
 import fcntl
 import shutil
 
+import pytest
 from harness.waiting import holds_for, wait_for
 from stored_state import lease_on, segments, snap_files
 
@@ -71,6 +72,7 @@ def test_a_snap_file_that_the_log_does_not_record_displaces_no_other(sandbox):
     assert needed.exists()
 
 
+@pytest.mark.quick
 def test_few_large_entries_do_not_make_the_log_grow(sandbox):
     member = sandbox.member("--max-wals=1", "--unsafe-no-fsync").start()
     first, = segments(member)

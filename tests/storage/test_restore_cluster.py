@@ -94,6 +94,7 @@ def test_a_gzipped_snapshot_restores_a_cluster_without_its_alarms(sandbox, resto
     assert "saved" in run(OURS.etcdctl, "--from", first.data / "before-restore-1", "get", "key").stdout
 
 
+@pytest.mark.quick
 def test_a_plan_is_reproduced_or_refused(sandbox, restore):
     first, second = cluster = sandbox.cluster(2).start()
     older = snapshot_of(first, "older")

@@ -60,6 +60,7 @@ def assert_is_found(host, member, certificate):
 
 # ---- Layouts ----
 
+@pytest.mark.quick
 def test_kubeadm(host, secure):
     pki = "/etc/kubernetes/pki/etcd"
     settings = install(host, secure, pki, "healthcheck-client")

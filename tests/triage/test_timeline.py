@@ -191,6 +191,7 @@ def test_every_code_of_the_server_has_a_meaning():
     assert set(re.findall(r"^CODE\((\w+)", (SOURCE / "src/base/log_code.def").read_text(), re.M)) == set(read) - {"NONE"}
 
 
+@pytest.mark.quick
 def test_our_records_are_read_by_their_codes_and_older_ones_by_their_words(sandbox):
     member = sandbox.member("--quota-backend-bytes=100000").start()
     member.ctl("put", "k", input="v" * 200000, status=None)

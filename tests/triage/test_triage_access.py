@@ -15,6 +15,7 @@ from harness.waiting import wait_for
 LONG_AGO = "200101000000Z"
 
 
+@pytest.mark.quick
 def test_login_missing(sandbox, release):
     member = sandbox.member("--bcrypt-cost=4", release=release).start()
     users.enable(member, "secret")
@@ -50,6 +51,7 @@ def serve_with_certificate(sandbox, release, end):
     return member, f"--cacert={authority.certificate}", lambda: old.replace(new)
 
 
+@pytest.mark.quick
 def test_certificate_expired(sandbox, release):
     member, trust, renew = serve_with_certificate(sandbox, release, "210101000000Z")
     first_is("certificate-expired", [member], trust, health="UNKNOWN", sign="SERVER_EXPIRED")

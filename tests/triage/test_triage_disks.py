@@ -52,6 +52,7 @@ def test_quota_used_up(sandbox, release):
     follow_the_advice(member)
 
 
+@pytest.mark.quick
 def test_quota_full_of_data(sandbox, release):
     """Without a history to compact, keys must be deleted. That is one revision, but it frees most of the space."""
     member = sandbox.member(f"--quota-backend-bytes={8 * MIB}", COMMITS_SOON, release=release).start()

@@ -71,6 +71,7 @@ def test_real_links_are_cut_and_mended(attached, crowded_host):
     attached.send("h").wait(like("x=2 +x=2 +x=2"), absent="✗")
 
 
+@pytest.mark.quick
 def test_a_leader_is_shown_with_the_term_in_which_it_leads(lab, cluster, sandbox):
     """The logs are read at other moments than the answers arrive. With the term of its log, a new leader may seem no newer
     than the one that was cut off, and "leader" then names the wrong one. Here the logs are never found."""

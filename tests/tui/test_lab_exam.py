@@ -35,6 +35,7 @@ def test_a_deaf_follower_deposes_the_leader_unless_it_asks_first(events):
     assert "no longer" not in story
 
 
+@pytest.mark.quick
 def test_a_refused_vote_is_listed_with_its_reason(events):
     assert "S2 does not vote for S1 in term 3: its own log is newer" in events(question(12))
     assert "S2 does not vote for S3 in term 1: it has voted for S1" in events(question(13))

@@ -13,6 +13,7 @@ def run_lab(*arguments, **options):
     return run(OURS.etcdtop, "lab", *arguments, env={"LC_ALL": "C.UTF-8"}, **options)
 
 
+@pytest.mark.quick
 def test_a_page_of_a_run_is_complete_and_overwrites_only_a_page(tmp_path):
     (tmp_path / "run").write_text("find up-to-date\n")
     for _ in range(2):
@@ -26,6 +27,7 @@ def test_a_page_of_a_run_is_complete_and_overwrites_only_a_page(tmp_path):
     assert "would overwrite" in run_lab("run", "--export", "index.html", cwd=tmp_path, status=2).stderr
 
 
+@pytest.mark.quick
 def test_homework_is_saved_and_graded(lab, tmp_path):
     pupil = lab("--lesson", "24")
     pupil.send("2", ENTER, "3t:until leader S3", ENTER, "h:until not logged x=1", ENTER).wait("To hand it in")

@@ -42,6 +42,7 @@ def test_among_200_clients_the_three_that_misbehave_are_on_top(etcdtop, cluster)
     top.wait("slow  requests", "steps", "TOOK")
 
 
+@pytest.mark.quick
 def test_connections_of_one_name_that_stand_out_get_rows_of_their_own(etcdtop, member):
     crowd = Crowd([member], same_agent=True)
     top = etcdtop(on=member.address)

@@ -47,6 +47,7 @@ def test_a_filter_finds_what_the_stream_has_dropped_and_scrolling_ends_at_the_co
     top.send("/nowhere", ENTER).wait("no event in these revisions matches", "0 matches in revisions 3 to 35")
 
 
+@pytest.mark.quick
 def test_a_paused_stream_stands_still_and_loses_nothing(etcdtop, member):
     top = open_top(etcdtop, member)
     top.send(":watch --prefix /app/", ENTER).wait("no changes to these keys yet")

@@ -1,6 +1,7 @@
 """etcdtop on what the members' flight recorders have kept."""
 import time
 
+import pytest
 from harness import flight
 from harness.programs import OURS, SOURCE
 from harness.terminal import ENTER, like
@@ -41,6 +42,7 @@ def test_it_says_why_there_is_no_past(sandbox, etcdtop):
     top.send("<").wait("there is no past to go back to: m1: the flight recorder is off")
 
 
+@pytest.mark.quick
 def test_a_dead_member_is_shown_from_its_directory_and_from_a_bundle(sandbox, terminal, member):
     member.client.put(b"k", b"v")
     flight.wait_for_samples(member, 3)

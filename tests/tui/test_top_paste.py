@@ -2,9 +2,11 @@
 import random
 import re
 
+import pytest
 from harness.terminal import CLEAR, ENTER, ESCAPE, like, paste
 
 
+@pytest.mark.quick
 def test_a_pasted_command_waits_for_enter(top, server):
     top.send(paste(":put /a 1\r:put /b 2\r")).wait("not pasted: the text has several lines")
     top.send(paste(":put /c 名\r")).wait(like("^:put /c 名"), absent="not pasted")

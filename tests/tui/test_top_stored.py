@@ -1,9 +1,11 @@
 """etcdtop on stored data instead of a cluster."""
+import pytest
 from harness.programs import OURS, run
 from harness.terminal import ENTER, like
 from harness.waiting import wait_for
 
 
+@pytest.mark.quick
 def test_a_snapshot_is_browsed_without_its_cluster(sandbox, terminal, member):
     lease = member.client.grant(600).ID
     member.client.put(b"k", b"first")

@@ -28,6 +28,7 @@ def test_without_a_second_screen_the_prompt_gets_an_empty_line(terminal, dead):
     both.send("q").wait(like("^prompt>$"))
 
 
+@pytest.mark.quick
 def test_it_can_be_suspended_and_takes_keys_again(terminal, server):
     shell = terminal("/bin/bash", "--norc", PS1="prompt>")
     shell.send(f"sh -c 'echo pid $$; exec {OURS.etcdtop} --endpoints {server.address}'", ENTER).expect(r"pid (\d+)")

@@ -1,4 +1,5 @@
 """etcdtop's view of what has happened."""
+import pytest
 from harness import flight
 from harness.programs import OURS
 from harness.terminal import ENTER, ESCAPE, RIGHT, like
@@ -20,6 +21,7 @@ def test_the_timeline_tells_a_crash_and_leads_to_its_time(etcdtop, member):
     top.send(RIGHT).wait("[member-down.past")
 
 
+@pytest.mark.quick
 def test_a_log_opens_on_its_timeline(sandbox, terminal):
     sandbox.path("log").write_text("2026-03-04 03:12:05.100000 W | wal: sync duration of 4.5s, expected less than 1s\n")
     top = terminal(OURS.etcdtop, sandbox.path("log"), width=120)

@@ -15,6 +15,7 @@ def open_key(top, key):
     return top.send("K", "o", CLEAR, key.decode().rpartition("/")[0] + "/", ENTER)
 
 
+@pytest.mark.quick
 def test_an_object_is_yaml_and_its_history_names_fields(etcdtop, server):
     for replicas in 3, 4, 5:
         server.client.put(WEB, deployment(replicas))
