@@ -1,11 +1,16 @@
 /* slow_sync MILLISECONDS PROGRAM [ARGUMENT...]: becomes the program, whose every fsync and fdatasync first waits that
- * long, as on a slow disk. Unlike strace, this leaves all other system calls alone. It needs Linux 5.5, but not root. */
+ * long, as on a slow disk. Unlike strace, this leaves all other system calls alone. It needs Linux 5.5, but not root.
+ *
+ * In place of MILLISECONDS, an absolute path names a file with two such numbers: for the files of the write-ahead log,
+ * and for all others. It is read at each sync, so it may change. */
+#include <limits.h>
 #include <linux/filter.h>
 #include <linux/seccomp.h>
 #include <signal.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/ioctl.h>
 #include <sys/prctl.h>
 #include <sys/syscall.h>
@@ -27,14 +32,28 @@ static int catch_syncs(void)
     return (int)syscall(SYS_seccomp, SECCOMP_SET_MODE_FILTER, SECCOMP_FILTER_FLAG_NEW_LISTENER, &filter);
 }
 
+static unsigned long milliseconds_for(const struct seccomp_notif *sync, const char *setting)
+{
+    FILE *file = setting[0] == '/' ? fopen(setting, "r") : NULL;
+    if (file == NULL) return strtoul(setting, NULL, 10);
+    char numbers[64], *second, link[64], path[PATH_MAX] = "";
+    numbers[fread(numbers, 1, sizeof(numbers) - 1, file)] = 0;
+    fclose(file);
+
+    snprintf(link, sizeof(link), "/proc/%u/fd/%d", sync->pid, (int)sync->data.args[0]);
+    if (readlink(link, path, sizeof(path) - 1) < 0) perror(link);
+    unsigned long for_log = strtoul(numbers, &second, 10);
+    return strstr(path, "/member/wal") != NULL ? for_log : strtoul(second, NULL, 10);
+}
+
 /* Runs in a child, which ends with the program. */
-static _Noreturn void delay_syncs(int listener, pid_t parent, useconds_t delay)
+static _Noreturn void delay_syncs(int listener, pid_t parent, const char *setting)
 {
     prctl(PR_SET_PDEATHSIG, SIGKILL);
     while (getppid() == parent) {
         struct seccomp_notif sync = {0};
         if (ioctl(listener, SECCOMP_IOCTL_NOTIF_RECV, &sync) != 0) continue;
-        usleep(delay);
+        usleep((useconds_t)milliseconds_for(&sync, setting) * 1000);
         struct seccomp_notif_resp go_on = {.id = sync.id, .flags = SECCOMP_USER_NOTIF_FLAG_CONTINUE};
         ioctl(listener, SECCOMP_IOCTL_NOTIF_SEND, &go_on);
     }
@@ -54,7 +73,7 @@ int main(int count, char **words)
     }
     pid_t self = getpid();
     for (int i = 0; i < SYNCS_AT_ONCE; i++)
-        if (fork() == 0) delay_syncs(listener, self, (useconds_t)strtoul(words[1], NULL, 10) * 1000);
+        if (fork() == 0) delay_syncs(listener, self, words[1]);
     execvp(words[2], words + 2);
     perror(words[2]);
     return 1;

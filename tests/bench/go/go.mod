@@ -1,4 +1,5 @@
-// The load generators of `make bench`: etcd's own tool, and a holder of leases. Also a writer for `make soak`.
+// The load generators of `make bench`: etcd's own tool, and a holder of leases. Also a writer for `make soak`, and
+// the clients of `make compare`.
 module cetcd/bench
 
 go 1.26

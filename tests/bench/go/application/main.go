@@ -1,0 +1,128 @@
+// application is a well-behaved user of etcd's Go client, for `make compare`. It runs until it is killed, and prints a
+// line "STREAM OUTCOME BEGAN ENDED" for each call, with Unix times in seconds.
+package main
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"flag"
+	"fmt"
+	"log"
+	"os"
+	"strings"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.etcd.io/etcd/client/v3/concurrency"
+	"go.uber.org/zap"
+)
+
+const period, timeout, leaseSeconds = 100 * time.Millisecond, 10 * time.Second, 10
+
+var (
+	role     = flag.String("role", "", "writer, locker, watcher or lister")
+	count    = flag.Int("count", 1, "how many writers, or watches of keys that never change")
+	size     = flag.Int("size", 100, "bytes of a value")
+	ca       = flag.String("ca", "", "file with the authority; empty: no TLS")
+	password = flag.String("password", "", "root's; empty: no login")
+)
+
+func main() {
+	flag.Parse()
+	config := clientv3.Config{Endpoints: flag.Args(), Logger: zap.NewNop()}
+	if *password != "" {
+		config.Username, config.Password = "root", *password
+	}
+	if *ca != "" {
+		authority, err := os.ReadFile(*ca)
+		check(err)
+		config.TLS = &tls.Config{RootCAs: x509.NewCertPool()}
+		config.TLS.RootCAs.AppendCertsFromPEM(authority)
+	}
+	client, err := clientv3.New(config)
+	check(err)
+	roles := map[string]func(*clientv3.Client){"writer": write, "locker": lock, "watcher": watch, "lister": list}
+	roles[*role](client)
+	select {}
+}
+
+func write(client *clientv3.Client) {
+	value := strings.Repeat("v", *size)
+	for i := range *count {
+		go repeat("puts", period, timeout, func(limited context.Context) (any, error) {
+			return client.Put(limited, fmt.Sprint("/jobs/", i), value)
+		})
+	}
+}
+
+// lock keeps a lease alive, and writes under it.
+func lock(client *clientv3.Client) {
+	var session *concurrency.Session
+	repeat("puts", period, timeout, func(limited context.Context) (_ any, err error) {
+		if session == nil {
+			session, err = concurrency.NewSession(client, concurrency.WithTTL(leaseSeconds))
+			return nil, err
+		}
+		select {
+		case <-session.Done():
+			report("puts", "lost-lease", time.Now())
+			session = nil
+			return nil, context.Canceled
+		default:
+			return client.Put(limited, "/lock", "held", clientv3.WithLease(session.Lease()))
+		}
+	})
+}
+
+// watch reports the age of each event of one key. Its stream also has quiet watches, which a compaction leaves behind.
+func watch(client *clientv3.Client) {
+	for i := range *count {
+		client.Watch(client.Ctx(), fmt.Sprint("/quiet/", i))
+	}
+	go repeat("puts", period, timeout, func(limited context.Context) (any, error) {
+		return client.Put(limited, "/clock", time.Now().Format(time.RFC3339Nano))
+	})
+	for ; ; time.Sleep(period) {
+		for answer := range client.Watch(client.Ctx(), "/clock") {
+			for _, event := range answer.Events {
+				written, err := time.Parse(time.RFC3339Nano, string(event.Kv.Value))
+				check(err)
+				report("events", "ok", written)
+			}
+		}
+		report("events", "ended-watch", time.Now())
+	}
+}
+
+// list reads many keys, and makes small calls on the same connection meanwhile.
+func list(client *clientv3.Client) {
+	go repeat("lists", 5*time.Second, time.Hour, func(limited context.Context) (any, error) {
+		return client.Get(limited, "/list/", clientv3.WithPrefix())
+	})
+	repeat("gets", period, 3*timeout, func(limited context.Context) (any, error) { return client.Get(limited, "/config") })
+}
+
+// repeat makes one call after the other, at most one in each interval.
+func repeat(stream string, interval, limit time.Duration, call func(context.Context) (any, error)) {
+	for {
+		began, outcome := time.Now(), "ok"
+		limited, cancel := context.WithTimeout(context.Background(), limit)
+		if _, err := call(limited); err != nil {
+			outcome = "failed"
+		}
+		cancel()
+		report(stream, outcome, began)
+		time.Sleep(time.Until(began.Add(interval)))
+	}
+}
+
+func report(stream, outcome string, began time.Time) {
+	fmt.Printf("%s %s %.3f %.3f\n", stream, outcome, float64(began.UnixMilli())/1e3, float64(time.Now().UnixMilli())/1e3)
+}
+
+func check(err error) {
+	if err != nil {
+		log.Fatal(err)
+	}
+}

@@ -1,0 +1,71 @@
+"""Compares this build with controls, seed by seed. Exits with 1 if a loss was repeated."""
+import argparse
+import collections
+import contextlib
+import signal
+import sys
+import time
+from pathlib import Path
+
+import pytest
+from harness.programs import ETCD35, ETCD36, ETCD37, LAST_RELEASE, OURS, Release
+
+from . import scenario, trial
+from .verdict import TOLERANCES, Figures, judge
+
+
+def release_in(folder: str) -> Release:
+    return Release(folder, Path(folder).resolve)
+
+
+def newest_etcd() -> Release:
+    for release in ETCD37, ETCD36, ETCD35:
+        with contextlib.suppress(pytest.skip.Exception):
+            if release.folder:
+                return release
+    sys.exit("compare: there is no etcd to compare with: run tests/get-etcd, or set ETCD37_BIN")
+
+
+def verdicts(ours: dict[str, Figures], theirs: dict[str, Figures]) -> dict[tuple[str, str], str]:
+    return {(stream, name): judge(name, ours[stream][name], theirs[stream][name])
+            for stream in sorted({*ours, *theirs}) for name in TOLERANCES}
+
+
+def compare(chosen: scenario.Scenario, options: argparse.Namespace, counts: dict[Release, collections.Counter[str]]) -> None:
+    ours, ours_again = trial.run(chosen, options.ours), None
+    for control in counts:
+        theirs = trial.run(chosen, control)
+        first = second = verdicts(ours, theirs)
+        if "worse" in first.values():
+            ours_again = ours_again or trial.run(chosen, options.ours)
+            second = verdicts(ours_again, trial.run(chosen, control))
+        for (stream, name), verdict in first.items():
+            if verdict == "worse" and second.get((stream, name)) != "worse":
+                verdict = "worse once"
+            counts[control][verdict] += 1
+            if verdict == "worse" or options.verbose:
+                print(f"  {verdict}: {stream}: {name} {ours[stream][name]:.2f}, on {control} {theirs[stream][name]:.2f}", flush=True)
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(prog="tests/compare/run", description=__doc__)
+    parser.add_argument("--seed", type=int, default=int(time.time()), help="the first; by default a new one")
+    parser.add_argument("--seeds", type=int, default=1, help="how many")
+    parser.add_argument("--ours", type=release_in, default=OURS, metavar="FOLDER", help="judge the etcd in this folder instead")
+    parser.add_argument("--control", type=release_in, action="append", metavar="FOLDER",
+                        help=f"may be repeated; by default our release {LAST_RELEASE} and the newest etcd at hand")
+    parser.add_argument("--verbose", action="store_true", help="print all figures, not only the losses")
+    options = parser.parse_args()
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+
+    counts = {control: collections.Counter[str]() for control in options.control or (LAST_RELEASE, newest_etcd())}
+    for seed in range(options.seed, options.seed + options.seeds):
+        chosen = scenario.choose(seed)
+        print(f"seed {seed}: {chosen}", flush=True)
+        compare(chosen, options, counts)
+    for control, count in counts.items():
+        print(f"against {control}:", ", ".join(f"{count[verdict]} {verdict}" for verdict in ("better", "equal", "worse once", "worse")))
+    return int(any(count["worse"] for count in counts.values()))
+
+
+sys.exit(main())

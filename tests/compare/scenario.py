@@ -1,0 +1,60 @@
+"""What a seed decides. Members are numbered from 0, which leads at the start."""
+import random
+from typing import NamedTuple
+
+SECONDS = 30
+MEMBERS = 3
+# What may change during a run.
+CONDITIONS = {"round_trip_ms": (0, 2, 20, 70, 140, 200), "log_sync_ms": (1, 1, 10, 30, 100), "database_sync_ms": (1, 1, 10, 30, 100),
+              "link_mbit": (3, 10, 100), "busy_processors": (0, 0, 0, 1, 2)}
+ALL, BALANCER, SLOW_LINK = "all", "balancer", "slow link"
+
+
+class Application(NamedTuple):
+    role: str
+    route: int | str  # one member, or one of the three above
+    count: int = 1    # of its writers or watches
+    size: int = 100   # of its values
+
+    def __str__(self) -> str:
+        return f"{self.role} ({self.count} x {self.size} B) at {self.route}"
+
+
+class Event(NamedTuple):
+    at: int
+    action: str  # a method of Trial, or a key of CONDITIONS
+    value: int   # the member, or the condition's new value
+
+
+class Scenario(NamedTuple):
+    conditions: dict[str, int]
+    processors: int
+    is_secured: bool  # TLS, and a login
+    budget_mb: int    # 0: the default
+    list_mb: int
+    applications: tuple[Application, ...]
+    events: tuple[Event, ...]
+
+    def __str__(self) -> str:
+        settings = self.conditions | {name: value for name, value in self._asdict().items() if isinstance(value, int)}
+        return (" ".join(f"{name}={value}" for name, value in settings.items()) + "\n  " +
+                "; ".join(f"{event.at} s: {event.action} {event.value}" for event in self.events))
+
+
+def _choose_event(rng: random.Random, at: int) -> Event:
+    action = rng.choice(("restart", "restart", "crash", "compact", "compact", "add_and_remove_learner", rng.choice(list(CONDITIONS))))
+    return Event(at, action, rng.choice(CONDITIONS.get(action, range(MEMBERS))))
+
+
+def choose(seed: int) -> Scenario:
+    rng = random.Random(seed)
+    writers, size = rng.choice(((5, 100), (200, 100), (200, 100), (50, 2000), (4, 50000)))
+    applications = (*(Application("writer", member, writers, size) for member in range(MEMBERS)),
+                    Application("locker", rng.choice((ALL, rng.randrange(MEMBERS)))),
+                    Application("watcher", rng.randrange(MEMBERS), count=rng.choice((10, 3000))),
+                    Application("lister", SLOW_LINK),
+                    Application("grpc", rng.randrange(MEMBERS)),
+                    Application("json", BALANCER))
+    return Scenario(conditions={name: rng.choice(values) for name, values in CONDITIONS.items()},
+                    processors=rng.choice((2, 32)), is_secured=rng.random() < 0.3, budget_mb=rng.choice((0, 0, 32)),
+                    list_mb=rng.choice((1, 20, 120)), applications=applications, events=tuple(_choose_event(rng, at) for at in (2, 6, 15)))

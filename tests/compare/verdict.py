@@ -1,0 +1,51 @@
+"""The figures of one stream of calls, and which differences between two runs matter."""
+import collections
+import itertools
+from collections.abc import Iterable
+from typing import NamedTuple
+
+Figures = dict[str, float]
+
+
+class Tolerance(NamedTuple):
+    """Two figures are equal unless the larger exceeds the smaller times `factor`, plus `margin`."""
+    factor: float
+    margin: float
+    more_is_better: bool = False
+
+
+# To check these, compare a build with itself: it must show no loss.
+TOLERANCES = {"failed %": Tolerance(1.5, 3), "outage s": Tolerance(1.5, 1.5), "p99 s": Tolerance(1.5, 0.5),
+              "calls/s": Tolerance(1.2, 0.2, more_is_better=True), "lost leases": Tolerance(1, 0), "ended watches": Tolerance(1, 0)}
+
+
+class Call(NamedTuple):
+    outcome: str
+    began: float
+    ended: float
+
+
+def figures_of(calls: list[Call], start: float, end: float) -> Figures:
+    calls = [call for call in calls if start <= call.ended <= end]
+    counts = collections.Counter(call.outcome for call in calls)
+    successes = sorted(call.ended for call in calls if call.outcome == "ok")
+    durations = sorted(call.ended - call.began for call in calls) or [end - start]
+    return {"failed %": 100 * counts["failed"] / max(len(calls), 1),
+            "outage s": max(later - earlier for earlier, later in itertools.pairwise([start, *successes, end])),
+            "p99 s": durations[len(durations) * 99 // 100], "calls/s": counts["ok"] / (end - start),
+            "lost leases": counts["lost-lease"], "ended watches": counts["ended-watch"]}
+
+
+def read_streams(lines: Iterable[str]) -> dict[str, list[Call]]:
+    """Each line is "STREAM OUTCOME BEGAN ENDED"."""
+    streams = collections.defaultdict(list)
+    for stream, outcome, began, ended in map(str.split, lines):
+        streams[stream].append(Call(outcome, float(began), float(ended)))
+    return streams
+
+
+def judge(name: str, ours: float, control: float) -> str:
+    tolerance = TOLERANCES[name]
+    if max(ours, control) <= min(ours, control) * tolerance.factor + tolerance.margin:
+        return "equal"
+    return "better" if (ours > control) == tolerance.more_is_better else "worse"
