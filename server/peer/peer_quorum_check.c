@@ -6,6 +6,9 @@
  *                              applied what was committed before. etcd 3.4 lacks the path, and gets the benefit of
  *                              the doubt.
  *
+ * Open streams outlast a change of URLs, certificates or firewalls. So a member that cannot be dialed also counts, as it
+ * does in etcd, if it still exchanges messages with this one.
+ *
  * The membership change goes back to the node as soon as enough members have answered. So a silent or stuck member
  * delays the change only if the change depends on that member. */
 #include "server/peer/peer_internal.h"
@@ -15,10 +18,13 @@
 
 #include <stdlib.h>
 
+#define REFUSED_WITHIN SECOND /* less than any timeout of a dial */
+
 struct roll_call {
     struct peers *peers;
     struct rpc *rpc; /* the membership change; NULL once it is back with the node */
     struct raft_ids answered, current;
+    int64_t began;
     int rounds; /* how many of the two requests are still under way */
 };
 
@@ -77,11 +83,26 @@ static void judge(struct roll_call *call, bool is_over)
     rpc_try_again(rpc);
 }
 
+/* For a member whose probe has failed. A frozen member keeps its streams, too, but it says nothing, and the probe
+ * times out. If the probe fails sooner, a stream in one direction is enough: followers send each other nothing. */
+static bool is_connected(const struct roll_call *call, uint64_t member_id)
+{
+    const struct peer *peer = call->peers->closed ? NULL : peers_find(call->peers, member_id);
+    if (peer == NULL) return false;
+    if (!peer->readers[PEER_STREAM_MESSAGE].attached && peer->writers[PEER_STREAM_MESSAGE].exchange == NULL)
+        return false;
+    int64_t now = clock_monotonic();
+    return now - call->began < REFUSED_WITHIN || peer->link_state.heard_at > call->began + PEER_SILENT;
+}
+
 static bool take_probe(void *context, uint64_t member_id, int status, struct bytes body)
 {
     struct roll_call *call = context;
     (void)body;
-    if (status != 200) return false;
+    if (status == 0 && is_connected(call, member_id))
+        raft_ids_insert(&call->current, member_id);
+    else if (status != 200)
+        return false;
     raft_ids_insert(&call->answered, member_id);
     judge(call, false);
     return true;
@@ -114,10 +135,11 @@ void peer_roll_call(struct peers *peers, struct node_request *request)
     struct roll_call *call = mem_zalloc(1, sizeof(*call));
     call->peers = peers;
     call->rpc = CONTAINER(request, struct rpc, request);
+    call->began = clock_monotonic();
     call->rounds = 2;
     /* Half the request timeout spans several election timeouts, but is short enough for a refusal to reach a
      * client with the usual 5 s timeout. */
-    int64_t deadline = clock_monotonic() + peers->config.request_timeout / 2;
+    int64_t deadline = call->began + peers->config.request_timeout / 2;
     peer_round_begin(peers, &probe, BYTES_EMPTY, deadline, call);
     peer_round_begin(peers, &read, BYTES_EMPTY, deadline, call);
 }

@@ -102,6 +102,29 @@ def test_the_others_find_a_member_at_its_new_peer_url(cluster):
         assert listed(member)[member.name] == [member.peer_url]
 
 
+@pytest.mark.parametrize("updates_first", [False, True], ids=["one by one", "all updates first"])
+@pytest.mark.parametrize("asked", [0, 1, 2])
+def test_the_peer_urls_move_to_https(cluster, certificates, updates_first, asked):
+    """Meanwhile, members without certificates cannot dial those that have moved."""
+    def update(member):
+        change = {"ID": member.id(), "peerURLs": [member.peer_url.replace("http:", "https:")]}
+        cluster.change(lambda client: client.member_update(**change), on=cluster[asked])
+        wait_for("all know it", lambda: all(listed(other)[member.name] == change["peerURLs"] for other in cluster))
+
+    for member in cluster if updates_first else ():
+        update(member)
+    for member in cluster:
+        if not updates_first:
+            update(member)
+        member.stop()
+        member.security = certificates.security(clients=False, peers=True)
+        member.spawn(*member.security.flags)
+        if not updates_first:
+            member.wait_until_ready()
+    for member in cluster:
+        member.wait_until_ready().client.put(b"k")
+
+
 @pytest.fixture(scope="module")
 def pair(module_sandbox):
     return module_sandbox.cluster(2).start()
