@@ -25,7 +25,7 @@ static uint32_t kind_of(const struct grpc_call *call, enum grpc_code code)
     struct bytes token = BYTES_EMPTY, agent = grpc_call_agent(call);
     if (!grpc_call_metadata(call, "token", &token)) grpc_call_metadata(call, "authorization", &token);
 
-    uint32_t kind = (uint32_t)grpc_call_method_index(call) * GRPC_CODES + code;
+    uint32_t kind = (uint32_t)grpc_call_method_index(call) * GRPC_CODES + code + grpc_call_request_hash(call);
     if (port != NULL) kind = crc32c(kind, peer, (size_t)(port - peer));
     if (agent.size > 0) kind = crc32c(kind, agent.data, agent.size);
     return token.size > 0 ? crc32c(kind, token.data, token.size) : kind;
@@ -43,7 +43,8 @@ int64_t refusal_pace(struct grpc_call *call, enum grpc_code code)
     struct row *row = &pace->rows[kind % ROWS];
     int64_t now = clock_monotonic();
     if (row->kind != kind && row->next_at > now) return 0; /* the row belongs to a loop */
-    int64_t at = clamp_int64(row->next_at, now - FREE_REFUSALS * INTERVAL, now + DELAY_MAX);
+    int64_t at = clamp_int64(row->kind == kind ? row->next_at : INT64_MIN, now - FREE_REFUSALS * INTERVAL,
+                             now + DELAY_MAX);
     *row = (struct row){.kind = kind, .next_at = at + INTERVAL};
 
     if (pace->second != now / SECOND) pace->delayed = 0;

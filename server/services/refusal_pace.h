@@ -1,8 +1,8 @@
 /* refusal_pace: slows a client that repeats a refused call in a loop, whatever refuses it.
  *
- * Refusals count together if they have the same host, user agent, token, method and code, so reconnecting changes
- * nothing. The first hundred are sent at once, and then a hundred a second. None waits longer than a second, or half of
- * the time to its deadline. Each loop counts for itself, in a table of fixed size. */
+ * Refusals count together if they have the same host, user agent, token, method, request and code, so reconnecting
+ * changes nothing. The first hundred are sent at once, and then a hundred a second. None waits longer than a second, or
+ * half of the time to its deadline. Each loop counts for itself, in a table of fixed size. */
 #ifndef SERVER_SERVICES_REFUSAL_PACE_H
 #define SERVER_SERVICES_REFUSAL_PACE_H
 

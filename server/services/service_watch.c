@@ -16,8 +16,7 @@
  *
  * Many messages at once are spread over several turns of the loop, in both directions (message_budget.h).
  *
- * A client that repeats a refused or compacted watch in a loop is paced (refusal_pace.h). Its next requests wait, but
- * not the events of its other watchers.
+ * While a rule throttles a client's watches, its next requests wait, but not the events of its other watchers.
  *
  * A session outlives its call. It is freed once the node has closed the stream and no more messages can
  * arrive.
@@ -30,7 +29,6 @@
 #include "server/login/identity.h"
 #include "server/rules/rate_limit.h"
 #include "server/services/message_budget.h"
-#include "server/services/refusal_pace.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -75,7 +73,8 @@ struct session {
     bool is_paused;                      /* loop thread; it waits to receive more requests */
     size_t reserved;                     /* loop thread; requests that it may receive without counting them */
     uint64_t requests;                   /* loop thread; received so far */
-    struct loop_timer pace; /* loop thread; set while it receives no requests, because watches have failed */
+    struct loop_timer
+        pace; /* loop thread; set while it receives no requests, because a rule throttles its watches */
 
     struct rate_limit rate_limit;
     struct loop_timer
@@ -292,16 +291,13 @@ static bool pay_first(struct session *session)
     return delay == 0;
 }
 
-/* Returns false if the first message has to wait. A client may open a new stream for each attempt, so the failure of a
- * stream's only request is itself kept back. */
+/* Returns false if the first message has to wait for a rule. A client may open a new stream for each watch, so the
+ * answer to a stream's only request is itself kept back. */
 static bool pace_first(struct session *session)
 {
-    struct watch_message *message = CONTAINER(session->taken, struct watch_message, mail);
-    bool has_failed = message->is_compacted || message->is_refusal;
-    if (session->call == NULL || (!has_failed && message->kind != WATCH_ANSWER)) return true;
-    message->is_compacted = message->is_refusal = false; /* it is paced only once */
+    const struct watch_message *message = CONTAINER(session->taken, struct watch_message, mail);
+    if (session->call == NULL || message->kind != WATCH_ANSWER) return true;
     int64_t delay = rate_limit_take_watch_wait(&session->rate_limit);
-    if (has_failed && delay == 0) delay = refusal_pace(session->call, GRPC_FAILED_PRECONDITION);
     if (delay <= 0) return true;
 
     if (session->requests == 1) {

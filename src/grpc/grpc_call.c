@@ -1,5 +1,6 @@
 /* A call on the server, from its headers to its trailers. */
 #include "base/container.h"
+#include "base/crc32c.h"
 #include "base/memory.h"
 #include "base/prefetch.h"
 #include "grpc/grpc_internal.h"
@@ -108,6 +109,11 @@ void grpc_call_mark(struct grpc_call *call)
 bool grpc_call_is_marked(const struct grpc_call *call)
 {
     return call->marked;
+}
+
+uint32_t grpc_call_request_hash(const struct grpc_call *call)
+{
+    return call->request_hash;
 }
 
 struct bytes grpc_call_agent(const struct grpc_call *call)
@@ -615,6 +621,10 @@ void call_stream_closed(struct grpc_call *call)
 
 static void deliver(struct grpc_call *call, struct bytes message)
 {
+    enum { HASHED_BYTES = 512 };
+    if (message.size > 0)
+        call->request_hash = crc32c((uint32_t)message.size, message.data,
+                                    message.size < HASHED_BYTES ? message.size : HASHED_BYTES);
     bump(&metrics_of(call)->messages_received, 1);
     bump(&call->server->metrics->bytes_received, message.size);
     call->bytes_received += message.size;

@@ -260,6 +260,7 @@ struct grpc_call {
     struct chain output;
     uint8_t prefix[GRPC_PREFIX_SIZE]; /* for the first message */
     uint64_t messages_sent, bytes_sent, bytes_received;
+    uint32_t request_hash;
     enum grpc_code code;
     struct bytes status_text;
     /* Copied from the request's headers into the arena. */

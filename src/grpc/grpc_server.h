@@ -165,6 +165,8 @@ bool grpc_call_is_marked(const struct grpc_call *call);
 
 /* The metadata "user-agent", without a search; empty if there is none. */
 struct bytes grpc_call_agent(const struct grpc_call *call);
+/* A hash of the last request message's size and beginning, where its key is. */
+uint32_t grpc_call_request_hash(const struct grpc_call *call);
 /* The bytes of all messages so far. */
 void grpc_call_traffic(const struct grpc_call *call, uint64_t *received, uint64_t *sent);
 /* Finds the first value of a key in lower case. Values of "-bin" keys are decoded. The value stays valid as

@@ -54,6 +54,7 @@ struct watch_hub *watch_hub_new(struct mvcc_store *store, const struct watch_opt
     TAILQ_INIT(&hub->closed);
     TAILQ_INIT(&hub->ready);
     TAILQ_INIT(&hub->unsynced);
+    TAILQ_INIT(&hub->deferred);
     return hub;
 }
 
@@ -78,7 +79,8 @@ void watch_hub_set_header(struct watch_hub *hub, uint64_t cluster_id, uint64_t m
 int64_t watch_hub_wake_at(const struct watch_hub *hub)
 {
     const struct heap_node *first = heap_first(&hub->progress);
-    return first == NULL ? INT64_MAX : first->key;
+    int64_t at = first == NULL ? INT64_MAX : first->key;
+    return !TAILQ_EMPTY(&hub->deferred) && hub->deferred_until < at ? hub->deferred_until : at;
 }
 
 bool watch_hub_is_behind(const struct watch_hub *hub)
@@ -245,7 +247,6 @@ static void send_control(struct watch_stream *stream, enum watch_message_kind ki
     }
     message->kind = kind;
     message->is_compacted = head->compact_revision != 0;
-    message->is_refusal = head->created && head->canceled;
     finish_message(message, head);
     count_unsent(stream, message->size);
     stream->control_since += message->size;
@@ -264,7 +265,7 @@ static void send_progress(struct watch_stream *stream, int64_t watch_id)
 
 static bool is_unsynced(enum watcher_state state)
 {
-    return state == WATCHER_QUEUED || state == WATCHER_CATCHING || state == WATCHER_BLOCKED;
+    return state != WATCHER_SYNCED && state != WATCHER_COMPACTED;
 }
 
 static void leave_state(struct watcher *watcher)
@@ -283,6 +284,9 @@ static void leave_state(struct watcher *watcher)
         break;
     case WATCHER_BLOCKED:
         TAILQ_REMOVE(&stream->blocked, watcher, queue_link);
+        break;
+    case WATCHER_DEFERRED:
+        TAILQ_REMOVE(&stream->hub->deferred, watcher, queue_link);
         break;
     case WATCHER_COMPACTED:
         TAILQ_REMOVE(&stream->compacted, watcher, queue_link);
@@ -310,6 +314,9 @@ static void enter_state(struct watcher *watcher, enum watcher_state state)
     case WATCHER_BLOCKED:
         TAILQ_INSERT_TAIL(&stream->blocked, watcher, queue_link);
         stream->is_throttled = true;
+        break;
+    case WATCHER_DEFERRED:
+        TAILQ_INSERT_TAIL(&stream->hub->deferred, watcher, queue_link);
         break;
     case WATCHER_COMPACTED:
         TAILQ_INSERT_TAIL(&stream->compacted, watcher, queue_link);
@@ -661,6 +668,14 @@ static void progress_tick(struct watch_stream *stream)
     }
 }
 
+static void cancel_deferred(struct watch_hub *hub, int64_t now)
+{
+    if (TAILQ_EMPTY(&hub->deferred) || now < hub->deferred_until) return;
+    for (int i = 0; i < WATCH_CATCH_UP_WATCHERS && !TAILQ_EMPTY(&hub->deferred); i++)
+        watcher_compacted(TAILQ_FIRST(&hub->deferred));
+    if (TAILQ_EMPTY(&hub->deferred)) hub->deferred_until = now + hub->options.compacted_interval;
+}
+
 struct error *watch_hub_run(struct watch_hub *hub, int64_t now, size_t max_rows, bool *more)
 {
     struct heap_node *due;
@@ -669,6 +684,7 @@ struct error *watch_hub_run(struct watch_hub *hub, int64_t now, size_t max_rows,
         heap_put(&hub->progress, due, now + stream->progress_period);
         progress_tick(stream);
     }
+    cancel_deferred(hub, now);
     if (max_rows > 0 && !TAILQ_EMPTY(&hub->unsynced)) TRY(watch_catch_up(hub, max_rows));
     if (!TAILQ_EMPTY(&hub->closed)) free_some(TAILQ_FIRST(&hub->closed));
     *more = (max_rows > 0 && !TAILQ_EMPTY(&hub->unsynced)) || !TAILQ_EMPTY(&hub->closed);
@@ -853,7 +869,9 @@ bool watch_create(struct watch_stream *stream, const struct watch_create *create
 
     bool from_now_on = watcher->start == 0 || watcher->start > hub->revision;
     watcher->min_revision = watcher->start == 0 ? hub->revision + 1 : watcher->start;
-    enter_state(watcher, from_now_on ? WATCHER_SYNCED : WATCHER_QUEUED);
+    bool is_deferred =
+        hub->options.compacted_interval > 0 && watcher->start < mvcc_compact_revision(hub->store);
+    enter_state(watcher, from_now_on ? WATCHER_SYNCED : is_deferred ? WATCHER_DEFERRED : WATCHER_QUEUED);
     if (id != NULL) *id = watcher->id;
 
     struct watch_head head = head_of(hub, watcher->id, hub->revision);

@@ -74,7 +74,6 @@ struct watch_message {
     bool is_history;   /* its events were read from the store, for a watcher that was behind */
     bool is_merged;    /* it has several revisions of a synced watcher */
     bool is_compacted; /* it ends a watcher whose revision is compacted */
-    bool is_refusal;   /* it refuses to create a watcher */
     uint8_t head_size;
     uint8_t head[WATCH_HEAD_MAX];
     size_t part_count;
@@ -93,6 +92,9 @@ struct watch_options {
     size_t fragment_bytes;     /* larger responses are split if the client wants fragments; 0: 2 MiB */
     size_t watchers_max;       /* per stream; 0: 1 000 000 */
     int64_t progress_interval; /* nanoseconds; 0: 10 minutes; at least 100 ms */
+    /* Watchers that are created at a compacted revision are canceled together, at most this often, as in etcd. That
+     * slows a client that retries in a loop, but neither its other watchers nor its other requests. */
+    int64_t compacted_interval;
     uint64_t seed;
 };
 

@@ -21,6 +21,7 @@ enum watcher_state {
     WATCHER_QUEUED,    /* unsynced, in hub->unsynced */
     WATCHER_CATCHING,  /* unsynced, in group->catching during a slice */
     WATCHER_BLOCKED,   /* unsynced, in stream->blocked because the window is full */
+    WATCHER_DEFERRED,  /* unsynced, in hub->deferred because it was created at a compacted revision */
     WATCHER_COMPACTED, /* in stream->compacted */
 };
 
@@ -118,7 +119,8 @@ struct watch_hub {
     struct watch_stream_list streams;
     struct watch_stream_list closed; /* their watchers are still being freed */
     struct watch_stream_list ready;
-    struct watcher_list unsynced;
+    struct watcher_list unsynced, deferred;
+    int64_t deferred_until;
     struct heap progress;
     size_t stream_count, watcher_count, slow_count;
     size_t queued_bytes, unsent_bytes, memory;

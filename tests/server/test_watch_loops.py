@@ -32,19 +32,29 @@ class Stream:
         return next(answer for answer in self.answers if answer.canceled)
 
 
-@pytest.mark.parametrize("create, reopens", [(COMPACTED, False), (REFUSED, False), (COMPACTED, True)],
-                         ids=["compacted", "refused", "new streams"])
-def test_a_loop_of_failing_watches_is_paced(member, create, reopens):
-    """A hundred failures are free, and a hundred more each second."""
+@pytest.mark.parametrize("reopens", [False, True], ids=["one stream", "new streams"])
+def test_a_loop_of_compacted_watches_gets_a_hundred_answers_a_second(member, reopens):
     compact(member)
     stream, began = Stream(member), time.monotonic()
-    for _ in range(260):
-        stream.send(create_request=create)
+    for _ in range(160):
+        stream.send(create_request=COMPACTED)
         stream.next_canceled()
         if reopens:
             stream.close()
             stream = Stream(member)
     assert time.monotonic() - began >= 1.5
+
+
+@pytest.mark.parametrize("create", [COMPACTED, REFUSED], ids=["compacted", "refused"])
+def test_failing_watches_do_not_hold_up_the_others_of_their_stream(member, create):
+    """etcd's Go client resumes its watches one after the other. At a hundred a second, the stream's deadline would pass."""
+    compact(member)
+    stream = Stream(member)
+    for request in [create] * (LIMIT * 110) + [rpc.WatchCreateRequest(key=b"valid")]:
+        stream.send(create_request=request)
+        next(answer for answer in stream.answers if answer.created)
+    member.client.put(b"valid")
+    assert any(answer.events for answer in stream.answers)
 
 
 @pytest.mark.parametrize("release", [OURS, ETCD35], ids=str)
