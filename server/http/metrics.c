@@ -678,17 +678,22 @@ static void write_admission(struct metrics_writer *writer, struct metrics_source
     struct inflight_budget *budget = sources->budget;
     metrics_begin(writer, "etcd_server_queued_requests", "gauge",
                   "Requests that wait for their turn to write or read, or for memory.");
-    metrics_sample(writer, "for=\"memory\"", budget->requests.all.waiting + budget->responses.all.waiting);
+    metrics_sample(writer, "for=\"memory\"",
+                   budget->requests.all.waiting + budget->responses.all.waiting +
+                       budget->small_responses.all.waiting);
     metrics_sample(writer, "for=\"read\"", (double)metric_gauge_read(&sources->node->queued_reads));
     metrics_sample(writer, "for=\"write\"", (double)metric_gauge_read(&sources->node->queued_writes));
     metrics_begin(
         writer, "etcd_server_inflight_bytes", "gauge",
         "Memory that is reserved for the requests and responses that are under way, without watch events.");
-    metrics_sample(writer, NULL, (double)(budget_held(&budget->requests) + budget_held(&budget->responses)));
+    metrics_sample(writer, NULL,
+                   (double)(budget_held(&budget->requests) + budget_held(&budget->responses) +
+                            budget_held(&budget->small_responses)));
     metrics_begin(writer, "etcd_server_inflight_limit_bytes", "gauge",
                   "The memory budget for requests, responses and watch events.");
     metrics_sample(writer, NULL,
-                   (double)(budget->requests.limit + budget->responses.limit + budget->for_events));
+                   (double)(budget->requests.limit + budget->responses.limit + budget->small_responses.limit +
+                            budget->for_events));
     metrics_begin(
         writer, "etcd_server_stalled_connections_closed_total", "counter",
         "Connections that were closed because they had stalled while others waited for their memory.");

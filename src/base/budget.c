@@ -20,10 +20,12 @@ static size_t counted(size_t held)
 static void add(struct budget_account *account, size_t change)
 {
     size_t before = atomic_fetch_add(&account->held, change);
-    change = counted(before + change) - counted(before);
-    if (change == 0) return;
+    size_t from = counted(before), to = counted(before + change);
+    if (from == to) return;
+    atomic_fetch_add(&account->budget->held, to - from);
 
-    size_t half = account->budget->limit / 2;
+    size_t third = account->budget->limit / 3, half = account->budget->limit / 2;
+    change = MIN(to, third) - MIN(from, third);
     before = atomic_fetch_add(&account->client->held, change);
     atomic_fetch_add(&account->budget->all.held, MIN(before + change, half) - MIN(before, half));
 }
@@ -65,6 +67,17 @@ void budget_set(struct budget_claim *claim, size_t size)
     }
     if (size != claim->size) add(claim->account, size - claim->size);
     claim->size = size;
+}
+
+bool budget_is_small(const struct budget_account *account, size_t size)
+{
+    return account->small != NULL && size <= MAX(account->small->budget->limit / 32, BUDGET_ALLOWANCE);
+}
+
+void budget_choose(struct budget_claim *claim, struct budget_account *account, size_t size)
+{
+    budget_set(claim, 0);
+    claim->account = account != NULL && budget_is_small(account, size) ? account->small : account;
 }
 
 bool budget_claim(struct budget_queue *queue, struct budget_claim *claim, size_t size, uint64_t kind)
@@ -128,7 +141,5 @@ unsigned budget_shortage(const struct budget_account *account)
 
 size_t budget_held(const struct budget *budget)
 {
-    size_t held = 0;
-    for (size_t i = 0; i < BUDGET_CLIENTS; i++) held += budget->clients[i].held;
-    return held;
+    return budget->held;
 }

@@ -9,9 +9,13 @@
  * Four more rules keep everybody going:
  *
  *   - Where there is room, a claim of any size is granted. So even one that exceeds the limit gets through.
- *   - Against the others, a client counts for half the limit at most, however large that last claim was.
+ *   - However large that last claim was, a connection counts against the other connections for a third of the limit at
+ *     most, and a client against the other clients for half.
  *   - The first BUDGET_ALLOWANCE bytes of a connection are free.
  *   - Beyond the limit, there is a reserve for one modest claim of each client that holds nothing.
+ *
+ * A huge claim still stops its own connection for as long as it lasts. So a connection may have a second account, in a
+ * budget that is only for small claims.
  *
  * Nobody is woken when memory is released. While claims wait, call budget_grant every BUDGET_POLL.
  *
@@ -41,6 +45,7 @@ struct budget_share {
 
 struct budget {
     size_t limit;
+    atomic_size_t held; /* see budget_held */
     struct budget_share all, clients[BUDGET_CLIENTS];
 };
 
@@ -48,6 +53,7 @@ struct budget {
 struct budget_account {
     struct budget *budget;
     struct budget_share *client;
+    struct budget_account *small; /* may be set by the owner: see budget_choose */
     atomic_size_t held;
     struct fair_queue waiting;
     TAILQ_ENTRY(budget_account) link;
@@ -68,6 +74,10 @@ struct budget_claim {
 
 void budget_open(struct budget_account *account, struct budget *budget, uint64_t client);
 
+/* Whether a claim of this size belongs in account->small. */
+bool budget_is_small(const struct budget_account *account, size_t size);
+/* Releases the claim, and sets its account to `account`, which may be NULL, or to account->small. */
+void budget_choose(struct budget_claim *claim, struct budget_account *account, size_t size);
 /* Replaces what the claim holds by `size` bytes. Returns false if it holds nothing now, and waits. Within an account,
  * the kinds of claims take turns. */
 bool budget_claim(struct budget_queue *queue, struct budget_claim *claim, size_t size, uint64_t kind)

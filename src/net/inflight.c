@@ -8,6 +8,7 @@
 
 #include <assert.h>
 #include <stdlib.h>
+#include <sys/ioctl.h>
 #include <sys/param.h>
 
 enum {
@@ -16,7 +17,6 @@ enum {
     STALL_POLLS =
         5 * SECOND / BUDGET_POLL, /* polls are counted, so that a paused server does not blame its clients */
     STALL_BYTES = 64 * 1024,      /* a connection that moves less in that time has stalled */
-    DRAIN_PERIODS = 24,           /* and so has one that would need more of them for its responses */
 };
 
 /* One for each loop. Its timer runs while a claim waits or a connection is polled. */
@@ -28,7 +28,8 @@ struct poller {
 };
 
 struct progress {
-    uint64_t written, read;
+    int64_t delivered;
+    uint64_t read;
     unsigned shortage;
 };
 
@@ -38,11 +39,11 @@ struct inflight {
     struct inflight_budget *budget;
     struct poller *poller;
     uint32_t client;
-    struct budget_account requests, responses;
+    struct budget_account requests, responses, small_responses;
 
     /* Memory that only the client can free. While there is any, the connection is polled. */
     size_t arriving; /* requests */
-    struct budget_claim unsent;
+    struct budget_claim unsent, small_unsent;
     bool is_polled;
     LIST_ENTRY(inflight) link;
     unsigned polls;
@@ -57,7 +58,8 @@ void inflight_budget_init(struct inflight_budget *budget, uint64_t bytes, const 
         bytes = MIN(memory / 4, DEFAULT_BYTES);
     }
     budget->requests.limit = budget->for_events = (size_t)MIN(MAX(bytes, LEAST_BYTES), SIZE_MAX / 4) / 4;
-    budget->responses.limit = 2 * budget->requests.limit;
+    budget->small_responses.limit = budget->requests.limit / 2;
+    budget->responses.limit = 2 * budget->requests.limit - budget->small_responses.limit;
     budget->logger = logger;
 }
 
@@ -71,10 +73,27 @@ static void update_timer(struct poller *poller)
         loop_timer_set(poller->loop, &poller->timer, loop_now(poller->loop) + BUDGET_POLL);
 }
 
+static size_t claimed_unsent(const struct inflight *inflight)
+{
+    return inflight->unsent.size + inflight->small_unsent.size;
+}
+
+static size_t held(const struct inflight *inflight)
+{
+    return inflight->requests.held + inflight->responses.held + inflight->small_responses.held;
+}
+
+/* Reduces the claims to what is still unsent. HTTP/2 interleaves the responses, so the small ones are done first. */
+static void release_sent(struct inflight *inflight, size_t unsent)
+{
+    budget_set(&inflight->unsent, MIN(inflight->unsent.size, unsent));
+    budget_set(&inflight->small_unsent, MIN(inflight->small_unsent.size, unsent - inflight->unsent.size));
+}
+
 static void update_polling(struct inflight *inflight)
 {
     bool is_uploading = inflight->arriving > 0 && inflight->requests.held >= BUDGET_ALLOWANCE;
-    bool is_polled = inflight->transport != NULL && (is_uploading || inflight->unsent.size > 0);
+    bool is_polled = inflight->transport != NULL && (is_uploading || claimed_unsent(inflight) > 0);
     if (is_polled == inflight->is_polled) return;
     inflight->is_polled = is_polled;
     inflight->polls = 0;
@@ -94,22 +113,30 @@ static void evict(struct inflight *inflight, const char *reason)
 {
     log_warn(inflight->budget->logger, "closing a stalled connection, because others wait for its memory",
              LOG_STRING("remote-addr", transport_peer_address(inflight->transport)),
-             LOG_STRING("reason", reason),
-             LOG_SIZE("held", inflight->requests.held + inflight->responses.held));
+             LOG_STRING("reason", reason), LOG_SIZE("held", held(inflight)));
     metric_add(&inflight->budget->evictions, 1);
     transport_close(inflight->transport, NULL);
+}
+
+/* On a slow link, the kernel takes more output only every few seconds. Its own queue shrinks all the time. */
+static int64_t delivered_bytes(struct transport *transport)
+{
+    int queued = 0;
+    (void)ioctl(transport_socket(transport), TIOCOUTQ, &queued);
+    return (int64_t)transport_accepted(transport) - queued;
 }
 
 static void check_progress(struct inflight *inflight)
 {
     const struct progress before = inflight->before;
-    const struct progress now = {transport_accepted(inflight->transport), inflight->transport->bytes_read,
+    const struct progress now = {delivered_bytes(inflight->transport), inflight->transport->bytes_read,
                                  budget_shortage(&inflight->requests) +
-                                     budget_shortage(&inflight->responses)};
+                                     budget_shortage(&inflight->responses) +
+                                     budget_shortage(&inflight->small_responses)};
     inflight->before = now;
     if (inflight->polls == 0 || now.shortage == before.shortage) return;
-    size_t unsent = inflight->unsent.size;
-    if (unsent >= BUDGET_ALLOWANCE && now.written - before.written < MAX(STALL_BYTES, unsent / DRAIN_PERIODS))
+    size_t unsent = claimed_unsent(inflight);
+    if (unsent >= BUDGET_ALLOWANCE && now.delivered - before.delivered < STALL_BYTES)
         evict(inflight, "the client does not read its responses");
     else if (unsent == 0 && now.read - before.read < STALL_BYTES)
         evict(inflight, "the client does not finish its requests");
@@ -117,8 +144,7 @@ static void check_progress(struct inflight *inflight)
 
 static void poll_connection(struct inflight *inflight)
 {
-    size_t unsent = unsent_bytes(inflight->transport);
-    if (unsent < inflight->unsent.size) budget_set(&inflight->unsent, unsent);
+    release_sent(inflight, unsent_bytes(inflight->transport));
     update_polling(inflight);
     if (!inflight->is_polled) return;
     if (inflight->polls % STALL_POLLS == 0) check_progress(inflight);
@@ -181,6 +207,8 @@ struct inflight *inflight_of(struct transport *transport, struct inflight_budget
     inflight->client = hash_client(transport, agent);
     budget_open(&inflight->requests, &budget->requests, inflight->client);
     budget_open(&inflight->responses, &budget->responses, inflight->client);
+    budget_open(&inflight->small_responses, &budget->small_responses, inflight->client);
+    inflight->responses.small = inflight->small_unsent.account = &inflight->small_responses;
     inflight->unsent.account = &inflight->responses;
 
     inflight->poller = loop_local(transport->loop, &key, sizeof(*inflight->poller));
@@ -199,14 +227,14 @@ struct inflight *inflight_ref(struct inflight *inflight)
 void inflight_unref(struct inflight *inflight)
 {
     if (inflight == NULL || --inflight->references > 0) return;
-    assert(inflight->requests.held == 0 && inflight->responses.held == 0);
+    assert(held(inflight) == 0);
     free(inflight);
 }
 
 void inflight_close(struct inflight *inflight)
 {
     inflight->transport = NULL;
-    budget_set(&inflight->unsent, 0);
+    release_sent(inflight, 0);
     update_polling(inflight);
     update_timer(inflight->poller);
     inflight_unref(inflight);
@@ -248,6 +276,9 @@ void inflight_send(struct inflight *inflight, size_t size)
     if (inflight->transport == NULL) return;
     size_t unsent = unsent_bytes(inflight->transport);
     if (unsent + size < BUDGET_ALLOWANCE) return;
-    budget_set(&inflight->unsent, MIN(inflight->unsent.size, unsent) + size);
+    release_sent(inflight, unsent);
+    struct budget_claim *claim =
+        budget_is_small(&inflight->responses, size) ? &inflight->small_unsent : &inflight->unsent;
+    budget_set(claim, claim->size + size);
     update_polling(inflight);
 }

@@ -4,7 +4,7 @@
  *     a response   is claimed by whoever builds it, and then counts here until the kernel has it
  *
  * Each direction has its own part of the budget (base/budget.h). Otherwise waiting requests could take the memory
- * that their own responses need.
+ * that their own responses need. Small responses have a third part, so that they never wait for a long list.
  *
  * A connection is closed if it holds memory that another one waits for, and for five seconds has hardly read its
  * responses or sent the requests that it has announced.
@@ -23,7 +23,7 @@ struct transport;
 
 /* Shared by all loops. */
 struct inflight_budget {
-    struct budget requests, responses;
+    struct budget requests, responses, small_responses;
     size_t for_events; /* of watches, which the node counts itself (watch/watch.h) */
     metric_counter evictions;
     const struct logger *logger;

@@ -1,181 +1,188 @@
-/* Decides whose turn it is when clients ask for more than the member can do. It only delays.
- *
- *     what is short             who waits                                       until
- *     the log                   writes, before they are proposed                they fit the window (window.c)
- *     the time of one run       reads of the database, once they are confirmed  a run has time left (read.c)
- *     memory for responses      both, if their response is large                the budget has room (base/budget.h)
- *
- * Writes and reads each have a fair queue. It shares the work (cost.c) between clients, within a client between its
- * connections, and within a connection between kinds of requests. While nobody waits, requests bypass the queues.
- * Lease renewals, status calls and the server's own requests, such as health checks, always do.
- */
-#include "node/node_internal.h"
+#include "node/admission.h"
 
+#include "base/array.h"
 #include "base/container.h"
-#include "base/crc32c.h"
+#include "base/memory.h"
 #include "base/number.h"
 
-enum { SMALL_ANSWER = 4096 }; /* needs no memory beyond that of its call */
+#include <assert.h>
+#include <stdlib.h>
 
-static bool is_of_client(const struct node_request *request)
+/* Only the shared lane counts toward the limits. */
+enum lane {
+    LANE_NONE,
+    LANE_SHARED,
+    LANE_OVERSIZE, /* one write that exceeds the backlog's limit by itself, so that it does not shut out the others */
+    LANE_EXPRESS, /* a few cheap writes that pass the queue, because their flows have no others waiting */
+    LANES,
+};
+
+enum { EXPRESS_SHARE = 8 }; /* the express lane holds this fraction of the backlog's limit */
+
+struct proposal {
+    uint64_t id;
+    uint32_t work;
+    enum lane lane;
+};
+
+struct admission {
+    struct admission_limits limits;
+    struct fair_queue waiting;
+    struct proposal *proposals; /* those from `first` to `end` are in flight */
+    size_t first, end, capacity;
+    int64_t in_flight[LANES]; /* the sums of their work */
+    int64_t backlog;
+    bool database_lags;
+};
+
+static void check_counters(const struct admission *admission)
 {
-    return request->identity.origin.client != 0 && !request->internal;
+    int64_t sum = 0;
+    for (enum lane lane = 0; lane < LANES; lane++) {
+        assert(admission->in_flight[lane] >= 0);
+        sum += admission->in_flight[lane];
+    }
+    assert((sum > 0) == admission_has_in_flight(admission));
+    assert(admission->backlog >= 0 && admission->backlog <= admission->in_flight[LANE_SHARED]);
+    assert(admission->in_flight[LANE_SHARED] <= admission->limits.in_flight);
 }
 
-/* ---- turns ---- */
-
-static void wait_for_turn(struct node *node, struct node_turns *turns, struct node_request *request,
-                          uint32_t cost)
+struct admission *admission_new(struct admission_limits limits)
 {
-    const struct node_origin *origin = &request->identity.origin;
-    struct bytes user = node_user(node, &request->identity);
-    const uint64_t path[] = {user.size == 0 ? origin->client : crc32c(origin->client, user.data, user.size),
-                             (uintptr_t)origin->connection, request->node.demand.kind};
-    fair_queue_put(&turns->order, &request->node.turn, path, sizeof(path) / sizeof(path[0]), cost);
-    node_queue_put(&turns->requests, request);
+    assert(limits.backlog >= 0 && limits.backlog <= limits.in_flight);
+    struct admission *admission = mem_zalloc(1, sizeof(*admission));
+    admission->limits = limits;
+    return admission;
 }
 
-struct node_request *node_next_turn(const struct node_turns *turns)
+void admission_free(struct admission *admission)
 {
-    return turns->order.count == 0
-               ? NULL
-               : CONTAINER(fair_queue_first(&turns->order), struct node_request, node.turn);
-}
-
-void node_take_turn(struct node_turns *turns)
-{
-    node_queue_remove(CONTAINER(fair_queue_take(&turns->order), struct node_request, node.turn));
-}
-
-/* ---- memory ---- */
-
-bool node_reserve_answer(struct node *node, struct node_request *request, uint64_t size)
-{
-    struct budget_claim *claim = &request->memory;
-    if (size <= SMALL_ANSWER || claim->account == NULL || size / 2 <= claim->size) return true;
-    if (budget_claim(&node->admission.claims, claim, (size_t)size, node_demand_of(node, request).kind))
-        return true;
-    node_queue_put(&node->admission.without_memory, request);
-    return false;
-}
-
-static void on_memory(void *context, struct budget_claim *claim)
-{
-    struct node *node = context;
-    struct node_request *request = CONTAINER(claim, struct node_request, memory);
-    request->node.excused = node->now - request->submitted_at;
-    node_queue_remove(request);
-    if (request->node.is_write)
-        wait_for_turn(node, &node->admission.writes, request, 1); /* it has paid for its turn */
-    else
-        node_queue_put(&node->reads_local, request);
-}
-
-void node_admission_end(struct node *node, struct node_request *request)
-{
-    struct node_turns *turns = request->node.is_write ? &node->admission.writes : &node->admission.reads;
-    size_t size = node_response_size(request);
-    if (fair_item_waits(&request->node.turn)) fair_queue_remove(&turns->order, &request->node.turn);
-    budget_set(&request->memory, size <= SMALL_ANSWER ? 0 : size);
-}
-
-/* ---- reads ---- */
-
-static bool may_read_much(const struct node_request *request)
-{
-    enum node_operation operation = request->operation;
-    return operation == NODE_RANGE || (operation == NODE_TXN && !request->node.is_write) ||
-           operation == NODE_USAGE || operation == NODE_LEASE_LEASES || operation == NODE_LEASE_TIME_TO_LIVE;
-}
-
-bool node_admit_read(struct node *node, struct node_request *request)
-{
-    struct node_turns *reads = &node->admission.reads;
-    node_window_sees(node, 0);
-    bool is_free = reads->order.count == 0 && node_may_read_more(node);
-    if (is_free || request->internal || !may_read_much(request)) return true;
-    request->node.demand = node_demand_of(node, request);
-    wait_for_turn(node, reads, request, request->node.demand.work);
-    return false;
+    if (admission == NULL) return;
+    assert(admission->waiting.count == 0);
+    free(admission->proposals);
+    free(admission);
 }
 
 /* ---- writes ---- */
 
-/* Waiting for memory, or behind writes that succeed, does not count toward the request timeout. */
-static int64_t stuck_since(const struct node *node, const struct node_request *request)
+static bool fits_in_flight(const struct admission *admission, uint32_t work)
 {
-    return max_int64(request->submitted_at + request->node.excused, node->window.applied_at);
+    return admission->in_flight[LANE_SHARED] + work <= admission->limits.in_flight;
 }
 
-static void propose(struct node *node, struct node_request *request, uint32_t cost, enum node_lane lane)
+static enum lane lane_for_first(const struct admission *admission, uint32_t work)
 {
-    if (!node_reserve_answer(node, request, node_expected_answer(node, request->node.demand))) return;
-    request->node.excused = stuck_since(node, request) - request->submitted_at;
-    node_propose(node, request);
-    if (request->node.id != 0) node_window_enter(node, (struct node_windowed){request->node.id, cost, lane});
+    if (admission->database_lags) return LANE_NONE;
+    if (work > admission->limits.backlog && admission->in_flight[LANE_OVERSIZE] == 0) return LANE_OVERSIZE;
+    bool has_room = admission->backlog < admission->limits.backlog && fits_in_flight(admission, work);
+    return has_room ? LANE_SHARED : LANE_NONE;
 }
 
-void node_admit_write(struct node *node, struct node_request *request)
+bool admission_admit_at_once(struct admission *admission, struct admission_ticket *ticket)
 {
-    struct node_turns *writes = &node->admission.writes;
-    request->node.is_write = true;
-    if (!is_of_client(request) || node_refuses_proposals(node, request)) {
-        node_propose(node, request);
-        return;
-    }
-
-    request->node.demand = node_demand_of(node, request);
-    uint32_t cost = node_write_cost(node, request->node.demand);
-    node_window_sees(node, request->identity.origin.client ^ request->node.demand.kind);
-    enum node_lane lane = writes->order.count == 0 ? node_window_lane(node, cost) : NODE_LANE_NONE;
-    if (lane == NODE_LANE_NONE) {
-        bool has_queue = writes->order.count > 0;
-        wait_for_turn(node, writes, request, cost);
-        if (!has_queue || !fair_item_leads(&request->node.turn) || !node_window_has_express_room(node, cost))
-            return;
-        fair_queue_remove(&writes->order, &request->node.turn);
-        node_queue_remove(request);
-        lane = NODE_LANE_EXPRESS;
-    }
-    propose(node, request, cost, lane);
+    if (admission->waiting.count > 0) return false;
+    ticket->lane = (uint8_t)lane_for_first(admission, ticket->work);
+    return ticket->lane != LANE_NONE;
 }
 
-bool node_admit_waiting_writes(struct node *node)
+bool admission_queue(struct admission *admission, struct admission_ticket *ticket, struct admission_flow flow)
 {
-    struct node_request *request;
-    bool has_admitted = false;
-    while ((request = node_next_turn(&node->admission.writes)) != NULL && !node_cannot_propose(node) &&
-           !node_refuses_proposals(node, request)) {
-        uint32_t cost = node_write_cost(node, request->node.demand);
-        enum node_lane lane = node_window_lane(node, cost);
-        if (lane == NODE_LANE_NONE) break;
-        node_take_turn(&node->admission.writes);
-        propose(node, request, cost, lane);
-        has_admitted = true;
-    }
-    return has_admitted;
+    /* The write that begins a queue is usually one of the flood, which must not fill the express lane. But a database
+     * also lags because of a flood at another member. */
+    bool is_of_flood = admission->waiting.count == 0 && !admission->database_lags;
+    fair_queue_put(&admission->waiting, &ticket->item, flow.path, ADMISSION_LEVELS, ticket->work);
+    bool fits =
+        admission->in_flight[LANE_EXPRESS] + ticket->work <= admission->limits.backlog / EXPRESS_SHARE;
+    if (is_of_flood || !fits || !fair_item_leads(&ticket->item)) return false;
+
+    admission_withdraw(admission, ticket);
+    ticket->lane = LANE_EXPRESS;
+    return true;
 }
 
-static void expire_writes(struct node *node)
+void admission_requeue(struct admission *admission, struct admission_ticket *ticket,
+                       struct admission_flow flow)
 {
-    struct node_request *request;
-    while ((request = TAILQ_FIRST(&node->admission.writes.requests)) != NULL &&
-           node->now - stuck_since(node, request) >= node->request_timeout) {
-        node_queue_remove(request);
-        metric_add(&node->metrics.proposals_failed, 1);
-        node_reply(node, request,
-                   node_cannot_propose(node) ? API_ERROR_DEADLINE_EXCEEDED : API_ERROR_TIMEOUT);
-    }
+    fair_queue_put(&admission->waiting, &ticket->item, flow.path, ADMISSION_LEVELS, 1);
 }
 
-void node_admission_run(struct node *node)
+struct admission_ticket *admission_first(const struct admission *admission)
 {
-    struct node_admission *admission = &node->admission;
-    expire_writes(node);
-    node_window_forget_lost(node);
-    if (admission->claims.count > 0 && node->now >= admission->poll_at) {
-        admission->poll_at = node->now + BUDGET_POLL;
-        budget_grant(&admission->claims, on_memory, node);
+    if (admission->waiting.count == 0) return NULL;
+    return CONTAINER(fair_queue_first(&admission->waiting), struct admission_ticket, item);
+}
+
+bool admission_admit_first(struct admission *admission)
+{
+    struct admission_ticket *ticket = admission_first(admission);
+    assert(ticket != NULL);
+    ticket->lane = (uint8_t)lane_for_first(admission, ticket->work);
+    if (ticket->lane == LANE_NONE) return false;
+    fair_queue_take(&admission->waiting);
+    return true;
+}
+
+void admission_withdraw(struct admission *admission, struct admission_ticket *ticket)
+{
+    fair_queue_remove(&admission->waiting, &ticket->item);
+}
+
+size_t admission_waiting(const struct admission *admission)
+{
+    return admission->waiting.count;
+}
+
+/* ---- what the member has done ---- */
+
+void admission_proposed(struct admission *admission, const struct admission_ticket *ticket, uint64_t id)
+{
+    assert(ticket->lane != LANE_NONE && ticket->work > 0);
+    if (admission->first > admission->end / 2) {
+        admission->end -= admission->first;
+        memmove(admission->proposals, admission->proposals + admission->first,
+                admission->end * sizeof(*admission->proposals));
+        admission->first = 0;
     }
-    node_admit_waiting_writes(node);
+    ARRAY_RESERVE(admission->proposals, admission->capacity, admission->end + 1);
+    admission->proposals[admission->end++] = (struct proposal){id, ticket->work, ticket->lane};
+
+    admission->in_flight[ticket->lane] += ticket->work;
+    if (ticket->lane == LANE_SHARED) admission->backlog += ticket->work;
+    check_counters(admission);
+}
+
+void admission_settled(struct admission *admission, uint64_t id)
+{
+    while (admission_has_in_flight(admission) && admission->proposals[admission->first].id <= id) {
+        const struct proposal *proposal = &admission->proposals[admission->first++];
+        admission->in_flight[proposal->lane] -= proposal->work;
+    }
+    admission->backlog = min_int64(admission->backlog, admission->in_flight[LANE_SHARED]);
+    check_counters(admission);
+}
+
+bool admission_has_in_flight(const struct admission *admission)
+{
+    return admission->first < admission->end;
+}
+
+void admission_idled(struct admission *admission, int64_t time)
+{
+    assert(time >= 0);
+    admission->backlog = max_int64(admission->backlog - time, 0);
+}
+
+void admission_set_database_lags(struct admission *admission, bool lags)
+{
+    admission->database_lags = lags;
+}
+
+/* It waits until half of the limit is free, so that writes are admitted in batches. */
+int64_t admission_retry_after(const struct admission *admission)
+{
+    const struct admission_ticket *first = admission_first(admission);
+    if (first == NULL || admission->database_lags || !fits_in_flight(admission, first->work))
+        return INT64_MAX;
+    int64_t excess = admission->backlog - admission->limits.backlog / 2;
+    return excess > 0 ? excess : INT64_MAX;
 }

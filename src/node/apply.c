@@ -74,7 +74,6 @@ bool node_view_entry(struct bytes entry, struct node_entry_view *view)
 static struct error *notify_watches(struct node *node, struct node_application *application)
 {
     struct watch_stats before, after;
-    application->changes = node->kv.change_count;
     if (node->kv.change_count == 0) return NULL;
     watch_hub_stats(node->watches, &before);
     TRY(watch_hub_notify(node->watches, node->kv.changes, node->kv.change_count));
@@ -425,7 +424,7 @@ static struct error *carry_out(struct node *node, const struct entry_kind *kind,
     uint64_t began = node_clock(node);
     int64_t revision = mvcc_revision(node->store);
     TRY(node_strand(node, application->waiter, run_entry(node, kind, application)));
-    node_window_leave(node, application->view.id);
+    node_queuing_applied(node, application->view.id);
     node_measure_entry(node, application);
     tell_observer(node, kind, application, revision, began);
     if (application->waiter != NULL) {
@@ -596,7 +595,9 @@ struct error *node_apply_some(struct node *node)
     struct node_apply_batch *batch;
     if (node_is_installing(node)) return NULL;
     while ((batch = STAILQ_FIRST(&node->apply_queue)) != NULL) {
+        uint64_t began = node_clock(node);
         TRY(apply_batch(node, batch, &budget));
+        node_queuing_worked(node, (int64_t)(node_clock(node) - began));
         if (batch->next < batch->message.entries.count) {
             /* If the budget is used up, continue after taking inputs. If the backend is behind, its next
              * commit wakes the node. */

@@ -194,10 +194,6 @@ void node_measure_entry(struct node *node, const struct node_application *applic
 {
     struct node_costs *costs = &node->costs;
     uint64_t answer = application->response == NULL ? 0 : application->response->size;
-    costs->applied += PER_REQUEST + application->view.message.size * PER_LOGGED_BYTE +
-                      answer * PER_ANSWER_BYTE + application->changes * PER_CHANGE +
-                      application->events * PER_EVENT;
-    if (application->view.field == NODE_FIELD_TXN) costs->applied += node->kv.search_work * PER_ROW;
     if (application->waiter == NULL || application->status != API_OK) return;
 
     const struct node_demand demand = application->waiter->node.demand;

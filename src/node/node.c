@@ -17,8 +17,8 @@ struct node_limits node_limits_default(void)
         .replicated_log_bytes = 4 << 20,
         .log_backlog_bytes = 256 << 20,
         .snapshot_bytes = 32 << 20, /* half a segment, so that the log needs only its last two */
-        .window_least = 250 * MICROSECOND,
-        .window_most = 250 * MILLISECOND,
+        /* In flight: 20 MB, or 4,300 small writes, which is less than NODE_APPLY_GAP_MAX. */
+        .admission = {.backlog = 8 * MILLISECOND, .in_flight = 40 * MILLISECOND},
         .log_compact_step = 100,
         .max_message_bytes = 1 << 20,
         .backend_memory_bytes = 64 << 20,
@@ -184,7 +184,7 @@ static struct error *run(struct node *node)
     }
     node_publish(node);
     node_release_member_changes(node);
-    node_admission_run(node);
+    node_queuing_run(node);
     node_flush_proposals(node);
     node_read_advance(node);
     do {
@@ -246,8 +246,7 @@ static int64_t next_wake(const struct node *node)
     if (dozes(node)) at += node->config.tick;
     if (node->failover.campaigns.next != 0) earlier(&at, node->failover.campaigns.next);
     earlier(&at, node_read_wake_at(node));
-    if (node->admission.claims.count > 0) earlier(&at, node->admission.poll_at);
-    if (node->run_is_long && node->admission.writes.order.count > 0) at = node->now;
+    earlier(&at, node_queuing_wake_at(node));
     earlier(&at, node_guard_wake_at(node));
     if (node_is_installing(node) || node_needs_repair(node)) return at;
     if (backend_pending_operations(node->backend) > 0 && !backend_in_flight(node->backend))
@@ -319,7 +318,7 @@ void node_free(struct node *node)
     }
     for (size_t i = 0; i < node->proposal_count; i++) blob_unref(node->proposals[i].entry);
     free(node->proposals);
-    free(node->window.proposals);
+    admission_free(node->queuing.admission);
     assert(node->waiters == NULL && node->replies.oldest == NULL);
     node_drop_held_watches(node, NULL);
     watch_hub_free(node->watches);

@@ -68,6 +68,7 @@
 #include "base/metrics.h"
 #include "bolt/residency.h"
 #include "cluster/cluster.h"
+#include "node/admission.h"
 #include "raft/raft.h"
 
 struct arena;
@@ -103,7 +104,7 @@ enum node_identity_kind {
     NODE_IDENTITY_REFUSED,     /* the token is invalid */
 };
 
-/* Where a request comes from. Clients and their connections take turns (admission.c). All zero: from no client. */
+/* Where a request comes from. Clients and their connections are queued fairly (queuing.c). All zero: from no client. */
 struct node_origin {
     void *connection, *stream;
     uint32_t client; /* the same for all connections of one program, whichever user they log in as */
@@ -210,8 +211,8 @@ struct node_request {
         int64_t held_until;        /* when the guard is asked again; 0: it has not let the request wait */
         void *guarded;             /* belongs to the guard */
         struct node_demand demand; /* set once it is needed */
-        struct fair_item turn;
-        int64_t excused; /* writes: time in a moving queue, which the timeout leaves out */
+        struct admission_ticket ticket; /* reads use only its item */
+        int64_t queued_for;             /* writes: the timeout starts again when they are proposed */
         bool is_write;
         bool registered;                  /* it is in the table of waiters */
         bool answered;                    /* it is being returned to the caller */
@@ -250,8 +251,8 @@ struct node_limits {
     uint64_t replicated_log_bytes; /* the same at a leader, for entries that all members have */
     uint64_t log_backlog_bytes;    /* entries are refused while the log holds this much more than that */
     uint64_t snapshot_bytes;       /* applied bytes between two snapshots on disk, beside snapshot_count */
-    int64_t window_least, window_most; /* nanoseconds of work that is proposed and not applied (window.c) */
-    uint64_t log_compact_step;         /* applied entries between two compactions of the in-memory log */
+    struct admission_limits admission;
+    uint64_t log_compact_step;  /* applied entries between two compactions of the in-memory log */
     uint64_t max_message_bytes; /* size of the entries in one message to a peer; 0: one entry per message */
     uint64_t backend_memory_bytes; /* applying pauses while uncommitted batches hold more than this */
     size_t batch_bytes;       /* a larger batch is committed early, so that its memory is soon used again */

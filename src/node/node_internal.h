@@ -4,9 +4,8 @@
  *   node.c      time, the order of work in node_run, node_collect, the stop
  *   request.c   requests come in, wait in queues, and leave with their replies
  *   ready.c     what raft has ready: its state and its messages
- *   admission.c      whose turn it is, when clients ask for too much
+ *   queuing.c   where requests wait when clients ask for too much
  *   cost.c      what a request costs
- *   window.c    how much may be proposed and not yet applied
  *   propose.c   writes on their way into the log: quota, encoding, waiters, timeouts
  *   version_gate.c      keeps entries out of the log that a member's release could not apply
  *   apply.c     committed entries: dispatch by kind, effects, answers
@@ -138,8 +137,8 @@ struct node_application {
     const void *message;         /* decoded; NULL if the function reads the encoded message */
     struct buf *response;        /* NULL if nobody waits for it */
     enum api_error status;
-    int64_t lease;            /* that was granted or revoked; 0: none */
-    uint64_t changes, events; /* of keys; for watchers */
+    int64_t lease;   /* that was granted or revoked; 0: none */
+    uint64_t events; /* for watchers */
 };
 
 /* What the accounts of waiting time know about the log and raft. INT64_MAX stands for no such time. */
@@ -222,7 +221,6 @@ void node_update_gauges(struct node *node);
 enum { NODE_COST_MAX = 1000 * 1000 * 1000, NODE_COST_KINDS = 1024 };
 
 struct node_costs {
-    uint64_t applied; /* of all entries so far */
     struct node_kind_cost {
         uint32_t events;
         uint32_t bytes_per_key; /* of its answer; 0: unknown */
@@ -240,64 +238,15 @@ uint32_t node_write_cost(const struct node *node, struct node_demand demand);
 /* For each request that was applied. */
 void node_measure_entry(struct node *node, const struct node_application *application);
 
-/* ---- window.c ---- */
-enum node_lane {
-    NODE_LANE_SHARED,   /* as wide as the window */
-    NODE_LANE_OVERSIZE, /* one write of any cost */
-    NODE_LANE_EXPRESS,  /* a few cheap writes of those who have no others waiting */
-    NODE_LANE_NONE,
-};
+/* ---- queuing.c ---- */
+struct node_queuing {
+    struct node_request_queue writes, reads; /* in the order in which they were queued */
+    struct admission *admission;             /* orders the writes */
+    struct fair_queue read_order;
+    int64_t idle_since;  /* the time before it was spent on applying, or has been reported to `admission` */
+    int64_t progress_at; /* when a proposal was last applied, or became the only one in flight */
 
-struct node_windowed {
-    uint64_t id;
-    uint32_t cost;
-    enum node_lane lane;
-};
-
-struct node_window {
-    int64_t size;
-    struct node_windowed *proposals; /* from `first` to `end`; also those whose clients have given up */
-    size_t first, end, capacity;
-    int64_t filled[NODE_LANE_NONE]; /* the sums of their costs */
-    int64_t applied_at;             /* when the last proposal of this member was applied */
-    int64_t moved_at;               /* the same, or when one entered the empty window */
-
-    struct node_round_trip {
-        uint64_t id; /* the proposal that is being timed; 0: none */
-        int64_t cost, began;
-        uint64_t applied_before; /* node_costs.applied */
-        bool was_full;
-    } round;
-    struct node_latency_sample {
-        int64_t rounds, sum, slowest, cost;
-        bool has_met_work;
-    } sample;
-    uint64_t samples;
-    int64_t idle_latency;
-    uint64_t fast_rounds, slow_rounds; /* how many in a row were far below or above the target */
-    uint32_t last_flow;
-    int64_t company_at; /* when a request has last met the proposals of another flow */
-};
-
-/* For each request. `flow` stands for the client and kind of a write, and is 0 for anything else. */
-void node_window_sees(struct node *node, uint32_t flow);
-/* Where the write fits whose turn it is. */
-enum node_lane node_window_lane(struct node *node, uint32_t cost);
-bool node_window_has_express_room(const struct node *node, uint32_t cost);
-void node_window_enter(struct node *node, struct node_windowed proposal);
-/* For each applied entry, whichever member has proposed it, before node_measure_entry. */
-void node_window_leave(struct node *node, uint64_t id);
-void node_window_forget_lost(struct node *node);
-
-/* ---- admission.c ---- */
-struct node_turns {
-    struct node_request_queue requests; /* oldest first */
-    struct fair_queue order;
-};
-
-struct node_admission {
-    struct node_turns writes, reads;
-    struct node_request_queue without_memory;
+    struct node_request_queue writes_without_memory, reads_without_memory;
     struct budget_queue claims; /* of those */
     int64_t poll_at;
 };
@@ -306,18 +255,23 @@ struct node_admission {
 void node_admit_write(struct node *node, struct node_request *request);
 /* Returns true if any has had its turn. */
 bool node_admit_waiting_writes(struct node *node);
-/* Returns false if the read must not be served now, and waits in admission.reads. */
+/* Returns false if the read must not be served now, and waits in queuing.reads. */
 bool node_admit_read(struct node *node, struct node_request *request);
-/* NULL: nobody waits. node_take_turn removes this request from the queue. */
-struct node_request *node_next_turn(const struct node_turns *turns);
-void node_take_turn(struct node_turns *turns);
+/* NULL: nobody waits. node_take_next_read removes this request from the queue. */
+struct node_request *node_next_read(const struct node *node);
+void node_take_next_read(struct node *node);
 /* Whether a response of about this size may be built. If not, drop what there is of it: the request waits for memory, and
  * then starts over. */
 bool node_reserve_answer(struct node *node, struct node_request *request, uint64_t size)
     __attribute__((warn_unused_result));
 /* For each request that is answered. */
-void node_admission_end(struct node *node, struct node_request *request);
-void node_admission_run(struct node *node);
+void node_queuing_end(struct node *node, struct node_request *request);
+/* For each applied entry, whichever member has proposed it. */
+void node_queuing_applied(struct node *node, uint64_t id);
+/* This run has spent so many nanoseconds on applying entries. */
+void node_queuing_worked(struct node *node, int64_t time);
+void node_queuing_run(struct node *node);
+int64_t node_queuing_wake_at(const struct node *node);
 
 /* ---- propose.c ---- */
 /* For resending proposals that were lost with a leader or a connection (raft/shortcuts.c). */
@@ -1137,9 +1091,8 @@ struct node {
     struct node_stand_in stand_in;
     struct node_failover failover;
     struct node_versions versions;
-    struct node_admission admission;
+    struct node_queuing queuing;
     struct node_costs costs;
-    struct node_window window;
     struct node_resend resend;
     struct node_rounds rounds;
     struct node_jobs jobs;

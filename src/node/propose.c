@@ -333,7 +333,7 @@ bool node_refuses_proposals(const struct node *node, const struct node_request *
     uint64_t gap = NODE_APPLY_GAP_MAX;
     if (node->config.priority_requests && request->operation == NODE_LEASE_REVOKE) gap *= 2;
     if (node->committed > node->applied + gap || node_log_is_full(node)) return true;
-    return node->proposal_count + node->admission.writes.order.count >= UNPROPOSED_MAX &&
+    return node->proposal_count + admission_waiting(node->queuing.admission) >= UNPROPOSED_MAX &&
            node_cannot_propose(node);
 }
 
@@ -582,7 +582,7 @@ void node_expire_proposals(struct node *node)
         fail_doubtful(node, &node->member_changes);
     }
     while ((request = TAILQ_FIRST(&node->proposed)) != NULL) {
-        if (node->now - request->submitted_at < node->request_timeout + request->node.excused) return;
+        if (node->now - request->submitted_at < node->request_timeout + request->node.queued_for) return;
         bool never_proposed = node_withdraw(node, request);
         metric_add(&node->metrics.proposals_failed, 1);
         node_reply(node, request,

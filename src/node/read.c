@@ -349,9 +349,9 @@ static struct error *serve_queue(struct node *node, struct node_request_queue *q
 static struct error *serve_turns(struct node *node)
 {
     struct node_request *request;
-    while ((request = node_next_turn(&node->admission.reads)) != NULL && node_may_read_more(node) &&
+    while ((request = node_next_read(node)) != NULL && node_may_read_more(node) &&
            node_may_serve(node, request)) {
-        node_take_turn(&node->admission.reads);
+        node_take_next_read(node);
         TRY(serve_beside_raft(node, request));
     }
     node->more = node->more || request != NULL;

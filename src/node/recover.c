@@ -235,7 +235,7 @@ static struct node *allocate(const struct node_config *config, struct node_recov
     recovery->log = NULL;
     node->recovered.index = raft_memory_storage_last_index(node->log);
     node->recovered.term = raft_memory_storage_last_term(node->log);
-    node->window.size = config->limits.window_least;
+    node->queuing.admission = admission_new(config->limits.admission);
     node->arena = arena_new();
     node->tokens = auth_tokens_new(config->token_ttl);
     node->snapshot_index = recovery->snapshot_index;

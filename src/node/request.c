@@ -60,7 +60,7 @@ static void request_leaves(struct node *node, struct node_request *request)
     request->node.answered = true;
     request->auth_revision = auth_revision(node->auth);
     if (request->operation == NODE_MEMBER_PROMOTE) count_promotion(node, request);
-    node_admission_end(node, request);
+    node_queuing_end(node, request);
     node_observe_answer(node, request);
     if (request->node.guarded != NULL)
         node->config.guard->on_leave(node->config.guard->context, node, request);
@@ -111,9 +111,10 @@ static struct node_request_queue *queue_at(struct node *node, size_t index)
                                            &node->cache.reads_fetching,
                                            &node->transfers,
                                            &node->unidentified,
-                                           &node->admission.writes.requests,
-                                           &node->admission.reads.requests,
-                                           &node->admission.without_memory,
+                                           &node->queuing.writes,
+                                           &node->queuing.reads,
+                                           &node->queuing.writes_without_memory,
+                                           &node->queuing.reads_without_memory,
                                            &node->guarded};
     return index < sizeof(queues) / sizeof(queues[0]) ? queues[index] : NULL;
 }

@@ -24,7 +24,8 @@ void node_status(const struct node *node, struct node_status *status)
         .watch_streams = watches.streams,
         .watch_events = watches.events,
         .leases = lessor_count(node->lessor),
-        .proposals_pending = HASH_CNT(node.waiter, node->waiters) + node->admission.writes.order.count,
+        .proposals_pending =
+            HASH_CNT(node.waiter, node->waiters) + admission_waiting(node->queuing.admission),
         .log_writes_pending = node->disk.writes_pending,
         .fitness = node->condition.fitness,
         .is_copy = node->marks[NODE_MARK_COPIED],
@@ -62,8 +63,8 @@ void node_update_gauges(struct node *node)
     metric_set(&metrics->term, (int64_t)status.term);
     metric_set(&metrics->proposals_committed, (int64_t)status.committed);
     metric_set(&metrics->proposals_applied, (int64_t)status.applied);
-    metric_set(&metrics->queued_writes, (int64_t)node->admission.writes.order.count);
-    metric_set(&metrics->queued_reads, (int64_t)node->admission.reads.order.count);
+    metric_set(&metrics->queued_writes, (int64_t)admission_waiting(node->queuing.admission));
+    metric_set(&metrics->queued_reads, (int64_t)node->queuing.read_order.count);
     metric_set(&metrics->proposals_pending, (int64_t)status.proposals_pending);
     metric_set(&metrics->saved_snapshot, (int64_t)node->snapshot_index);
 

@@ -28,7 +28,7 @@ static int64_t log_time(const struct node_pipeline *pipeline, int64_t from, int6
 /* A write that has not had its turn waits for the same things as those before it. */
 static bool waits_for_log(const struct node *node, const struct node_request *request)
 {
-    return request->node.id != 0 || request->node.queue == &node->admission.writes.requests;
+    return request->node.id != 0 || request->node.queue == &node->queuing.writes;
 }
 
 /* Counts the time spent waiting for the quorum, the log and the apply queue. Returns when the node began to work on
@@ -101,9 +101,10 @@ void node_account_waiting(struct node *node)
                                                  &node->reads_asked,
                                                  &node->reads_confirmed,
                                                  &node->reads_local,
-                                                 &node->admission.writes.requests,
-                                                 &node->admission.reads.requests,
-                                                 &node->admission.without_memory,
+                                                 &node->queuing.writes,
+                                                 &node->queuing.reads,
+                                                 &node->queuing.writes_without_memory,
+                                                 &node->queuing.reads_without_memory,
                                                  &node->jobs.queue,
                                                  &node->cache.reads_missed,
                                                  &node->cache.reads_fetching};

@@ -4,7 +4,9 @@ import contextlib
 import json
 import os
 import random
+import select
 import struct
+import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -67,6 +69,36 @@ def test_a_stalled_connection_is_closed_for_one_of_the_same_client(member, rude)
         member.wait_for_log(CLOSED, limit=2 * LIMIT)
         assert member.records(CLOSED)[0]["remote-addr"].startswith("127.0.0.1:")
         wait_for("it is counted", lambda: member.metric("etcd_server_stalled_connections_closed_total"))
+
+
+def test_a_long_list_holds_up_neither_small_calls_nor_another_connection_of_its_client(member):
+    def is_answered(raw, stream, request):
+        raw.send(request + window(stream, 1 << 20))
+        return any(number == stream and flags & h2.END_STREAM for _, flags, number, _ in raw.frames(LIMIT))
+
+    member.client.fill((b"large/%d" % number, bytes(1000000)) for number in range(6))
+    with h2.Raw(member, NO_WINDOW) as reader, h2.Raw(member, NO_WINDOW) as other:
+        reader.send(window(0, 1 << 30) + call(1, b"KV/Range", rpc.RangeRequest(key=b"large/", range_end=b"large0")))
+        assert any(kind == h2.HEADERS for kind, *_ in reader.frames(LIMIT))
+        assert is_answered(reader, 3, unread_get(3))
+        assert is_answered(reader, 5, call(5, b"KV/Txn", rpc.TxnRequest(success=[put_op(b"lock")], failure=[range_op(key=b"lock")])))
+        assert is_answered(other, 1, window(0, 1 << 30) + unread_list(1))
+    assert CLOSED not in member.log()
+
+
+@pytest.mark.timed
+def test_a_slow_reader_is_not_cut_off_for_those_who_wait(member):
+    member.client.fill((b"data/large/%d" % number, bytes(1000000)) for number in range(20))
+    with contextlib.ExitStack() as connections:
+        readers = [connections.enter_context(h2.Raw(member, struct.pack(">HI", 4, 1 << 30))) for _ in range(3)]
+        for reader in readers:
+            reader.send(window(0, 1 << 30) + unread_list(1))
+        wait_for("one waits", lambda: waiting(member))
+        for _ in range(130):  # 0.8 Mbit/s, for two of the periods in which a member looks for progress
+            for ready in select.select([reader.socket for reader in readers], [], [], 0)[0]:
+                ready.recv(10000)
+            time.sleep(0.1)
+        assert CLOSED not in member.log() and waiting(member)
 
 
 @pytest.mark.quick

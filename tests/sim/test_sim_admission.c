@@ -147,8 +147,7 @@ static void set_links(struct world *world, struct sim_link link)
             if (from != to) *sim_network_link(sim_cluster_network(world->cluster), from, to) = link;
 }
 
-/* The window holds four small puts. */
-static int begin(void **state)
+static int begin_with(void **state, struct admission_limits admission)
 {
     struct world *world = *state = mem_zalloc(1, sizeof(*world));
     world->arena = arena_new();
@@ -157,7 +156,7 @@ static int begin(void **state)
         for (size_t i = 0; i < CONNECTIONS; i++)
             budget_open(&world->connections[client][i], &world->budget, client);
     world->limits = node_limits_default();
-    world->limits.window_least = world->limits.window_most = 40 * MICROSECOND;
+    world->limits.admission = admission;
     world->cluster = sim_cluster_new(&(const struct sim_cluster_options){.seed = 1,
                                                                          .members = MEMBERS,
                                                                          .link.delay = MICROSECOND,
@@ -174,6 +173,18 @@ static int begin(void **state)
     finish(world, 0);
     run_for(world, SECOND);
     return 0;
+}
+
+/* Applying takes no simulated time, so only the limit in flight makes a queue. It holds eight small puts. */
+static int begin(void **state)
+{
+    return begin_with(state,
+                      (struct admission_limits){.backlog = 80 * MICROSECOND, .in_flight = 80 * MICROSECOND});
+}
+
+static int begin_with_defaults(void **state)
+{
+    return begin_with(state, node_limits_default().admission);
 }
 
 static int end(void **state)
@@ -233,7 +244,7 @@ static void renewals_and_health_checks_pass_all_reads(void **state)
     assert_true(last[-1].rank < 10 && last->rank < 10);
 }
 
-static void giving_up_does_not_free_the_window(void **state)
+static void giving_up_makes_no_room(void **state)
 {
     struct world *world = *state;
     size_t leader = leader_of(world);
@@ -248,60 +259,33 @@ static void giving_up_does_not_free_the_window(void **state)
     assert_int_equal(mvcc_revision(node_at(world, leader)->store), revision + 1);
 }
 
-/* The cluster was fast before, so the member must find out that the delay is no queue. */
-static void the_window_grows_to_fill_a_slow_link(void **state)
+/* No member has ever seen these links idle. */
+static void distance_delays_no_write(void **state)
 {
     struct world *world = *state;
-    size_t leader = leader_of(world);
-    node_at(world, leader)->config.limits.window_most = node_limits_default().window_most;
-    flood(world, leader, SMALL_PUTS, 1);
-    finish(world, 0);
-    set_links(world, (struct sim_link){.delay = 10 * MILLISECOND});
-    flood(world, leader, SMALL_PUTS, CALLS_MAX);
-    assert_true(finish(world, 0) < 30 * (20 * MILLISECOND)); /* 300 round trips with the first window */
-}
-
-/* The delay of the links stands for a cluster that takes a hundred times the cost of what is under way. */
-static void the_window_shrinks_until_the_queue_is_short(void **state)
-{
-    struct world *world = *state;
-    size_t leader = leader_of(world);
-    struct node *node = node_at(world, leader);
-    flood(world, leader, SMALL_PUTS, 1);
-    finish(world, 0);
-    node->window.size = node->config.limits.window_most = 2 * MILLISECOND;
-    flood(world, leader, SMALL_PUTS, CALLS_MAX);
-    while (world->answered < CALLS_MAX - FLOOD) {
-        set_links(world, (struct sim_link){.delay = 50 * node->window.filled[NODE_LANE_SHARED]});
-        node_window_sees(node, (uint32_t)world->answered);
-        run_for(world, MILLISECOND);
-    }
-    assert_in_range(100 * node->window.size, 4 * MILLISECOND, 60 * MILLISECOND);
-}
-
-static void scattered_round_trips_do_not_swing_the_window(void **state)
-{
-    struct world *world = *state;
-    size_t leader = leader_of(world);
-    struct node *node = node_at(world, leader);
-    node->config.limits.window_most = SECOND;
-    node->window.size = MILLISECOND;
-    flood(world, leader, SMALL_PUTS, CALLS_MAX);
-    for (unsigned round = 0; round < 6; round++) {
-        int64_t before = node->window.size;
-        set_links(world, (struct sim_link){.delay = round % 2 == 0 ? 80 * MILLISECOND : MICROSECOND});
-        await(world, &world->answered, world->answered + 1);
-        assert_in_range(node->window.size, before * 7 / 8, before * 9 / 8);
+    const int64_t round_trips[] = {70 * MILLISECOND, 200 * MILLISECOND, 20 * MILLISECOND};
+    for (size_t i = 0; i < sizeof(round_trips) / sizeof(round_trips[0]); i++) {
+        set_links(world, (struct sim_link){.delay = round_trips[i] / 2});
+        run_for(world, SECOND);
+        for (size_t member = 0; member < MEMBERS; member++) {
+            flood(world, member, SMALL_PUTS, 1000);
+            flood(world, member, LARGE_PUTS, 50);
+        }
+        assert_in_range(finish(world, 0), round_trips[i], round_trips[i] + 15 * MILLISECOND);
     }
 }
 
-static void writes_time_out_only_if_the_queue_stands_still(void **state)
+static void no_write_is_queued_beyond_the_request_timeout(void **state)
 {
     struct world *world = *state;
-    int64_t timeout = node_at(world, 0)->request_timeout;
+    int64_t timeout = node_at(world, 0)->request_timeout, revision = mvcc_revision(node_at(world, 0)->store);
     set_links(world, (struct sim_link){.delay = 200 * MILLISECOND});
     flood(world, 0, WRITES_THAT_LIST, 150);
-    assert_true(finish(world, 0) > timeout);
+    assert_in_range(await(world, &world->answered, 150), timeout, timeout + SECOND);
+    run_for(world, 5 * SECOND);
+    finish(world,
+           150 - (size_t)(mvcc_revision(node_at(world, 0)->store) - revision)); /* no failed one is applied */
+
     set_links(world, (struct sim_link){.cut = true});
     flood(world, 0, LARGE_PUTS, FLOOD);
     assert_in_range(finish(world, FLOOD), timeout - SECOND, timeout + SECOND);
@@ -318,17 +302,19 @@ static void unread_responses_hold_up_only_their_client(void **state)
     for (size_t i = 0; i < 2; i++) {
         world->keeps_responses = true;
         flood(world, 0, loads[i], 100);
-        run_for(world, 10 * SECOND);
+        run_for(world, SECOND);
         assert_in_range(world->answered, 5, 15);
         await(world, &ask(world, 0, POLITE, 0, rude_request(world, loads[i]))->rank, 1);
         await(world, &ask(world, 0, RUDE, 0, get(world, "/data/1", ""))->rank, 1);
         sim_member_cancel(sim_cluster_member(world->cluster, 0), &world->calls[99].request);
 
-        run_for(world, 10 * SECOND); /* longer than the request timeout, without any write */
+        run_for(world, 10 * SECOND); /* longer than the request timeout, which ends only the writes */
+        size_t failed = world->failed;
+        assert_true(loads[i] == LISTS ? failed == 1 : world->answered == world->asked);
         world->keeps_responses = false;
         for (struct call *call = world->calls; call < world->calls + world->asked; call++)
             if (call->rank != 0) budget_set(&call->request.memory, 0);
-        finish(world, 1);
+        finish(world, failed);
     }
     for (enum load load = 0; load < LOADS; load++) flood(world, 0, load, 100); /* the end must return these */
     await(world, &world->answered, 50);
@@ -341,11 +327,9 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(a_polite_request_passes_any_flood),
         TEST(renewals_and_health_checks_pass_all_reads),
-        TEST(giving_up_does_not_free_the_window),
-        TEST(the_window_grows_to_fill_a_slow_link),
-        TEST(the_window_shrinks_until_the_queue_is_short),
-        TEST(scattered_round_trips_do_not_swing_the_window),
-        TEST(writes_time_out_only_if_the_queue_stands_still),
+        TEST(giving_up_makes_no_room),
+        cmocka_unit_test_setup_teardown(distance_delays_no_write, begin_with_defaults, end),
+        TEST(no_write_is_queued_beyond_the_request_timeout),
         TEST(unread_responses_hold_up_only_their_client),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -217,7 +217,8 @@ static void choose_limits(struct world *world, struct rng *rng)
 {
     world->limits = node_limits_default();
     if (world->plan->seed >= PLAN_SEED_TURNS)
-        world->limits.window_least = world->limits.window_most = (int64_t)rng_below(rng, 30 * MICROSECOND);
+        world->limits.admission.backlog = world->limits.admission.in_flight =
+            (int64_t)rng_below(rng, 30 * MICROSECOND);
     if (rng_chance(rng, 1, 4)) return;
     world->limits.residency_time = 2 * MILLISECOND;
     world->limits.watch_window_bytes = 256 + rng_below(rng, 4096);

@@ -135,12 +135,14 @@ static void a_connection_gets_a_third_and_a_client_half(void **state)
     assert_true(budget_shortage(&bank->accounts[0]) > 0 && budget_shortage(&bank->accounts[10]) == 0);
 }
 
-static void a_claim_beyond_the_limit_leaves_room_for_other_clients(void **state)
+static void a_claim_beyond_the_limit_leaves_room_for_other_connections(void **state)
 {
     struct bank *bank = *state;
     assert_true(gets(bank, 0, (size_t)10 * LIMIT));
-    assert_false(gets(bank, 1, MIB));
+    assert_false(gets(bank, 0, MIB));
+    assert_true(gets(bank, 1, MIB));
     assert_true(gets(bank, 10, MIB));
+    bank->granted = 0;
     budget_set(&bank->claims[0], 0);
     budget_grant(&bank->queue, on_granted, bank);
     assert_int_equal(bank->granted, 1);
@@ -174,7 +176,7 @@ int main(void)
         cmocka_unit_test(clients_get_equal_shares),
         cmocka_unit_test(a_cheap_item_passes_expensive_ones_but_not_forever),
         cmocka_unit_test_setup_teardown(a_connection_gets_a_third_and_a_client_half, open_bank, close_bank),
-        cmocka_unit_test_setup_teardown(a_claim_beyond_the_limit_leaves_room_for_other_clients, open_bank,
+        cmocka_unit_test_setup_teardown(a_claim_beyond_the_limit_leaves_room_for_other_connections, open_bank,
                                         close_bank),
         cmocka_unit_test_setup_teardown(no_number_of_large_claims_takes_the_reserve, open_bank, close_bank),
         cmocka_unit_test_setup_teardown(random_claims_stay_within_the_limit, open_bank, close_bank),

@@ -1,0 +1,76 @@
+/* admission: decides when a client's write may enter the log.
+ *
+ * Entries are applied in order, so whatever is proposed delays all later requests, at every member. Writes therefore
+ * wait here, in a fair queue, while this member has a backlog. Work is counted in nanoseconds of a fast member.
+ *
+ * The backlog is not inferred from latency. An admitted write adds its work, and each nanosecond in which the member
+ * has nothing to apply takes one away: what is still under way then is waiting for a link or a disk, and more writes
+ * can wait with it. So distance and slow syncs do not limit the rate, up to a fixed amount of work in flight. Nothing is
+ * learned, so a member that has just started admits as much as any other.
+ *
+ * It reads no clock and knows nothing of requests. Not thread-safe.
+ */
+#ifndef NODE_ADMISSION_H
+#define NODE_ADMISSION_H
+
+#include "base/fair_queue.h"
+
+struct admission;
+
+struct admission_limits {
+    int64_t backlog;
+    int64_t
+        in_flight; /* proposed and not yet applied; it bounds the memory, and the queue for a saturated disk */
+};
+
+/* Work is shared equally between the clients, within a client between its connections, and so on. */
+enum { ADMISSION_CLIENT, ADMISSION_CONNECTION, ADMISSION_KIND, ADMISSION_LEVELS };
+struct admission_flow {
+    uint64_t path[ADMISSION_LEVELS];
+};
+
+/* Embed it, zeroed, in a write. */
+struct admission_ticket {
+    struct fair_item item;
+    uint32_t work; /* set by the caller, who may revise it while the write waits; not 0 */
+    uint8_t lane;  /* private */
+};
+
+struct admission *admission_new(struct admission_limits limits)
+    __attribute__((returns_nonnull, warn_unused_result));
+/* No write may be waiting. Accepts NULL. */
+void admission_free(struct admission *admission);
+
+/* ---- writes ---- */
+
+/* Admits a new write if there is room and none waits. If not, pass it to admission_queue. */
+bool admission_admit_at_once(struct admission *admission, struct admission_ticket *ticket)
+    __attribute__((warn_unused_result));
+/* Returns true if the write passes those that wait, and is admitted. Otherwise it waits, too. */
+bool admission_queue(struct admission *admission, struct admission_ticket *ticket, struct admission_flow flow)
+    __attribute__((warn_unused_result));
+/* Queues a write again that was admitted but could not be proposed. Its flow is not charged twice. */
+void admission_requeue(struct admission *admission, struct admission_ticket *ticket,
+                       struct admission_flow flow);
+/* The waiting write that is next, or NULL. */
+struct admission_ticket *admission_first(const struct admission *admission);
+/* Admits that write if there is room for it. */
+bool admission_admit_first(struct admission *admission) __attribute__((warn_unused_result));
+void admission_withdraw(struct admission *admission, struct admission_ticket *ticket);
+size_t admission_waiting(const struct admission *admission);
+
+/* ---- what the member has done ---- */
+
+/* An admitted write was proposed. Ids must ascend. Its work counts even if its client gives up. */
+void admission_proposed(struct admission *admission, const struct admission_ticket *ticket, uint64_t id);
+/* All proposals up to this id are applied or lost. */
+void admission_settled(struct admission *admission, uint64_t id);
+bool admission_has_in_flight(const struct admission *admission);
+/* It had nothing to apply for so many nanoseconds. */
+void admission_idled(struct admission *admission, int64_t time);
+/* While the database lags, only a few cheap writes are admitted. */
+void admission_set_database_lags(struct admission *admission, bool lags);
+/* After how much idle time to try admission_admit_first again; INT64_MAX if time alone will not help. */
+int64_t admission_retry_after(const struct admission *admission);
+
+#endif
