@@ -181,6 +181,7 @@ static void configure_node(struct server *server)
         .tolerates_divergence = raises_corruption_alarms(options) || checks_initially(server),
         .disk = startup_name_disk(options, server->memory),
         .asks_peer_views = true,
+        .quota_grace = 5 * SECOND, /* enough to send the overrides twice (peer_rules.c) */
         .calls_roll = true,
         .snapshot_count = options->snapshot_count,
         .lease_checkpoint_interval = options->gates[GATE_LEASE_CHECKPOINT] ? LEASE_CHECKPOINT_INTERVAL : 0,

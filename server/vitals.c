@@ -329,6 +329,7 @@ void vitals_measure(struct server *server)
 
     run_history_report(&vitals->runs, &report, arena);
     const struct options current = overrides_current(rules_overrides(server->metrics.rules));
+    report.configured_quota = options_quota(server->options);
     report_settings(&current, &report, arena);
     read_control_group(vitals, now);
     report.throttled_percent = vitals->throttled_percent;

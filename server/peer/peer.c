@@ -43,7 +43,7 @@ struct peer_report {
         REPORT_ACTIVE
     } kind;
     int64_t since, election_timeout;
-    bool takes_reports;
+    bool takes_reports, has_overrides, sorts_like_etcd;
     char version[PEER_VERSION_SIZE];
     struct version version_limit;
 };
@@ -203,10 +203,12 @@ static void run_report(struct engine *engine, struct node *node, struct engine_t
     case REPORT_VERSION:
         node_peer_version(node, report->id, report->version[0] == '\0' ? NULL : report->version);
         node_peer_version_limit(node, report->id, report->version_limit);
+        node_peer_sorts_like_etcd(node, report->id, report->sorts_like_etcd);
         break;
     case REPORT_GREETING:
         node_peer_election_timeout(node, report->id, report->election_timeout);
         node_peer_takes_reports(node, report->id, report->takes_reports);
+        node_peer_has_overrides(node, report->id, report->has_overrides);
         break;
     case REPORT_NEW_STREAM:
         node_peer_reconnected(node, report->id);
@@ -242,12 +244,13 @@ void peer_report_gone(struct peer *peer)
     engine_post(peer->peers->engine, &report_new(peer->id, REPORT_GONE)->task);
 }
 
-void peer_report_greeting(struct peer *peer, int64_t election_timeout, bool takes_reports)
+void peer_report_greeting(struct peer *peer, int64_t election_timeout, bool takes_reports, bool has_overrides)
 {
     if (peer->peers->closed) return;
     struct peer_report *report = report_new(peer->id, REPORT_GREETING);
     report->election_timeout = election_timeout;
     report->takes_reports = takes_reports;
+    report->has_overrides = has_overrides;
     engine_post(peer->peers->engine, &report->task);
 }
 
@@ -269,6 +272,7 @@ void peer_report_version(struct peer *peer, const char *version)
     if (peer->peers->closed) return;
     struct peer_report *report = report_new(peer->id, REPORT_VERSION);
     if (version != NULL) snprintf(report->version, sizeof(report->version), "%s", version);
+    report->sorts_like_etcd = peer->prober.sorts_like_etcd;
     report->version_limit = peer->prober.version_limit;
     engine_post(peer->peers->engine, &report->task);
 }

@@ -268,6 +268,7 @@ static void serve_version(struct http_exchange *exchange)
     if (!method_allowed(exchange, "GET")) return;
     version_format(&body, peers_of(exchange)->config.version_limit);
     http_add_header(exchange, PEER_VERSION_LIMIT_HEADER, buf_string(&body));
+    http_add_header(exchange, PEER_PERMISSION_ORDER_HEADER, "etcd");
     buf_clear(&body);
     engine_write_version(peers_of(exchange)->engine, &body);
     http_respond(exchange, 200, "application/json", buf_bytes(&body));

@@ -57,7 +57,7 @@ enum {
 #define PEER_ELECTION_HEADER "x-election-timeout"
 /* Not in etcd. In the same response: the member takes messages of the type RAFT_NODE_REPORT. */
 #define PEER_REPORTS_HEADER "x-node-reports"
-/* Not in etcd. In the same response: the member serves this path. */
+/* Not in etcd. In the same response: the member serves this path. The value "0" says that it has nothing to send. */
 #define PEER_RULES_PATH   "/members/rules"
 #define PEER_RULES_HEADER "x-rules"
 /* How long another member's question about a lease may wait here. The sender repeats it. */
@@ -116,6 +116,8 @@ struct peer_post {
 
 /* In our responses to /version: see node_peer_version_limit. */
 #define PEER_VERSION_LIMIT_HEADER "x-cluster-version-limit"
+/* Likewise, for node_peer_sorts_like_etcd. */
+#define PEER_PERMISSION_ORDER_HEADER "x-permission-order"
 
 struct peer_prober {
     struct peer *peer;
@@ -131,6 +133,7 @@ struct peer_prober {
     char failure[256];               /* why the last round failed; empty: it did not */
     char version[PEER_VERSION_SIZE]; /* "": unknown */
     struct version version_limit;    /* from the last response; zero: it had none */
+    bool sorts_like_etcd;
 };
 
 /* What is known about the connections to a member, for reports. Times are monotonic. */
@@ -272,7 +275,8 @@ void peer_report_unreachable(struct peer *peer);
 /* Tells the node, after the messages that were received. */
 void peer_report_gone(struct peer *peer);
 /* What it has said when it opened a stream. An election timeout of 0 is unknown. */
-void peer_report_greeting(struct peer *peer, int64_t election_timeout, bool takes_reports);
+void peer_report_greeting(struct peer *peer, int64_t election_timeout, bool takes_reports,
+                          bool has_overrides);
 void peers_report_snapshot(struct peers *peers, uint64_t id, bool success);
 void peer_report_version(struct peer *peer, const char *version); /* NULL: unknown */
 /* A URL has failed. Switches to the next one, unless that has already happened. */

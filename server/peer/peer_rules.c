@@ -35,8 +35,9 @@ void peer_rules_tell(struct peers *peers, struct arena *arena)
     Cetcdpb__RuleNews news = CETCDPB__RULE_NEWS__INIT;
     struct buf encoded = {0};
     struct peer *peer;
-    if (peers->config.rules == NULL || !rules_tell(peers->config.rules, &news, arena)) return;
+    if (peers->config.rules == NULL || !rules_have_news(peers->config.rules)) return;
 
+    rules_tell(peers->config.rules, &news, arena);
     news.member_id = peers->config.member_id;
     news.origin = peers->config.origin;
     message_pack(&encoded, &news.base);

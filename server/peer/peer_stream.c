@@ -6,6 +6,7 @@
 #include "base/container.h"
 #include "base/log_code.h"
 #include "base/text.h"
+#include "server/rules/rules.h"
 #include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -62,7 +63,8 @@ void peer_writer_attach(struct peer_writer *writer, struct http_exchange *exchan
     peer_codec_init(&writer->codec, writer->stream, peers->config.member_id, peer->id);
     http_add_header(exchange, PEER_RENEWALS_HEADER, "1");
     http_add_header(exchange, PEER_REPORTS_HEADER, "1");
-    http_add_header(exchange, PEER_RULES_HEADER, "1");
+    http_add_header(exchange, PEER_RULES_HEADER,
+                    peers->config.rules != NULL && rules_have_news(peers->config.rules) ? "1" : "0");
     char timeout[PEER_ID_SIZE];
     snprintf(timeout, sizeof(timeout), "%" PRIx64, (uint64_t)(peers->config.election_timeout / MILLISECOND));
     http_add_header(exchange, PEER_ELECTION_HEADER, timeout);
@@ -228,16 +230,17 @@ static void on_response(struct http1_client_request *request, int status, const 
 {
     struct peer_reader *reader = http1_client_request_context(request);
     struct peer *peer = reader->peer;
-    struct bytes cluster = BYTES_EMPTY, unused;
+    struct bytes cluster = BYTES_EMPTY, rules = BYTES_EMPTY, unused;
     reader->heard_at = loop_now(peer->peers->config.loop);
     bool foreign = http_find_header(headers, count, "x-etcd-cluster-id", &cluster) &&
                    !bytes_equal(cluster, bytes_from_string(peer->peers->cluster_id_text));
     if (status == 200 && !foreign) {
         peer->takes_renewals = http_find_header(headers, count, PEER_RENEWALS_HEADER, &unused);
-        peer->rules.are_taken = http_find_header(headers, count, PEER_RULES_HEADER, &unused);
+        peer->rules.are_taken = http_find_header(headers, count, PEER_RULES_HEADER, &rules);
         reader_attached(reader);
         peer_report_greeting(peer, election_timeout_in(headers, count),
-                             http_find_header(headers, count, PEER_REPORTS_HEADER, &unused));
+                             http_find_header(headers, count, PEER_REPORTS_HEADER, &unused),
+                             bytes_equal(rules, BYTES_LITERAL("1")));
         return;
     }
     char why[80];

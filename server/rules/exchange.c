@@ -151,7 +151,7 @@ static Cetcdpb__Share *share_of(const struct active_rule *active, struct arena *
     return share;
 }
 
-bool rules_tell(struct rules *rules, Cetcdpb__RuleNews *news, struct arena *arena)
+void rules_tell(struct rules *rules, Cetcdpb__RuleNews *news, struct arena *arena)
 {
     pthread_mutex_lock(&rules->lock);
     news->registers = registers_to_message(&rules->registers, clock_monotonic(), arena);
@@ -159,7 +159,14 @@ bool rules_tell(struct rules *rules, Cetcdpb__RuleNews *news, struct arena *aren
         if (rules->active[i]->rule->action == RULE_CAP && rules->active[i]->rule->prefix.len == 0)
             ARRAY_ADD_IN(arena, news->shares, news->n_shares, share_of(rules->active[i], arena));
     pthread_mutex_unlock(&rules->lock);
-    return news->registers->n_seen > 0;
+}
+
+bool rules_have_news(struct rules *rules)
+{
+    pthread_mutex_lock(&rules->lock);
+    bool has_news = rules->registers.seen_count > 0;
+    pthread_mutex_unlock(&rules->lock);
+    return has_news;
 }
 
 /* A new member takes the place of the one that has been silent longest. */

@@ -62,8 +62,10 @@ uint64_t rules_answer_limit(const struct rules *rules, enum rule_measure measure
 /* Whether an answer exceeds these limits. If so, counts a refusal. */
 bool rules_refuse_answer(struct rules *rules, uint64_t keys, uint64_t bytes);
 
-/* Fills in registers and shares. Returns false if there has never been a rule, and so nothing to tell. */
-bool rules_tell(struct rules *rules, Cetcdpb__RuleNews *news, struct arena *arena);
+/* Whether there has ever been a rule or an override. */
+bool rules_have_news(struct rules *rules);
+/* Fills in registers and shares. */
+void rules_tell(struct rules *rules, Cetcdpb__RuleNews *news, struct arena *arena);
 /* Takes the news of another member. */
 struct error *rules_hear(struct rules *rules, const Cetcdpb__RuleNews *news)
     __attribute__((warn_unused_result));

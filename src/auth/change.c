@@ -1,6 +1,7 @@
 /* Changes made by applied entries. Each writes its rows and the new revision to the active batch, and takes
  * effect at once. */
 #include "api/keys.h"
+#include "auth/permission_order.h"
 #include "auth/store_internal.h"
 #include "backend/backend.h"
 #include "base/wire.h"
@@ -198,14 +199,15 @@ bool auth_is_range(struct bytes key, struct bytes range_end)
     return range_end.size == 0 || key_is_open_end(range_end) || bytes_compare(key, range_end) < 0;
 }
 
-/* The position of the first permission whose key is >= `key`. Permissions on the same key keep the order in
- * which they were granted. etcd sorts them by key with an unstable sort, which keeps that order only for up
- * to twelve permissions. */
-static size_t permission_place(const struct auth_role *role, struct bytes key)
+struct auth_permission *auth_replaced_permission(const struct auth_role *role,
+                                                 const struct auth_permission *granted)
 {
-    size_t place = 0;
-    while (place < role->permission_count && bytes_compare(role->permissions[place].key, key) < 0) place++;
-    return place;
+    for (size_t i = 0; i < role->permission_count; i++) {
+        struct auth_permission *present = &role->permissions[i];
+        if (bytes_equal(present->key, granted->key))
+            return bytes_equal(present->range_end, granted->range_end) ? present : NULL;
+    }
+    return NULL;
 }
 
 static const char *type_name(uint64_t type)
@@ -215,21 +217,19 @@ static const char *type_name(uint64_t type)
 }
 
 enum api_error auth_role_grant_permission(struct auth_store *store, struct bytes name,
-                                          const struct auth_permission *granted)
+                                          const struct auth_permission *granted, enum auth_order order)
 {
     bool found;
     if (!auth_is_range(granted->key, granted->range_end)) return API_ERROR_INVALID_AUTH_MANAGEMENT;
     size_t place = auth_role_place(store, name, &found);
     if (!found) return API_ERROR_ROLE_NOT_FOUND;
     struct auth_role *role = store->roles[place];
-    size_t at = permission_place(role, granted->key);
-    struct auth_permission *present = &role->permissions[at];
-    if (at < role->permission_count && bytes_equal(present->key, granted->key) &&
-        bytes_equal(present->range_end, granted->range_end)) {
+    struct auth_permission *present = auth_replaced_permission(role, granted);
+    if (present != NULL) {
         present->type = granted->type;
     } else {
-        while (at < role->permission_count && bytes_equal(role->permissions[at].key, granted->key)) at++;
-        auth_role_insert_permission(role, at, granted);
+        auth_role_insert_permission(role, role->permission_count, granted);
+        permission_order_sort(role->permissions, role->permission_count, order);
     }
     write_role(store, role);
     commit(store);

@@ -132,10 +132,17 @@ enum api_error auth_role_add(struct auth_store *store, struct bytes name);
 enum api_error auth_role_delete(struct auth_store *store, struct bytes name);
 /* Whether a permission can be granted for this key and end. */
 bool auth_is_range(struct bytes key, struct bytes range_end);
-/* Returns INVALID_AUTH_MANAGEMENT (for an empty range) or ROLE_NOT_FOUND. If the first permission on this key
- * has the same end, it is replaced. Otherwise the new one is added after all others on this key. */
+/* How permissions on the same key are ordered (permission_order.h). */
+enum auth_order {
+    AUTH_ORDER_ETCD,
+    AUTH_ORDER_STABLE, /* as they were granted; cetcd up to 0.6.0 knows only this */
+};
+/* The permission that a grant would replace, or NULL: the first one on its key, if that has the same end. */
+struct auth_permission *auth_replaced_permission(const struct auth_role *role,
+                                                 const struct auth_permission *granted);
+/* Returns INVALID_AUTH_MANAGEMENT (for an empty range) or ROLE_NOT_FOUND. */
 enum api_error auth_role_grant_permission(struct auth_store *store, struct bytes name,
-                                          const struct auth_permission *permission);
+                                          const struct auth_permission *permission, enum auth_order order);
 /* Returns ROLE_NOT_FOUND, or PERMISSION_NOT_GRANTED if no permission has exactly this key and end. */
 enum api_error auth_role_revoke_permission(struct auth_store *store, struct bytes name, struct bytes key,
                                            struct bytes range_end);

@@ -58,6 +58,7 @@ bool node_view_entry(struct bytes entry, struct node_entry_view *view)
         } else if (field.type == WIRE_LENGTH && field.number == NODE_FIELD_HEADER) {
             uint64_t id = view_header(field.bytes, &view->identity);
             if (id != 0) view->id = id;
+            view->is_header_last = view->field != 0;
         } else if (field.type == WIRE_LENGTH && field.number == NODE_FIELD_V2) {
             view->field = 0; /* a v2 Request, bare (its fields 3 and 4 are strings) or wrapped */
             return true;

@@ -395,7 +395,8 @@ struct error *node_apply_role_grant_permission(struct node *node, struct node_ap
         .key = permission.at[PERMISSION_KEY],
         .range_end = permission.at[PERMISSION_END],
     };
-    application->status = auth_role_grant_permission(node->auth, fields.at[NAME], &granted);
+    enum auth_order order = application->view.is_header_last ? AUTH_ORDER_STABLE : AUTH_ORDER_ETCD;
+    application->status = auth_role_grant_permission(node->auth, fields.at[NAME], &granted, order);
     respond(node, application);
     return NULL;
 }

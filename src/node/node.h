@@ -318,10 +318,11 @@ struct node_config {
     int64_t downgrade_check_interval; /* nanoseconds; 0: the normal interval */
     bool pass_over_v2_keys;     /* ignore entries written through the v2 API; otherwise they are an error */
     bool strict_reconfig_check; /* refuse membership changes that would lose the quorum */
-    bool calls_roll;            /* the caller attends to node_request.roll_call; otherwise none is wanted */
-    cluster_sha1 *sha1;         /* computes the ids of new members */
-    bool simple_tokens;         /* the node issues simple tokens; otherwise the caller issues signed ones */
-    int64_t token_ttl;          /* nanoseconds until an unused simple token expires */
+    int64_t quota_grace; /* how long after a connection node_set_quota may still bring the cluster's quota */
+    bool calls_roll;     /* the caller attends to node_request.roll_call; otherwise none is wanted */
+    cluster_sha1 *sha1;  /* computes the ids of new members */
+    bool simple_tokens;  /* the node issues simple tokens; otherwise the caller issues signed ones */
+    int64_t token_ttl;   /* nanoseconds until an unused simple token expires */
     /* Appends the bcrypt hash of a password to `hash`. It is needed for entries of members older than
      * 3.5, which log passwords in plain text. The salt is the same on every member. If NULL, such
      * users get no usable password. */
@@ -466,6 +467,10 @@ void node_peer_version(struct node *node, uint64_t id, const char *version);
 /* The highest version to which that member, as the leader, would raise an existing cluster. Zero: it reports
  * none, like etcd and our releases that cannot keep a cluster at 3.4. */
 void node_peer_version_limit(struct node *node, uint64_t id, struct version limit);
+/* Whether that member, when it connected, may have had an override of the quota to pass on. */
+void node_peer_has_overrides(struct node *node, uint64_t id, bool has);
+/* Whether that member has said that it knows AUTH_ORDER_ETCD. */
+void node_peer_sorts_like_etcd(struct node *node, uint64_t id, bool does);
 /* This member's limit, for a value of node_config.max_cluster_version. */
 struct version node_version_limit(const char *max_cluster_version);
 

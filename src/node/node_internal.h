@@ -127,6 +127,7 @@ struct node_entry_view {
     struct auth_identity identity;
     uint32_t field;       /* field number of the request; 0: unknown */
     struct bytes message; /* the encoded request */
+    bool is_header_last;  /* see node_gate_grant_order */
 };
 
 /* The input and output of applying one entry. */
@@ -289,7 +290,7 @@ uint64_t node_propose_internal(struct node *node, uint32_t field, struct bytes m
 void node_propose_checkpoint(struct node *node, int64_t lease, int64_t remaining);
 /* Proposes the checkpoints that the lessor has due. */
 void node_propose_due_checkpoints(struct node *node);
-bool node_has_room(const struct node *node, uint64_t cost);
+bool node_has_room(struct node *node, uint64_t cost);
 uint64_t node_next_id(struct node *node);
 /* Adds the request to the table of waiters, and to `queue`, until the entry with this id is applied. */
 void node_register_waiter(struct node *node, struct node_request *request, uint64_t id,
@@ -797,7 +798,9 @@ struct node_peer {
     struct version version;       /* zero: unknown */
     struct version last_version;  /* the last one that was known */
     struct version version_limit; /* see node_peer_version_limit; zero: it has none */
+    bool sorts_like_etcd;         /* a cetcd that knows AUTH_ORDER_ETCD */
     int64_t active_since;         /* time since which a connection is up; 0: none */
+    bool has_no_overrides;        /* it has said so since it connected */
     bool is_lost;                 /* there was a connection, and now there is none */
     int64_t heartbeat_at;         /* when the last heartbeat was sent to it */
     int64_t election_timeout;     /* 0: unknown */

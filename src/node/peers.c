@@ -110,10 +110,17 @@ void node_peer_active(struct node *node, uint64_t id, int64_t since)
     if (peer->is_lost && since != 0) raft_report_reconnected(node->raft, id);
     peer->active_since = since;
     peer->is_lost = since == 0;
+    peer->has_no_overrides &= !peer->is_lost;
     if (peer->is_lost)
         transfer_elsewhere(node, id);
     else
         advance_initial_ticks(node);
+}
+
+void node_peer_has_overrides(struct node *node, uint64_t id, bool has)
+{
+    struct node_peer *peer = node_find_or_add_peer(node, id);
+    if (peer != NULL) peer->has_no_overrides = !has;
 }
 
 /* ---- a leader that is gone ----
@@ -210,4 +217,10 @@ void node_peer_version(struct node *node, uint64_t id, const char *version)
     peer->version = parsed;
     if (!version_is_zero(parsed)) peer->last_version = parsed;
     node->versions.check_at = node->now;
+}
+
+void node_peer_sorts_like_etcd(struct node *node, uint64_t id, bool does)
+{
+    struct node_peer *peer = node_find_peer(node, id);
+    if (peer != NULL) peer->sorts_like_etcd = does;
 }

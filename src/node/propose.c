@@ -184,10 +184,20 @@ void node_set_quota(struct node *node, uint64_t bytes)
     node->config.limits.quota_bytes = bytes;
 }
 
-bool node_has_room(const struct node *node, uint64_t cost)
+/* A member that was away may have missed a raise of the quota, and its alarm would stop the whole cluster. So until the
+ * news has had time to arrive, only the members that stayed enforce their quotas. */
+static bool may_have_old_quota(struct node *node)
+{
+    if (node->config.quota_grace == 0 || node->soft.role == RAFT_LEADER) return false;
+    const struct node_peer *leader = node_find_peer(node, node->soft.lead);
+    if (leader == NULL) return true;
+    return !leader->has_no_overrides && node_connected_for(node, node->soft.lead) < node->config.quota_grace;
+}
+
+bool node_has_room(struct node *node, uint64_t cost)
 {
     uint64_t quota = node->config.limits.quota_bytes;
-    return quota == 0 || cost == 0 || node_backend_size(node) + cost < quota;
+    return quota == 0 || cost == 0 || node_backend_size(node) + cost < quota || may_have_old_quota(node);
 }
 
 /* Proposes the NOSPACE alarm. The request is answered with "no space" when the alarm is applied. */
@@ -322,6 +332,17 @@ static struct blob *encode_nested(const struct node_request *request, uint64_t i
     return entry;
 }
 
+/* Gives an entry etcd's layout (node_gate_grant_order). Takes over the reference. */
+static struct blob *put_header_first(struct blob *entry, size_t request_field_size)
+{
+    struct blob *turned = blob_new(entry->size);
+    uint8_t *at =
+        put_bytes(turned->data, bytes_of(entry->data + request_field_size, entry->size - request_field_size));
+    put_bytes(at, bytes_of(entry->data, request_field_size));
+    blob_unref(entry);
+    return turned;
+}
+
 bool node_cannot_propose(const struct node *node)
 {
     struct raft_status status = raft_status(node->raft);
@@ -357,6 +378,9 @@ void node_propose(struct node *node, struct node_request *request)
     struct auth_identity identity = {0};
     if (error == API_OK && request->operation != NODE_AUTHENTICATE)
         error = node_identify_request(node, request, &identity);
+    bool is_grant = request->operation == NODE_ROLE_GRANT_PERMISSION;
+    if (error == API_OK && is_grant && !node_gate_admits_grant(node, request))
+        error = API_ERROR_MEMBER_TOO_OLD;
     if (error != API_OK) {
         node_reply(node, request, error);
         return;
@@ -379,6 +403,9 @@ void node_propose(struct node *node, struct node_request *request)
         blob_unref(entry);
         entry = encode_nested(request, id, &identity);
     }
+    if (is_grant && node_gate_grant_order(node) == AUTH_ORDER_ETCD)
+        entry = put_header_first(entry, wire_bytes_field_size(NODE_FIELD_AUTH_ROLE_GRANT_PERMISSION,
+                                                              request->raw.size));
     gather(node, id, entry, request);
     node_register_waiter(node, request, id, &node->proposed);
 }

@@ -3,6 +3,7 @@
 #include "api/canonical.h"
 #include "api/keys.h"
 #include "api/message.h"
+#include "auth/permission_order.h"
 #include "base/wire.h"
 #include "node/node_internal.h"
 
@@ -173,17 +174,21 @@ static bool all_apply(const struct node *node, const struct node_entry_view *vie
     return version_is_zero(first) || version_compare(node_oldest_member(node), first) >= 0;
 }
 
-bool node_gate_admits(const struct node *node, struct bytes entry)
+static void log_refusal(const struct node *node, uint32_t field)
 {
-    struct node_entry_view view;
-    if (entry.size == 0 || !node_view_entry(entry, &view) || all_apply(node, &view)) return true;
-
     char oldest[NODE_VERSION_SIZE];
     node_format_version(oldest, node_oldest_member(node));
     log_warn(node->logger,
              "refused a request that not every member can apply; repeat it when all are up and run the same "
              "release",
-             LOG_STRING("request", kinds[kind_of(view.field)].name), LOG_STRING("oldest-release", oldest));
+             LOG_STRING("request", kinds[kind_of(field)].name), LOG_STRING("oldest-release", oldest));
+}
+
+bool node_gate_admits(const struct node *node, struct bytes entry)
+{
+    struct node_entry_view view;
+    if (entry.size == 0 || !node_view_entry(entry, &view) || all_apply(node, &view)) return true;
+    log_refusal(node, view.field);
     return false;
 }
 
@@ -217,4 +222,49 @@ bool node_gate_admits_learner(const struct node *node)
     bool refuses_too = node->config.max_learners <= 1;
     return refuses_too || cluster_voter_count(node->cluster) == cluster_member_count(node->cluster) ||
            version_compare_minor(node_oldest_member(node), version_of(3, 6)) >= 0;
+}
+
+/* ---- the order of permissions ---- */
+
+enum sorter { EARLIER_CETCD = 1, ETCD = 2, ETCD_WITH_OLD_GO = 4 };
+
+/* The set of those that the other members may be, apart from releases that know both orders. */
+static unsigned other_sorters(const struct node *node)
+{
+    /* What our first releases report. They have no version limit, and so look like etcd. */
+    const struct version first_cetcd = {.major = 3, .minor = 6, .patch = 14};
+    unsigned sorters = has_unknown_member(node) ? EARLIER_CETCD | ETCD : 0;
+    for (const struct node_peer *peer = node->peers; peer < node->peers + node->peer_count; peer++) {
+        struct version release = release_of(node, peer);
+        if (version_is_zero(release) || peer->sorts_like_etcd) continue;
+        sorters |= version_is_zero(peer->version_limit) ? ETCD : EARLIER_CETCD;
+        if (version_compare(release, first_cetcd) == 0) sorters |= EARLIER_CETCD;
+        if (release.minor <= 5 && release.patch < (release.minor == 5 ? 8 : 25)) sorters |= ETCD_WITH_OLD_GO;
+    }
+    return sorters;
+}
+
+enum auth_order node_gate_grant_order(const struct node *node)
+{
+    return other_sorters(node) == EARLIER_CETCD ? AUTH_ORDER_STABLE : AUTH_ORDER_ETCD;
+}
+
+bool node_gate_admits_grant(const struct node *node, const struct node_request *request)
+{
+    enum { ROLE_NAME = 1 };
+    const Etcdserverpb__AuthRoleGrantPermissionRequest *grant = request->message;
+    unsigned sorters = other_sorters(node);
+    const struct auth_role *role = auth_find_role(node->auth, canonical_field(request->raw, ROLE_NAME));
+    if ((sorters & ETCD) == 0 || role == NULL || grant->perm == NULL) return true;
+    const struct auth_permission granted = {.type = (uint64_t)grant->perm->permtype,
+                                            .key = message_bytes(grant->perm->key),
+                                            .range_end = message_bytes(grant->perm->range_end)};
+    if (auth_replaced_permission(role, &granted) != NULL) return true;
+
+    const struct permission_order_doubts doubts = permission_order_doubts(role, &granted);
+    unsigned doubted = (doubts.stable ? EARLIER_CETCD : 0U) | (doubts.any_go ? ETCD : 0U) |
+                       (doubts.old_go ? ETCD_WITH_OLD_GO : 0U);
+    if ((sorters & doubted) == 0) return true;
+    log_refusal(node, NODE_FIELD_AUTH_ROLE_GRANT_PERMISSION);
+    return false;
 }

@@ -19,9 +19,11 @@
 #define NODE_VERSION_GATE_H
 
 #include "api/version.h"
+#include "auth/store.h"
 #include "raft/raft.h"
 
 struct node;
+struct node_request;
 
 /* node_first_release returns the first etcd release that applies `message` as we do. `field` is the message's field
  * number in InternalRaftRequest. Returns zero if all releases do, and NODE_NO_RELEASE if none does. */
@@ -45,5 +47,12 @@ bool node_gate_admits(const struct node *node, struct bytes entry);
 bool node_gate_admits_message(const struct node *node, const struct raft_message *message);
 /* Whether all members would agree on accepting or refusing one more learner. */
 bool node_gate_admits_learner(const struct node *node);
+
+/* The order in which the members shall sort a role's permissions after a grant. Its entry says that by its layout: etcd
+ * writes the header before the request, and cetcd up to 0.6.0 after it. So every log replays as it was applied. */
+enum auth_order node_gate_grant_order(const struct node *node);
+/* Whether all members would sort alike after this grant, going by the role as this member has it now. A refusal is
+ * logged. Not for the stand-in thread. */
+bool node_gate_admits_grant(const struct node *node, const struct node_request *request);
 
 #endif

@@ -91,7 +91,7 @@ static void change(struct auth_store *store)
     }
     while (auth_role_count(store) > 0) {
         struct bytes name = arena_copy(arena, auth_role_at(store, 0)->name);
-        (void)auth_role_grant_permission(store, name, &permission);
+        (void)auth_role_grant_permission(store, name, &permission, AUTH_ORDER_ETCD);
         if (auth_role_delete(store, name) != API_OK) break;
     }
     arena_free(arena);

@@ -86,9 +86,9 @@ def _(request, mine):
 
 # ---- faults of etcd ----
 
-@never_sent(*ETCD)
+@never_sent("last")
 def _(request, generator):
-    """etcd sorts more than twelve permissions of a role with an unstable sort."""
+    """Our last release does not order more than twelve permissions of a role as etcd does."""
     return request.method == "RoleGrantPermission" and len(generator.permissions[request.fields["name"]]) >= 12
 
 

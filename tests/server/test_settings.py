@@ -83,6 +83,36 @@ def test_an_edit_wins_over_an_override_that_the_member_has_missed(cluster):
     assert "wins over the override to 7" in check(third, "--auto-defrag-threshold=8", status=0)
 
 
+def test_a_member_that_has_missed_a_raise_of_the_quota_raises_no_alarm(sandbox):
+    """The news and the entries race each other, so the member returns several times."""
+    cluster = sandbox.cluster(3, f"--{QUOTA}={MIB}").start()
+    leader, away = cluster.leader(), cluster.followers()[0]
+    config(leader, f"set {QUOTA}=64MiB")
+    grow(away, 2)
+    for _ in range(4):
+        away.stop()
+        next(away.data.rglob("rules")).unlink()
+        leader.client.put(b"missed")
+        away.start().client.put(b"back")
+        wait_for("it has the override", lambda: quota(away) == 64 * MIB)
+    assert leader.ctl("alarm", "list").stdout == ""
+
+
+def test_diagnose_names_a_quota_that_a_restore_would_lose(sandbox):
+    def report():
+        return member.ctl("diagnose", status=None).stdout
+
+    member = sandbox.member().start(f"--{QUOTA}={MIB}")
+    config(member, f"set {QUOTA}=64MiB")
+    assert "only an override" not in report()
+    grow(member, 2)
+    advised = wait_for("the note", lambda: re.search(r"only an override.*put\s+(--\S+)", report(), re.S))[1]
+    member.stop()
+    next(member.data.rglob("rules")).unlink()
+    member.start(advised).client.put(b"key")
+    assert "only an override" not in report()
+
+
 def test_a_lowered_limit_is_not_advised_for_the_others(cluster):
     apart = time.monotonic() + 1.5
     wait_for("starts that can be told apart", lambda: time.monotonic() > apart)

@@ -188,7 +188,8 @@ static enum api_error grant(struct auth_store *store, struct bytes role, uint64_
                             struct bytes end)
 {
     return auth_role_grant_permission(
-        store, role, &(const struct auth_permission){.type = type, .key = key, .range_end = end});
+        store, role, &(const struct auth_permission){.type = type, .key = key, .range_end = end},
+        AUTH_ORDER_ETCD);
 }
 
 /* Creates root with its role, and ann with a role that can read [a,c) and write b. */

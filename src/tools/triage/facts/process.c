@@ -342,12 +342,23 @@ static void gather_differences(const struct gathering *on)
         ADD_FACT(on, SETTING_ROLLOUT, .text = TEXT("%d of %zu", mask_count(done), on->model->member_count));
 }
 
+static void gather_unsaved_quota(const struct gathering *on)
+{
+    const char *quota = gather_setting(on, "quota-backend-bytes");
+    double configured = (double)on->report->configured_quota;
+    if (quota == NULL || configured == 0 || strtod(quota, NULL) <= configured) return;
+    if ((double)on->member->db_size >= MODEL_QUOTA_HIGH * configured)
+        ADD_FACT(on, QUOTA_UNSAVED, .text = quota);
+}
+
 void gather_settings(const struct gathering *on)
 {
     EACH_MEMBER (each, on) {
         const char *no_sync = gather_setting(each, "unsafe-no-fsync");
         if (no_sync != NULL && strcmp(no_sync, "true") == 0) ADD_FACT(each, SYNCS_OFF);
-        if (each->report != NULL) gather_differences(each);
+        if (each->report == NULL) continue;
+        gather_differences(each);
+        gather_unsaved_quota(each);
     }
 
     /* Raise the severity if only some members have fsync off, which suggests a forgotten setting. Test clusters turn
