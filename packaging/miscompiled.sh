@@ -23,6 +23,7 @@ if [ "$1" = --probe ]; then
     has_bug "${@:2}"
     exit
 fi
+"$@" -fsyntax-only -x c /dev/null # a compiler that fails must not pass for a sound one
 has_bug "$@" || exit 0
 if ! rules=$(dump_example "$@" | grep -o '^Applying pattern match.pd:[0-9]*,' | paste -sd'|'); then
     echo "miscompiled.sh: $1 has the bug, but does not say where it strikes: build with another compiler" >&2

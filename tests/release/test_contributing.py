@@ -1,9 +1,11 @@
 """What a newcomer meets first: the clone, quickstart, and the script that runs pytest."""
+import os
 import re
 import shutil
 
 import pytest
-from harness.programs import BUILD, SOURCE, installed, run
+from harness.programs import BUILD, SOURCE, installed, need_root, run
+from harness.waiting import LIMIT
 from installation import OWN_MAKE
 
 
@@ -42,7 +44,7 @@ def run_without_packages(quickstart, tmp_path, command="build", packages="*llhtt
     It fails at the latest for lack of the source."""
     folder = tmp_path / "bin"
     folder.mkdir()
-    for name in "bash", "dirname", "env", "mkdir", "rm", "sed":
+    for name in "bash", "dirname", "env", "mkdir", "rm", "sed", "cat":
         (folder / name).symlink_to(shutil.which(name))
     scripts |= {"id": "echo 1000", "dpkg_query": f'case "$*" in {packages}) ;; *) echo installed ;; esac'}
     for name, text in scripts.items():
@@ -83,7 +85,34 @@ def test_without_apt_quickstart_names_all_missing_programs(quickstart, tmp_path)
 def test_without_apt_quickstart_leaves_the_libraries_to_configure(quickstart, tmp_path):
     (tmp_path / "clone/configure").write_text("#!/bin/sh\necho configure decides >&2; exit 1\n")
     (tmp_path / "clone/configure").chmod(0o755)
+    (tmp_path / "clone/Makefile.in").touch()
     assert run_without_packages(quickstart, tmp_path).endswith("configure decides\n")
+
+
+def test_quickstart_generates_configure_again_after_an_interruption(quickstart, tmp_path):
+    (tmp_path / "clone/configure").write_text("#!/bin/sh\nexit 1\n")
+    (tmp_path / "clone/configure").chmod(0o755)
+    assert "generating configure" in run_without_packages(quickstart, tmp_path, make="", gcc="", automake="", pkg_config="", autoreconf="")
+
+
+def test_the_demo_ignores_the_users_settings_and_its_advice_on_ports_works(sandbox, quickstart, tmp_path):
+    """The programs are this build's, and all that would build them does nothing."""
+    need_root("make a network namespace")
+    clone = tmp_path / "clone"
+    (clone / "build").mkdir()
+    for name, text in {"configure": "", "Makefile.in": "", "make": "", "dpkg-query": "echo installed"}.items():
+        (clone / name).write_text(f"#!/bin/sh\n{text}\n")
+        (clone / name).chmod(0o755)
+    for name in "etcd", "etcdtop":
+        (clone / "build" / name).symlink_to(BUILD / name)
+    env = {"PATH": f"{clone}:{os.environ['PATH']}", "ETCD_LOG_LEVEL": "warn", "ETCD_NAME": "x", "ETCDCTL_CACERT": "/none", "CDPATH": "."}
+    script = f"""{installed('ip')} link set lo up
+        env -u ETCD_LOG_LEVEL build/etcd 2>other.log &
+        until grep -qs 'ready to serve' other.log; do sleep 0.1; done
+        ./quickstart 2>said || eval "$(sed -n 's/.*, or run //p' said)" """
+    demo = sandbox.spawn("unshare", "--net", "--pid", "--kill-child", "--mount-proc", "bash", "-c", script, cwd=clone, env=env)
+    demo.wait_for_log("the cluster keeps running", limit=2 * LIMIT)
+    assert "needs ETCD_PORT=2479" in run("./quickstart", cwd=clone, env=env, status=1).stderr
 
 
 def test_git_that_converts_line_ends_leaves_our_files_alone(tmp_path):

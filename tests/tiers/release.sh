@@ -27,7 +27,7 @@ tier() {
     fi
 }
 
-tier optimized env SANITIZE=0 ./quickstart check-all # some races show only without sanitizers
+tier optimized env SANITIZE=0 WERROR=1 ./quickstart check-all # some races show only without sanitizers
 tier ci .ci/run
 for release in bookworm trixie; do
     tier "$release-user" tests/tiers/debian.sh "$release" user demo check
