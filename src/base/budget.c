@@ -41,7 +41,7 @@ static bool has_room(const struct budget_account *account, size_t size)
     if (account->held + client + all < limit) return true;
 
     /* The claims above count for less than 1.5 times the limit, so they cannot take this reserve. */
-    return client == 0 && size <= limit / 64 && all < limit + limit / 2 + limit / 8;
+    return client == 0 && size <= limit / 4 && all < limit + limit / 2 + limit / 8;
 }
 
 /* The claim has left its account's fair queue. */

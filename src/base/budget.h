@@ -12,7 +12,8 @@
  *   - However large that last claim was, a connection counts against the other connections for a third of the limit at
  *     most, and a client against the other clients for half.
  *   - The first BUDGET_ALLOWANCE bytes of a connection are free.
- *   - Beyond the limit, there is a reserve for one modest claim of each client that holds nothing.
+ *   - Beyond the limit, there is a reserve for each client that holds nothing: one claim of up to a quarter of the
+ *     limit. So slow readers of huge lists do not keep others from ordinary ones.
  *
  * A huge claim still stops its own connection for as long as it lasts. So a connection may have a second account, in a
  * budget that is only for small claims.

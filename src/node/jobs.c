@@ -321,7 +321,9 @@ static uint64_t expected_bytes(struct node *node, struct node_request *request, 
     uint64_t bytes = MAX(progress.bytes, demand.answer_keys * per_key);
     bool is_long =
         MAX(node_demand_rows(demand), progress.work) > LONG_SLICES * node->config.limits.range_slice;
-    return is_long ? MAX(bytes, request->identity.origin.responses->budget->limit / LONG_JOBS) : bytes;
+    const struct budget_account *account = request->identity.origin.responses;
+    if (account->small != NULL) account = account->small; /* so that it does not wait for long lists */
+    return is_long ? MAX(bytes, account->budget->limit / LONG_JOBS) : bytes;
 }
 
 /* Reads one slice. Then the job is answered, or waits for its pages or its next quantum. */

@@ -153,7 +153,7 @@ static void no_number_of_large_claims_takes_the_reserve(void **state)
     struct bank *bank = *state;
     for (size_t i = 0; i < ACCOUNTS; i++) budget_open(&bank->accounts[i], &bank->budget, i);
     for (size_t i = 1; i < ACCOUNTS; i++) gets(bank, i, i == 1 ? LIMIT / 2 - MIB : LIMIT);
-    assert_true(gets(bank, 0, MIB));
+    assert_true(gets(bank, 0, LIMIT / 4));
     assert_false(gets(bank, 0, MIB));
 }
 
