@@ -83,16 +83,19 @@ static void judge(struct roll_call *call, bool is_over)
     rpc_try_again(rpc);
 }
 
-/* For a member whose probe has failed. A frozen member keeps its streams, too, but it says nothing, and the probe
- * times out. If the probe fails sooner, a stream in one direction is enough: followers send each other nothing. */
+/* For a member whose probe has failed. A frozen member keeps its streams, too, but its keepalives stop. If only the
+ * other member can dial, two followers hear nothing of each other. Then its stream to this member has to do, unless the
+ * probe has timed out. */
 static bool is_connected(const struct roll_call *call, uint64_t member_id)
 {
     const struct peer *peer = call->peers->closed ? NULL : peers_find(call->peers, member_id);
     if (peer == NULL) return false;
-    if (!peer->readers[PEER_STREAM_MESSAGE].attached && peer->writers[PEER_STREAM_MESSAGE].exchange == NULL)
-        return false;
     int64_t now = clock_monotonic();
-    return now - call->began < REFUSED_WITHIN || peer->link_state.heard_at > call->began + PEER_SILENT;
+    bool is_heard = now - peer->link_state.heard_at < PEER_ALIVE_INTERVAL + PEER_SILENT;
+    if (peer->readers[PEER_STREAM_MESSAGE].attached) return is_heard;
+
+    bool is_refused = now - call->began < REFUSED_WITHIN;
+    return peer->writers[PEER_STREAM_MESSAGE].exchange != NULL && (is_heard || is_refused);
 }
 
 static bool take_probe(void *context, uint64_t member_id, int status, struct bytes body)
