@@ -19,6 +19,20 @@ static void a_healthy_cluster_has_no_findings(void **state)
     model_free(model);
 }
 
+static void a_read_of_our_own_that_overlaps_a_scrape_is_no_load(void **state)
+{
+    (void)state;
+    struct model *model = new_cluster();
+    refresh(model);
+    refresh(model);
+    model->members[0]->own.ranges += 100;
+    refresh(model);
+    told[0].ranges = 100 / (rounds + 1.0);
+    refresh(model);
+    assert_true(model->members[0]->range_rate < 1);
+    model_free(model);
+}
+
 static void reasons_for_a_silent_member_are_distinguished(void **state)
 {
     (void)state;
@@ -948,6 +962,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_healthy_cluster_has_no_findings),
+        cmocka_unit_test(a_read_of_our_own_that_overlaps_a_scrape_is_no_load),
         cmocka_unit_test(reasons_for_a_silent_member_are_distinguished),
         cmocka_unit_test(the_error_at_an_endpoint_decides_the_finding),
         cmocka_unit_test(a_row_says_what_the_finding_says),
