@@ -129,6 +129,7 @@ static bool grant_the_same(const item *one, const item *other)
 struct permission_order_doubts permission_order_doubts(const struct auth_role *role,
                                                        const struct auth_permission *added)
 {
+    if (auth_replaced_permission(role, added) != NULL) return (struct permission_order_doubts){0};
     size_t count = role->permission_count + 1;
     item *stable = mem_zalloc(2 * count, sizeof(*stable)), *unstable = stable + count;
     for (size_t i = 0; i < count; i++)

@@ -19,7 +19,7 @@ struct permission_order_doubts {
     bool any_go; /* any etcd: the result depends on Go's pseudo-random numbers, which have changed */
 };
 
-/* For the role with one more permission. */
+/* For a grant that is yet to be applied to the role. */
 struct permission_order_doubts permission_order_doubts(const struct auth_role *role,
                                                        const struct auth_permission *added);
 

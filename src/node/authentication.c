@@ -11,6 +11,7 @@
 #include "node/node_internal.h"
 
 #include "api/canonical.h"
+#include "auth/permission_order.h"
 #include "base/text.h"
 #include "base/wire.h"
 
@@ -395,6 +396,11 @@ struct error *node_apply_role_grant_permission(struct node *node, struct node_ap
         .key = permission.at[PERMISSION_KEY],
         .range_end = permission.at[PERMISSION_END],
     };
+    const struct auth_role *role = auth_find_role(node->auth, fields.at[NAME]);
+    if (role != NULL && auth_is_range(granted.key, granted.range_end) &&
+        permission_order_doubts(role, &granted).stable)
+        node_cover_entry(node, application->entry->index);
+
     enum auth_order order = application->view.is_header_last ? AUTH_ORDER_STABLE : AUTH_ORDER_ETCD;
     application->status = auth_role_grant_permission(node->auth, fields.at[NAME], &granted, order);
     respond(node, application);

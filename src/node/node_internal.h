@@ -860,6 +860,8 @@ void node_note_v2_entry(struct node *node, const struct raft_entry *entry);
 void node_note_entry(struct node *node, const struct node_entry_view *view, uint64_t index);
 /* The same after a change of members. etcd 3.4 and 3.5 would refuse a second learner when they replay it. */
 void node_note_member_change(struct node *node, uint64_t index);
+/* Another release might apply this entry differently. So it is not replayed, and whoever lacks it gets a snapshot. */
+void node_cover_entry(struct node *node, uint64_t index);
 /* The cluster version. Returns false until the leader has heard from all members of a new cluster. */
 bool node_settled_version(const struct node *node, struct version *version);
 /* Whether a member that has just connected is about to report a release that may matter to the gate. */

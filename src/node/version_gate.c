@@ -228,12 +228,13 @@ bool node_gate_admits_learner(const struct node *node)
 
 enum sorter { EARLIER_CETCD = 1, ETCD = 2, ETCD_WITH_OLD_GO = 4 };
 
-/* The set of those that the other members may be, apart from releases that know both orders. */
+/* The set of those that the other members may be, apart from releases that know both orders. One
+ * that is away may return as any release, but then gets a snapshot (node_cover_entry). */
 static unsigned other_sorters(const struct node *node)
 {
     /* What our first releases report. They have no version limit, and so look like etcd. */
     const struct version first_cetcd = {.major = 3, .minor = 6, .patch = 14};
-    unsigned sorters = has_unknown_member(node) ? EARLIER_CETCD | ETCD : 0;
+    unsigned sorters = 0;
     for (const struct node_peer *peer = node->peers; peer < node->peers + node->peer_count; peer++) {
         struct version release = release_of(node, peer);
         if (version_is_zero(release) || peer->sorts_like_etcd) continue;
@@ -241,7 +242,7 @@ static unsigned other_sorters(const struct node *node)
         if (version_compare(release, first_cetcd) == 0) sorters |= EARLIER_CETCD;
         if (release.minor <= 5 && release.patch < (release.minor == 5 ? 8 : 25)) sorters |= ETCD_WITH_OLD_GO;
     }
-    return sorters;
+    return sorters == 0 && has_unknown_member(node) ? EARLIER_CETCD : sorters;
 }
 
 enum auth_order node_gate_grant_order(const struct node *node)
@@ -259,7 +260,6 @@ bool node_gate_admits_grant(const struct node *node, const struct node_request *
     const struct auth_permission granted = {.type = (uint64_t)grant->perm->permtype,
                                             .key = message_bytes(grant->perm->key),
                                             .range_end = message_bytes(grant->perm->range_end)};
-    if (auth_replaced_permission(role, &granted) != NULL) return true;
 
     const struct permission_order_doubts doubts = permission_order_doubts(role, &granted);
     unsigned doubted = (doubts.stable ? EARLIER_CETCD : 0U) | (doubts.any_go ? ETCD : 0U) |

@@ -112,22 +112,24 @@ static void stop_sending(struct node *node, uint64_t index)
     node->log_memory.has_surplus = node->more = true;
 }
 
+void node_cover_entry(struct node *node, uint64_t index)
+{
+    cover_by_snapshot(node, index);
+    stop_sending(node, index);
+}
+
 void node_note_entry(struct node *node, const struct node_entry_view *view, uint64_t index)
 {
     struct version first = node_first_release(view->field, view->message);
     if (!version_is_zero(first)) node->versions.after_3_4_index = index;
-    if (first.major != NODE_NO_RELEASE.major) return;
-    cover_by_snapshot(node, index);
-    stop_sending(node, index);
+    if (first.major == NODE_NO_RELEASE.major) node_cover_entry(node, index);
 }
 
 void node_note_member_change(struct node *node, uint64_t index)
 {
     struct version cluster;
     if (node->config.max_learners <= 1 || !node_settled_version(node, &cluster)) return;
-    if (version_compare_minor(cluster, version_of(3, 6)) >= 0) return;
-    cover_by_snapshot(node, index);
-    stop_sending(node, index);
+    if (version_compare_minor(cluster, version_of(3, 6)) < 0) node_cover_entry(node, index);
 }
 
 /* Whether an initial member has neither connected nor reported its release, and so may be any release. */

@@ -1,5 +1,6 @@
 """A grant replaces only the first permission on its key, so a role's rights depend on the order that etcd's unstable sort leaves."""
 import random
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from harness.options import each_seed
@@ -53,3 +54,22 @@ def test_all_members_agree_on_a_large_role(sandbox, release, refuses, seed):
         assert permissions(users[0]) == permissions(users[1])
     assert set(codes) <= {OK[0], FAILED_PRECONDITION}
     assert (codes.count(FAILED_PRECONDITION) > len(codes) / 4) == refuses
+
+
+@pytest.mark.parametrize("release", [OURS, LAST_RELEASE])
+@pytest.mark.parametrize("is_forgotten", [False, True], ids=["known", "not seen since the start"])
+def test_a_member_that_has_missed_concurrent_grants_may_return_as_any_release(cluster, release, is_forgotten):
+    first, second, away = cluster
+    wait_for("they know each other's release", lambda: "not_decided" not in first.http("/version").text)
+    away.stop()
+    if is_forgotten:
+        first.stop()
+        first.start()
+    cluster.leader()
+    user = User(first)
+    user.add_role("role")
+    with ThreadPoolExecutor(10) as pool:
+        list(pool.map(lambda call: user.must(*call), (call for call in changes(3, count=70) if "Grant" in call[0])))
+    away.release, snapshots = release, len(away.records("applying snapshot"))
+    assert permissions(user) == permissions(User(second)) == permissions(User(away.start()))
+    assert len(away.records("applying snapshot")) > snapshots
