@@ -45,6 +45,7 @@ def test_a_loop_of_compacted_watches_gets_a_hundred_answers_a_second(member, reo
     assert time.monotonic() - began >= 1.5
 
 
+@pytest.mark.timed
 @pytest.mark.parametrize("create", [COMPACTED, REFUSED], ids=["compacted", "refused"])
 def test_failing_watches_do_not_hold_up_the_others_of_their_stream(member, create):
     """etcd's Go client resumes its watches one after the other. At a hundred a second, the stream's deadline would pass."""

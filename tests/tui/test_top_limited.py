@@ -1,5 +1,7 @@
 """etcdtop and diagnose for users who may not do everything."""
 import json
+import time
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from harness import users
@@ -67,10 +69,15 @@ def test_refusals_are_not_repeated_and_count_against_nobody(etcdtop, guarded):
     falls_silent(guarded, tops)
 
 
-def test_a_client_that_is_refused_again_and_again_is_still_found(sandbox, guarded):
-    read = " ".join(map(str, guarded.ctl_command("--user=alice:pw", "get", "/secret/plan")))
-    sandbox.spawn("sh", "-c", f"while sleep 0.05; do {read} 2>/dev/null; done")
-    wait_for("the refusals are a finding", lambda: client_findings(guarded))
+def test_a_client_that_is_refused_again_and_again_is_still_found(guarded):
+    """It keeps one connection: on a busy machine, an etcdctl for each call would be too slow to count as a loop."""
+    alice = users.as_user(guarded, "alice", "pw")
+    with ThreadPoolExecutor() as pool:
+        found = pool.submit(wait_for, "the refusals are a finding", lambda: client_findings(guarded))
+        while not found.done():
+            alice.get(b"/secret/plan")
+            time.sleep(0.02)
+        assert found.result()
 
 
 def test_the_views_show_what_the_user_may_see_and_follow_grants(etcdtop, guarded):
