@@ -51,7 +51,8 @@ def test_a_call_without_a_quorum_waits_for_the_quorum(cluster, call):
         follower.thaw()
 
 
-def test_a_write_to_a_slow_disk_waits_for_the_log_and_counts_once(sandbox, member):
+def test_a_write_to_a_slow_disk_waits_for_the_log_and_counts_once(sandbox):
+    member = sandbox.member("--election-timeout=50000").start()  # strace slows each look at it, and the write must not time out
     member.client.put(b"k")
     tracer = sandbox.spawn("strace", "-f", "-p", member.pid, "-o", os.devnull, "-e", "trace=fdatasync",
                            "-e", "inject=fdatasync:delay_enter=600s")
