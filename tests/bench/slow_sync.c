@@ -2,7 +2,7 @@
  * long, as on a slow disk. Unlike strace, this leaves all other system calls alone. It needs Linux 5.5, but not root.
  *
  * In place of MILLISECONDS, an absolute path names a file with two such numbers: for the files of the write-ahead log,
- * and for all others. It is read at each sync, so it may change. */
+ * and for all others. It may change, even while a sync waits. */
 #include <limits.h>
 #include <linux/filter.h>
 #include <linux/seccomp.h>
@@ -16,7 +16,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-enum { SYNCS_AT_ONCE = 4 };
+enum { SYNCS_AT_ONCE = 4, SLICE_MILLISECONDS = 100 };
 
 static int catch_syncs(void)
 {
@@ -46,6 +46,16 @@ static unsigned long milliseconds_for(const struct seccomp_notif *sync, const ch
     return strstr(path, "/member/wal") != NULL ? for_log : strtoul(second, NULL, 10);
 }
 
+static void hold(const struct seccomp_notif *sync, const char *setting)
+{
+    unsigned long waited = 0, wanted;
+    while ((wanted = milliseconds_for(sync, setting)) > waited + SLICE_MILLISECONDS) {
+        usleep(SLICE_MILLISECONDS * 1000);
+        waited += SLICE_MILLISECONDS;
+    }
+    if (wanted > waited) usleep((useconds_t)(wanted - waited) * 1000);
+}
+
 /* Runs in a child, which ends with the program. */
 static _Noreturn void delay_syncs(int listener, pid_t parent, const char *setting)
 {
@@ -53,7 +63,7 @@ static _Noreturn void delay_syncs(int listener, pid_t parent, const char *settin
     while (getppid() == parent) {
         struct seccomp_notif sync = {0};
         if (ioctl(listener, SECCOMP_IOCTL_NOTIF_RECV, &sync) != 0) continue;
-        usleep((useconds_t)milliseconds_for(&sync, setting) * 1000);
+        hold(&sync, setting);
         struct seccomp_notif_resp go_on = {.id = sync.id, .flags = SECCOMP_USER_NOTIF_FLAG_CONTINUE};
         ioctl(listener, SECCOMP_IOCTL_NOTIF_SEND, &go_on);
     }

@@ -11,7 +11,7 @@ import pytest
 from harness.programs import ETCD35, ETCD36, ETCD37, LAST_RELEASE, OURS, Release
 
 from . import scenario, trial
-from .verdict import TOLERANCES, Figures, judge
+from .verdict import TOLERANCES, Figures, figures_of, judge
 
 
 def release_in(folder: str) -> Release:
@@ -26,25 +26,30 @@ def newest_etcd() -> Release:
     sys.exit("compare: there is no etcd to compare with: run tests/get-etcd, or set ETCD37_BIN")
 
 
-def verdicts(ours: dict[str, Figures], theirs: dict[str, Figures]) -> dict[tuple[str, str], str]:
-    return {(stream, name): judge(name, ours[stream][name], theirs[stream][name])
+def pair_up(ours: dict[str, Figures], theirs: dict[str, Figures]) -> dict[tuple[str, str], tuple[float, float]]:
+    """Both values of each figure, by stream and name."""
+    silence = figures_of([], 0, scenario.SECONDS)
+    return {(stream, name): (ours.get(stream, silence)[name], theirs.get(stream, silence)[name])
             for stream in sorted({*ours, *theirs}) for name in TOLERANCES}
 
 
+def measure(chosen: scenario.Scenario, ours: Release, controls: list[Release]) -> dict[tuple[Release, str, str], tuple[float, float]]:
+    own, *others = trial.run(chosen, ours, controls)
+    return {(control, *figure): values for control, theirs in zip(controls, others, strict=True)
+            for figure, values in pair_up(own, theirs).items()}
+
+
 def compare(chosen: scenario.Scenario, options: argparse.Namespace, counts: dict[Release, collections.Counter[str]]) -> None:
-    ours, ours_again = trial.run(chosen, options.ours), None
-    for control in counts:
-        theirs = trial.run(chosen, control)
-        first = second = verdicts(ours, theirs)
-        if "worse" in first.values():
-            ours_again = ours_again or trial.run(chosen, options.ours)
-            second = verdicts(ours_again, trial.run(chosen, control))
-        for (stream, name), verdict in first.items():
-            if verdict == "worse" and second.get((stream, name)) != "worse":
-                verdict = "worse once"
-            counts[control][verdict] += 1
-            if verdict == "worse" or options.verbose:
-                print(f"  {verdict}: {stream}: {name} {ours[stream][name]:.2f}, on {control} {theirs[stream][name]:.2f}", flush=True)
+    first = measure(chosen, options.ours, list(counts))
+    winners = {control for (control, _, name), values in first.items() if judge(name, *values) == "worse"}
+    second = measure(chosen, options.ours, list(winners)) if winners else {}
+    for (control, stream, name), (ours, theirs) in first.items():
+        verdict = judge(name, ours, theirs)
+        if verdict == "worse" and judge(name, *second.get((control, stream, name), (0, 0))) != "worse" and name != "wrong answers":
+            verdict = "worse once"
+        counts[control][verdict] += 1
+        if verdict == "worse" or options.verbose:
+            print(f"  {verdict}: {stream}: {name} {ours:.2f}, on {control} {theirs:.2f}", flush=True)
 
 
 def main() -> int:

@@ -7,6 +7,10 @@ MEMBERS = 3
 # What may change during a run.
 CONDITIONS = {"round_trip_ms": (0, 2, 20, 70, 140, 200), "log_sync_ms": (1, 1, 10, 30, 100), "database_sync_ms": (1, 1, 10, 30, 100),
               "link_mbit": (3, 10, 100), "busy_processors": (0, 0, 0, 1, 2)}
+FOREVER = 1000000
+# The milliseconds that a sync of the log and one of the database then take at least.
+DISK_FAULTS = {"slow_log": (1000, 0), "slow_database": (0, 3000), "frozen_database": (0, FOREVER), "frozen_disk": (FOREVER, FOREVER),
+               "sound_disk": (0, 0)}
 ALL, BALANCER, SLOW_LINK = "all", "balancer", "slow link"
 
 
@@ -22,7 +26,7 @@ class Application(NamedTuple):
 
 class Event(NamedTuple):
     at: int
-    action: str  # a method of Trial, or a key of CONDITIONS
+    action: str  # a method of Trial, or a key of CONDITIONS or DISK_FAULTS
     value: int   # the member, or the condition's new value
 
 
@@ -41,20 +45,31 @@ class Scenario(NamedTuple):
                 "; ".join(f"{event.at} s: {event.action} {event.value}" for event in self.events))
 
 
-def _choose_event(rng: random.Random, at: int) -> Event:
+def _choose_event(rng: random.Random, at: int, busy: int) -> Event:
     action = rng.choice(("restart", "restart", "crash", "compact", "compact", "add_and_remove_learner", rng.choice(list(CONDITIONS))))
-    return Event(at, action, rng.choice(CONDITIONS.get(action, range(MEMBERS))))
+    return Event(at, action, rng.choice(CONDITIONS.get(action, (busy, busy, *range(MEMBERS)))))
+
+
+def _choose_events(rng: random.Random, busy: int) -> tuple[Event, ...]:
+    if rng.random() < 0.6:
+        return tuple(_choose_event(rng, at, busy) for at in (2, 6, 15))
+
+    fault = rng.choice(("damage", "damage", *(name for name, delays in DISK_FAULTS.items() if any(delays))))
+    members, end = rng.sample(range(MEMBERS), rng.choice((1, 1, 2, 3))), rng.choice((10, 15, 23))
+    return (_choose_event(rng, 1, busy), *(Event(5, fault, member) for member in members),
+            *(Event(end, "sound_disk", member) for member in members))
 
 
 def choose(seed: int) -> Scenario:
     rng = random.Random(seed)
-    writers, size = rng.choice(((5, 100), (200, 100), (200, 100), (50, 2000), (4, 50000)))
-    applications = (*(Application("writer", member, writers, size) for member in range(MEMBERS)),
-                    Application("locker", rng.choice((ALL, rng.randrange(MEMBERS)))),
-                    Application("watcher", rng.randrange(MEMBERS), count=rng.choice((10, 3000))),
+    busy = rng.randrange(MEMBERS)  # it has the most clients, and the most events
+    load = rng.choice(((2, 100), (1000, 100), (400, 100), (100, 2000), (3, 50000)))
+    applications = (*(Application("writer", member, *(load if member == busy else (2, 100))) for member in range(MEMBERS)),
+                    Application("locker", rng.choice((ALL, busy))),
+                    Application("watcher", busy, count=rng.choice((10, 3000))),
                     Application("lister", SLOW_LINK),
-                    Application("grpc", rng.randrange(MEMBERS)),
+                    Application("grpc", rng.choice((ALL, rng.randrange(MEMBERS)))),
                     Application("json", BALANCER))
     return Scenario(conditions={name: rng.choice(values) for name, values in CONDITIONS.items()},
                     processors=rng.choice((2, 32)), is_secured=rng.random() < 0.3, budget_mb=rng.choice((0, 0, 32)),
-                    list_mb=rng.choice((1, 20, 120)), applications=applications, events=tuple(_choose_event(rng, at) for at in (2, 6, 15)))
+                    list_mb=rng.choice((1, 20, 120)), applications=applications, events=_choose_events(rng, busy))

@@ -1,8 +1,11 @@
-"""Runs one scenario on one build. The data are in memory, so that the syncs take only as long as the scenario says."""
-import collections
+"""Runs one scenario on several builds. The data are in memory, so that the syncs take only as long as the scenario says."""
 import contextlib
+import mmap
+import re
 import sys
+import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from harness import users
@@ -14,20 +17,22 @@ from harness.sandbox import Sandbox
 from harness.waiting import wait_for
 from torture.relays import HOST, Network
 
-from .scenario import ALL, BALANCER, CONDITIONS, MEMBERS, SECONDS, SLOW_LINK, Application, Scenario
+from .application import CONFIG
+from .scenario import ALL, BALANCER, CONDITIONS, DISK_FAULTS, MEMBERS, SECONDS, SLOW_LINK, Application, Scenario
 from .verdict import Figures, figures_of, read_streams
 
 PASSWORD, WARM_UP, DOWNTIME = "rootpw", 5, 1
 
 
 class Trial:
-    def __init__(self, sandbox: Sandbox, network: Network, scenario: Scenario, release: Release):
-        self.sandbox, self.network, self.scenario = sandbox, network, scenario
+    def __init__(self, sandbox: Sandbox, network: Network, scenario: Scenario, release: Release, is_control: bool):
+        self.sandbox, self.network, self.scenario, self.is_control = sandbox, network, scenario, is_control
         self.security = Certificates(str(sandbox.folder)).security() if scenario.is_secured else None
         # As a variable, because a release only warns about one that it does not know.
         env = {"GOMAXPROCS": str(scenario.processors), "ETCD_MAX_INFLIGHT_BYTES": str(scenario.budget_mb << 20)}
-        self.cluster = sandbox.cluster([release] * MEMBERS, env=env, security=self.security,
-                                       wrapper=[built("tests/bench/slow_sync"), sandbox.path("syncs")])
+        self.cluster = sandbox.cluster([release] * MEMBERS, env=env, security=self.security)
+        self.disks = dict.fromkeys(self.cluster, "sound_disk")
+        self.damaged: list[Member] = []
         self.slow_link = sandbox.relay(self.cluster[0].port, deaf=False)
         self.balancer = f"{HOST}:{sandbox.port()}"
         self.conditions = dict.fromkeys(CONDITIONS, 0)
@@ -35,14 +40,21 @@ class Trial:
 
     # ---- conditions and events ----
 
+    def _write_delays(self, member: Member) -> None:
+        usual = self.conditions["log_sync_ms"], self.conditions["database_sync_ms"]
+        self.sandbox.path("syncs").write_text("{} {}".format(*map(max, usual, DISK_FAULTS[self.disks[member]])))
+        self.sandbox.path("syncs").rename(self.sandbox.path(f"{member}.syncs"))
+
     def set_conditions(self, changes: dict[str, int]) -> None:
         self.conditions |= changes
         self.network.latency = self.conditions["round_trip_ms"] / 2000
         self.slow_link.rate = self.conditions["link_mbit"] * 1e6 / 8
-        self.sandbox.path("syncs").write_text("{log_sync_ms} {database_sync_ms}".format(**self.conditions))
+        for member in self.cluster:
+            self._write_delays(member)
         for spinner in self.spinners:
             spinner.kill()
-        self.spinners = [self.sandbox.spawn("sh", "-c", "while :; do :; done") for _ in range(self.conditions["busy_processors"])]
+        count = 0 if self.is_control else self.conditions["busy_processors"]  # the builds share the processors
+        self.spinners = [self.sandbox.spawn("sh", "-c", "while :; do :; done") for _ in range(count)]
 
     def _come_back(self, member: Member) -> None:
         self.network.close_port(member)
@@ -57,6 +69,17 @@ class Trial:
     def crash(self, member: Member) -> None:
         member.kill()
         self._come_back(member)
+
+    def damage(self, member: Member) -> None:
+        """Flips a bit of a value that clients read. A control would serve it, so its member is killed instead."""
+        self.damaged.append(member)
+        if self.is_control:
+            member.kill()
+            self.network.close_port(member)
+            return
+        with member.db.open("r+b") as file, mmap.mmap(file.fileno(), 0) as data:
+            for place in [found.start() for found in re.finditer(CONFIG, data)]:
+                data[place] ^= 1
 
     def _as_root(self, member: Member) -> Client:
         return member.connect(metadata=users.as_user(member, "root", PASSWORD).metadata if self.security else ())
@@ -76,6 +99,7 @@ class Trial:
     def _bootstrap(self) -> None:
         self.set_conditions({})
         for member in self.cluster:
+            member.wrapper = [built("tests/bench/slow_sync"), self.sandbox.path(f"{member}.syncs")]
             member.relay_port = self.sandbox.port()
             member.flags.append(f"--initial-advertise-peer-urls=http://{HOST}:{member.relay_port}")
             self.network.open_port(member)
@@ -85,7 +109,7 @@ class Trial:
         first = self.cluster[0]
         self.cluster.start().move_leader(first)
 
-        first.client.put(b"/config", bytes(6000))
+        first.client.put(b"/config", CONFIG)
         for number in range(self.scenario.list_mb):
             first.client.put(b"/list/%d" % number, bytes(1000000))
         if self.security:
@@ -104,8 +128,9 @@ class Trial:
             return self.sandbox.spawn(*program, f"--role={application.role}", f"--count={application.count}",
                                       f"--size={application.size}", *login, *addresses, stdout=calls)
 
-    def run(self) -> dict[str, Figures]:
+    def run(self, others: threading.Barrier) -> dict[str, Figures]:
         self._bootstrap()
+        others.wait()
         self.set_conditions(self.scenario.conditions)
         processes = {application: self._start(application) for application in self.scenario.applications}
         start = time.time() + WARM_UP
@@ -113,20 +138,31 @@ class Trial:
             time.sleep(max(0, start + event.at - time.time()))
             if event.action in CONDITIONS:
                 self.set_conditions({event.action: event.value})
+            elif event.action in DISK_FAULTS:
+                self.disks[self.cluster[event.value]] = event.action
+                self._write_delays(self.cluster[event.value])
             else:
                 getattr(self, event.action)(self.cluster[event.value])
         time.sleep(max(0, start + SECONDS - time.time()))
 
-        for process in *processes.values(), *self.cluster:
+        for process in *processes.values(), *self.cluster.others(*self.damaged):
             process.check_alive()
             process.kill()
-        figures = collections.defaultdict(lambda: figures_of([], 0, SECONDS))  # for a stream that never got an answer
+        figures = {}
         for application in processes:
             for stream, calls in read_streams(self.sandbox.path(str(application)).read_text().split("\n")[:-1]).items():
                 figures[f"{application}: {stream}"] = figures_of(calls, start, start + SECONDS)
         return figures
 
 
-def run(scenario: Scenario, release: Release) -> dict[str, Figures]:
-    with contextlib.closing(Network()) as network, Sandbox(in_memory=True) as sandbox:
-        return Trial(sandbox, network, scenario, release).run()
+def run(scenario: Scenario, ours: Release, controls: list[Release]) -> list[dict[str, Figures]]:
+    """Runs all builds at the same time, so that they share whatever else the machine does."""
+    builds = [(ours, False), *((control, True) for control in controls)]
+    start = threading.Barrier(len(builds), timeout=120)
+
+    def run_one(build: tuple[Release, bool]) -> dict[str, Figures]:
+        with contextlib.closing(Network()) as network, Sandbox(in_memory=True) as sandbox:
+            return Trial(sandbox, network, scenario, *build).run(start)
+
+    with ThreadPoolExecutor(len(builds)) as threads:
+        return list(threads.map(run_one, builds))

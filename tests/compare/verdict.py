@@ -5,6 +5,7 @@ from collections.abc import Iterable
 from typing import NamedTuple
 
 Figures = dict[str, float]
+PERIOD = 0.1  # of the clients' calls
 
 
 class Tolerance(NamedTuple):
@@ -16,7 +17,8 @@ class Tolerance(NamedTuple):
 
 # To check these, compare a build with itself: it must show no loss.
 TOLERANCES = {"failed %": Tolerance(1.5, 3), "outage s": Tolerance(1.5, 1.5), "p99 s": Tolerance(1.5, 0.5),
-              "calls/s": Tolerance(1.2, 0.2, more_is_better=True), "lost leases": Tolerance(1, 0), "ended watches": Tolerance(1, 0)}
+              "calls/s": Tolerance(1.2, 0.2, more_is_better=True), "lost leases": Tolerance(1, 0), "ended watches": Tolerance(1, 0),
+              "wrong answers": Tolerance(1, 0)}
 
 
 class Call(NamedTuple):
@@ -25,15 +27,20 @@ class Call(NamedTuple):
     ended: float
 
 
+def _calls_due(calls: Iterable[Call]) -> float:
+    """A call stands for all that were due while it lasted. Otherwise a quick refusal would look worse than a timeout."""
+    return sum(max(1, (call.ended - call.began) / PERIOD) for call in calls)
+
+
 def figures_of(calls: list[Call], start: float, end: float) -> Figures:
     calls = [call for call in calls if start <= call.ended <= end]
     counts = collections.Counter(call.outcome for call in calls)
     successes = sorted(call.ended for call in calls if call.outcome == "ok")
     durations = sorted(call.ended - call.began for call in calls) or [end - start]
-    return {"failed %": 100 * counts["failed"] / max(len(calls), 1),
+    return {"failed %": 100 * _calls_due(call for call in calls if call.outcome == "failed") / max(_calls_due(calls), 1),
             "outage s": max(later - earlier for earlier, later in itertools.pairwise([start, *successes, end])),
             "p99 s": durations[len(durations) * 99 // 100], "calls/s": counts["ok"] / (end - start),
-            "lost leases": counts["lost-lease"], "ended watches": counts["ended-watch"]}
+            "lost leases": counts["lost-lease"], "ended watches": counts["ended-watch"], "wrong answers": counts["wrong"]}
 
 
 def read_streams(lines: Iterable[str]) -> dict[str, list[Call]]:

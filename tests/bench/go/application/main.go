@@ -47,10 +47,12 @@ func main() {
 	select {}
 }
 
+// write makes at most 500 calls a second, so many writers come in bursts.
 func write(client *clientv3.Client) {
 	value := strings.Repeat("v", *size)
+	interval := max(period, time.Duration(*count)*2*time.Millisecond)
 	for i := range *count {
-		go repeat("puts", period, timeout, func(limited context.Context) (any, error) {
+		go repeat("puts", interval, timeout, func(limited context.Context) (any, error) {
 			return client.Put(limited, fmt.Sprint("/jobs/", i), value)
 		})
 	}
