@@ -17,8 +17,10 @@ struct error *housekeeping_check_files(const struct server *server)
 {
     const struct datadir *directory = &server->member.directory;
     bool has_database = true, has_log = true;
-    /* If only the file is gone, that is damage, which the scrub finds. */
-    bool may_lack_file = server->options->scrub_rate != 0 || engine_fitness(server->engine) != NODE_FIT;
+    /* If only the file is gone, that is damage, which the scrub finds. Only another member's database can cure it. */
+    const struct fitness *fitness = engine_fitness(server->engine);
+    bool may_lack_file = !fitness_allows(fitness, MAY_APPLY) ||
+                         (server->options->scrub_rate != 0 && !fitness_is(fitness, FITNESS_DATA_DEGRADED));
     struct error *error =
         fs_exists(fs_real(), may_lack_file ? directory->snap : directory->database, &has_database);
     if (error == NULL) error = wal_exists(fs_real(), directory->wal, &has_log);

@@ -181,6 +181,7 @@ void lifecycle_connect_engine(struct server *server, struct engine_config *confi
     config->on_membership = on_membership;
     config->on_published = on_published;
     config->on_removed = on_removed;
+    config->on_withdrawal = withdrawal_set;
     config->on_failed = on_failed;
     config->context = server;
 }

@@ -25,6 +25,10 @@ static void on_accept(void *context, size_t index, struct transport *transport)
 {
     struct bound *bound = context;
     struct server *server = bound->server;
+    if (bound->traffic >= TRAFFIC_GRPC_HTTP && atomic_load(&server->is_withdrawn)) {
+        transport_close(transport, NULL); /* it was on its way, or came to a unix socket */
+        return;
+    }
     if (bound->traffic != TRAFFIC_PEER)
         accounting_accept(server->accounting, transport,
                           seats_taken(server->seats) >= server->connection_limit);

@@ -368,6 +368,7 @@ static void connect_metrics(struct server *server)
     observe_calls(server);
     service_watch_metrics_init(&server->watch_metrics);
     server->metrics.watches = &server->watch_metrics;
+    server->metrics.fitness = engine_fitness(server->engine);
     server->metrics.node = engine_node_metrics(server->engine);
     server->metrics.wal = &server->wal_metrics;
     server->metrics.snap = &server->snap_metrics;

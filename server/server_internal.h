@@ -1,5 +1,5 @@
 /* Shared by the files of the server. server.c builds and runs the member, ports.c listens, lifecycle.c handles
- * events, housekeeping.c removes old files, and server_stop.c shuts everything down. */
+ * events, withdrawal.c sends clients away, housekeeping.c removes old files, and server_stop.c shuts everything down. */
 #ifndef SERVER_SERVER_INTERNAL_H
 #define SERVER_SERVER_INTERNAL_H
 
@@ -55,6 +55,13 @@ struct bound {
 /* How long a stopping member waits for the requests that it has accepted. Docker kills it after ten seconds. */
 #define SERVER_ANSWER_TIME (5 * SECOND)
 
+/* Tells a loop that server.is_withdrawn has changed. */
+struct withdrawal {
+    struct loop_task task;
+    atomic_bool is_posted;
+    struct loop_timer grace; /* of an I/O loop's connections */
+};
+
 /* The servers of one I/O loop. */
 struct io {
     struct server *server;
@@ -65,6 +72,7 @@ struct io {
     struct http_router client_router, early_router;
     struct http_endpoints endpoints; /* a copy of the server's, with this loop's gRPC server */
     struct loop_task open, close;
+    struct withdrawal withdrawal;
 };
 
 /* The loop for all communication with other members. */
@@ -136,6 +144,8 @@ struct server {
     struct engine_task give_up;
     struct loop_timer early; /* see ports_answer_early */
     bool accepts_clients;
+    atomic_bool is_withdrawn;
+    struct withdrawal withdrawal;
     struct initial_check {
         bool under_way, is_published; /* control loop: clients have to wait for the check */
         struct loop_task checked;     /* posts the result to the control loop */
@@ -179,6 +189,11 @@ void lifecycle_connect_engine(struct server *server, struct engine_config *confi
 void lifecycle_catch_signals(struct server *server);
 /* Another member reports that this one has been removed, and refuses to talk to it. Any thread. */
 void lifecycle_told_removed(void *context);
+
+/* ---- withdrawal.c ---- */
+
+/* For engine_config.on_withdrawal. `context` is the server. */
+void withdrawal_set(void *context, bool withdraws);
 
 /* ---- housekeeping.c ---- */
 

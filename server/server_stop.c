@@ -25,6 +25,7 @@ static void part_closed(void *context)
 static void close_io(struct loop *loop, struct loop_task *task)
 {
     struct io *io = CONTAINER(task, struct io, close);
+    loop_timer_clear(loop, &io->withdrawal.grace);
     for (size_t i = 0; i < TRAFFIC_KINDS; i++)
         for (size_t j = 0; j < PROTECTIONS; j++) port_close(&io->ports[i][j]);
     accounting_close_loop(io->server->accounting, loop);

@@ -8,6 +8,7 @@
 #include "base/container.h"
 #include "base/duration.h"
 #include "base/optional_call.h"
+#include "member/divergence.h"
 #include "server/conditions/conditions.h"
 #include "server/conditions/tcp_counters.h"
 #include "server/log/logging.h"
@@ -118,7 +119,7 @@ static void check_disks(struct server *server)
     const char *fullest = NULL, *most_crowded = NULL;
     int64_t now = clock_monotonic();
     bool may_warn = server->vitals.warned_at == 0 || now - server->vitals.warned_at >= WARN_INTERVAL;
-    bool is_damaged = metric_gauge_read(&server->metrics.node->fitness) == NODE_DAMAGED;
+    bool is_damaged = fitness_is(engine_fitness(server->engine), FITNESS_DATA_DAMAGED);
 
     server->vitals.disks_seen = (struct vitals_disks){0};
     for (size_t i = 0; i < sizeof(paths) / sizeof(paths[0]); i++) {
@@ -164,10 +165,21 @@ static void check_disks(struct server *server)
     server->vitals.warned_at = now;
 }
 
+/* The condition lasts until the operator has moved the file away. */
+static void check_divergence(const struct server *server)
+{
+    struct buf kept = {0};
+    if (divergence_describe(&server->member, &kept))
+        log_warn(&conditions_unlogged, "this member was outvoted, and has kept its former database",
+                 LOG_STRING("error", buf_string(&kept)));
+    buf_deinit(&kept);
+}
+
 static void check_files(uv_work_t *work)
 {
     struct server *server = work->data;
     check_disks(server);
+    check_divergence(server);
     restart_check_when_due(&server->vitals.restart_check, server->options, &server->security, server->logger);
 }
 
@@ -298,7 +310,7 @@ static void report_fitness(struct server *server, Cetcdpb__Report *report, struc
         [NODE_HUNG] = CETCDPB__REPORT__FITNESS__HUNG,
         [NODE_DAMAGED] = CETCDPB__REPORT__FITNESS__DAMAGED,
         [NODE_DIVERGED] = CETCDPB__REPORT__FITNESS__DIVERGED};
-    report->fitness = told[metric_gauge_read(&server->metrics.node->fitness)];
+    report->fitness = told[fitness_cause(engine_fitness(server->engine))];
     report->never_heals = !server->options->self_heal;
     report->heals = metric_read(&server->metrics.node->repairs);
     if (server->node_config.disk != NULL) report->disk = arena_strdup(arena, server->node_config.disk);

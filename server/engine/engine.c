@@ -130,7 +130,7 @@ struct engine {
     atomic_bool failed;
     atomic_bool end_workers; /* the threads of run_works end once their mailboxes are empty */
     bool stopping;           /* node thread; finish pending work and then end */
-    bool published, removed;
+    bool withdraws, published, removed;
 };
 
 static void worker_init(struct worker *worker, struct engine *engine)
@@ -389,11 +389,19 @@ static void hand_out_to_backend(struct engine *engine, struct node_ready *ready)
     }
 }
 
+static void hand_out_withdrawal(struct engine *engine, bool withdraws)
+{
+    if (engine->withdraws == withdraws || engine->config.on_withdrawal == NULL) return;
+    engine->withdraws = withdraws;
+    engine->config.on_withdrawal(engine->config.context, withdraws);
+}
+
 static void hand_out(struct engine *engine, struct node_ready *ready)
 {
     const struct engine_config *config = &engine->config;
     hand_out_log_writes(engine, ready->log_writes);
     hand_out_to_backend(engine, ready);
+    hand_out_withdrawal(engine, ready->withdraws);
     /* Report this first, because a client might contact other members right after its reply. */
     if (ready->membership_changed && config->on_membership != NULL)
         config->on_membership(config->context, node_cluster(engine->node));
@@ -611,6 +619,7 @@ static int64_t step_stand_in(struct engine *engine)
     if (error != NULL) engine_fail(engine, error);
     hand_out_log_writes(engine, ready.log_writes);
     hand_out_peer_messages(engine, ready.peer_messages);
+    hand_out_withdrawal(engine, ready.withdraws);
     return ready.wake_at;
 }
 
@@ -783,9 +792,9 @@ struct node_metrics *engine_node_metrics(struct engine *engine)
     return node_metrics(engine->node);
 }
 
-enum node_fitness engine_fitness(struct engine *engine)
+const struct fitness *engine_fitness(struct engine *engine)
 {
-    return (enum node_fitness)metric_gauge_read(&node_metrics(engine->node)->fitness);
+    return node_fitness(engine->node);
 }
 
 static void start_thread(struct worker *worker, void *(*run)(void *worker), const char *name)

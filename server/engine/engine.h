@@ -83,6 +83,8 @@ struct engine_config {
      * has been removed. Node thread. */
     void (*on_published)(void *context);
     void (*on_removed)(void *context);
+    /* Optional; node_ready.withdraws has changed. On the node thread, or the stand-in. */
+    void (*on_withdrawal)(void *context, bool withdraws);
     /* A disk has failed. Called at most once, on any thread. `error` is borrowed. */
     void (*on_failed)(void *context, const struct error *error);
     void *context;
@@ -122,6 +124,6 @@ void engine_write_version(struct engine *engine, struct buf *out);
 
 /* Any thread. */
 struct node_metrics *engine_node_metrics(struct engine *engine);
-enum node_fitness engine_fitness(struct engine *engine);
+const struct fitness *engine_fitness(struct engine *engine);
 
 #endif

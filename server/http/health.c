@@ -38,10 +38,11 @@ static bool is_excluded(struct http_exchange *exchange, const char *name)
 }
 
 /* Returns the result of a check that reads, "" for success, or NULL if the node is to be asked. A member whose database
- * is being replaced is alive: a restart would only make it begin again. */
+ * is being replaced is alive: a restart would only make it begin again. One is hung only while a majority serves
+ * without it. */
 static const char *result_if_unfit(const struct http_exchange *exchange, bool is_liveness)
 {
-    enum node_fitness fitness = engine_fitness(endpoints_of(exchange)->engine);
+    enum node_fitness fitness = fitness_cause(engine_fitness(endpoints_of(exchange)->engine));
     if (fitness == NODE_FIT) return NULL;
     return is_liveness && fitness != NODE_HUNG ? "" : api_error_text(API_ERROR_UNFIT);
 }

@@ -662,7 +662,7 @@ static void write_fitness(struct metrics_writer *writer, struct metrics_sources 
         "1 while this member serves no clients, because its database is damaged, has diverged or hangs.");
     for (enum node_fitness cause = NODE_FIT + 1; cause < NODE_FITNESSES; cause++) {
         snprintf(labels, sizeof(labels), "cause=\"%s\"", node_fitness_name(cause));
-        metrics_sample(writer, labels, metric_gauge_read(&sources->node->fitness) == cause);
+        metrics_sample(writer, labels, fitness_cause(sources->fitness) == cause);
     }
     metrics_begin(writer, "etcd_server_heals_total", "counter",
                   "Times that this member has replaced a damaged or diverged database, or a damaged WAL.");

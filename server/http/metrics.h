@@ -25,6 +25,7 @@ enum { METRICS_TLS_MAX = 5 };
 
 /* The sources of the values; all borrowed. The gRPC metrics of all loops are summed. */
 struct metrics_sources {
+    const struct fitness *fitness;
     struct node_metrics *node;
     struct wal_metrics *wal;
     struct backend_metrics *backend;

@@ -38,7 +38,7 @@ static void tell(struct http_exchange *exchange, const struct node_request *list
     /* Send an empty answer if another member has authentication enabled: this member may not have applied
      * that change yet. An unfit member may have lost that setting, so a fit one must vouch for it. */
     const struct http_endpoints *endpoints = http_request(exchange)->context;
-    bool is_known = engine_fitness(endpoints->engine) == NODE_FIT, is_enabled = false;
+    bool is_known = fitness_allows(engine_fitness(endpoints->engine), MAY_APPLY), is_enabled = false;
     for (size_t i = 0; i < waiting.n_others; i++) {
         is_known = is_known || waiting.others[i]->fitness == CETCDPB__REPORT__FITNESS__FIT;
         is_enabled = is_enabled || waiting.others[i]->has_authentication;

@@ -116,9 +116,10 @@ static bool enter(struct archiver *archiver)
     return true;
 }
 
-bool archiver_is_member_corrupt(struct node_metrics *node, uint64_t member_id)
+bool archiver_is_member_corrupt(struct engine *engine, uint64_t member_id)
 {
-    if (metric_gauge_read(&node->fitness) != NODE_FIT) return true;
+    struct node_metrics *node = engine_node_metrics(engine);
+    if (!fitness_allows(engine_fitness(engine), MAY_ARCHIVE)) return true;
     int64_t count = metric_gauge_read(&node->alarm_corrupt);
     for (int64_t i = 0; i < count && i < NODE_ALARMS_SHOWN; i++) {
         uint64_t id = metric_read(&node->alarm_members[CORRUPT][i]);
@@ -139,7 +140,7 @@ static bool look(void *context, struct backlog *backlog, struct member_archive_v
         .is_leader = metric_gauge_read(&node->is_leader) != 0,
         .is_current = revision_clock_is_current(archiver->config.clock),
         .divergences = metric_read(&node->divergences),
-        .is_corrupt = archiver_is_member_corrupt(node, archiver->config.member_id),
+        .is_corrupt = archiver_is_member_corrupt(archiver->config.engine, archiver->config.member_id),
         .is_in_doubt = metric_gauge_read(&node->alarm_corrupt) != 0,
         .keeps_former = metric_gauge_read(archiver->config.former_until) != 0,
         .is_stopping = archiver->detached.is_stopping,

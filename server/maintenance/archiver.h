@@ -44,7 +44,7 @@ void archiver_write_metrics(struct archiver *archiver, struct health_backups bac
                             struct metrics_writer *writer);
 
 /* Whether this member is unfit, or a CORRUPT alarm names it or no member at all. Any thread may call this. */
-bool archiver_is_member_corrupt(struct node_metrics *node, uint64_t member_id);
+bool archiver_is_member_corrupt(struct engine *engine, uint64_t member_id);
 /* Whether both paths exist on one file system. */
 bool archiver_is_same_disk(const char *one, const char *other);
 /* The id of the series that the member continues; 0: none. Any thread. */

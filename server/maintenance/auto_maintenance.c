@@ -103,7 +103,7 @@ static struct maintainer_view look(struct auto_maintenance *maintenance)
         .is_occupied = metric_gauge_read(&backend_metrics(maintenance->config.backend)->defragmenting) != 0,
         .is_behind = metric_gauge_read(&maintenance->node->published) == 0 ||
                      metric_gauge_read(&maintenance->node->applying_snapshot) != 0,
-        .is_corrupt = archiver_is_member_corrupt(maintenance->node, maintenance->config.member_id),
+        .is_corrupt = archiver_is_member_corrupt(maintenance->config.engine, maintenance->config.member_id),
         .backup_moved_at = atomic_load(&maintenance->backup_moved_at),
     };
 }
@@ -244,7 +244,7 @@ static bool backup_goes_on(void *context)
     int64_t now = clock_monotonic();
     atomic_store(&maintenance->backup_moved_at, now);
     return now < atomic_load(&maintenance->backs_up_until) &&
-           !archiver_is_member_corrupt(maintenance->node, maintenance->config.member_id);
+           !archiver_is_member_corrupt(maintenance->config.engine, maintenance->config.member_id);
 }
 
 /* Runs on the backup's thread. */

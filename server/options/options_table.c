@@ -358,7 +358,8 @@ const struct option option_table[] = {
          "Do not fsync. A crash can lose acknowledged writes."),
 
     OURS("self-heal", OPTION_BOOL, self_heal, "true",
-         "Replace damaged data with a copy from the other members."),
+         "Replace damaged data with a copy from the other members, and send clients to them while a disk "
+         "hangs."),
     SIZE("scrub-rate", OPTION_UINT, OF_OURS, scrub_rate, "4194304",
          "Bytes per second at which the database and the WAL are read back from the disk to find damage; 0: "
          "off."),

@@ -156,7 +156,7 @@ static struct peer_share *share_in_batch(struct peers *peers, uint64_t id)
 
 bool peers_heal(const struct peers *peers)
 {
-    return peers->engine != NULL && metric_gauge_read(&engine_node_metrics(peers->engine)->is_healing) != 0;
+    return peers->engine != NULL && !fitness_allows(engine_fitness(peers->engine), MAY_VOTE);
 }
 
 bool peers_must_lie_low(const struct peers *peers)

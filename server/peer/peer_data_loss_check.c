@@ -92,7 +92,7 @@ static void succeed(struct peer *peer, struct bytes body)
             view.has_started = cluster_member_is_published(&members[i]);
         if (!members[i].is_learner && view.voter_count < CLUSTER_MEMBERS_MAX)
             view.voters[view.voter_count++] = members[i].id;
-        /* While this member recovers from lost data (node/healing.c), connect to each member that the peer
+        /* While this member recovers from lost data (node/rejoin.c), connect to each member that the peer
          * lists. It must reach all voters, and its own log may name none of them. */
         if (peers_heal(peer->peers)) peers_add_remote(peer->peers, members[i].id, &members[i].peer_urls);
         cluster_member_deinit(&members[i]);

@@ -260,7 +260,7 @@ struct peers {
 /* ---- peer.c ---- */
 
 struct peer *peers_find(const struct peers *peers, uint64_t id);
-bool peers_heal(const struct peers *peers); /* node_is_healing */
+bool peers_heal(const struct peers *peers); /* node_is_rejoining */
 /* Whether this process heals, and nobody connects to it. It may then be a copy of a member that runs elsewhere. So it
  * exchanges no messages, and does not take the streams away from that one. */
 bool peers_must_lie_low(const struct peers *peers);

@@ -109,24 +109,14 @@ static bool needs_fit_member(const struct grpc_call *call)
                                     : !method->answers_while_unfit;
 }
 
-/* etcd's Go client repeats a range or a stream at another member after any Unavailable, but most other calls only after
- * this text, which tells it that nobody has seen the request (isSafeRetryMutableRPC in clientv3). */
-static const char *refusal_text(const struct grpc_call *call, enum api_error error)
-{
-    if (error != API_ERROR_UNFIT || grpc_call_is_for_another(call)) return api_error_text(error);
-    bool is_repeated =
-        grpc_call_method(call)->kind != GRPC_UNARY || service_method_of(call)->id == API_METHOD_RANGE;
-    bool is_go = bytes_contains(grpc_call_agent(call), "grpc-go/");
-    return is_go && !is_repeated ? "there is no connection available" : api_error_text(error);
-}
-
 static enum api_error check_call(const struct grpc_call *call)
 {
     const struct service_context *context = grpc_call_server_context(call);
     struct bytes value;
     if (grpc_call_metadata(call, "client-api-version", &value) && !text_is_utf8(value))
         return API_ERROR_INVALID_CLIENT_API_VERSION;
-    if (engine_fitness(context->engine) != NODE_FIT && needs_fit_member(call)) return API_ERROR_UNFIT;
+    if (!fitness_allows(engine_fitness(context->engine), MAY_APPLY) && needs_fit_member(call))
+        return API_ERROR_UNFIT;
     if (requires_leader(call) &&
         metric_gauge_read(&engine_node_metrics(context->engine)->expects_leader) == 0)
         return API_ERROR_NO_LEADER;
@@ -164,7 +154,7 @@ void service_intercept(struct grpc_call *call)
     enum api_error error = check_call(call);
     if (error != API_OK) {
         account_for_end(call, api_error_code(error), bytes_from_string(api_error_text(error)));
-        grpc_call_finish(call, api_error_code(error), bytes_from_string(refusal_text(call, error)));
+        grpc_call_finish(call, api_error_code(error), bytes_from_string(api_error_text(error)));
     } else if (follows_cluster(call) && requires_leader(call)) {
         leader_monitor_add(call);
     }

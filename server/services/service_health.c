@@ -23,7 +23,7 @@ static Grpc__Health__V1__HealthCheckResponse__ServingStatus status_now(const str
 {
     struct service_context *service = grpc_call_server_context(call);
     bool pauses = service->stop_on_defragment && atomic_load(&service->defragments) > 0;
-    return pauses || engine_fitness(service->engine) != NODE_FIT
+    return pauses || !fitness_allows(engine_fitness(service->engine), MAY_SERVE)
                ? GRPC__HEALTH__V1__HEALTH_CHECK_RESPONSE__SERVING_STATUS__NOT_SERVING
                : GRPC__HEALTH__V1__HEALTH_CHECK_RESPONSE__SERVING_STATUS__SERVING;
 }

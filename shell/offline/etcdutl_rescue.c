@@ -6,6 +6,7 @@
 #include "base/temporary.h"
 #include "fs/output_file.h"
 #include "member/restore.h"
+#include "rescue/device_check.h"
 #include "shell/base/operand.h"
 #include "shell/base/progress.h"
 #include "shell/offline/etcdutl.h"
@@ -157,7 +158,8 @@ struct finding {
     struct rescue_outcome outcome;
     const char *failure; /* why there is no outcome, or NULL */
     enum rescue_verdict verdict;
-    bool needs_donor; /* it can start, but serves only with a database from its leader */
+    bool depends_on_cache; /* see rescue_check_device */
+    bool needs_donor;      /* it can start, but serves only with a database from its leader */
     const struct rescue_source *better_copy; /* another directory of the same member, or NULL */
 };
 
@@ -263,6 +265,8 @@ static struct error *examine(struct examination *examination)
     struct finding *overall = &findings[sources->count > 1 ? sources->count : 0];
     examination->overall = overall;
     if (sources->count > 1) TRY(try_rescue(examination, sources->items, sources->count, overall));
+    for (size_t i = 0; i < sources->count; i++)
+        findings[i].depends_on_cache = rescue_check_device(sources->items[i]);
     return NULL;
 }
 
@@ -299,7 +303,12 @@ static void say_verdict(struct buf *out, const struct rescue_source *source, con
     };
     if (source->is_directory && source->has_diverged)
         rescue_report_paragraph(out, "  ", "Its data has diverged from that of a majority of the members.");
-    if (finding->needs_donor)
+    if (finding->depends_on_cache)
+        rescue_report_paragraph(
+            out, "  ",
+            "Do not reboot or unmount: only this host's memory has the right content. Copy the files to "
+            "another disk now, with \"cp -a\", and go on with the copy.");
+    else if (finding->needs_donor)
         rescue_report_paragraph(out, "  ",
                                 "The member can start, and will take its leader's database. That needs "
                                 "another voter with sound data, and --self-heal, which is the default. If it "
@@ -607,6 +616,7 @@ static int run_doctor(struct shell *shell, const struct invocation *line)
             (shell->style.format == OUTPUT_JSON ? show_findings_json : show_findings)(shell, &examination);
     for (size_t i = 0; i <= line->words.count; i++) {
         if (i < line->words.count && examination.findings[i].verdict != RESCUE_USABLE) status = EXIT_DAMAGED;
+        if (examination.findings[i].depends_on_cache) status = EXIT_DAMAGED;
         rescue_outcome_deinit(&examination.findings[i].outcome);
     }
     close_sources(&examination.sources);

@@ -250,7 +250,8 @@ struct error *backend_get_revision(struct backend *backend, struct bytes key, co
     TRY(get(backend, BUCKET_KEY, key, checksum != NULL, &found, value));
     if (found && (checksum == NULL || backend_checksum(*value) == *checksum)) return NULL;
 
-    TRY(backend_get(backend, BUCKET_KEY, key, &found, value)); /* to name the page, if the file is at fault */
+    TRY(backend_get(backend, BUCKET_KEY, key, &found, value)); /* reads a wrong page again, or names it */
+    if (found && checksum != NULL && backend_checksum(*value) == *checksum) return NULL;
     return note_damage(backend,
                        error_new(ERROR_CORRUPT, "a row of revision %llu is %s",
                                  (unsigned long long)be64_get(key.data),
@@ -415,15 +416,24 @@ static struct error *begin_reader(struct backend *backend, struct backend_reader
 struct error *backend_read_begin(struct backend *backend, struct backend_reader *reader)
 {
     TRY(begin_reader(backend, reader));
-    struct error *error = backend_refuse_damaged(reader->file);
+    struct error *error = bolt_refuse_damaged(reader->file->bolt);
     if (error != NULL) backend_read_end(reader);
     return error;
 }
 
-struct error *backend_refuse_damaged(const struct backend_file *file)
+void backend_tolerate_damage(struct backend *backend)
 {
-    const char *damage = bolt_damage(file->bolt);
-    return damage == NULL ? NULL : error_new(ERROR_CORRUPT, "the database is damaged: %s", damage);
+    bolt_tolerate_damage(backend->view.file->bolt, true);
+}
+
+void backend_preserve(struct backend *backend)
+{
+    backend->is_preserved = true;
+}
+
+bool backend_is_preserved(const struct backend *backend)
+{
+    return backend->is_preserved;
 }
 
 void backend_condemn(struct backend *backend, const char *reason)
@@ -431,6 +441,7 @@ void backend_condemn(struct backend *backend, const char *reason)
     struct backend_file *file =
         current_file(backend); /* after a defragmentation, reads may still use the former */
     error_free(bolt_note_damage(file->bolt, note_damage(backend, error_new(ERROR_CORRUPT, "%s", reason))));
+    bolt_tolerate_damage(file->bolt, false);
     backend_file_unref(file);
     backend_batch_unref(backend->active);
     backend->active = batch_new();
@@ -721,6 +732,8 @@ struct error *backend_commit(struct backend *backend, struct backend_batch *batc
     bolt_measure(bolt, backend->now, backend->now_context);
     struct error *error = bolt_note_damage(bolt, write_and_commit(bolt, batch));
     struct bolt_commit_times times = bolt_commit_times(bolt);
+    batch->met_damage = error_is(error, ERROR_CORRUPT);
+    if (batch->met_damage) bolt_tolerate_damage(bolt, false);
     if (error == NULL) backend_record(backend, batch);
     backend->written += backend_batch_bytes(batch);
     if (backend->written >= FORGET_AFTER) {
@@ -746,6 +759,8 @@ struct error *backend_committed(struct backend *backend, struct backend_batch *b
     backend->in_flight = NULL;
     backend->retired = batch;
     struct error *error = backend_refresh(backend);
+    if (error == NULL && batch->met_damage)
+        return error_new(ERROR_CORRUPT, "a commit has met a damaged page");
     return error == NULL ? NULL : error_wrap(error, "read what was committed");
 }
 

@@ -162,6 +162,12 @@ uint32_t backend_hash_finish(struct backend_hash_job *job);
 const char *backend_damage(const struct backend *backend);
 /* Declares the file damaged for this reason, unless it is already, and drops the active batch. */
 void backend_condemn(struct backend *backend, const char *reason);
+/* Until it is condemned, the damaged file gets new readers after all. They fail only if they meet the damage. */
+void backend_tolerate_damage(struct backend *backend);
+/* The next backend_install keeps the condemned file as PATH.diverged, however full the disk is. */
+#define BACKEND_DIVERGED_SUFFIX ".diverged"
+void backend_preserve(struct backend *backend);
+bool backend_is_preserved(const struct backend *backend);
 
 /* The last applied entry; 0: none yet. Both values are read from the bucket meta when the backend is
  * opened. */
@@ -205,14 +211,14 @@ void backend_limit_resident(void);
 
 /* ---- commit side ---- */
 
-/* Writes the batch to bolt and syncs the file. After ERROR_CORRUPT the file is as it was, and backend_damage
- * is set once the batch is given back. Any other error is fatal: a failed fsync is never retried, so stop the process. */
+/* Writes the batch to bolt and syncs the file. After ERROR_CORRUPT the file is as it was, and backend_committed
+ * fails likewise. Any other error is fatal: a failed fsync is never retried, so stop the process. */
 struct error *backend_commit(struct backend *backend, struct backend_batch *batch)
     __attribute__((warn_unused_result));
 
 /* ---- any thread ---- */
 
-/* Reads the next part of the file from the device, and checks it. Begin with *offset 0, which it is again at the end of
+/* Reads the next part of the file from the device, and checks it (bolt_scrub). Begin with *offset 0, which it is again at the end of
  * the file. Adds the bytes that it has read to *bytes. It may wait for a commit. */
 struct error *backend_scrub(struct backend *backend, uint64_t *offset, uint64_t *bytes)
     __attribute__((warn_unused_result));

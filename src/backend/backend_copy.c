@@ -58,6 +58,12 @@ struct blob *backend_splice(struct backend *backend, struct bytes frame, const s
     return piece;
 }
 
+static bool copy_and_check(const struct part *part)
+{
+    bytes_copy(part->to, part->from);
+    return !part->is_row || backend_checksum(bytes_of(part->to, part->from.size)) == part->checksum;
+}
+
 static struct error *fill(const struct backend_copy *copy)
 {
     enum { PARTS_AHEAD = 4, BYTES_AHEAD = 2048 };
@@ -67,8 +73,9 @@ static struct error *fill(const struct backend_copy *copy)
             prefetch(next.data, next.size < BYTES_AHEAD ? next.size : BYTES_AHEAD);
         }
         const struct part *part = &copy->parts[i];
-        bytes_copy(part->to, part->from);
-        if (part->is_row && backend_checksum(bytes_of(part->to, part->from.size)) != part->checksum)
+        if (copy_and_check(part)) continue;
+        bolt_read_again(copy->reader.tx, part->from);
+        if (!copy_and_check(part))
             return bolt_note_damage(copy->reader.file->bolt,
                                     error_new(ERROR_CORRUPT, "a row of %zu bytes is not what was written",
                                               part->from.size));

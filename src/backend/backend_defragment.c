@@ -127,7 +127,7 @@ static struct error *finish(struct backend *backend, struct bolt **copy, bool *i
     struct error *error = repeat(*copy, &recorded);
     recording_deinit(&recorded);
     if (error != NULL) return error;
-    TRY(backend_refuse_damaged(backend->file)); /* a commit may have failed, which the node must learn */
+    TRY(bolt_refuse_damaged(backend->file->bolt)); /* a commit may have failed, which the node must learn */
     TRY(backend_check_path(backend));
     bool renamed = false;
     error = bolt_rename(*copy, backend->path, &renamed);

@@ -93,17 +93,18 @@ struct error *backend_open_placeholder(struct fs *fs, const char *path, const st
     return NULL;
 }
 
-/* The damaged file is only evidence by now. It must not take the room that a defragmentation of the image needs. */
+/* A damaged file is only evidence by now. It must not take the room that a defragmentation of the image needs. */
 static struct error *set_aside(const struct backend *backend, struct bolt *image)
 {
     char *target = fs_follow_links(backend->fs, backend->path);
-    char *kept = mem_printf("%s" BACKEND_DAMAGED_SUFFIX, target);
+    char *kept =
+        mem_printf("%s%s", target, backend->is_preserved ? BACKEND_DIVERGED_SUFFIX : BACKEND_DAMAGED_SUFFIX);
     struct bolt_stats stats;
     uint64_t space = UINT64_MAX;
     bolt_stats(image, &stats);
 
     struct error *error = fs_remove_tree(backend->fs, kept);
-    error_free(fs_space(backend->fs, target, &space));
+    if (!backend->is_preserved) error_free(fs_space(backend->fs, target, &space));
     if (error == NULL && space >= stats.size) error = fs_rename(backend->fs, target, kept);
     if (error == NULL)
         log_info(backend->logger,
@@ -133,6 +134,7 @@ static struct error *put_in_place(struct backend *backend, struct bolt *image)
     if (renamed) {
         backend_swap_files(backend, image, error == NULL && bolt_damage(backend->file->bolt) == NULL);
         backend->generation++;
+        backend->is_preserved = false;
         if (backend->unusable != NULL) error_free(fs_file_close(backend->unusable));
         backend->unusable = NULL;
     }

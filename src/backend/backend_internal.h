@@ -42,6 +42,7 @@ struct backend_batch {
     size_t blob_capacity;
     size_t blob_bytes;
     size_t operations;
+    bool met_damage;        /* so its commit has failed */
     atomic_uint references; /* held by the node side, and by a defragmentation that must repeat the batch */
     struct backend_batch *retired; /* the previous batch, which the commit side frees */
 };
@@ -73,6 +74,7 @@ struct backend {
     uint64_t map_size;
     bool no_sync;
     bool read_only;
+    bool is_preserved;             /* see backend_preserve */
     struct backend_file *file;     /* written with both locks held, read with either */
     pthread_mutex_t file_lock;     /* held only briefly */
     struct backend_file *replaced; /* files without readers, to be closed; under file_lock */
@@ -112,7 +114,6 @@ struct backend_file *backend_file_new(struct backend *backend, struct bolt *bolt
 /* Drops a user. If it was the last one and the file was replaced, backend_close_replaced closes
  * the file later. */
 void backend_file_unref(struct backend_file *file);
-struct error *backend_refuse_damaged(const struct backend_file *file) __attribute__((warn_unused_result));
 uint64_t backend_now(const struct backend *backend);
 struct error *backend_open_bucket(const struct bolt_tx *tx, enum backend_bucket bucket,
                                   struct bolt_bucket *opened) __attribute__((warn_unused_result));

@@ -26,7 +26,14 @@ struct error *backend_scrub(struct backend *backend, uint64_t *offset, uint64_t 
     struct error *error = open_device(backend, &reader, &device);
     pthread_mutex_unlock(&backend->write_lock);
 
-    if (error == NULL) error = bolt_scrub(reader.tx, device, *offset);
+    struct error *mended = NULL;
+    if (error == NULL) error = bolt_scrub(reader.tx, device, *offset, &mended);
+    if (mended != NULL)
+        log_warn(backend->logger, "the disk has returned a damaged page; wrote it again from memory",
+                 LOG_STRING("error", mended->text), LOG_STRING("path", backend->path),
+                 LOG_STRING("advice", "check the disk that holds this file"));
+    error_free(mended);
+
     uint64_t left = error == NULL && *offset < bolt_size(reader.tx) ? bolt_size(reader.tx) - *offset : 0;
     *bytes += left < BOLT_SCRUB_STEP ? left : BOLT_SCRUB_STEP;
     *offset = left > BOLT_SCRUB_STEP ? *offset + BOLT_SCRUB_STEP : 0;

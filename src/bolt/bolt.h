@@ -257,7 +257,7 @@ struct error *bolt_cursor_prev(struct bolt_cursor *cursor) __attribute__((warn_u
  * while the database is written to. It has exactly bolt_size(tx) bytes. They are read from the file on which
  * the transaction began, even if that file was renamed or replaced. The image begins with two new meta pages;
  * all other pages are copied unchanged, and checked. Reading it may wait for a commit, and fails from the moment
- * at which bolt_damage is set.
+ * at which bolt_refuse_damaged does.
  */
 
 /* Reads up to `size` bytes at `offset` of the image. *read is smaller only at the end of the image. */
@@ -286,11 +286,19 @@ struct error *bolt_compact_size(const struct bolt_tx *tx, uint64_t *size) __attr
 const char *bolt_damage(const struct bolt *db);
 /* Records `error` for bolt_damage if it is ERROR_CORRUPT, and returns it. Accepts NULL. */
 struct error *bolt_note_damage(struct bolt *db, struct error *error) __attribute__((warn_unused_result));
+/* Fails if there is damage, unless it is tolerated. Readers then fail only at a page that is damaged itself. */
+struct error *bolt_refuse_damaged(const struct bolt *db) __attribute__((warn_unused_result));
+void bolt_tolerate_damage(struct bolt *db, bool tolerates);
+/* For mapped bytes that have failed a check: drops them from the page cache, so that they are read from the device again. */
+void bolt_read_again(const struct bolt_tx *tx, struct bytes mapped);
 /* Checks the pages of a read transaction in one step of the file. `offset` is a multiple of the step, and `device` is
- * a second handle of the file that bypasses the page cache. May wait for a commit. */
+ * a second handle of the file that bypasses the page cache. May wait for a commit.
+ *
+ * If the device is wrong but the page cache is right, that is no damage: the pages are written again, and *mended
+ * says what was wrong. The caller frees it. */
 enum { BOLT_SCRUB_STEP = 512 << 10 };
-struct error *bolt_scrub(const struct bolt_tx *tx, struct fs_file *device, uint64_t offset)
-    __attribute__((warn_unused_result));
+struct error *bolt_scrub(const struct bolt_tx *tx, struct fs_file *device, uint64_t offset,
+                         struct error **mended) __attribute__((warn_unused_result));
 
 /* ---- Checking ----
  *

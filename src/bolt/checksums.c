@@ -8,6 +8,7 @@
  * returns. A check may fail on any thread: the open file remembers the damage, and the node sees it in its next run.
  */
 #include "base/crc32c.h"
+#include "base/error_combine.h"
 #include "base/memory.h"
 #include "bolt/db.h"
 #include "fs/fs.h"
@@ -43,12 +44,21 @@ const char *bolt_damage(const struct bolt *db)
     return db->damage;
 }
 
-static struct error *wrong_page(struct bolt *db, uint64_t id)
+struct error *bolt_refuse_damaged(const struct bolt *db)
 {
-    return bolt_note_damage(db,
-                            error_new(ERROR_CORRUPT,
-                                      "page %" PRIu64 " at offset %" PRIu64 " is not what was written there",
-                                      id, id * db->page_size));
+    if (db->damage == NULL || db->tolerates_damage) return NULL;
+    return error_new(ERROR_CORRUPT, "the database is damaged: %s", bolt_damage(db));
+}
+
+void bolt_tolerate_damage(struct bolt *db, bool tolerates)
+{
+    db->tolerates_damage = tolerates;
+}
+
+static struct error *wrong_page(const struct bolt *db, uint64_t id)
+{
+    return error_new(ERROR_CORRUPT, "page %" PRIu64 " at offset %" PRIu64 " is not what was written there",
+                     id, id * db->page_size);
 }
 
 /* ---- the table ---- */
@@ -94,10 +104,24 @@ static bool differs(const struct bolt *db, uint64_t id, const uint8_t *page)
 
 /* ---- pages of the tree ---- */
 
+void bolt_read_again(const struct bolt_tx *tx, struct bytes mapped)
+{
+    uint64_t offset = (uint64_t)(mapped.data - tx->map->data), before = offset % tx->db->page_size;
+    uint64_t size = roundup(before + mapped.size, tx->db->page_size);
+    fs_file_forget(tx->db->file, mapped.data - before, size);
+    fs_file_advise(tx->db->file, offset - before, size, FS_DONT_NEED);
+}
+
 struct error *bolt_check_mapped(const struct bolt_tx *tx, uint64_t first, uint64_t count)
 {
-    for (uint64_t id = first; id < first + count; id++)
-        if (differs(tx->db, id, tx->map->data + id * tx->db->page_size)) return wrong_page(tx->db, id);
+    for (uint64_t id = first; id < first + count; id++) {
+        const uint8_t *page = tx->map->data + id * tx->db->page_size;
+        if (!differs(tx->db, id, page)) continue;
+        if (!tx->writable)
+            bolt_read_again(tx, bytes_of(page, tx->db->page_size)); /* a writer may have copied wrong rows */
+        if (tx->writable || differs(tx->db, id, page))
+            return bolt_note_damage(tx->db, wrong_page(tx->db, id));
+    }
     return NULL;
 }
 
@@ -126,14 +150,12 @@ struct error *bolt_read_pages(const struct bolt_tx *tx, struct fs_file *file, ui
 
     struct error *error = fs_file_pread(file, pages, size, offset, &read);
     if (error != NULL && error->system == EIO) error->kind = ERROR_CORRUPT;
-    TRY(bolt_note_damage(db, error));
+    if (error != NULL) return error;
 
     for (size_t at = 0; at < size && offset + at < bolt_size(tx); at += db->page_size) {
         uint64_t id = (offset + at) / db->page_size;
         if (at + db->page_size > read)
-            return bolt_note_damage(db,
-                                    error_new(ERROR_CORRUPT, "the file ends at %" PRIu64 ", within its pages",
-                                              offset + read));
+            return error_new(ERROR_CORRUPT, "the file ends at %" PRIu64 ", within its pages", offset + read);
         if (differs(db, id, pages + at) && may_be_in_state(tx, id)) return wrong_page(db, id);
     }
     return NULL;
@@ -162,14 +184,51 @@ static struct error *check_meta_pages(const struct bolt_tx *tx, const uint8_t *p
     return is_replaced ? NULL : wrong_page(db, MAX(taken.txid, tx->meta.txid) % 2);
 }
 
-struct error *bolt_scrub(const struct bolt_tx *tx, struct fs_file *device, uint64_t offset)
+static struct error *check_step(const struct bolt_tx *tx, struct fs_file *file, uint64_t offset,
+                                uint8_t *pages)
+{
+    TRY(bolt_read_pages(tx, file, offset, pages, BOLT_SCRUB_STEP));
+    return offset == 0 ? check_meta_pages(tx, pages) : NULL;
+}
+
+/* Returns false unless the page cache has what belongs into this page. Any content will do for a free one. */
+static bool read_verified(struct bolt *db, uint64_t id, uint8_t *page)
+{
+    size_t read = 0;
+    struct meta meta;
+    memset(page, 0, db->page_size);
+    if (!call_succeeds(fs_file_pread(db->file, page, db->page_size, id * db->page_size, &read)))
+        return freelist_is_free(&db->freelist, id);
+    return read == db->page_size && (id < 2 ? meta_decode(page, &meta) == NULL : !differs(db, id, page));
+}
+
+/* Each page gets the content that it should have already, so a crash in between does no harm. */
+static struct error *write_step_again(const struct bolt_tx *tx, uint64_t offset, uint8_t *page)
+{
+    struct bolt *db = tx->db;
+    struct error *error = NULL;
+    pthread_mutex_lock(&db->writer_lock);
+    for (uint64_t at = offset; error == NULL && at < MIN(offset + BOLT_SCRUB_STEP, bolt_size(tx));
+         at += db->page_size)
+        if (read_verified(db, at / db->page_size, page))
+            error = fs_file_pwrite(db->file, page, db->page_size, at);
+    error = error_first(error, fs_file_sync_data(db->file));
+    pthread_mutex_unlock(&db->writer_lock);
+    return error;
+}
+
+struct error *bolt_scrub(const struct bolt_tx *tx, struct fs_file *device, uint64_t offset,
+                         struct error **mended)
 {
     _Static_assert(BOLT_SCRUB_STEP % (2 * PAGE_SIZE_MAX) == 0, "the first step reads both meta pages");
     uint8_t *memory = mem_alloc(BOLT_SCRUB_STEP + FS_BLOCK);
     uint8_t *pages = memory + FS_BLOCK - (uintptr_t)memory % FS_BLOCK;
 
-    struct error *error = bolt_read_pages(tx, device, offset, pages, BOLT_SCRUB_STEP);
-    if (error == NULL && offset == 0) error = check_meta_pages(tx, pages);
+    struct error *error = check_step(tx, device, offset, pages);
+    bool is_mended = error_is(error, ERROR_CORRUPT) && !tx->db->read_only &&
+                     call_succeeds(write_step_again(tx, offset, pages)) &&
+                     call_succeeds(check_step(tx, device, offset, pages));
     free(memory);
-    return error;
+    *mended = is_mended ? error : NULL;
+    return is_mended ? NULL : bolt_note_damage(tx->db, error);
 }

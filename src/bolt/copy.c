@@ -30,7 +30,7 @@ static void image_meta_page(const struct bolt_tx *tx, uint64_t page, uint8_t *at
 static struct error *read_image_pages(const struct bolt_tx *tx, uint64_t offset, uint8_t *pages, size_t size)
 {
     uint32_t page_size = tx->meta.page_size;
-    TRY(bolt_read_pages(tx, tx->db->file, offset, pages, size));
+    TRY(bolt_note_damage(tx->db, bolt_read_pages(tx, tx->db->file, offset, pages, size)));
     for (size_t at = 0; at < size && (offset + at) / page_size < 2; at += page_size)
         image_meta_page(tx, (offset + at) / page_size, pages + at);
     return NULL;
@@ -42,8 +42,7 @@ struct error *bolt_image_read(const struct bolt_tx *tx, uint64_t offset, void *d
     assert(!tx->writable);
     uint64_t end = bolt_size(tx);
     *read = 0;
-    if (bolt_damage(tx->db) != NULL)
-        return error_new(ERROR_CORRUPT, "the database is damaged: %s", bolt_damage(tx->db));
+    TRY(bolt_refuse_damaged(tx->db));
     if (offset >= end) return NULL;
     if (size > end - offset) size = (size_t)(end - offset);
     for (uint64_t chunk = offset / CHUNK; chunk < (offset + size) / CHUNK; chunk++)

@@ -12,6 +12,10 @@ static struct error *open_page(const struct bolt_tx *tx, uint64_t id, bool is_un
 {
     if (tx->residency != NULL) TRY(bolt_require_cached(tx, id, 1));
     struct error *error = page_open(page, tx->map->data, tx->meta.page_size, tx->meta.high_water, id);
+    if (error != NULL && id < tx->meta.high_water && call_succeeds(bolt_check_mapped(tx, id, 1))) {
+        error_free(error); /* the check may have read the page again */
+        error = page_open(page, tx->map->data, tx->meta.page_size, tx->meta.high_water, id);
+    }
     if (error != NULL) return bolt_note_damage(tx->db, error);
     if (tx->residency != NULL && page->overflow > 0) TRY(bolt_require_cached(tx, id + 1, page->overflow));
     if (tx->db->limits_resident) bolt_displace_windows(tx->db, tx->map, page);

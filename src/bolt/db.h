@@ -67,6 +67,7 @@ struct bolt {
 
     _Atomic(struct page_checksums *) checksums; /* NULL until the file is verified */
     _Atomic(char *) damage;
+    _Atomic bool tolerates_damage;
     pthread_mutex_t writer_lock; /* held by a write transaction; with it, others may read the freelist */
 
     /* Writer's thread only */

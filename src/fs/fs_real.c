@@ -147,11 +147,13 @@ static struct error *real_pread(struct fs_file *file, void *data, size_t size, u
 {
     struct real_file *real = real_of(file);
     TRY(check_range(real, offset, size));
-    while (*read < size) {
+    for (int retries = 2; *read < size;) {
         if (real->bypasses_cache && !real->is_direct) fs_file_advise(file, offset, size, FS_DONT_NEED);
         ssize_t got = pread(real->descriptor, (uint8_t *)data + *read, size - *read, (off_t)(offset + *read));
         int system = errno;
         if (got < 0 && (system == EINTR || falls_back_on_cache(real, system))) continue;
+        if (got < 0 && system == EIO && retries-- > 0)
+            continue; /* a cable or a network may have failed only once */
         if (got < 0) return error_system(system, "read %s", real->path);
         if (got == 0) break;
         *read += (size_t)got;

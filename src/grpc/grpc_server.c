@@ -108,12 +108,23 @@ static void cancel_local_call(struct grpc_call *call)
     call_cancel(call, GRPC_UNAVAILABLE, BYTES_LITERAL("transport is closing"));
 }
 
-static void cut_connections(struct grpc_server *server)
+void grpc_server_drain(struct grpc_server *server)
+{
+    struct grpc_connection *connection;
+    LIST_FOREACH (connection, &server->connections, link) connection_shut_down(connection);
+}
+
+void grpc_server_disconnect(struct grpc_server *server)
 {
     struct grpc_connection *connection;
     LIST_FOREACH (connection, &server->connections, link) {
         connection_close(connection, error_new(ERROR_CANCELED, "server is stopped"));
     }
+}
+
+static void cut_connections(struct grpc_server *server)
+{
+    grpc_server_disconnect(server);
     while (!LIST_EMPTY(&server->local_calls)) cancel_local_call(LIST_FIRST(&server->local_calls));
 }
 
@@ -219,11 +230,10 @@ void grpc_server_close(struct grpc_server *server, int64_t drain, void (*done)(v
     server->cut_at = clock_monotonic() + server->config.answer_time;
     server->done = done;
     server->done_context = context;
-    struct grpc_connection *connection;
     if (drain <= 0) {
         cut_connections(server);
     } else {
-        LIST_FOREACH (connection, &server->connections, link) connection_shut_down(connection);
+        grpc_server_drain(server);
         loop_timer_set(server->loop, &server->drain, clock_monotonic() + drain);
     }
     server_connection_gone(server);

@@ -118,6 +118,11 @@ void grpc_server_free(struct grpc_server *server);
 void grpc_server_accept(struct grpc_server *server, struct transport *transport, struct bytes first,
                         const struct http_router *router);
 
+/* Sends GOAWAY on the connections that are open, which close when their calls have ended. */
+void grpc_server_drain(struct grpc_server *server);
+/* Closes them at once. After either call, the server still takes new connections. */
+void grpc_server_disconnect(struct grpc_server *server);
+
 /* Shuts down gracefully. Each connection gets two GOAWAY frames, a warning and a final one, and closes when
  * its calls have ended. After `drain` nanoseconds, only those stay that are owed an answer, and after
  * config.answer_time the rest is closed by force. `done` runs once on the loop when no connection and no reference to a

@@ -32,6 +32,10 @@ void http1_server_free(struct http1_server *server);
  * read from it. The router is borrowed. */
 void http1_server_accept(struct http1_server *server, struct transport *transport, struct bytes first,
                          const struct http_router *router);
+/* Closes idle connections at once, and busy ones after their response. */
+void http1_server_drain(struct http1_server *server);
+/* Closes all at once. After either call, the server still takes new connections. */
+void http1_server_disconnect(struct http1_server *server);
 /* Closes idle connections at once, busy ones after their response, and the rest after `drain` nanoseconds; 0:
  * at once. */
 void http1_server_close(struct http1_server *server, int64_t drain, void (*done)(void *context),

@@ -713,10 +713,21 @@ static void cut(struct http1_server *server, bool idle_only)
 {
     struct http1_connection *connection;
     LIST_FOREACH (connection, &server->connections, link) {
+        connection->last = true;
         if (idle_only && connection->exchange != NULL) continue;
         connection->closing = true;
         transport_close(connection->transport, error_new(ERROR_CANCELED, "server is stopped"));
     }
+}
+
+void http1_server_drain(struct http1_server *server)
+{
+    cut(server, true);
+}
+
+void http1_server_disconnect(struct http1_server *server)
+{
+    cut(server, false);
 }
 
 static void on_drain_over(struct loop *loop, struct loop_timer *timer)

@@ -3,6 +3,7 @@
 #include "backend/backend.h"
 #include "base/buf.h"
 #include "base/error_combine.h"
+#include "bolt/bolt.h"
 #include "fs/files.h"
 #include "member/image.h"
 #include "raft/memory_storage.h"
@@ -244,7 +245,7 @@ struct error *marker_load_fence(struct member *member, uint64_t last_term)
 /* ---- starting ---- */
 
 static const char *const mark_names[NODE_MARKS] = {
-    [NODE_MARK_DIVERGED] = "diverged", [NODE_MARK_COPIED] = "copied"};
+    [NODE_MARK_DIVERGED] = "diverged", [NODE_MARK_COPIED] = "copied", [NODE_MARK_AGREED] = "agreed"};
 
 struct error *marker_set(const struct member *member, enum node_mark mark, bool is_set)
 {
@@ -261,6 +262,16 @@ struct error *marker_load_marks(struct member *member)
         free(path);
     }
     return error;
+}
+
+void marker_check_agreement(struct member *member)
+{
+    struct backend_reader reader = {0};
+    uint32_t checksum;
+    if (!call_succeeds(backend_read_begin(member->backend, &reader)) ||
+        !bolt_rows_checksum(reader.tx, &checksum))
+        member->recovery.marks[NODE_MARK_AGREED] = false;
+    backend_read_end(&reader);
 }
 
 struct error *marker_begin(const struct member *member)

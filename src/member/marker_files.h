@@ -7,11 +7,12 @@
  *     member/fenced    fenced 2                        about this member of this cluster. A member that is added in
  *                      member 8e9e05c52164694d         its place has another id, and removes the file
  *                      cluster cdf818194e3a8c32
- *                      until healed                    it starts, and heals (node/healing.c); or "until replaced": it
+ *                      until healed                    it starts, and heals (node/rejoin.c); or "until replaced": it
  *                      it has lost entries ...         does not start. The last line says why
  *
  *     member/diverged  diverged 1                      each exists while its enum node_mark is set
  *     member/copied    copied 1
+ *     member/agreed    agreed 1
  *
  *     member/restored  restored 1                      what `etcdutl restore` has done: the revision at which the
  *                      revision 2000000000             cluster went on, and the members whose place it took
@@ -45,6 +46,8 @@ struct error *marker_load_fence(struct member *member, uint64_t last_term)
     __attribute__((warn_unused_result));
 /* Sets member->recovery.marks. */
 struct error *marker_load_marks(struct member *member) __attribute__((warn_unused_result));
+/* Clears NODE_MARK_AGREED there if etcd has written the database last. */
+void marker_check_agreement(struct member *member);
 /* Call this when the member starts. Saves the origin if it is unsaved, and removes markers that do not apply. */
 struct error *marker_begin(const struct member *member) __attribute__((warn_unused_result));
 

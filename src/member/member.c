@@ -505,6 +505,7 @@ static struct error *load_log(const struct member_options *options, struct membe
     uint64_t last_term = entries->count > 0 ? entries->items[entries->count - 1].term : snapshot->term;
     if (!options->force_new_cluster) TRY(marker_load_fence(member, last_term));
     if (!options->force_new_cluster) TRY(marker_load_marks(member));
+    marker_check_agreement(member);
     TRY(check_log_is_whole(member, snapshot, content));
     TRY(membership_check_v2_keys(&sources, content->hard_state.commit, options->pass_over_v2_keys));
     if (options->database_damage != NULL && snapshot->index > 0 && snapshot->data == NULL)

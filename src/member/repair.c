@@ -2,6 +2,7 @@
 
 #include "backend/backend.h"
 #include "base/memory.h"
+#include "member/divergence.h"
 #include "member/offline.h"
 #include "mvcc/store.h"
 #include "node/replay.h"
@@ -47,7 +48,10 @@ struct error *member_load_damaged(const struct member_options *options, struct m
 struct error *member_install(const struct member *member, uint64_t index)
 {
     char *path = snap_database_path(member->directory.snap, index);
+    bool has_diverged = backend_is_preserved(member->backend);
     struct error *error = backend_install(member->backend, path, index);
+    if (error == NULL && has_diverged)
+        error_free(divergence_list_keys(member)); /* the file is reported without them, too */
     if (error_is(error, ERROR_CORRUPT)) error_free(fs_remove(member->wal_options.fs, path));
     free(path);
     return error;

@@ -14,6 +14,7 @@
 #include "wal/snap.h"
 #include "wal/wal_salvage.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <stdlib.h>
 
@@ -170,12 +171,14 @@ static struct error *carry_out(struct site *site)
     struct bytes metadata = arena_take_bytes(site->arena, &content);
     if (error != NULL) return error;
 
+    assert(site->member.backend == NULL && site->member.wal == NULL);
     TRY(lock(site, site->decision, FS_LOCK_EXCLUSIVE)); /* the other files come and go */
     TRY(lock_data(site));
     TRY(sync_name(site, site->decision));
     TRY(replace_log(site, metadata));
     TRY(replace_database(site));
     TRY(marker_set(&site->member, NODE_MARK_DIVERGED, false));
+    TRY(marker_set(&site->member, NODE_MARK_AGREED, false));
     TRY(fs_remove(site->fs, site->decision));
     return sync_name(site, site->decision);
 }

@@ -39,7 +39,8 @@ struct listener {
     char *address;
     char *unix_path; /* removed on close */
     uv_poll_t poll;
-    bool polling, closing, poll_closed;
+    int backlog;
+    bool polling, refusing, closing, poll_closed;
     struct loop_timer pause;
     size_t travelling; /* accepted sockets that have not reached their loops; listener's loop only */
     size_t evictions;  /* that are under way */
@@ -153,14 +154,33 @@ static void on_acceptable(uv_poll_t *poll, int status, int events);
 
 static void pause_accepting(struct listener *listener, int64_t duration)
 {
-    uv_poll_stop(&listener->poll);
+    if (listener->polling) uv_poll_stop(&listener->poll);
     loop_timer_set(listener->loop, &listener->pause, clock_monotonic() + duration);
 }
 
 static void on_pause_over(struct loop *loop, struct loop_timer *timer)
 {
+    struct listener *listener = CONTAINER(timer, struct listener, pause);
+    char text[128];
     (void)loop;
-    uv_poll_start(&CONTAINER(timer, struct listener, pause)->poll, UV_READABLE, on_acceptable);
+    if (listen(listener->descriptor, listener->backlog) !=
+        0) { /* another process took the port while it was refusing */
+        log_warn(listener->logger, "failed to accept a connection", LOG_STRING("address", listener->address),
+                 LOG_STRING("error", address_error_text(errno, text, sizeof(text))));
+        pause_accepting(listener, WARNING_INTERVAL);
+    } else if (listener->polling) {
+        uv_poll_start(&listener->poll, UV_READABLE, on_acceptable);
+    }
+}
+
+void listener_refuse(struct listener *listener, bool refuses)
+{
+    if (listener->unix_path != NULL || listener->refusing == refuses) return;
+    listener->refusing = refuses;
+    pause_accepting(listener, 0);
+    if (!refuses) return;
+    loop_timer_clear(listener->loop, &listener->pause);
+    shutdown(listener->descriptor, SHUT_RD);
 }
 
 static bool is_transient(int system)
@@ -229,7 +249,7 @@ static struct error *bind_address(struct listener *listener, const struct listen
     const char *call = "bind";
     if (bind(listener->descriptor, (const struct sockaddr *)address, size) != 0) {
         system = errno;
-    } else if (listen(listener->descriptor, config->backlog > 0 ? config->backlog : SOMAXCONN) != 0) {
+    } else if (listen(listener->descriptor, listener->backlog) != 0) {
         system = errno;
         call = "listen";
     }
@@ -305,6 +325,7 @@ struct error *listener_new(struct loop *loop, const struct listener_config *conf
     assert(config->loop_count > 0 && config->on_accept != NULL);
     struct listener *listener = mem_zalloc(1, sizeof(*listener));
     listener->loop = loop;
+    listener->backlog = config->backlog > 0 ? config->backlog : SOMAXCONN;
     const char *path = address_unix_path(config->address);
     struct error *error = path != NULL ? bind_unix(listener, config, path) : bind_tcp(listener, config);
     if (error != NULL) {
@@ -335,7 +356,7 @@ void listener_start(struct listener *listener)
     assert(status == 0);
     listener->poll.data = listener;
     listener->polling = true;
-    uv_poll_start(&listener->poll, UV_READABLE, on_acceptable);
+    if (!listener->refusing) uv_poll_start(&listener->poll, UV_READABLE, on_acceptable);
 }
 
 static void on_poll_closed(uv_handle_t *handle)

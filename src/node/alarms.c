@@ -5,6 +5,7 @@
 #include "api/message.h"
 #include "base/log_code.h"
 #include "base/wire.h"
+#include "node/propose.h"
 
 static void encode_row(const struct alarm *alarm, struct buf *row)
 {

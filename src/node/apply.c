@@ -11,7 +11,16 @@
 #include "api/message.h"
 #include "base/duration.h"
 #include "base/wire.h"
+#include "node/authorize.h"
+#include "node/comparison.h"
+#include "node/cost.h"
+#include "node/persist.h"
+#include "node/propose.h"
+#include "node/queuing.h"
 #include "node/replay.h"
+#include "node/snapshot.h"
+#include "node/stand_in.h"
+#include "node/versions.h"
 
 #include "membership.pb-c.h"
 
@@ -367,7 +376,7 @@ static void answer(struct node *node, struct node_application *application)
         request->node.revision = mvcc_compact_revision(node->store);
         request->error = application->status;
         node_work_end(node, request);
-        node_queue_put(&node->compaction.requests, request);
+        node_queue_put(&node->queues[QUEUE_COMPACTIONS], request);
         return;
     }
     node_reply(node, request, application->status);
@@ -555,7 +564,7 @@ static struct error *apply_entry(struct node *node, const struct raft_entry *ent
     bool is_new_term = entry->term > node->applied_term;
     if (is_new_term) node_set_applied_term(node, entry->term);
     if (is_new_term && node->config.shortcuts) node_repeat_proposals(node);
-    node->applied_bytes += sizeof(*entry) + blob_bytes(entry->data).size;
+    node_snapshot_count_entry(node, entry);
     return NULL;
 }
 

@@ -14,6 +14,7 @@
 #include "auth/permission_order.h"
 #include "base/text.h"
 #include "base/wire.h"
+#include "node/versions.h"
 
 enum {
     FIELDS = 5, /* field numbers 1 to 4; all fields of these messages are length-delimited */

@@ -16,13 +16,30 @@
  *
  * Lease expiry, health checks and automatic compaction run as root, without a token that could be stolen.
  */
-#include "node/node_internal.h"
+#include "node/authorize.h"
 
 #include "api/message.h"
 #include "base/duration.h"
 #include "base/log_code.h"
 
 #include <stdlib.h>
+
+struct node_token_refusals {
+    uint64_t count;  /* tokens refused since the last warning */
+    int64_t warn_at; /* the earliest time for the next warning */
+};
+
+struct node_authorization {
+    TAILQ_HEAD(, node_held_watch) held_watches; /* their user is unknown until more entries are applied */
+    size_t held_watch_count;
+    struct node_token_refusals token_refusals[AUTH_TOKEN_FAULTS];
+};
+
+void node_authorization_init(struct node *node)
+{
+    node->authorization = arena_zalloc(node->parts, sizeof(*node->authorization));
+    TAILQ_INIT(&node->authorization->held_watches);
+}
 
 enum { WATCH_REQUESTS_WAITING_MAX = 1024 };
 
@@ -76,7 +93,7 @@ static void warn_of_token(struct node *node, const struct node_identity *shown)
         fault = shown->text.size > 0 && auth_token_index(shown->text, &index) ? AUTH_TOKEN_UNKNOWN
                                                                               : AUTH_TOKEN_NOT_SIMPLE;
 
-    struct node_token_refusals *refusals = &node->token_refusals[fault];
+    struct node_token_refusals *refusals = &node->authorization->token_refusals[fault];
     refusals->count++;
     if (node->now < refusals->warn_at) return;
 
@@ -201,7 +218,7 @@ bool node_hold_request(struct node *node, struct node_request *request)
     bool logs_in = request->operation == NODE_AUTH_PASSWORD || request->operation == NODE_AUTHENTICATE;
     if (request->internal || logs_in || !must_wait(node, &request->identity, request->submitted_at))
         return false;
-    node_queue_put(&node->unidentified, request);
+    node_queue_put(&node->queues[QUEUE_UNIDENTIFIED], request);
     return true;
 }
 
@@ -219,7 +236,7 @@ struct node_held_watch {
 static bool is_held(const struct node *node, const struct watch_stream *stream)
 {
     const struct node_held_watch *held;
-    TAILQ_FOREACH (held, &node->held_watches, link)
+    TAILQ_FOREACH (held, &node->authorization->held_watches, link)
         if (held->stream == stream) return true;
     return false;
 }
@@ -228,7 +245,7 @@ bool node_hold_watch(struct node *node, struct watch_stream *stream, const struc
                      const ProtobufCMessage *request)
 {
     /* If too many requests wait, the next one is refused like an unknown token. */
-    if (node->held_watch_count >= WATCH_REQUESTS_WAITING_MAX) return false;
+    if (node->authorization->held_watch_count >= WATCH_REQUESTS_WAITING_MAX) return false;
     if (!is_held(node, stream) && !must_wait(node, identity, node->now)) return false;
     struct arena *arena = arena_new();
     struct node_held_watch *held = arena_zalloc(arena, sizeof(*held));
@@ -242,22 +259,22 @@ bool node_hold_watch(struct node *node, struct watch_stream *stream, const struc
         .since = node->now,
     };
     held->identity.origin.agent = arena_copy(arena, identity->origin.agent);
-    TAILQ_INSERT_TAIL(&node->held_watches, held, link);
-    node->held_watch_count++;
+    TAILQ_INSERT_TAIL(&node->authorization->held_watches, held, link);
+    node->authorization->held_watch_count++;
     return true;
 }
 
 static void drop_held(struct node *node, struct node_held_watch *held)
 {
-    TAILQ_REMOVE(&node->held_watches, held, link);
-    node->held_watch_count--;
+    TAILQ_REMOVE(&node->authorization->held_watches, held, link);
+    node->authorization->held_watch_count--;
     arena_free(held->arena);
 }
 
 void node_drop_held_watches(struct node *node, const struct watch_stream *stream)
 {
     struct node_held_watch *held, *next;
-    for (held = TAILQ_FIRST(&node->held_watches); held != NULL; held = next) {
+    for (held = TAILQ_FIRST(&node->authorization->held_watches); held != NULL; held = next) {
         next = TAILQ_NEXT(held, link);
         if (stream == NULL || held->stream == stream) drop_held(node, held);
     }
@@ -268,7 +285,7 @@ void node_drop_held_watches(struct node *node, const struct watch_stream *stream
 static void release_watches(struct node *node)
 {
     struct node_held_watch *held, *next;
-    for (held = TAILQ_FIRST(&node->held_watches); held != NULL; held = next) {
+    for (held = TAILQ_FIRST(&node->authorization->held_watches); held != NULL; held = next) {
         next = TAILQ_NEXT(held, link);
         if (must_wait(node, &held->identity, held->since)) continue;
         node_watch_run(node, held->stream, &held->identity, held->request);
@@ -279,7 +296,7 @@ static void release_watches(struct node *node)
 void node_release_held(struct node *node)
 {
     struct node_request *request, *next;
-    for (request = TAILQ_FIRST(&node->unidentified); request != NULL; request = next) {
+    for (request = TAILQ_FIRST(&node->queues[QUEUE_UNIDENTIFIED]); request != NULL; request = next) {
         next = TAILQ_NEXT(request, node.link);
         if (must_wait(node, &request->identity, request->submitted_at)) continue;
         node_queue_remove(request);

@@ -1,7 +1,20 @@
 /* Removes the rows of compacted revisions a few at a time, and answers the requests that wait for that. */
-#include "node/node_internal.h"
+#include "node/compaction.h"
 
 #include "base/log_code.h"
+#include "node/page_fetch.h"
+#include "node/persist.h"
+
+struct node_compaction {
+    size_t rows;     /* rows visited in the current batch */
+    uint64_t began;  /* the start, by node_clock; 0: no compaction is running */
+    int64_t next_at; /* when the next batch may begin */
+};
+
+void node_compaction_init(struct node *node)
+{
+    node->compaction = arena_zalloc(node->parts, sizeof(*node->compaction));
+}
 
 static void log_compaction(struct node *node, int64_t revision, uint64_t took)
 {
@@ -18,17 +31,18 @@ static void log_compaction(struct node *node, int64_t revision, uint64_t took)
              LOG_CODE(COMPACTS));
 }
 
-/* A node that is stopping compacts no further, because the next start resumes the compaction. */
-bool node_can_compact(const struct node *node)
+/* A node that is stopping compacts no further, because the next start resumes the compaction. Nor does a
+ * degraded one, which would have to give up its data if a commit met the damage. */
+static bool can_compact(const struct node *node)
 {
-    return !node->stopped && !node_scan_waits(node, NODE_SCAN_COMPACTION) &&
-           mvcc_compact_pending(node->store);
+    return !node->stopped && !node_is(node, FITNESS_DATA_DEGRADED) &&
+           !node_scan_waits(node, NODE_SCAN_COMPACTION) && mvcc_compact_pending(node->store);
 }
 
 static void end_compaction_batch(struct node *node)
 {
-    node->compaction.rows = 0;
-    node->compaction.next_at = node->now + node->config.limits.compaction_pause;
+    node->compaction->rows = 0;
+    node->compaction->next_at = node->now + node->config.limits.compaction_pause;
     node->seal_now = true; /* commit after each batch, as etcd does, to free the memory of the deleted rows */
 }
 
@@ -36,32 +50,32 @@ static void end_compaction_batch(struct node *node)
 struct error *node_compact_some(struct node *node)
 {
     enum { ROWS_PER_RUN = 125 };
-    if (!node_can_compact(node) || node->now < node->compaction.next_at) return NULL;
+    if (!can_compact(node) || node->now < node->compaction->next_at) return NULL;
 
     int64_t finished = 0;
     uint64_t before = mvcc_compacted_rows(node->store);
     uint64_t began = node_clock(node);
-    size_t left = node->config.limits.compaction_rows - node->compaction.rows;
+    size_t left = node->config.limits.compaction_rows - node->compaction->rows;
     size_t rows = left < ROWS_PER_RUN ? left : ROWS_PER_RUN;
-    if (node->compaction.began == 0) node->compaction.began = began;
+    if (node->compaction->began == 0) node->compaction->began = began;
 
     node_cached_begin(node);
     TRY(node_cached_end(node, mvcc_compact_step(node->store, rows, &finished),
-                        &node->cache.scans[NODE_SCAN_COMPACTION].missed));
+                        node_scan_missed(node, NODE_SCAN_COMPACTION)));
     metric_add(&node->metrics.compacted_keys, mvcc_compacted_rows(node->store) - before);
     metric_observe(&node->metrics.compaction_pause, node_clock(node) - began);
     if (node_scan_waits(node, NODE_SCAN_COMPACTION)) return NULL;
 
-    node->compaction.rows += rows;
+    node->compaction->rows += rows;
     if (rows == left || finished != 0)
         end_compaction_batch(node);
     else
         node->more = true;
 
     if (finished != 0) {
-        log_compaction(node, finished, node_clock(node) - node->compaction.began);
-        metric_observe(&node->metrics.compaction_total, node_clock(node) - node->compaction.began);
-        node->compaction.began = 0;
+        log_compaction(node, finished, node_clock(node) - node->compaction->began);
+        metric_observe(&node->metrics.compaction_total, node_clock(node) - node->compaction->began);
+        node->compaction->began = 0;
         metric_set(&node->metrics.db_compaction_last, (int64_t)(node->wall_ms / 1000));
     }
     return NULL;
@@ -71,12 +85,26 @@ struct error *node_compact_some(struct node *node)
 void node_answer_compactions(struct node *node)
 {
     struct node_request *request;
-    while ((request = TAILQ_FIRST(&node->compaction.requests)) != NULL) {
-        if (mvcc_compact_finished(node->store) < request->node.revision) return;
-        if (!node_is_settled(node, request)) return;
+    while ((request = TAILQ_FIRST(&node->queues[QUEUE_COMPACTIONS])) != NULL) {
+        if (node_is(node, FITNESS_DATA_DEGRADED))
+            request->error = API_ERROR_UNFIT;
+        else if (mvcc_compact_finished(node->store) < request->node.revision ||
+                 !node_is_settled(node, request))
+            return;
         node_queue_remove(request);
         node_trace_compaction(node, request);
         node_begin_response(node);
         node_reply(node, request, request->error); /* the result of applying the compaction */
     }
+}
+
+int64_t node_compaction_wake_at(const struct node *node)
+{
+    return can_compact(node) ? node->compaction->next_at : INT64_MAX;
+}
+
+void node_restart_compaction(struct node *node)
+{
+    node->compaction->began = 0;
+    node->compaction->next_at = node->now;
 }

@@ -7,21 +7,64 @@
  *
  * Each member judges only itself. It has diverged if a majority of the voters agree with each other, and not with it.
  *
- * A copy is no witness. A member that has installed another's database agrees with that one whether it is right or not,
- * and the two would outvote the last good copy. So it counts again only when the others have confirmed its data.
+ * Two members may agree only because one has copied the other's database, here or under etcd, and they would outvote the
+ * last good copy. So a member counts toward that majority only after its data were confirmed: by all voters, or by a
+ * majority that counts. It stops counting when it installs a copy, or when etcd has written its database.
  */
-#include "node/node_internal.h"
+#include "node/comparison.h"
 
 #include "base/digest.h"
 #include "base/log_code.h"
+#include "node/gossip.h"
+#include "node/peers.h"
+#include "node/persist.h"
+#include "node/snapshot.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
 
+enum { NODE_RECENT_DIGESTS = 64 };
+
+struct node_comparison {
+    bool marks[NODE_MARKS];
+    struct node_digest reported[NODE_DIGESTS];      /* [n]: at the last index that is a multiple of 4^n */
+    struct node_digest recent[NODE_RECENT_DIGESTS]; /* each at its index modulo their number */
+    uint64_t outvoted_at; /* a majority agrees on other data at this index; 0: not so */
+    bool is_due;
+    bool is_disputed;
+    int64_t warn_at;
+};
+
+void node_comparison_init(struct node *node)
+{
+    node->comparison = arena_zalloc(node->parts, sizeof(*node->comparison));
+}
+
+void node_recover_marks(struct node *node, const struct node_recovery *recovery)
+{
+    memcpy(node->comparison->marks, recovery->marks, sizeof(recovery->marks));
+}
+
+bool node_has_agreed(const struct node *node)
+{
+    return node->comparison->marks[NODE_MARK_AGREED] && !node->comparison->marks[NODE_MARK_COPIED];
+}
+
+const struct node_digest *node_digests(const struct node *node)
+{
+    return node->comparison->reported;
+}
+
+void node_compare_soon(struct node *node)
+{
+    node->comparison->is_due = true;
+}
+
 void node_set_mark(struct node *node, enum node_mark mark, bool is_set)
 {
-    if (node->marks[mark] == is_set) return;
-    node->marks[mark] = is_set;
+    if (node->comparison->marks[mark] == is_set) return;
+    node->comparison->marks[mark] = is_set;
     struct node_log_write *write = mem_zalloc(1, sizeof(*write));
     write->marks[mark] = is_set ? NODE_MARK_SET : NODE_MARK_CLEAR;
     node_write_log(node, write);
@@ -29,7 +72,7 @@ void node_set_mark(struct node *node, enum node_mark mark, bool is_set)
 
 void node_record_digest(struct node *node)
 {
-    struct node_comparison *comparison = &node->comparison;
+    struct node_comparison *comparison = node->comparison;
     struct node_digest digest = {.index = node->applied};
     if (node_needs_repair(node) || node->applied < node_data_index(node)) return;
     if (!mvcc_digest(node->store, &digest.value)) return;
@@ -45,7 +88,10 @@ void node_record_digest(struct node *node)
 
 void node_forget_digests(struct node *node)
 {
-    node->comparison = (struct node_comparison){0};
+    struct node_comparison *comparison = node->comparison;
+    memset(comparison->reported, 0, sizeof(comparison->reported));
+    memset(comparison->recent, 0, sizeof(comparison->recent));
+    comparison->outvoted_at = 0;
     for (size_t i = 0; i < node->peer_count; i++) node->peers[i].data = NODE_DATA_UNKNOWN;
     node_hurry_reports(node);
 }
@@ -64,9 +110,9 @@ static const struct node_digest *find(const struct node_digest digests[NODE_DIGE
 
 static const struct node_digest *find_own(const struct node *node, uint64_t index)
 {
-    const struct node_digest *recent = &node->comparison.recent[index % NODE_RECENT_DIGESTS];
+    const struct node_digest *recent = &node->comparison->recent[index % NODE_RECENT_DIGESTS];
     if (index == 0) return NULL;
-    return recent->index == index ? recent : find(node->comparison.reported, index);
+    return recent->index == index ? recent : find(node->comparison->reported, index);
 }
 
 static bool is_majority(const struct node *node, size_t voters)
@@ -74,9 +120,9 @@ static bool is_majority(const struct node *node, size_t voters)
     return voters > cluster_voter_count(node->cluster) / 2;
 }
 
-static bool is_witness(const struct node *node, const struct node_peer *peer)
+static bool counts(const struct node *node, const struct node_peer *peer)
 {
-    return node_is_other_voter(node, peer->id) && !peer->report.is_copy;
+    return node_is_other_voter(node, peer->id) && peer->report.has_agreed;
 }
 
 static bool majority_has(const struct node *node, struct node_digest digest)
@@ -84,7 +130,7 @@ static bool majority_has(const struct node *node, struct node_digest digest)
     size_t voters = 0;
     for (const struct node_peer *peer = node->peers; peer < node->peers + node->peer_count; peer++) {
         const struct node_digest *theirs = find(peer->report.digests, digest.index);
-        voters += is_witness(node, peer) && theirs != NULL && theirs->value == digest.value;
+        voters += counts(node, peer) && theirs != NULL && theirs->value == digest.value;
     }
     return is_majority(node, voters);
 }
@@ -102,30 +148,31 @@ static void compare_with(struct node *node, struct node_peer *peer)
 
         if (peer->data != NODE_DATA_DIFFERENT) {
             node_hurry_reports(node);
-            node->comparison.warn_at =
-                node->reporting.hurry_until; /* by then, a majority has usually decided */
+            node->comparison->warn_at =
+                node->now + NODE_HURRY_ELECTIONS *
+                                node_election_timeout(node); /* by then, a majority has usually decided */
         }
         differences++;
         peer->data = NODE_DATA_DIFFERENT;
-        if (majority_has(node, *theirs)) node->comparison.outvoted_at = theirs->index;
+        if (majority_has(node, *theirs)) node->comparison->outvoted_at = theirs->index;
     }
 }
 
 /* How the voters' data compare with this member's, itself included. */
 struct tally {
-    size_t equal, equal_witnesses, different;
+    size_t equal, equal_and_counted, different;
 };
 
 static struct tally take_tally(const struct node *node)
 {
     bool is_voter = !raft_status(node->raft).is_learner;
-    struct tally tally = {.equal = is_voter, .equal_witnesses = is_voter && !node->marks[NODE_MARK_COPIED]};
+    struct tally tally = {.equal = is_voter, .equal_and_counted = is_voter && node_has_agreed(node)};
     for (const struct node_peer *peer = node->peers; peer < node->peers + node->peer_count; peer++) {
         if (!node_is_other_voter(node, peer->id)) continue;
         tally.equal += peer->data == NODE_DATA_EQUAL;
-        tally.equal_witnesses += peer->data == NODE_DATA_EQUAL && is_witness(node, peer);
+        tally.equal_and_counted += peer->data == NODE_DATA_EQUAL && counts(node, peer);
         /* An operator ends a dispute by stopping the wrong member. */
-        bool insists = peer->active_since != 0 && !node_fitness_needs_repair(peer->report.fitness);
+        bool insists = peer->active_since != 0 && !node_report_needs_repair(&peer->report);
         tally.different += peer->data == NODE_DATA_DIFFERENT && insists;
     }
     return tally;
@@ -134,25 +181,24 @@ static struct tally take_tally(const struct node *node)
 static bool is_confirmed(const struct node *node)
 {
     struct tally tally = take_tally(node);
-    return is_majority(node, tally.equal_witnesses) || tally.equal == cluster_voter_count(node->cluster);
-}
-
-bool node_is_disputed(struct node *node)
-{
-    return take_tally(node).different > 0 && !is_confirmed(node);
+    return is_majority(node, tally.equal_and_counted) || tally.equal == cluster_voter_count(node->cluster);
 }
 
 static void compare_with_all(struct node *node)
 {
-    struct node_comparison *comparison = &node->comparison;
+    struct node_comparison *comparison = node->comparison;
     node_record_digest(node); /* a compaction may have ended since the last entry */
     comparison->is_due = false;
     for (struct node_peer *peer = node->peers; peer < node->peers + node->peer_count; peer++)
         compare_with(node, peer);
 
-    if (is_confirmed(node)) node_set_mark(node, NODE_MARK_COPIED, false);
+    if (is_confirmed(node)) {
+        node_set_mark(node, NODE_MARK_COPIED, false);
+        if (take_tally(node).equal > 1) node_set_mark(node, NODE_MARK_AGREED, true);
+    }
+    comparison->is_disputed = take_tally(node).different > 0 && !is_confirmed(node);
 
-    if (node->now < comparison->warn_at || !node_is_disputed(node)) return;
+    if (node->now < comparison->warn_at || !comparison->is_disputed) return;
     comparison->warn_at = node->now + MINUTE;
     log_warn(node->logger, "this member's data differ from another member's",
              LOG_STRING("reason",
@@ -160,26 +206,28 @@ static void compare_with_all(struct node *node)
                             ? "a majority disagrees with it, and etcd's corruption checks are in charge"
                             : "no majority shows which is right"),
              LOG_STRING("advice", "save a snapshot of each member, and compare them with \"etcdctl diff\". "
-                                  "Then stop the wrong one, move its member/snap/db away, and start it"),
+                                  "Then stop the wrong one, move its member/snap/db away, start it, and "
+                                  "restart the clients that cache keys"),
              LOG_CODE(DATA_DIFFER));
 }
 
-void node_compare(struct node *node)
+enum fitness_state node_compare(struct node *node, char evidence[NODE_EVIDENCE_SIZE])
 {
-    struct node_comparison *comparison = &node->comparison;
-    if (node->marks[NODE_MARK_DIVERGED]) {
-        node_become_unfit(node, NODE_DIVERGED, "the file member/diverged in its data directory says so");
-        return;
+    struct node_comparison *comparison = node->comparison;
+    assert(node_may(node, MAY_APPLY) && !node_is_installing(node));
+    if (comparison->marks[NODE_MARK_DIVERGED]) {
+        snprintf(evidence, NODE_EVIDENCE_SIZE, "the file member/diverged in its data directory says so");
+        return FITNESS_DATA_DIVERGED;
     }
     if (comparison->is_due) compare_with_all(node);
-    if (comparison->outvoted_at == 0 || node->config.tolerates_divergence) return;
+
     /* Until it has followed a leader, its log may turn out to be of another history, with the only copy
      * of some writes (fence.c). */
-    if (!node->published || node_is_healing(node)) return;
-
-    char evidence[128];
-    snprintf(evidence, sizeof(evidence),
+    if (comparison->outvoted_at == 0 || node->config.tolerates_divergence || !node->published ||
+        node_is_rejoining(node))
+        return comparison->is_disputed ? FITNESS_DATA_DISPUTED : FITNESS_DATA_SOUND;
+    snprintf(evidence, NODE_EVIDENCE_SIZE,
              "a majority of the members has other keys, leases or users at index %" PRIu64,
              comparison->outvoted_at);
-    node_become_unfit(node, NODE_DIVERGED, evidence);
+    return FITNESS_DATA_DIVERGED;
 }

@@ -4,12 +4,26 @@
  * index tells in logarithmic time how many keys a range has. Two things are not: the events that a write causes, and
  * the size of what it returns. These are taken from the last write of the same kind.
  */
-#include "node/node_internal.h"
+#include "node/cost.h"
 
 #include "api/message.h"
 #include "base/crc32c.h"
 
 #include <sys/param.h>
+
+enum { NODE_COST_KINDS = 1024 };
+
+struct node_costs {
+    struct node_kind_cost {
+        uint32_t events;
+        uint32_t bytes_per_key; /* of its answer; 0: unknown */
+    } kinds[NODE_COST_KINDS];   /* the last write of each kind, modulo their number */
+};
+
+void node_costs_init(struct node *node)
+{
+    node->costs = arena_zalloc(node->parts, sizeof(*node->costs));
+}
 
 /* In nanoseconds of a fast member. Only their rough proportions matter. */
 enum {
@@ -179,20 +193,20 @@ uint64_t node_compare_rows(const struct node *node, const Etcdserverpb__TxnReque
 uint64_t node_expected_answer(const struct node *node, struct node_demand demand)
 {
     uint64_t keys = demand.answer_keys,
-             per_key = node->costs.kinds[demand.kind % NODE_COST_KINDS].bytes_per_key;
+             per_key = node->costs->kinds[demand.kind % NODE_COST_KINDS].bytes_per_key;
     return keys == 0 || per_key != 0 ? keys * per_key : UNKNOWN_ANSWER + keys * MVCC_WORK_BYTES;
 }
 
 uint32_t node_write_cost(const struct node *node, struct node_demand demand)
 {
-    uint64_t events = node->costs.kinds[demand.kind % NODE_COST_KINDS].events;
+    uint64_t events = node->costs->kinds[demand.kind % NODE_COST_KINDS].events;
     uint64_t cost = demand.work + events * PER_EVENT + node_expected_answer(node, demand) * PER_ANSWER_BYTE;
     return (uint32_t)MIN(cost, NODE_COST_MAX);
 }
 
 void node_measure_entry(struct node *node, const struct node_application *application)
 {
-    struct node_costs *costs = &node->costs;
+    struct node_costs *costs = node->costs;
     uint64_t answer = application->response == NULL ? 0 : application->response->size;
     if (application->waiter == NULL || application->status != API_OK) return;
 

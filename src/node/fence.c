@@ -9,17 +9,37 @@
  * - A leader that knows more of this member's log than is there (raft/log_loss.c).
  * - Any other leader, if this member is the only voter: it has bootstrapped its cluster a second time.
  *
- * If the member's data are an earlier state of the cluster's, it heals (healing.c). If they may belong to another
+ * If the member's data are an earlier state of the cluster's, it rejoins (rejoin.c). If they may belong to another
  * history, the node stops, and node_run or node_stand_in_end returns the reason.
  *
  * A member of a restored cluster asks for its peers' origins at every start. A peer that was left out of the restore
  * has the same ids and a higher term: it would be elected, and undo the restore.
  */
-#include "node/node_internal.h"
+#include "node/fence.h"
 
+#include "node/gossip.h"
+#include "node/log_memory.h"
+#include "node/rejoin.h"
+#include "node/repair.h"
+#include "node/stand_in.h"
 #include "raft/codec.h"
 
+#include <assert.h>
 #include <inttypes.h>
+
+struct node_fence {
+    struct error *reason;           /* why the member must stop; NULL: it takes part */
+    int64_t origin;                 /* as in node_recovery */
+    bool may_be_published;          /* as in node_recovery */
+    struct raft_ids agreeing_peers; /* peers whose view does not contradict this member's data */
+    struct raft_messages held;      /* messages that wait for their sender's view */
+    struct raft_ids ignored;        /* members that were removed before this one started */
+};
+
+void node_fence_init(struct node *node)
+{
+    node->fence = arena_zalloc(node->parts, sizeof(*node->fence));
+}
 
 /* How many messages may be queued until their senders' views arrive. Further ones are dropped; raft resends them. */
 enum { HELD_MAX = 64 };
@@ -27,12 +47,14 @@ enum { HELD_MAX = 64 };
 /* Stops the node for good. Takes ownership of `reason`. */
 static void fence(struct node *node, struct error *reason)
 {
-    node->fence.reason = reason;
+    assert(node->fence->reason == NULL);
+    node->fence->reason = reason;
+    fitness_enter(&node->fitness, FITNESS_LOG_FOREIGN);
 }
 
 struct error *node_check_fence(const struct node *node)
 {
-    return node->fence.reason == NULL ? NULL : error_new(ERROR_FENCED, "%s", node->fence.reason->text);
+    return node->fence->reason == NULL ? NULL : error_new(ERROR_FENCED, "%s", node->fence->reason->text);
 }
 
 bool node_has_past(const struct node *node)
@@ -64,31 +86,31 @@ static void note_removal(struct node *node, const struct raft_entry *entry)
     struct raft_conf_change change = {0};
     struct error *error = raft_decode_conf_change(&change, blob_bytes(entry->data));
     if (error == NULL && change.type == RAFT_CONF_CHANGE_REMOVE_NODE)
-        raft_ids_insert(&node->fence.ignored, change.node_id);
+        raft_ids_insert(&node->fence->ignored, change.node_id);
     error_free(error); /* the error is reported when the entry is applied */
 }
 
 /* Messages from members whose removal is committed are ignored from the start, even before it is applied.
  * --force-new-cluster removes the other members without telling them, so they may still be running. */
-void node_fence_init(struct node *node, const struct node_recovery *recovery)
+void node_fence_recover(struct node *node, const struct node_recovery *recovery)
 {
-    node->fence.origin = recovery->origin;
-    node->fence.may_be_published = recovery->may_be_published;
+    node->fence->origin = recovery->origin;
+    node->fence->may_be_published = recovery->may_be_published;
     visit_changes(node, node->committed, note_removal);
 }
 
 void node_fence_deinit(struct node *node)
 {
-    error_free(node->fence.reason);
-    raft_ids_deinit(&node->fence.agreeing_peers);
-    raft_ids_deinit(&node->fence.ignored);
-    raft_messages_deinit(&node->fence.held);
+    error_free(node->fence->reason);
+    raft_ids_deinit(&node->fence->agreeing_peers);
+    raft_ids_deinit(&node->fence->ignored);
+    raft_messages_deinit(&node->fence->held);
 }
 
 /* ---- messages ---- */
 
 /* Whether this member is the only voter, and the sender cannot belong to its cluster: nobody joins without an entry
- * in the voter's log. A healing member is exempt, because it may be replaying entries from when it was the only
+ * in the voter's log. A rejoining member is exempt, because it may be replaying entries from when it was the only
  * voter. */
 static bool is_from_foreign_cluster(struct node *node, const struct raft_message *message)
 {
@@ -96,7 +118,7 @@ static bool is_from_foreign_cluster(struct node *node, const struct raft_message
     if (own == NULL || own->is_learner || cluster_voter_count(node->cluster) != 1) return false;
     /* A removed leader may still be handing over. */
     if (cluster_is_removed(node->cluster, message->from)) return false;
-    if (node_is_healing(node)) return false;
+    if (node_is_rejoining(node)) return false;
     if (cluster_member(node->cluster, message->from) != NULL &&
         !raft_message_type_is_from_leader(message->type))
         return false;
@@ -117,11 +139,12 @@ static void fence_if_foreign_leader(struct node *node, const struct raft_message
 
 static struct error *step(struct node *node, const struct raft_message *message)
 {
+    assert(node_may(node, MAY_VOTE) || node_is(node, FITNESS_LOG_CATCHING_UP));
     if (node_repair_intercepts(node, message)) return NULL;
     enum raft_result result = raft_step_from_peer(node->raft, message);
     if (result == RAFT_OK && message->type == RAFT_SNAP) node_repair_hear_snapshot(node, message);
     if (result == RAFT_LOG_LOST)
-        node_healing_begin(node, "the leader expects entries that the log does not have");
+        node_rejoin_begin(node, "the leader expects entries that the log does not have");
     else if (result == RAFT_LOG_DIVERGED)
         fence(node,
               error_new(
@@ -137,16 +160,16 @@ static struct error *step(struct node *node, const struct raft_message *message)
 static void hold(struct node *node, const struct raft_message *message)
 {
     struct raft_message copy = {0};
-    if (node->fence.held.count == HELD_MAX) return;
+    if (node->fence->held.count == HELD_MAX) return;
     raft_message_copy(&copy, message);
-    raft_messages_append(&node->fence.held, copy);
+    raft_messages_append(&node->fence->held, copy);
 }
 
 struct error *node_message(struct node *node, const struct raft_message *message)
 {
-    if (node->fence.reason != NULL || raft_ids_contain(&node->fence.ignored, message->from)) return NULL;
+    if (node->fence->reason != NULL || raft_ids_contain(&node->fence->ignored, message->from)) return NULL;
     if (node_log_refuses(node, message) || !node_gate_admits_message(node, message)) return NULL;
-    if (node->stand_in.is_in_step && message->type == RAFT_SNAP)
+    if (node_stands_in(node) && message->type == RAFT_SNAP)
         return error_new(ERROR_INVALID, "raft message refused: a snapshot must wait for the node");
 
     if (message->type == RAFT_NODE_REPORT) {
@@ -158,8 +181,8 @@ struct error *node_message(struct node *node, const struct raft_message *message
         return NULL;
     }
 
-    if (node_healing_asks(node)) node_healing_hear(node, message);
-    if (node_healing_asks(node)) return NULL; /* if the message ended the asking stage, raft gets it */
+    if (node_rejoin_asks(node)) node_rejoin_hear(node, message);
+    if (node_rejoin_asks(node)) return NULL; /* if the message ended the asking stage, raft gets it */
     if (!is_from_foreign_cluster(node, message)) return step(node, message);
     fence_if_foreign_leader(node, message);
     return NULL;
@@ -169,15 +192,14 @@ struct error *node_message(struct node *node, const struct raft_message *message
 
 bool node_needs_peer_view(const struct node *node, uint64_t id)
 {
-    bool was_restored = node->fence.origin > 1;
-    return node->config.asks_peer_views &&
-           (was_restored || !node_has_past(node) || node_healing_asks(node)) &&
-           !raft_ids_contain(&node->fence.agreeing_peers, id);
+    bool was_restored = node->fence->origin > 1;
+    return node->config.asks_peer_views && (was_restored || !node_has_past(node) || node_rejoin_asks(node)) &&
+           !raft_ids_contain(&node->fence->agreeing_peers, id);
 }
 
 static bool has_other_origin(const struct node *node, const struct node_peer_view *view)
 {
-    return view->origin != 0 && node->fence.origin != 0 && view->origin != node->fence.origin;
+    return view->origin != 0 && node->fence->origin != 0 && view->origin != node->fence->origin;
 }
 
 /* Handles a message from a peer whose data began at a different revision. Fences this member if the sender is a
@@ -190,18 +212,18 @@ static void handle_other_origin(struct node *node, const struct raft_message *me
                         "it starts from the data of revision %" PRId64 ", but the leader %" PRIx64
                         " started from revision %" PRId64 ": the members were not all restored from the same "
                         "snapshot. It can start again once they are",
-                        node->fence.origin, message->from, origin));
+                        node->fence->origin, message->from, origin));
     else if (!raft_message_type_is_response(message->type)) /* responses would warn at every heartbeat */
         log_warn(node->logger,
                  "ignored a member that began with other data; restore all members from the same snapshot",
                  LOG_HEX("remote-member-id", message->from), LOG_INT("remote-first-revision", origin),
-                 LOG_INT("local-first-revision", node->fence.origin));
+                 LOG_INT("local-first-revision", node->fence->origin));
 }
 
 /* Processes a message that has waited for its sender's view. `view` is NULL if the sender did not answer. */
 static void release(struct node *node, const struct raft_message *message, const struct node_peer_view *view)
 {
-    if (view == NULL || node->fence.reason != NULL) return;
+    if (view == NULL || node->fence->reason != NULL) return;
     /* A lone voter has elected itself, so its log proves nothing against a peer with another origin. */
     if (!has_other_origin(node, view))
         error_free(node_message(node, message));
@@ -216,38 +238,43 @@ static void release(struct node *node, const struct raft_message *message, const
  * fenced: a restored snapshot may be from another history, even if its revision is the same. */
 static void handle_lost_log(struct node *node, const struct node_peer_view *view)
 {
-    /* If a leader later shows that entries were lost after all, healing begins and asks the peers again. */
-    if (node->fence.may_be_published && !node_is_healing(node)) return;
+    /* If a leader later shows that entries were lost after all, rejoining begins and asks the peers again. */
+    if (node->fence->may_be_published && !node_is_rejoining(node)) return;
 
-    bool is_founder = node->snapshot_index == 0 && view->origin != 0 && view->origin == node->fence.origin;
+    bool is_founder = node->snapshot_index == 0 && view->origin != 0 && view->origin == node->fence->origin;
     if (raft_memory_storage_last_index(node->log) > 0 && !is_founder)
         fence(node, cluster_refuse_published(node->config.member_id));
-    else if (!node_is_healing(node))
-        node_healing_begin(node, "the log is empty, but the member has already been bootstrapped");
+    else if (!node_is_rejoining(node))
+        node_rejoin_begin(node, "the log is empty, but the member has already been bootstrapped");
 }
 
 void node_learn_peer_view(struct node *node, uint64_t id, const struct node_peer_view *view)
 {
-    struct raft_messages held = node->fence.held;
-    node->fence.held = (struct raft_messages){0};
+    struct raft_messages held = node->fence->held;
+    node->fence->held = (struct raft_messages){0};
 
     /* Accept messages from a peer that did not answer. It may have a new address, which this member can only learn
      * from those messages. */
     static const struct node_peer_view empty_view = {0};
-    if (view == NULL && node_has_past(node) && !node_healing_asks(node)) view = &empty_view;
-    if (view != NULL && node->fence.reason == NULL && !has_other_origin(node, view)) {
+    if (view == NULL && node_has_past(node) && !node_rejoin_asks(node)) view = &empty_view;
+    if (view != NULL && node->fence->reason == NULL && !has_other_origin(node, view)) {
         /* Being listed as started proves a loss only if the log has no entry from a leader. With such an entry, this
          * member may have published itself after it asked for the view. */
         if (view->has_started && !node_has_past(node)) handle_lost_log(node, view);
-        node_healing_learn_view(node, id, view);
-        raft_ids_insert(&node->fence.agreeing_peers, id);
+        node_rejoin_learn_view(node, id, view);
+        raft_ids_insert(&node->fence->agreeing_peers, id);
     }
 
     for (size_t i = 0; i < held.count; i++) {
         if (held.items[i].from == id)
             release(node, &held.items[i], view);
         else
-            raft_messages_append(&node->fence.held, raft_message_take(&held.items[i]));
+            raft_messages_append(&node->fence->held, raft_message_take(&held.items[i]));
     }
     raft_messages_deinit(&held);
+}
+
+void node_forget_peer_views(struct node *node)
+{
+    node->fence->agreeing_peers.count = 0;
 }

@@ -5,6 +5,7 @@
 #include "base/duration.h"
 #include "base/number.h"
 #include "node/node_internal.h"
+#include "node/snapshot.h"
 
 /* The waiting requests are in no order, so they are searched at most this often. */
 #define SEARCH_INTERVAL (5 * MILLISECOND)
@@ -26,20 +27,21 @@ bool node_guard_passes(struct node *node, struct node_request *request)
 
     request->node.held_until = node->now + verdict.wait;
     node->guarded_until = min_int64(node_guard_wake_at(node), request->node.held_until);
-    node_queue_put(&node->guarded, request);
+    node_queue_put(&node->queues[QUEUE_GUARDED], request);
     return false;
 }
 
 int64_t node_guard_wake_at(const struct node *node)
 {
-    return TAILQ_EMPTY(&node->guarded) ? INT64_MAX : node->guarded_until;
+    return TAILQ_EMPTY(&node->queues[QUEUE_GUARDED]) ? INT64_MAX : node->guarded_until;
 }
 
 void node_guard_release(struct node *node)
 {
     if (node->now < node_guard_wake_at(node)) return;
     node->guarded_until = INT64_MAX;
-    for (struct node_request *request = TAILQ_FIRST(&node->guarded), *next; request != NULL; request = next) {
+    for (struct node_request *request = TAILQ_FIRST(&node->queues[QUEUE_GUARDED]), *next; request != NULL;
+         request = next) {
         next = TAILQ_NEXT(request, node.link);
         if (request->node.held_until > node->now) {
             node->guarded_until = min_int64(node->guarded_until, request->node.held_until);

@@ -1,372 +1,186 @@
-/* Healing lets a member that has lost a part of its log rejoin safely. It votes again only when it has recovered
- * everything that it may have acknowledged and that the other members still hold.
- *
- *     sound ─▶ raises its fence ─▶ asks ─▶ catches up ─▶ lifts the fence ─▶ sound
- *
- * The fence is a file in the data directory, so a restart begins again with asking. While the member asks, raft gets
- * no messages: it votes for nobody, and counts toward no quorum. Asking finds the "floor", the log position that the
- * member must reach (raft_set_floor). Either of two proofs gives the floor:
- *
- * - A leader was elected since the loss, and has committed an entry without this member. That leader has every
- *   committed entry, and no election that holds a forgotten vote can succeed any more. The member asks for a read
- *   index, which a majority without it must confirm. It makes the first leader that answers stand for re-election,
- *   which takes one round trip, and takes the read index of a later term as its floor. The new term also ends the
- *   leader's belief that the member has the lost entries.
- * - Every other voter has asked for votes since the loss. Then none of them leads any more, and their requests show
- *   where all surviving logs end. The floor is the furthest end. Healing members send such requests, too, without
- *   counting the answers. So this works even if most members have lost entries; what only they had is gone.
- *
- * Healing uses only the messages of etcd's raft library, so the other members need not support it. It assumes that
- * no message from before the loss arrives after it, as connections do not outlast a process. tests/model/healing.pml
- * is its model.
- */
-#include "node/node_internal.h"
+#include "node/healing.h"
 
-#include "base/array.h"
+#include "base/digest.h"
+#include "base/error_combine.h"
 #include "base/log_code.h"
+#include "node/authorize.h"
+#include "node/comparison.h"
+#include "node/gossip.h"
+#include "node/relist.h"
+#include "node/repair.h"
+#include "node/snapshot.h"
 
-#include <inttypes.h>
-#include <stdlib.h>
+#include <assert.h>
+
+#define WARNING_INTERVAL (30 * SECOND)
 
 enum {
-    /* The size of healing's ReadIndex context: the seed and a counter. Ordinary reads use a different size. */
-    QUESTION_SIZE = 16,
-    TIMEOUT_ELECTIONS = 8, /* election timeouts without a leader until the member warns, or asks again */
+    CAMPAIGN_ELECTIONS = 4
+}; /* election timeouts until a member without MAY_LEAD campaigns; others do within two */
+
+struct node_healing {
+    int64_t fault_since;
+    int64_t warn_at; /* of being degraded; 0: it has not been with this file */
+    bool campaigns_late;
 };
 
-bool node_is_healing(const struct node *node)
+void node_healing_init(struct node *node)
 {
-    return node->healing.stage != NODE_SOUND;
+    node->healing = arena_zalloc(node->parts, sizeof(*node->healing));
+    fitness_init(&node->fitness);
+    /* It may be a placeholder. The first run begins the repair. */
+    if (backend_damage(node->backend) != NULL && !node->config.is_offline)
+        fitness_enter(&node->fitness, FITNESS_DATA_DAMAGED);
 }
 
-bool node_healing_asks(const struct node *node)
+void node_log_unfit(const struct node *node, const char *evidence)
 {
-    return node->healing.stage == NODE_RAISING_FENCE || node->healing.stage == NODE_ASKING;
+    log_error(node->logger, "this member is unfit, and has stopped serving clients",
+              LOG_STRING("cause", node_fitness_name(fitness_cause(&node->fitness))),
+              LOG_STRING("error", evidence), LOG_STRING("path", backend_path(node->backend)),
+              LOG_HEX("local-member-id", node->config.member_id), LOG_CODE(UNFIT));
 }
 
-/* ---- the other members ---- */
-
-static struct node_healing_peer *find_peer(const struct node *node, uint64_t id)
+void node_log_fit(const struct node *node, int64_t unfit_since)
 {
-    for (size_t i = 0; i < node->healing.peer_count; i++)
-        if (node->healing.peers[i].id == id) return &node->healing.peers[i];
-    return NULL;
+    log_info(node->logger, "this member is fit again", LOG_HEX("local-member-id", node->config.member_id),
+             LOG_DURATION("took", node->now - unfit_since), LOG_CODE(FIT));
 }
 
-/* Returns NULL if the table of peers is full. */
-static struct node_healing_peer *find_or_add_peer(struct node *node, uint64_t id)
+/* Without that majority, the cluster would be down if this member were dead. So its ports stay open: operators can ask
+ * it what is wrong, and no probe gets it restarted. */
+bool node_withdraws(struct node *node)
 {
-    struct node_healing *healing = &node->healing;
-    struct node_healing_peer *peer = find_peer(node, id);
-    if (peer != NULL || healing->peer_count == NODE_PEERS_MAX) return peer;
-    ARRAY_ADD(healing->peers, healing->peer_count, (struct node_healing_peer){.id = id});
-    return &healing->peers[healing->peer_count - 1];
+    return node_is(node, FITNESS_DISK_HUNG) || (!node_may(node, MAY_SERVE) && node_majority_serves(node));
 }
 
-void node_healing_deinit(struct node *node)
-{
-    struct node_healing *healing = &node->healing;
-    for (size_t i = 0; i < healing->peer_count; i++) raft_ids_deinit(&healing->peers[i].voters);
-    free(healing->peers);
-    healing->peers = NULL;
-    healing->peer_count = 0;
-}
+/* ---- the state of the data ---- */
 
-void node_healing_learn_view(struct node *node, uint64_t id, const struct node_peer_view *view)
+void node_give_up_data(struct node *node, enum fitness_state state, const char *evidence)
 {
-    struct node_healing_peer *peer = node_healing_asks(node) ? find_or_add_peer(node, id) : NULL;
-    if (peer == NULL) return;
-    peer->is_unasked = view->is_unasked;
-    peer->voters.count = 0;
-    for (size_t i = 0; i < view->voter_count; i++) raft_ids_insert(&peer->voters, view->voters[i]);
-}
-
-static struct raft_position own_end(const struct node *node)
-{
-    struct raft_status status = raft_status(node->raft);
-    return (struct raft_position){status.last_term, status.last_index};
-}
-
-/* Returns the peer with the most up-to-date log, or NULL if no peer is ahead of this member. */
-static const struct node_healing_peer *find_furthest(const struct node *node)
-{
-    const struct node_healing_peer *furthest = NULL;
-    for (size_t i = 0; i < node->healing.peer_count; i++) {
-        const struct node_healing_peer *peer = &node->healing.peers[i];
-        if (raft_position_is_before(furthest != NULL ? furthest->end : own_end(node), peer->end))
-            furthest = peer;
+    assert(node_is(node, FITNESS_REPAIR_NONE));
+    fitness_enter(&node->fitness, state);
+    node->healing->fault_since = node->now;
+    node->more = true;
+    node_log_unfit(node, evidence);
+    if (state == FITNESS_DATA_DIVERGED) {
+        node_set_mark(node, NODE_MARK_DIVERGED, true);
+        metric_add(&node->metrics.divergences, 1);
+        backend_preserve(node->backend);
+        node_void_watches(node);
     }
-    return furthest;
+
+    node_fail_requests(node);
+    node_drop_held_watches(node, NULL);
+    watch_hub_abort_streams(node->watches);
+    backend_condemn(node->backend, evidence);
+    node_repair_begin(node);
 }
 
-/* Returns the ids of the other voters. This member's own list may be as old as its log, so the list of the peer with
- * the furthest log is preferred. */
-static struct raft_ids other_voters(const struct node *node)
+void node_data_repaired(struct node *node)
 {
-    const struct node_healing_peer *furthest = find_furthest(node);
-    struct raft_ids voters = {0};
-    if (furthest != NULL && furthest->voters.count > 0) {
-        raft_ids_copy(&voters, &furthest->voters);
-    } else {
-        for (size_t i = 0; i < cluster_member_count(node->cluster); i++) {
-            const struct cluster_member *member = cluster_member_at(node->cluster, i);
-            if (!member->is_learner) raft_ids_insert(&voters, member->id);
-        }
+    assert(node_needs_repair(node));
+    if (node_is(node, FITNESS_DATA_DIVERGED)) node_void_resumed_watches(node);
+    node_set_mark(node, NODE_MARK_DIVERGED, false);
+    fitness_enter(&node->fitness, FITNESS_DATA_SOUND);
+    /* If nobody has taken over, no lease could be renewed meanwhile. */
+    if (node->soft.role == RAFT_LEADER && node->applied_term == node->term)
+        lessor_promote(node->lessor, node_election_timeout(node), node->now);
+    node_log_fit(node, node->healing->fault_since);
+}
+
+static void go_on_degraded(struct node *node, const char *damage)
+{
+    struct node_healing *healing = node->healing;
+    if (!node_is(node, FITNESS_DATA_DEGRADED)) {
+        fitness_enter(&node->fitness, FITNESS_DATA_DEGRADED);
+        backend_tolerate_damage(node->backend);
+        node_hurry_reports(node);
     }
-    raft_ids_remove(&voters, node->config.member_id);
-    return voters;
+    if (node->now < healing->warn_at) return;
+    healing->warn_at = node->now + WARNING_INTERVAL;
+    log_error(
+        node->logger, "the database is damaged, and no other member offers a copy; serving what is intact",
+        LOG_STRING("error", damage), LOG_STRING("path", backend_path(node->backend)),
+        LOG_STRING(
+            "advice",
+            "start the other members, if there are any. Otherwise run \"etcdctl defrag\"; if that fails, "
+            "stop this member and run \"etcdutl doctor\" on its data directory"));
 }
 
-static bool has_campaigned(const struct node *node, uint64_t id)
+struct error *node_survive_damage(const struct node *node, struct error *error)
 {
-    const struct node_healing_peer *peer = find_peer(node, id);
-    return peer != NULL && peer->has_campaigned;
+    bool is_damage = error != NULL && !node->config.is_offline && backend_damage(node->backend) != NULL;
+    return is_damage ? error_ignore(ERROR_CORRUPT, error) : error;
 }
 
-/* ---- beginning ---- */
-
-static void write_fence(struct node *node, int change)
+struct error *node_notice_damage(struct node *node, struct error *error)
 {
-    struct node_log_write *write = mem_zalloc(1, sizeof(*write));
-    write->fence = change;
-    node_write_log(node, write);
-}
+    if (node->config.is_offline || node_backend_is_away(node)) return error;
+    const char *damage = backend_damage(node->backend);
+    if (damage == NULL &&
+        node->healing->warn_at != 0) { /* a repair or a defragmentation has replaced the file */
+        node->healing->warn_at = 0;
+        fitness_enter(&node->fitness, FITNESS_DATA_SOUND);
+        log_info(node->logger, "the database is no longer damaged");
+    }
+    if (damage == NULL || !node_is(node, FITNESS_REPAIR_NONE)) return node_survive_damage(node, error);
 
-/* Enters the asking stage, and forgets what the peers have said so far. */
-static void ask_anew(struct node *node)
-{
-    struct node_healing *healing = &node->healing;
-    node_healing_deinit(node);
-    node->fence.agreeing_peers.count = 0;
-    healing->stage = NODE_ASKING;
-    healing->leader = RAFT_NONE;
-    healing->first_term = 0;
-    healing->earlier_questions = healing->questions;
-    healing->announce_at = node->now + node_election_timeout(node);
-    healing->timeout_at = node->now + TIMEOUT_ELECTIONS * node_election_timeout(node);
-    raft_set_floor(node->raft, 0, (struct raft_position){RAFT_NO_LIMIT, RAFT_NO_LIMIT});
-}
-
-static void begin(struct node *node, const char *evidence)
-{
-    ask_anew(node);
-    node->healing.has_just_begun = true;
-    metric_set(&node->metrics.is_healing, 1);
-    log_warn(node->logger,
-             "this member has lost its log, or the end of it; it does not vote until it has caught up",
-             LOG_HEX("local-member-id", node->config.member_id), LOG_STRING("evidence", evidence),
-             LOG_STRING("advice",
-                        "unless its data directory was emptied or replaced by an old copy on purpose, "
-                        "check that its volume is mounted and that the disk keeps synced writes"),
-             LOG_CODE(LOG_LOST));
-}
-
-void node_healing_begin(struct node *node, const char *evidence)
-{
-    begin(node, evidence);
-    node->healing.stage = NODE_RAISING_FENCE;
-    write_fence(node, NODE_FENCE_RAISE);
-}
-
-void node_healing_resume(struct node *node)
-{
-    begin(node, "the file member/fenced in its data directory says so");
-}
-
-/* Abandons the pending proposals. The member is about to receive entries that it proposed itself and has forgotten.
- * They must not be mistaken for its current publication or writes: a virtual machine resumed from a snapshot uses the
- * same request ids again. */
-void node_healing_start_over(struct node *node)
-{
-    node->healing.has_just_begun = false;
-    node->recovered.term = node->recovered.index = RAFT_NO_LIMIT;
-    node_abandon_proposals(node);
-}
-
-void node_healing_fenced(struct node *node)
-{
-    if (node->healing.stage == NODE_RAISING_FENCE) node->healing.stage = NODE_ASKING;
-}
-
-/* ---- the two proofs ---- */
-
-static void catch_up(struct node *node, uint64_t term, struct raft_position floor, const char *proof)
-{
-    node->healing.stage = NODE_CATCHING_UP;
-    node->healing.floor = floor;
-    raft_set_floor(node->raft, term, floor);
-    log_info(node->logger, "this member is catching up with the most up-to-date log among the others",
-             LOG_STRING("proof", proof), LOG_UINT("term", floor.term), LOG_UINT("index", floor.index));
-}
-
-static bool is_own_question(const struct node *node, const struct raft_entries *entries)
-{
-    struct bytes question = entries->count == 1 ? blob_bytes(entries->items[0].data) : BYTES_EMPTY;
-    return question.size == QUESTION_SIZE && be64_get(question.data) == node->config.seed &&
-           be64_get(question.data + 8) > node->healing.earlier_questions;
-}
-
-/* The higher term makes the leader a follower, which then campaigns at once. */
-void node_demand_reelection(struct node *node, uint64_t leader, uint64_t term)
-{
-    node_send(node, (struct raft_message){.type = RAFT_TIMEOUT_NOW,
-                                          .from = node->config.member_id,
-                                          .to = leader,
-                                          .term = term + 1});
-}
-
-static void hear_read_index(struct node *node, const struct raft_message *answer)
-{
-    struct node_healing *healing = &node->healing;
-    if (!is_own_question(node, &answer->entries)) return;
-    if (healing->first_term == 0) healing->first_term = answer->term;
-    if (answer->term > healing->first_term)
-        catch_up(node, answer->term, (struct raft_position){answer->term, answer->index},
-                 "a new leader has committed without it");
+    if (error != NULL || node_needs_repair(node) || node_has_donor(node))
+        node_give_up_data(node, FITNESS_DATA_DAMAGED, damage);
     else
-        node_demand_reelection(node, answer->from, answer->term);
+        go_on_degraded(node, damage);
+    return node_survive_damage(node, error);
 }
 
-static bool all_have_campaigned(const struct node *node)
+static void compare_data(struct node *node)
 {
-    struct raft_ids voters = other_voters(node);
-    bool all = voters.count > 0;
-    for (size_t i = 0; i < voters.count; i++) all = all && has_campaigned(node, voters.items[i]);
-    raft_ids_deinit(&voters);
-    return all;
+    char evidence[NODE_EVIDENCE_SIZE];
+    enum fitness_state state = node_compare(node, evidence);
+    if (state == FITNESS_DATA_DIVERGED)
+        node_give_up_data(node, state, evidence);
+    else if (!node_is(node, state) && !node_is(node, FITNESS_DATA_DEGRADED))
+        fitness_enter(&node->fitness, state);
 }
 
-static void hear_candidate(struct node *node, const struct raft_message *request)
-{
-    struct node_healing_peer *peer = find_or_add_peer(node, request->from);
-    if (peer == NULL || peer->is_unasked) return;
+/* ---- leadership ---- */
 
-    /* A pre-vote carries the sender's next term. */
-    uint64_t term = request->term - (request->type == RAFT_PRE_VOTE);
-    struct raft_position end = {request->log_term, request->index};
-    if (peer->term < term) peer->term = term;
-    if (raft_position_is_before(peer->end, end)) peer->end = end;
-    peer->has_campaigned = true;
-    if (!all_have_campaigned(node)) return;
-
-    for (size_t i = 0; i < node->healing.peer_count; i++)
-        if (term < node->healing.peers[i].term) term = node->healing.peers[i].term;
-    const struct node_healing_peer *furthest = find_furthest(node);
-    catch_up(node, term, furthest != NULL ? furthest->end : own_end(node),
-             "every voter has reported its log position");
-}
-
-void node_healing_hear(struct node *node, const struct raft_message *message)
-{
-    if (node->healing.stage != NODE_ASKING || !raft_accepts_message(node->raft, message)) return;
-    if (message->type == RAFT_HEARTBEAT)
-        node->healing.leader = message->from;
-    else if (message->type == RAFT_READ_INDEX_RESP)
-        hear_read_index(node, message);
-    else if (message->type == RAFT_PRE_VOTE || message->type == RAFT_VOTE)
-        hear_candidate(node, message);
-}
-
-/* ---- what is due in a run ---- */
-
-static void ask_leader(struct node *node)
-{
-    struct node_healing *healing = &node->healing;
-    struct raft_message request = {.type = RAFT_READ_INDEX,
-                                   .from = node->config.member_id,
-                                   .to = healing->leader};
-    struct blob *question = blob_new(QUESTION_SIZE);
-    be64_put(question->data, node->config.seed);
-    be64_put(question->data + 8, ++healing->questions);
-    raft_entries_append_owned(&request.entries, (struct raft_entry){.data = question});
-    node_send(node, request);
-    healing->leader = RAFT_NONE;
-    healing->ask_at = node->now + node->config.tick;
-}
-
-static void announce_log(struct node *node)
+static void avoid_leading(struct node *node)
 {
     struct raft_status status = raft_status(node->raft);
-    struct raft_ids voters = other_voters(node);
-    for (size_t i = 0; i < voters.count; i++)
-        node_send(node, (struct raft_message){.type = RAFT_PRE_VOTE,
-                                              .from = status.id,
-                                              .to = voters.items[i],
-                                              .term = status.hard_state.term + 1,
-                                              .log_term = status.last_term,
-                                              .index = status.last_index});
-    raft_ids_deinit(&voters);
-    node->healing.announce_at = node->now + node_election_timeout(node);
-}
+    uint32_t ticks = node->config.election_ticks;
+    uint64_t spread = digest_of_pair(node->config.seed, status.hard_state.term) % ticks;
+    raft_set_randomized_election_timeout(node->raft, CAMPAIGN_ELECTIONS * ticks + (uint32_t)spread);
+    node->healing->campaigns_late = true;
+    node_hurry_reports(node);
 
-static void warn_of_waiting(struct node *node)
-{
-    struct raft_ids voters = other_voters(node);
-    struct buf silent = {0};
-    for (size_t i = 0; i < voters.count; i++)
-        if (!has_campaigned(node, voters.items[i]))
-            buf_printf(&silent, "%s%" PRIx64, silent.size > 0 ? "," : "", voters.items[i]);
-
-    log_warn(
-        node->logger,
-        "this member has lost its log, and cannot catch up: other members may have newer writes",
-        LOG_HEX("local-member-id", node->config.member_id), LOG_STRING("not-heard-from", buf_string(&silent)),
-        LOG_STRING("advice",
-                   "start all other members, and check that they reach this one at its peer URL. If this is "
-                   "a copy of a member that runs elsewhere, stop and delete it. If members are permanently "
-                   "lost and there is no leader, stop the rest, let \"etcdutl doctor\" compare their data "
-                   "directories, and start the most up-to-date one with --force-new-cluster"),
-        LOG_CODE(LOG_LOST));
-    buf_deinit(&silent);
-    raft_ids_deinit(&voters);
-}
-
-/* Asks the peers again after a long time without progress. Their answers may be out of date: a voter may have been
- * removed since, or the member that set the floor may have lost its log, too. */
-static void handle_timeout(struct node *node)
-{
-    if (node->healing.stage == NODE_CATCHING_UP) {
-        ask_anew(node);
+    if (status.soft_state.role != RAFT_LEADER || status.lead_transferee != RAFT_NONE ||
+        node->now < node->leave_again_at)
         return;
-    }
-    warn_of_waiting(node);
-    node->fence.agreeing_peers.count = 0;
+    if (node_hand_over(node) == NODE_HANDING_OVER)
+        node->leave_again_at = node->now + 2 * node_election_timeout(node);
+    node->more = node->more || raft_has_ready(node->raft);
 }
 
-/* Ends healing. Log writes are ordered, so the fence file is removed only after the entries, the term and the vote
- * are durable. */
-static void lift_fence(struct node *node)
+static void campaign_as_usual(struct node *node)
 {
-    struct raft_position end = own_end(node);
-    node->healing.stage = NODE_SOUND;
-    metric_set(&node->metrics.is_healing, 0);
-    node_healing_deinit(node);
-    raft_remove_floor(node->raft);
-    write_fence(node, NODE_FENCE_LIFT);
-    node->recovered.term = end.term;
-    node->recovered.index = end.index;
-    node->publishing = false;
-    log_info(node->logger, "this member has caught up, and votes again",
-             LOG_HEX("local-member-id", node->config.member_id), LOG_UINT("index", end.index));
+    uint32_t ticks = node->config.election_ticks;
+    raft_set_randomized_election_timeout(node->raft, ticks + (uint32_t)rng_below(&node->rng, ticks));
+    node->healing->campaigns_late = false;
 }
 
-void node_heal(struct node *node)
+struct error *node_healing_run(struct node *node)
 {
-    struct node_healing *healing = &node->healing;
-    if (healing->stage == NODE_SOUND || healing->stage == NODE_RAISING_FENCE) return;
-    if (healing->stage == NODE_CATCHING_UP && !raft_position_is_before(own_end(node), healing->floor)) {
-        lift_fence(node);
-        return;
-    }
+    if (node->stopped || node->config.is_offline) return NULL;
+    if (node_may(node, MAY_APPLY) && !node_is_installing(node)) compare_data(node);
+    if (!node_is(node, FITNESS_REPAIR_NONE)) TRY(node_repair_run(node));
 
-    bool hears_leader = node->soft.lead != RAFT_NONE &&
-                        raft_status(node->raft).election_elapsed < node->config.election_ticks;
-    if (!hears_leader && node->now >= healing->announce_at) announce_log(node);
-    if (healing->leader != RAFT_NONE && healing->stage == NODE_ASKING && node->now >= healing->ask_at)
-        ask_leader(node);
-
-    bool is_receiving_log = hears_leader && own_end(node).term < node->term;
-    if (!is_receiving_log && node->now < healing->timeout_at) return;
-    healing->timeout_at = node->now + TIMEOUT_ELECTIONS * node_election_timeout(node);
-    if (!is_receiving_log) handle_timeout(node);
+    if (!node_may(node, MAY_LEAD) &&
+        node_may(node, MAY_VOTE)) /* without a vote, raft does not campaign at all */
+        avoid_leading(node);
+    else if (node->healing->campaigns_late)
+        campaign_as_usual(node);
+    if (node->soft.role == RAFT_LEADER && node_may(node, MAY_DONATE)) node_donate(node);
+    node_report_when_due(node);
+    return NULL;
 }

@@ -1,12 +1,26 @@
 /* Serves reads of the database. A single key is read at once. Any other read is a job, which advances by one slice
  * of rows at a time, with other work in between. Most jobs end in their first slice. Long jobs take turns: each runs
  * for a quantum of several slices, and then goes to the back of the queue. */
-#include "node/node_internal.h"
+#include "node/jobs.h"
 
 #include "base/wire.h"
 #include "mvcc/usage_job.h"
+#include "node/authorize.h"
+#include "node/cost.h"
+#include "node/page_fetch.h"
+#include "node/queuing.h"
 
 #include <sys/param.h>
+
+struct node_jobs {
+    struct node_request *quantum_holder; /* a job that keeps its turn while it waits for a fetch, or NULL */
+    bool were_postponed;                 /* the last run left the jobs to the next one */
+};
+
+void node_jobs_init(struct node *node)
+{
+    node->jobs = arena_zalloc(node->parts, sizeof(*node->jobs));
+}
 
 /* What differs between the kinds of jobs. The job itself is request->node.job. */
 struct job_kind {
@@ -80,7 +94,7 @@ static struct error *begin_txn(struct node *node, struct node_request *request, 
     struct kv_txn_job *job = NULL;
     TRY(kv_txn_begin(&node->kv, request->message, &header, &job, status));
     request->node.job = job;
-    node->jobs.read_work += node_compare_rows(node, request->message);
+    node->read_work += node_compare_rows(node, request->message);
     request->read_work++;
     return NULL;
 }
@@ -241,16 +255,16 @@ static const struct job_kind kinds[] = {
 
 static void count_work(struct node *node, struct node_request *request, uint64_t work)
 {
-    node->jobs.read_work += work;
+    node->read_work += work;
     request->read_work += work;
 }
 
 void node_job_abandon(struct node *node, struct node_request *request)
 {
-    kinds[request->operation].cancel(request->node.job, &node->jobs.garbage);
+    kinds[request->operation].cancel(request->node.job, &node->garbage);
     backend_copies_drop(&request->copies);
     request->node.job = NULL;
-    if (node->jobs.quantum_holder == request) node->jobs.quantum_holder = NULL;
+    if (node->jobs->quantum_holder == request) node->jobs->quantum_holder = NULL;
 }
 
 /* Ends the job with its response, or with an error. */
@@ -275,16 +289,16 @@ enum { QUANTUM_WORK = 32 * 1024 };
 
 static void put_job(struct node *node, struct node_request *request, bool first)
 {
-    node_queue_put(&node->jobs.queue, request);
+    node_queue_put(&node->queues[QUEUE_JOBS], request);
     if (!first) return;
-    TAILQ_REMOVE(&node->jobs.queue, request, node.link);
-    TAILQ_INSERT_HEAD(&node->jobs.queue, request, node.link);
+    TAILQ_REMOVE(&node->queues[QUEUE_JOBS], request, node.link);
+    TAILQ_INSERT_HEAD(&node->queues[QUEUE_JOBS], request, node.link);
 }
 
 void node_job_resume(struct node *node, struct node_request *request)
 {
-    put_job(node, request, node->jobs.quantum_holder == request);
-    if (node->jobs.quantum_holder == request) node->jobs.quantum_holder = NULL;
+    put_job(node, request, node->jobs->quantum_holder == request);
+    if (node->jobs->quantum_holder == request) node->jobs->quantum_holder = NULL;
 }
 
 /* A part of a streamed range ends once it has reached this size. Even if it overshoots by a value of the default
@@ -338,7 +352,7 @@ static struct error *work_on(struct node *node, struct node_request *request)
     TRY(node_cached_end(node, kind->step(request->node.job, slice, &done), &request->node.missed));
     struct kv_progress progress = progress_of(request);
     count_work(node, request, progress.work - before);
-    if (kind->progress == NULL) node->jobs.read_work += slice;
+    if (kind->progress == NULL) node->read_work += slice;
 
     bool stays_first = before > 0 && progress.work < request->node.quantum_end;
     if (!stays_first) request->node.quantum_end = progress.work + QUANTUM_WORK;
@@ -354,13 +368,13 @@ static struct error *work_on(struct node *node, struct node_request *request)
     else if (!node_waits_for_fetch(node, request))
         put_job(node, request, stays_first);
     else if (stays_first)
-        node->jobs.quantum_holder = request;
+        node->jobs->quantum_holder = request;
     return NULL;
 }
 
 bool node_may_read_more(const struct node *node)
 {
-    return node->jobs.read_work < node->config.limits.range_slice;
+    return node->read_work < node->config.limits.range_slice;
 }
 
 static bool is_single_key(const struct node_request *request)
@@ -402,7 +416,7 @@ struct error *node_job_begin(struct node *node, struct node_request *request)
     else if (node_may_read_more(node))
         return work_on(node, request);
     else
-        node_queue_put(&node->jobs.queue, request);
+        node_queue_put(&node->queues[QUEUE_JOBS], request);
     return NULL;
 }
 
@@ -410,7 +424,7 @@ struct error *node_job_begin(struct node *node, struct node_request *request)
 
 static struct node_request *next_job(const struct node *node)
 {
-    return node->jobs.quantum_holder == NULL ? TAILQ_FIRST(&node->jobs.queue) : NULL;
+    return node->jobs->quantum_holder == NULL ? TAILQ_FIRST(&node->queues[QUEUE_JOBS]) : NULL;
 }
 
 /* Whether to postpone the jobs to the next run, because this run has output that they would delay, or has used up its
@@ -420,8 +434,8 @@ static bool postpones_jobs(struct node *node)
     bool has_output =
         node->replies.oldest != NULL || node->log_writes.oldest != NULL || node->peer_messages.oldest != NULL;
     bool has_done_enough = has_output || !node_may_read_more(node);
-    node->jobs.were_postponed = has_done_enough && !node->jobs.were_postponed && next_job(node) != NULL;
-    return node->jobs.were_postponed;
+    node->jobs->were_postponed = has_done_enough && !node->jobs->were_postponed && next_job(node) != NULL;
+    return node->jobs->were_postponed;
 }
 
 /* Advances the jobs until this run's read budget is used up, but by at least one slice. */
@@ -431,7 +445,7 @@ static struct error *step_jobs(struct node *node)
     while (request != NULL) {
         node_queue_remove(request);
         node_work_begin(request, node_clock(node));
-        TRY(node_strand(node, request, work_on(node, request)));
+        TRY(node_strand_read(node, request, work_on(node, request)));
         node_work_end(node, request);
         request = node_may_read_more(node) ? next_job(node) : NULL;
     }
@@ -442,28 +456,28 @@ static void free_garbage(struct node *node)
 {
     enum { PIECES_PER_RUN = 4, SCRATCH_KEPT = 8 * 1024 * 1024 };
     if (node->scratch.capacity > SCRATCH_KEPT) buf_deinit(&node->scratch);
-    for (int i = 0; i < PIECES_PER_RUN && node->jobs.garbage.count > 0; i++)
-        blob_unref(blob_list_take_first(&node->jobs.garbage));
+    for (int i = 0; i < PIECES_PER_RUN && node->garbage.count > 0; i++)
+        blob_unref(blob_list_take_first(&node->garbage));
 }
 
 struct error *node_jobs_run(struct node *node)
 {
     if (!postpones_jobs(node)) TRY(step_jobs(node));
     free_garbage(node);
-    node->more = node->more || next_job(node) != NULL || node->jobs.garbage.count > 0;
+    node->more = node->more || next_job(node) != NULL || node->garbage.count > 0;
     return NULL;
 }
 
 void node_jobs_restart(struct node *node)
 {
-    struct node_request_queue *queues[] = {&node->jobs.queue, &node->cache.reads_fetching,
-                                           &node->cache.reads_missed};
+    struct node_request_queue *queues[] = {&node->queues[QUEUE_JOBS], &node->queues[QUEUE_READS_FETCHING],
+                                           &node->queues[QUEUE_READS_MISSED]};
     for (size_t i = 0; i < sizeof(queues) / sizeof(queues[0]); i++) {
         struct node_request *request;
         while ((request = TAILQ_FIRST(queues[i])) != NULL) {
             node_queue_remove(request);
             if (request->node.job != NULL) node_job_abandon(node, request);
-            node_queue_put(&node->reads_local, request);
+            node_queue_put(&node->queues[QUEUE_READS_LOCAL], request);
         }
     }
 }

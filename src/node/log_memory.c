@@ -15,9 +15,24 @@
  * A leader cannot refuse what other members propose without making the whole cluster as slow as itself. So at
  * twice that amount it lets another member lead.
  */
-#include "node/node_internal.h"
+#include "node/log_memory.h"
+
+#include "node/snapshot.h"
+#include "node/versions.h"
 
 #include <assert.h>
+
+struct node_log_memory {
+    uint64_t compacted_at;  /* the applied index at the last compaction of the in-memory log */
+    uint64_t slowest_index; /* the slowest member's last entry at that compaction */
+    bool has_surplus;       /* entries are left for the next run to drop */
+    int64_t kept_until;     /* until when the log is kept for a member that has received a snapshot */
+};
+
+void node_log_memory_init(struct node *node)
+{
+    node->log_memory = arena_zalloc(node->parts, sizeof(*node->log_memory));
+}
 
 /* How long the log is kept for a member that has received a snapshot, counted from its last progress. */
 #define KEPT_AFTER_SNAPSHOT (30 * SECOND)
@@ -37,7 +52,7 @@ static bool retains(struct retention retention, uint64_t index, uint64_t bytes)
 
 void node_keep_log(struct node *node)
 {
-    node->log_memory.kept_until = node->now + KEPT_AFTER_SNAPSHOT;
+    node->log_memory->kept_until = node->now + KEPT_AFTER_SNAPSHOT;
 }
 
 /* Returns the last log index of the slowest member that can still catch up from the log, or UINT64_MAX if none. */
@@ -75,7 +90,7 @@ static struct retention retention_for_members(const struct node *node, uint64_t 
 {
     uint64_t bytes = node->config.limits.log_memory_bytes, half = node_backend_size(node) / 2;
     bool is_sending = node_is_sending_snapshot(node);
-    bool by_snapshot = is_sending || node->now < node->log_memory.kept_until;
+    bool by_snapshot = is_sending || node->now < node->log_memory->kept_until;
     if (half <= bytes) return (struct retention){by_snapshot ? 0 : UINT64_MAX, bytes};
     return (struct retention){is_sending ? 0 : slowest, by_snapshot ? half : bytes};
 }
@@ -84,9 +99,10 @@ static struct retention retention_for_members(const struct node *node, uint64_t 
 static void extend_for_progress(struct node *node, uint64_t slowest)
 {
     bool is_far_behind = node->log->payload > node->config.limits.log_memory_bytes;
-    if (node->now < node->log_memory.kept_until && is_far_behind && slowest > node->log_memory.slowest_index)
+    if (node->now < node->log_memory->kept_until && is_far_behind &&
+        slowest > node->log_memory->slowest_index)
         node_keep_log(node);
-    node->log_memory.slowest_index = slowest;
+    node->log_memory->slowest_index = slowest;
 }
 
 /* Records a snapshot at `index` in raft's storage, for members that need compacted entries. Only the index matters
@@ -113,7 +129,7 @@ static bool drop_some(struct node *node, struct retention usual, struct retentio
     while (!is_enough && index <= most) {
         bool is_unneeded = index <= replicated && bytes > node->config.limits.replicated_log_bytes;
         bool stays = (retains(usual, index, bytes) && !is_unneeded) || retains(for_members, index, bytes);
-        if (stays && index > node->versions.unreadable_index) break;
+        if (stays && index > node_unreadable_index(node)) break;
         bytes -= blob_bytes(node->log->entries.items[index++ - first].data).size;
         is_enough = index - first == ENTRIES_PER_RUN || node->log->payload - bytes >= BYTES_PER_RUN;
     }
@@ -129,7 +145,7 @@ static bool drop_some(struct node *node, struct retention usual, struct retentio
 static bool backlog_exceeds(const struct node *node, uint64_t bytes)
 {
     uint64_t payload = node->log->payload;
-    if (payload <= bytes || node->log_memory.has_surplus) return false;
+    if (payload <= bytes || node->log_memory->has_surplus) return false;
     return payload - bytes > retention_for_members(node, 0).bytes;
 }
 
@@ -164,16 +180,21 @@ bool node_log_refuses(const struct node *node, const struct raft_message *messag
 void node_compact_log(struct node *node)
 {
     const struct node_limits *limits = &node->config.limits;
-    bool is_due = node->applied >= node->log_memory.compacted_at + limits->log_compact_step ||
-                  node->snapshot_index > node->log_memory.compacted_at || node->log_memory.has_surplus ||
+    bool is_due = node->applied >= node->log_memory->compacted_at + limits->log_compact_step ||
+                  node->snapshot_index > node->log_memory->compacted_at || node->log_memory->has_surplus ||
                   node->log->payload > limits->log_memory_bytes ||
                   node->log->payload > limits->replicated_log_bytes * 5 / 4;
     if (node_is_installing(node) || !is_due) return;
 
     uint64_t slowest = slowest_member_has(node);
-    node->log_memory.compacted_at = node->applied;
-    node->log_memory.has_surplus =
+    node->log_memory->compacted_at = node->applied;
+    node->log_memory->has_surplus =
         drop_some(node, usual_retention(node), retention_for_members(node, slowest));
-    node->more = node->more || node->log_memory.has_surplus;
+    node->more = node->more || node->log_memory->has_surplus;
     extend_for_progress(node, slowest);
+}
+
+void node_compact_log_soon(struct node *node)
+{
+    node->log_memory->has_surplus = node->more = true;
 }

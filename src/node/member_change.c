@@ -10,6 +10,8 @@
 #include "node/node_internal.h"
 
 #include "base/wire.h"
+#include "node/peers.h"
+#include "node/propose.h"
 
 enum { PROMOTE_MATCH_PERCENT = 90 };
 
@@ -210,7 +212,9 @@ void node_change_members(struct node *node, struct node_request *request)
     /* The leader to which a promotion is forwarded may be an etcd, which calls no roll. */
     bool is_forwarded = error == API_ERROR_NOT_LEADER && node->soft.lead != RAFT_NONE;
     if (!is_refused_at_once(error))
-        node_queue_put(node_cannot_propose(node) ? &node->changes_held : &node->reads_waiting, request);
+        node_queue_put(node_cannot_propose(node) ? &node->queues[QUEUE_CHANGES_HELD]
+                                                 : &node->queues[QUEUE_READS_WAITING],
+                       request);
     else if (!is_forwarded || !leaves_for_roll_call(node, request, &change))
         refuse(node, request, error);
     cluster_change_deinit(&change);
@@ -230,7 +234,7 @@ static void propose(struct node *node, struct node_request *request, const struc
     if (result != RAFT_OK)
         node_reply_text(node, request, raft_result_text(result));
     else
-        node_register_waiter(node, request, conf_change.id, &node->member_changes);
+        node_register_waiter(node, request, conf_change.id, &node->queues[QUEUE_MEMBER_CHANGES]);
 }
 
 void node_propose_member_change(struct node *node, struct node_request *request)
@@ -247,7 +251,7 @@ void node_propose_member_change(struct node *node, struct node_request *request)
     if (error != API_OK)
         refuse(node, request, error);
     else if (node_cannot_propose(node))
-        node_queue_put(&node->changes_held, request);
+        node_queue_put(&node->queues[QUEUE_CHANGES_HELD], request);
     else if (had_roll_call || !leaves_for_roll_call(node, request, &change))
         propose(node, request, &change);
     cluster_change_deinit(&change);
@@ -256,7 +260,7 @@ void node_propose_member_change(struct node *node, struct node_request *request)
 void node_release_member_changes(struct node *node)
 {
     struct node_request *request;
-    while ((request = TAILQ_FIRST(&node->changes_held)) != NULL && !node_cannot_propose(node)) {
+    while ((request = TAILQ_FIRST(&node->queues[QUEUE_CHANGES_HELD])) != NULL && !node_cannot_propose(node)) {
         node_queue_remove(request);
         node_change_members(node, request);
     }

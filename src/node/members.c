@@ -4,6 +4,10 @@
 #include "api/message.h"
 #include "base/log_code.h"
 #include "base/wire.h"
+#include "node/gossip.h"
+#include "node/peers.h"
+#include "node/propose.h"
+#include "node/versions.h"
 #include "raft/codec.h"
 
 #include "membership.pb-c.h"
@@ -165,7 +169,7 @@ void node_publish(struct node *node)
     if (node->publishing && node->now < node->publish_retry) return;
     /* Or a crash could leave it published without a past, like a member whose directory was emptied. */
     if (!node_has_past(node) && !node->config.imitates_etcd) return;
-    if (node_is_healing(node) || node_needs_repair(node)) return;
+    if (node_is_rejoining(node) || node_needs_repair(node)) return;
     if (node->applied == 0) return; /* a new member learns the cluster version from the first entries */
     if (node_awaits_releases(node)) return;
     buf_clear(&node->scratch);

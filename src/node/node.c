@@ -3,6 +3,25 @@
 
 #include "base/container.h"
 #include "base/duration.h"
+#include "node/authorize.h"
+#include "node/compaction.h"
+#include "node/expiry.h"
+#include "node/fence.h"
+#include "node/healing.h"
+#include "node/log_memory.h"
+#include "node/page_fetch.h"
+#include "node/peers.h"
+#include "node/persist.h"
+#include "node/propose.h"
+#include "node/queuing.h"
+#include "node/read_rounds.h"
+#include "node/rejoin.h"
+#include "node/relist.h"
+#include "node/repair.h"
+#include "node/snapshot.h"
+#include "node/stall.h"
+#include "node/stand_in.h"
+#include "node/versions.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -36,7 +55,7 @@ struct node_limits node_limits_default(void)
 /* A single voter need not wait for an election timeout. */
 static bool campaigns_alone(const struct node *node)
 {
-    if (node->soft.lead != RAFT_NONE || node->applied != node->committed || node_is_healing(node))
+    if (node->soft.lead != RAFT_NONE || node->applied != node->committed || node_is_rejoining(node))
         return false;
     if (raft_progress_count(node->raft) != 1) return false;
     struct raft_progress_status only = raft_progress_at(node->raft, 0);
@@ -83,7 +102,7 @@ void node_tick(struct node *node, int64_t now, uint64_t wall_ms)
     node_account_waiting(node);
     if (dozes(node)) {
         raft_tick(node->raft);
-        node_fitness_tick(node);
+        node_stall_tick(node);
         node->next_tick += node->config.tick;
         if (now < node->next_tick) return;
     }
@@ -95,7 +114,7 @@ void node_tick(struct node *node, int64_t now, uint64_t wall_ms)
     else
         raft_tick(node->raft);
     observe_beat(node);
-    node_fitness_tick(node);
+    node_stall_tick(node);
 }
 
 void node_peer_unreachable(struct node *node, uint64_t id)
@@ -129,7 +148,7 @@ static struct error *feed_watchers(struct node *node)
     if (!node_scan_waits(node, NODE_SCAN_WATCHERS)) {
         node_cached_begin(node);
         TRY(node_cached_end(node, watch_hub_look_ahead(node->watches, rows),
-                            &node->cache.scans[NODE_SCAN_WATCHERS].missed));
+                            node_scan_missed(node, NODE_SCAN_WATCHERS)));
     }
     TRY(watch_hub_run(node->watches, node->now, node_scan_waits(node, NODE_SCAN_WATCHERS) ? 0 : rows, &more));
     node->more = node->more || more;
@@ -157,7 +176,7 @@ static struct error *serve(struct node *node)
     node_release_held(node);
     TRY(node_read_serve(node));
     if (node->config.is_offline) return serve_watchers(node);
-    TRY(node_compact_some(node));
+    TRY(node_survive_damage(node, node_compact_some(node)));
     node_answer_compactions(node);
     TRY(node_serve_settled(node));
     TRY(serve_watchers(node));
@@ -173,10 +192,10 @@ static struct error *serve(struct node *node)
 static struct error *run(struct node *node)
 {
     node_compact_log(node); /* only entries of earlier runs, which observers have already seen */
-    if (node->healing.has_just_begun) node_healing_start_over(node);
+    node_rejoin_start_over(node);
     node_expire_proposals(node);
     node_guard_release(node);
-    if (leads(node) && !node->stopped && node_is_fit(node)) {
+    if (leads(node) && !node->stopped && node_may(node, MAY_APPLY)) {
         node_maintain_leases(node);
         node_agree_on_version(node);
         node_leave_hung_disk(node);
@@ -197,7 +216,7 @@ static struct error *run(struct node *node)
     } while (!node->run_is_long && raft_has_ready(node->raft));
     if (!node->run_is_long) {
         node_answer_transfers(node);
-        node_heal(node);
+        node_rejoin_run(node);
     }
     if (node_is_installing(node)) {
         node_install_when_due(node);
@@ -214,7 +233,7 @@ struct error *node_run(struct node *node)
     node->more = false;
     TRY(node_notice_damage(node, NULL));
     TRY(node_notice_damage(node, run(node)));
-    return node->run_is_long ? NULL : node_fitness_run(node);
+    return node->run_is_long ? NULL : node_healing_run(node);
 }
 
 struct error *node_run_briefly(struct node *node)
@@ -223,16 +242,6 @@ struct error *node_run_briefly(struct node *node)
     struct error *error = node_run(node);
     node->run_is_brief = false;
     return error;
-}
-
-static void take_watch_messages(struct node *node)
-{
-    struct mail *mail = watch_hub_take(node->watches);
-    while (mail != NULL) {
-        struct mail *next = mail->next;
-        node_outbox_put(&node->watch_messages, mail);
-        mail = next;
-    }
 }
 
 static void earlier(int64_t *at, int64_t candidate)
@@ -244,52 +253,41 @@ static int64_t next_wake(const struct node *node)
 {
     int64_t at = campaigns_at_once(node) ? node->now : node->next_tick;
     if (dozes(node)) at += node->config.tick;
-    if (node->failover.campaigns.next != 0) earlier(&at, node->failover.campaigns.next);
+    earlier(&at, node_campaign_wake_at(node));
     earlier(&at, node_read_wake_at(node));
     earlier(&at, node_queuing_wake_at(node));
     earlier(&at, node_guard_wake_at(node));
     if (node_is_installing(node) || node_needs_repair(node)) return at;
     if (backend_pending_operations(node->backend) > 0 && !backend_in_flight(node->backend))
         earlier(&at, node_seal_time(node));
-    if (node_can_compact(node)) earlier(&at, node->compaction.next_at);
+    earlier(&at, node_compaction_wake_at(node));
     earlier(&at, watch_hub_wake_at(node->watches));
-    if (leads(node) && !node->stopped && node_is_fit(node)) {
-        /* Leases are checked at intervals, so the next check may be later than the next expiry. A stopped
-         * node checks no leases. */
-        int64_t expiry = lessor_wake_at(node->lessor);
-        earlier(&at, expiry > node->expiry.next_at ? expiry : node->expiry.next_at);
-        if (node_has_revoked_portion(node)) at = node->now;
-    }
+    if (leads(node) && !node->stopped) earlier(&at, node_expiry_wake_at(node));
     return at;
 }
 
 void node_collect(struct node *node, struct node_ready *ready)
 {
-    take_watch_messages(node);
+    node_take_watch_messages(node);
     *ready = (struct node_ready){
         .replies = node_outbox_take(&node->replies),
         .watch_messages = node_outbox_take(&node->watch_messages),
         .log_writes = node_outbox_take(&node->log_writes),
         .peer_messages = node_outbox_take(&node->peer_messages),
-        .snapshots = node_outbox_take(&node->snapshots),
+        .snapshots = node_outbox_take(&node->snapshot_messages),
+        .batch = node_next_batch(node),
         .fetch = node_next_fetch(node),
         .rebuild = node_next_rebuild(node),
+        .install = node_next_install(node),
         .more = node->more,
         .wake_at = next_wake(node),
         .published = node->published,
+        .withdraws = node_withdraws(node),
         .removed = node->removed,
         .membership_changed = node->membership_changed,
     };
     node->membership_changed = false;
-    if (node->sealed != NULL && !node->batch_collected) {
-        ready->batch = node->sealed;
-        ready->snapshot_file = node_snapshot_file(node);
-        node->batch_collected = true;
-    }
-    if (node_backend_is_away(node) && !node->install_collected) {
-        ready->install = node->install_index;
-        node->install_collected = true;
-    }
+    if (ready->batch != NULL) ready->snapshot_file = node_snapshot_file(node);
     node_update_gauges(node);
 }
 
@@ -309,17 +307,16 @@ void node_free(struct node *node)
     if (node == NULL) return;
     drop_peer_messages(node->peer_messages.oldest);
     node_drop_deferred_readies(node);
-    raft_message_deinit(&node->disk.commit_append);
+    node_disk_deinit(node);
     while (!STAILQ_EMPTY(&node->apply_queue)) {
         struct node_apply_batch *batch = STAILQ_FIRST(&node->apply_queue);
         STAILQ_REMOVE_HEAD(&node->apply_queue, link);
         raft_message_deinit(&batch->message);
         free(batch);
     }
-    for (size_t i = 0; i < node->proposal_count; i++) blob_unref(node->proposals[i].entry);
-    free(node->proposals);
-    admission_free(node->queuing.admission);
-    assert(node->waiters == NULL && node->replies.oldest == NULL);
+    node_proposals_deinit(node);
+    node_queuing_deinit(node);
+    assert(node->replies.oldest == NULL);
     node_drop_held_watches(node, NULL);
     watch_hub_free(node->watches);
     auth_store_close(node->auth);
@@ -328,17 +325,18 @@ void node_free(struct node *node)
     cluster_free(node->cluster);
     mvcc_close(node->store);
     node_fence_deinit(node);
-    node_healing_deinit(node);
+    node_rejoin_deinit(node);
     node_repair_deinit(node);
+    node_relist_deinit(node);
     raft_free(node->raft);
     if (node->log != NULL) raft_memory_storage_deinit(node->log);
     free(node->log);
-    raft_snapshot_deinit(&node->snapshot);
-    node_snapshot_forget_all(node);
+    node_snapshots_deinit(node);
     arena_free(node->arena);
-    blob_list_deinit(&node->jobs.garbage);
-    bolt_residency_clear(&node->cache.residency);
+    blob_list_deinit(&node->garbage);
+    node_forget_residency(node);
     buf_deinit(&node->scratch);
+    arena_free(node->parts);
     free(node);
 }
 
@@ -347,6 +345,11 @@ void node_free(struct node *node)
 struct node_metrics *node_metrics(struct node *node)
 {
     return &node->metrics;
+}
+
+const struct fitness *node_fitness(const struct node *node)
+{
+    return &node->fitness;
 }
 
 const struct cluster *node_cluster(const struct node *node)

@@ -40,8 +40,8 @@
  * While a snapshot is being installed, raft continues to vote, append and answer heartbeats. Everything that
  * reads or changes the applied state waits.
  *
- * A member whose database is damaged, differs from the others' or hangs is unfit (fitness.c). It refuses requests, and
- * takes part in raft as before. If need be, it gets another database by the same path (repair.c).
+ * A member whose database is damaged or differs from the others', or whose disk hangs, is unfit (fitness.h). It sends its
+ * clients away, and takes part in raft as before. If need be, it gets another database by the same path (repair.c).
  *
  * Long work. An entry is applied in one piece, and may delete a million keys. The node does not try to foresee
  * that. It lends raft to the caller for every entry, and for every read that is not done in slices. If a run
@@ -69,6 +69,7 @@
 #include "bolt/residency.h"
 #include "cluster/cluster.h"
 #include "node/admission.h"
+#include "node/fitness.h"
 #include "raft/raft.h"
 
 struct arena;
@@ -230,11 +231,6 @@ static inline size_t node_response_size(const struct node_request *request)
     return request->response == NULL ? 0 : request->response->size + request->response_rest.size;
 }
 
-/* Whether a member may answer from its data, or why not. Members send each other these numbers. */
-enum node_fitness { NODE_FIT, NODE_HUNG, NODE_DAMAGED, NODE_DIVERGED, NODE_FITNESSES };
-/* For logs and metrics, such as "damaged". */
-const char *node_fitness_name(enum node_fitness fitness) __attribute__((returns_nonnull));
-
 /* Operators still need to see who an unfit member is, and what ails it. */
 static inline bool node_answers_while_unfit(enum node_operation operation)
 {
@@ -283,7 +279,7 @@ struct node_config {
     /* For the simulator: as etcd does, it renews leases without asking a majority, and publishes itself before it
      * has stored anything. */
     bool imitates_etcd;
-    bool repairs; /* it asks the leader for a database if its own is damaged or has diverged */
+    bool repairs; /* it replaces a damaged or diverged database, and withdraws if its disk hangs */
     bool
         tolerates_divergence; /* it only warns if its data differ, because one of etcd's checks is in charge */
     const char *disk;         /* names the device of the database, for warnings; may be NULL */
@@ -348,6 +344,7 @@ struct node_config {
 enum node_mark {
     NODE_MARK_DIVERGED,
     NODE_MARK_COPIED, /* it is another member's, and the rest have not confirmed it yet */
+    NODE_MARK_AGREED, /* it has once equaled the others', and has had checksums ever since */
     NODE_MARKS,
 };
 
@@ -432,7 +429,7 @@ struct node_peer_view {
 };
 /* Whether messages from this member wait until it has been asked. That is so while this member's log has no
  * entry from a leader: its directory may have been emptied. It is also so if it was restored from a snapshot
- * (fence.c), or is finding out what it has lost (healing.c). Call this after passing in that member's messages. */
+ * (fence.c), or is finding out what it has lost (rejoin.c). Call this after passing in that member's messages. */
 bool node_needs_peer_view(const struct node *node, uint64_t id);
 /* Its answer; NULL: there was none. Without an entry from a leader, its waiting messages are then dropped. */
 void node_learn_peer_view(struct node *node, uint64_t id, const struct node_peer_view *view);
@@ -440,7 +437,7 @@ void node_learn_peer_view(struct node *node, uint64_t id, const struct node_peer
 /* Whether this member has found that it forgot what it had promised, and has not made up for that yet. Meanwhile, pass
  * messages in and out only if the others reach this very process at the member's address: a copy must neither heal nor
  * speak for the member. */
-bool node_is_healing(const struct node *node);
+bool node_is_rejoining(const struct node *node);
 /* The release that a member reports, which may be this one; zero: unknown. */
 struct version node_release_of(const struct node *node, uint64_t id);
 
@@ -589,6 +586,7 @@ struct node_ready {
     bool more;               /* work is left: take inputs and call node_run again soon */
     int64_t wake_at;         /* call node_tick and node_run no later than this */
     bool published;          /* ready for clients: the cluster knows the member's name */
+    bool withdraws;          /* clients must find it as they would a dead member, and turn to the others */
     bool removed;            /* the member was removed from the cluster and must stop for good */
     bool membership_changed; /* node_cluster has changed since the last node_collect */
 };
@@ -605,7 +603,7 @@ void node_stand_in_begin(struct node *node, int64_t now);
  * long work, and would let the lease expire. Otherwise, and always while authentication is enabled, the request is
  * unchanged. */
 bool node_stand_in_refers(struct node *node, struct node_request *request, int64_t now);
-/* Sets only log_writes, peer_messages and wake_at, which is the time for the next step. Returns ERROR_FENCED as
+/* Sets only log_writes, peer_messages, withdraws and wake_at, which is the time for the next step. Returns ERROR_FENCED as
  * node_run does, and then has no outputs. */
 struct error *node_stand_in_end(struct node *node, struct node_ready *ready)
     __attribute__((warn_unused_result));
@@ -634,9 +632,9 @@ struct node_status {
     uint64_t leases;
     uint64_t proposals_pending;
     uint64_t log_writes_pending;
-    bool has_fence; /* the member is healing, and the file that says so is durable */
+    bool has_fence; /* the member is rejoining, and the file that says so is durable */
     enum node_fitness fitness;
-    bool is_copy; /* it has NODE_MARK_COPIED */
+    bool has_agreed; /* its data count when members outvote one another */
     bool alarm_nospace;
     bool alarm_corrupt;
     bool auth_enabled;
@@ -678,8 +676,7 @@ struct node_metrics {
     metric_counter alarm_members[2][NODE_ALARMS_SHOWN];   /* ids of these members: [0] NOSPACE, [1] CORRUPT */
     metric_counter learner_promotes, learner_promote_failures[API_ERROR_COUNT];
     metric_counter heartbeat_send_failures;
-    metric_gauge applying_snapshot, is_healing;
-    metric_gauge fitness; /* enum node_fitness */
+    metric_gauge applying_snapshot;
     metric_counter repairs, divergences;
     metric_gauge queued_writes, queued_reads; /* that wait for their turn */
     metric_gauge saved_snapshot; /* index of the newest one that is durable and recorded in the log */
@@ -699,6 +696,8 @@ struct node_metrics {
     struct metric_histogram compaction_pause, compaction_total; /* per slice; in total */
 };
 struct node_metrics *node_metrics(struct node *node);
+/* Any thread may read it. */
+const struct fitness *node_fitness(const struct node *node);
 
 /* The mvcc store, users and roles, and the raft member. Only for inspection by tests, checkers, the
  * laboratory and /debug/vars. */

@@ -7,6 +7,8 @@
 #include "base/duration.h"
 #include "base/log_code.h"
 #include "mvcc/kv_check.h"
+#include "node/peers.h"
+#include "node/snapshot.h"
 
 uint64_t node_clock(const struct node *node)
 {

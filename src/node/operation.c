@@ -3,6 +3,7 @@
 
 #include "api/keys.h"
 #include "api/message.h"
+#include "node/queuing.h"
 
 #include <assert.h>
 

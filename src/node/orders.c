@@ -3,6 +3,9 @@
 
 #include "base/log_code.h"
 #include "base/wire.h"
+#include "node/gossip.h"
+#include "node/propose.h"
+#include "node/versions.h"
 
 #include <stdio.h>
 
@@ -31,7 +34,7 @@ void node_move_leader(struct node *node, struct node_request *request)
              LOG_HEX("current-leader-member-id", node->soft.lead), LOG_HEX("transferee-member-id", target),
              LOG_CODE(TRANSFER));
     raft_transfer_leader(node->raft, target);
-    node_queue_put(&node->transfers, request);
+    node_queue_put(&node->queues[QUEUE_TRANSFERS], request);
 }
 
 /* Raft gives up a transfer after an election timeout. The leader is then still the same and has
@@ -45,7 +48,7 @@ static bool is_given_up(const struct node *node, const struct node_request *requ
 void node_answer_transfers(struct node *node)
 {
     struct node_request *request, *next;
-    for (request = TAILQ_FIRST(&node->transfers); request != NULL; request = next) {
+    for (request = TAILQ_FIRST(&node->queues[QUEUE_TRANSFERS]); request != NULL; request = next) {
         uint64_t target = ((const Etcdserverpb__MoveLeaderRequest *)request->message)->targetid;
         bool has_moved = node->soft.lead == target;
         next = TAILQ_NEXT(request, node.link);
@@ -99,7 +102,7 @@ static void propose(struct node *node, struct node_request *request, bool enable
     wire_uint_field_nonzero(&node->scratch, DOWNGRADE_ENABLED_FIELD, enabled);
     if (enabled) wire_bytes_field(&node->scratch, DOWNGRADE_VERSION_FIELD, bytes_from_string(text));
     uint64_t id = node_propose_internal(node, NODE_FIELD_DOWNGRADE_INFO_SET, buf_bytes(&node->scratch));
-    node_register_waiter(node, request, id, &node->proposed);
+    node_register_waiter(node, request, id, &node->queues[QUEUE_PROPOSED]);
     node->more = true; /* this run has already passed its proposals to raft */
 }
 

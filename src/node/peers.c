@@ -3,9 +3,26 @@
  * The transport reports each change once, and the node may not know the member at that time: a member that joins is
  * connected to the others before it has applied the entries that add them. So these facts are kept apart from the
  * list of members, and code that needs them looks them up by member id. */
-#include "node/node_internal.h"
+#include "node/peers.h"
 
 #include "base/duration.h"
+#include "node/versions.h"
+
+/* The fast election after the leader's process has exited. */
+struct node_failover {
+    struct node_campaigns {
+        uint64_t term;         /* the term of the lost leader */
+        int64_t delay, period; /* the time before this member's first campaign, and between two */
+        int64_t next, end;     /* when to campaign next (0: never), and when to stop */
+    } campaigns;
+    int64_t expects_leader_until; /* an election timeout after the leader has gone */
+};
+
+void node_failover_init(struct node *node)
+{
+    node->failover = arena_zalloc(node->parts, sizeof(*node->failover));
+    node->peers = arena_zalloc(node->parts, NODE_PEERS_MAX * sizeof(*node->peers));
+}
 
 #define TICK_ADVANCE_PATIENCE    (5 * SECOND)
 #define DEFAULT_ELECTION_TIMEOUT SECOND
@@ -95,7 +112,7 @@ static void transfer_elsewhere(struct node *node, uint64_t gone)
 {
     if (raft_status(node->raft).lead_transferee != gone) return;
     raft_transfer_leader(node->raft, node->config.member_id);
-    if (TAILQ_EMPTY(&node->transfers)) (void)node_hand_over(node);
+    if (TAILQ_EMPTY(&node->queues[QUEUE_TRANSFERS])) (void)node_hand_over(node);
 }
 
 void node_peer_reconnected(struct node *node, uint64_t id)
@@ -169,8 +186,8 @@ void node_peer_gone(struct node *node, uint64_t id)
     struct raft_status status = raft_status(node->raft);
     if (status.soft_state.lead != id || !raft_may_elect_fast(node->raft)) return;
     (void)raft_forget_leader(node->raft);
-    node->failover.expects_leader_until = node->now + node_election_timeout(node);
-    if (status.is_learner || !node_is_fit(node)) return;
+    node->failover->expects_leader_until = node->now + node_election_timeout(node);
+    if (status.is_learner || !node_may(node, MAY_LEAD)) return;
 
     int64_t step = node->config.tick / 2, before = 0, others = 0, head_start = 0;
     for (size_t i = 0; i < raft_progress_count(node->raft); i++) {
@@ -181,7 +198,7 @@ void node_peer_gone(struct node *node, uint64_t id)
         if (head_start < head_start_of(node, other.id)) head_start = head_start_of(node, other.id);
     }
 
-    node->failover.campaigns = (struct node_campaigns){
+    node->failover->campaigns = (struct node_campaigns){
         .term = status.hard_state.term,
         /* Even the first candidate waits a little, so that the others notice the loss. */
         .delay = head_start + step / 5 + before * step,
@@ -192,7 +209,7 @@ void node_peer_gone(struct node *node, uint64_t id)
 
 void node_campaign_when_due(struct node *node)
 {
-    struct node_campaigns *campaigns = &node->failover.campaigns;
+    struct node_campaigns *campaigns = &node->failover->campaigns;
     if (campaigns->next == 0 || node->now < campaigns->next) return;
     if (campaigns->end == 0) { /* schedule here, because node->now was stale in node_peer_gone */
         campaigns->next = node->now + campaigns->delay;
@@ -216,11 +233,21 @@ void node_peer_version(struct node *node, uint64_t id, const char *version)
     if (peer == NULL || version_compare(peer->version, parsed) == 0) return;
     peer->version = parsed;
     if (!version_is_zero(parsed)) peer->last_version = parsed;
-    node->versions.check_at = node->now;
+    node_check_version_now(node);
 }
 
 void node_peer_sorts_like_etcd(struct node *node, uint64_t id, bool does)
 {
     struct node_peer *peer = node_find_peer(node, id);
     if (peer != NULL) peer->sorts_like_etcd = does;
+}
+
+int64_t node_campaign_wake_at(const struct node *node)
+{
+    return node->failover->campaigns.next != 0 ? node->failover->campaigns.next : INT64_MAX;
+}
+
+bool node_expects_leader(const struct node *node)
+{
+    return node->soft.lead != RAFT_NONE || node->now < node->failover->expects_leader_until;
 }

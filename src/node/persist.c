@@ -3,12 +3,37 @@
  * Recent history exists in three forms: the log on disk, the end of that log in memory (log_memory.c),
  * and the resulting state in the backend. Snapshots (snapshot.c) connect the three.
  */
-#include "node/node_internal.h"
+#include "node/persist.h"
 
 #include "base/log_code.h"
+#include "node/healing.h"
+#include "node/rejoin.h"
+#include "node/snapshot.h"
+#include "node/stand_in.h"
 
 #include <assert.h>
 #include <stdlib.h>
+
+/* The progress of writes to the log and the backend. */
+struct node_disk {
+    size_t writes_pending;          /* writes that were handed out and are not yet durable */
+    int64_t progress_at;            /* when a write last became durable, or was handed to the idle disk */
+    int64_t synced_from, synced_at; /* the latest sync: when its oldest write was handed out, and its end */
+    int64_t commit_write_at;        /* when the commit index gets a write of its own; 0: it is written */
+    /* A RAFT_STORAGE_APPEND with only a commit index, which waits for the pending writes; term 0: none. */
+    struct raft_message commit_append;
+    uint64_t stable_index, stable_term; /* last entry reported to raft as durable */
+    uint64_t stable_at;                 /* the term in which it was reported */
+
+    struct backend_batch *sealed; /* handed out by node_collect and not yet committed; at most one exists */
+    bool batch_collected;
+    int64_t seal_at, small_seal_at; /* the earliest times for the next batch, and for a small one */
+};
+
+void node_disk_init(struct node *node)
+{
+    node->disk = arena_zalloc(node->parts, sizeof(*node->disk));
+}
 
 /* ---- the disk of the log ---- */
 
@@ -18,33 +43,32 @@ static void begin_write(struct node *node, struct raft_message *message);
 
 static void write_commit_append(struct node *node)
 {
-    if (node->disk.commit_append.term != 0) begin_write(node, &node->disk.commit_append);
+    if (node->disk->commit_append.term != 0) begin_write(node, &node->disk->commit_append);
 }
 
 void node_write_log(struct node *node, struct node_log_write *write)
 {
     write_commit_append(node);
-    if (node->disk.commit_write_at != 0 && raft_hard_state_is_empty(write->hard_state))
+    if (node->disk->commit_write_at != 0 && raft_hard_state_is_empty(write->hard_state))
         write->hard_state = node->log->hard_state;
-    node->disk.commit_write_at = 0;
-    if (node->disk.writes_pending++ == 0) node->disk.progress_at = node->now;
+    node->disk->commit_write_at = 0;
+    if (node->disk->writes_pending++ == 0) node->disk->progress_at = node->now;
     write->handed_at = node->now;
     node_outbox_put(&node->log_writes, &write->mail);
 }
 
 int64_t node_log_waits(const struct node *node)
 {
-    return node->disk.writes_pending == 0 ? 0 : node->now - node->disk.progress_at;
+    return node->disk->writes_pending == 0 ? 0 : node->now - node->disk->progress_at;
 }
 
-struct node_pipeline node_pipeline(const struct node *node)
+struct node_pipeline node_current_pipeline(const struct node *node)
 {
-    if (node->stand_in.raft != NULL) return node->stand_in.pipeline;
     const struct node_apply_batch *batch = STAILQ_FIRST(&node->apply_queue);
     return (struct node_pipeline){
-        .synced_from = node->disk.synced_from,
-        .synced_at = node->disk.synced_at,
-        .syncing_since = node->disk.writes_pending == 0 ? INT64_MAX : node->disk.progress_at,
+        .synced_from = node->disk->synced_from,
+        .synced_at = node->disk->synced_at,
+        .syncing_since = node->disk->writes_pending == 0 ? INT64_MAX : node->disk->progress_at,
         .handed_at = batch == NULL ? INT64_MAX : batch->handed_at,
     };
 }
@@ -91,11 +115,11 @@ static bool is_repeated(struct node *node, const struct raft_message *response)
 {
     if (response->type != RAFT_STORAGE_APPEND_RESP || response->index == 0) return false;
     if (response->term != raft_status(node->raft).hard_state.term) return false;
-    bool repeated = response->index == node->stable_index && response->log_term == node->stable_term &&
-                    response->term == node->stable_at;
-    node->stable_index = response->index;
-    node->stable_term = response->log_term;
-    node->stable_at = response->term;
+    bool repeated = response->index == node->disk->stable_index &&
+                    response->log_term == node->disk->stable_term && response->term == node->disk->stable_at;
+    node->disk->stable_index = response->index;
+    node->disk->stable_term = response->log_term;
+    node->disk->stable_at = response->term;
     return repeated && response->snapshot == NULL;
 }
 
@@ -144,18 +168,18 @@ static bool needs_no_disk(const struct node *node, const struct raft_message *me
 /* A commit index alone is not worth waking a thread and writing, so it waits for the next write. */
 void node_storage_append(struct node *node, struct raft_message *message)
 {
-    bool is_next = node->disk.writes_pending == 0;
-    bool may_wait = message->term != 0 && node->disk.commit_append.term == 0;
+    bool is_next = node->disk->writes_pending == 0;
+    bool may_wait = message->term != 0 && node->disk->commit_append.term == 0;
     if (!node->config.shortcuts || !needs_no_disk(node, message) || !(is_next || may_wait)) {
         begin_write(node, message);
         return;
     }
     if (!is_next) {
-        node->disk.commit_append = raft_message_take(message);
+        node->disk->commit_append = raft_message_take(message);
         return;
     }
-    if (message->term != 0 && node->disk.commit_write_at == 0)
-        node->disk.commit_write_at = node->now + node->config.tick;
+    if (message->term != 0 && node->disk->commit_write_at == 0)
+        node->disk->commit_write_at = node->now + node->config.tick;
     take_write(node, message);
 }
 
@@ -163,22 +187,22 @@ void node_storage_append(struct node *node, struct raft_message *message)
  * behind the database. */
 void node_write_commit_when_due(struct node *node)
 {
-    bool has_sealed = node->sealed != NULL && !node->batch_collected;
+    bool has_sealed = node->disk->sealed != NULL && !node->disk->batch_collected;
     if (has_sealed || node->stopped) write_commit_append(node);
-    if (node->disk.commit_write_at != 0 &&
-        (node->now >= node->disk.commit_write_at || has_sealed || node->stopped))
+    if (node->disk->commit_write_at != 0 &&
+        (node->now >= node->disk->commit_write_at || has_sealed || node->stopped))
         node_write_log(node, mem_zalloc(1, sizeof(struct node_log_write)));
 }
 
 void node_log_persisted(struct node *node, struct node_log_write *write)
 {
     struct raft_message *message = write->state;
-    if (write->must_sync && node->disk.synced_at != node->now) {
-        node->disk.synced_from = write->handed_at;
-        node->disk.synced_at = node->now;
+    if (write->must_sync && node->disk->synced_at != node->now) {
+        node->disk->synced_from = write->handed_at;
+        node->disk->synced_at = node->now;
     }
-    node->disk.writes_pending--;
-    node->disk.progress_at = node->now;
+    node->disk->writes_pending--;
+    node->disk->progress_at = node->now;
     if (message != NULL) {
         take_write(node, message);
         raft_message_deinit(message);
@@ -186,11 +210,11 @@ void node_log_persisted(struct node *node, struct node_log_write *write)
     } else if (write->snapshot != NULL) {
         node_snapshot_saved(node, write->snapshot->index);
     } else if (write->fence == NODE_FENCE_RAISE) {
-        node_healing_fenced(node);
+        node_rejoin_fenced(node);
     }
     free(write);
-    if (node->disk.writes_pending > 0 || node->disk.commit_append.term == 0) return;
-    struct raft_message waiting = raft_message_take(&node->disk.commit_append);
+    if (node->disk->writes_pending > 0 || node->disk->commit_append.term == 0) return;
+    struct raft_message waiting = raft_message_take(&node->disk->commit_append);
     node_storage_append(node, &waiting);
     raft_message_deinit(&waiting);
 }
@@ -213,7 +237,8 @@ bool node_backend_is_behind(const struct node *node)
 int64_t node_seal_time(const struct node *node)
 {
     bool is_small = backend_pending_bytes(node->backend) < node->config.small_batch_bytes;
-    return is_small && node->small_seal_at > node->seal_at ? node->small_seal_at : node->seal_at;
+    return is_small && node->disk->small_seal_at > node->disk->seal_at ? node->disk->small_seal_at
+                                                                       : node->disk->seal_at;
 }
 
 /* The slower pace of small batches is an average: a member that was quiet has saved up a few commits. So a
@@ -222,10 +247,10 @@ static void pace_seals(struct node *node)
 {
     enum { SAVED_COMMITS_MAX = 10 };
     int64_t interval = node->config.backend_batch_interval, delay = node->config.small_batch_delay;
-    int64_t from = node->small_seal_at < node->now ? node->small_seal_at : node->now;
+    int64_t from = node->disk->small_seal_at < node->now ? node->disk->small_seal_at : node->now;
     int64_t oldest = node->now - SAVED_COMMITS_MAX * delay;
-    node->seal_at = node->now + interval;
-    node->small_seal_at = (from > oldest ? from : oldest) + interval + delay;
+    node->disk->seal_at = node->now + interval;
+    node->disk->small_seal_at = (from > oldest ? from : oldest) + interval + delay;
 }
 
 /* Seals a batch if it is large or old, or if somebody waits for it: a request, a snapshot, or applying, which
@@ -245,11 +270,11 @@ void node_seal_when_due(struct node *node)
     node->seal_now = false;
     pace_seals(node);
     node->sealed_index = backend_consistent_index(node->backend);
-    node->sealed = backend_seal(node->backend);
-    if (node->sealed != NULL) node->batches_sealed++;
-    node->batch_collected = false;
+    node->disk->sealed = backend_seal(node->backend);
+    if (node->disk->sealed != NULL) node->batches_sealed++;
+    node->disk->batch_collected = false;
     node_snapshot_sealed(node);
-    if (node->sealed == NULL) node_snapshot_committed(node); /* everything was already committed */
+    if (node->disk->sealed == NULL) node_snapshot_committed(node); /* everything was already committed */
 }
 
 /* Later batches do not count. Otherwise a request could wait forever while others write. */
@@ -267,12 +292,10 @@ bool node_is_settled(struct node *node, struct node_request *request)
 
 struct error *node_backend_committed(struct node *node, struct backend_batch *batch)
 {
-    assert(batch == node->sealed && node->batch_collected);
-    node->sealed = NULL;
+    assert(batch == node->disk->sealed && node->disk->batch_collected);
+    node->disk->sealed = NULL;
     node->backend_durable = node->sealed_index;
     node->batches_committed = node->batches_sealed;
-    node->condition.last_commit_ticks = node->condition.commit_ticks;
-    node->condition.commit_ticks = 0;
     TRY(node_notice_damage(node, backend_committed(node->backend, batch)));
     node_snapshot_committed(node);
     return NULL;
@@ -283,4 +306,34 @@ struct error *node_backend_replaced(struct node *node)
     /* While the caller owns the backend's node side, leave it alone. Reads move to the new file with the
      * next commit. */
     return node_backend_is_away(node) ? NULL : node_notice_damage(node, backend_refresh(node->backend));
+}
+
+struct backend_batch *node_next_batch(struct node *node)
+{
+    if (node->disk->batch_collected) return NULL;
+    node->disk->batch_collected = true;
+    return node->disk->sealed;
+}
+
+void node_restart_batches(struct node *node, uint64_t index)
+{
+    node->backend_durable = node->sealed_index = index;
+    node->batches_committed = ++node->batches_sealed;
+    node->seal_now = false;
+    node->disk->seal_at = node->now + node->config.backend_batch_interval;
+}
+
+void node_disk_deinit(struct node *node)
+{
+    raft_message_deinit(&node->disk->commit_append);
+}
+
+void node_disk_end_long_run(struct node *node, int64_t now)
+{
+    if (node->disk->progress_at == node->now) node->disk->progress_at = now;
+}
+
+size_t node_log_writes_pending(const struct node *node)
+{
+    return node->disk->writes_pending;
 }

@@ -14,15 +14,39 @@
  * for such a range alone: etcd would apply it, in a mixed cluster or when it replays this log. A transaction
  * without permission is not proposed, and a range that names a revision is nested in the entry.
  */
-#include "node/node_internal.h"
+#include "node/propose.h"
 
 #include "api/message.h"
 #include "base/array.h"
 #include "base/prefetch.h"
 #include "base/wire.h"
+#include "node/authorize.h"
+#include "node/log_memory.h"
+#include "node/peers.h"
+#include "node/queuing.h"
+#include "node/snapshot.h"
 
 #include <assert.h>
 #include <stdlib.h>
+
+struct node_proposals {
+    struct node_proposal {
+        uint64_t id;
+        struct blob *entry;
+        struct node_request *request; /* NULL: the node's own */
+    } * items;                        /* collected for the next node_run, in order of their ids */
+    size_t count, capacity;
+    struct node_request *waiters; /* hash table by node.id */
+
+    /* For resending proposals that were lost with a leader or a connection (raft/shortcuts.c). */
+    uint64_t oldest_epoch; /* no waiting proposal that is bound to this term has an earlier epoch */
+    int64_t fail_at;       /* when writes that may have been lost with a former leader fail; 0: none */
+};
+
+void node_proposals_init(struct node *node)
+{
+    node->proposals = arena_zalloc(node->parts, sizeof(*node->proposals));
+}
 
 /* More than a machine can have used between a snapshot of it and its return to that. */
 #define ABANDONED_IDS (UINT64_C(1) << 36)
@@ -46,8 +70,8 @@ uint64_t node_next_id(struct node *node)
 
 static void gather(struct node *node, uint64_t id, struct blob *entry, struct node_request *request)
 {
-    ARRAY_RESERVE(node->proposals, node->proposal_capacity, node->proposal_count + 1);
-    node->proposals[node->proposal_count++] = (struct node_proposal){id, entry, request};
+    ARRAY_RESERVE(node->proposals->items, node->proposals->capacity, node->proposals->count + 1);
+    node->proposals->items[node->proposals->count++] = (struct node_proposal){id, entry, request};
 }
 
 static uint8_t *put_bytes(uint8_t *at, struct bytes bytes)
@@ -136,7 +160,7 @@ void node_register_waiter(struct node *node, struct node_request *request, uint6
 {
     request->node.id = id;
     request->node.registered = true;
-    HASH_ADD_BYHASHVALUE(node.waiter, node->waiters, node.id, sizeof(id), hash_of(id), request);
+    HASH_ADD_BYHASHVALUE(node.waiter, node->proposals->waiters, node.id, sizeof(id), hash_of(id), request);
     node_queue_put(queue, request);
 }
 
@@ -152,16 +176,17 @@ static void prefetch_waiters(const struct node_request *next)
 
 struct node_request *node_take_waiter(struct node *node, uint64_t id)
 {
-    struct node_request *request = TAILQ_FIRST(&node->proposed); /* nearly always the right one */
+    struct node_request *request =
+        TAILQ_FIRST(&node->queues[QUEUE_PROPOSED]); /* nearly always the right one */
     if (request == NULL || request->node.id != id)
-        HASH_FIND_BYHASHVALUE(node.waiter, node->waiters, &id, sizeof(id), hash_of(id), request);
+        HASH_FIND_BYHASHVALUE(node.waiter, node->proposals->waiters, &id, sizeof(id), hash_of(id), request);
     if (request == NULL) return NULL;
-    HASH_DELETE(node.waiter, node->waiters, request);
+    HASH_DELETE(node.waiter, node->proposals->waiters, request);
     request->node.registered = false;
     blob_unref(request->node.entry);
     request->node.entry = NULL;
     node_queue_remove(request);
-    prefetch_waiters(TAILQ_FIRST(&node->proposed));
+    prefetch_waiters(TAILQ_FIRST(&node->queues[QUEUE_PROPOSED]));
     return request;
 }
 
@@ -208,7 +233,7 @@ static void refuse_for_space(struct node *node, struct node_request *request)
         return;
     }
     uint64_t id = node_alarm_no_space(node);
-    node_register_waiter(node, request, id, &node->proposed);
+    node_register_waiter(node, request, id, &node->queues[QUEUE_PROPOSED]);
 }
 
 static enum api_error check_shape(const struct node *node, const struct node_request *request)
@@ -277,7 +302,7 @@ static bool keeps_out(struct node *node, struct node_request *request, const str
     enum api_error error = auth_check_txn(&check, request->message);
     if (request->node.read_index == 0 &&
         (error != API_OK || identity->revision > auth_revision(node->auth))) {
-        node_queue_put(&node->reads_waiting, request);
+        node_queue_put(&node->queues[QUEUE_READS_WAITING], request);
         return true;
     }
     if (error == API_OK) return false;
@@ -354,8 +379,7 @@ bool node_refuses_proposals(const struct node *node, const struct node_request *
     uint64_t gap = NODE_APPLY_GAP_MAX;
     if (node->config.priority_requests && request->operation == NODE_LEASE_REVOKE) gap *= 2;
     if (node->committed > node->applied + gap || node_log_is_full(node)) return true;
-    return node->proposal_count + admission_waiting(node->queuing.admission) >= UNPROPOSED_MAX &&
-           node_cannot_propose(node);
+    return node->proposals->count + node_queued_writes(node) >= UNPROPOSED_MAX && node_cannot_propose(node);
 }
 
 void node_propose(struct node *node, struct node_request *request)
@@ -369,7 +393,7 @@ void node_propose(struct node *node, struct node_request *request)
         return;
     }
     if (bypasses_log(node, request)) {
-        node_queue_put(&node->reads_waiting, request);
+        node_queue_put(&node->queues[QUEUE_READS_WAITING], request);
         return;
     }
     enum api_error error = check_shape(node, request);
@@ -407,7 +431,7 @@ void node_propose(struct node *node, struct node_request *request)
         entry = put_header_first(entry, wire_bytes_field_size(NODE_FIELD_AUTH_ROLE_GRANT_PERMISSION,
                                                               request->raw.size));
     gather(node, id, entry, request);
-    node_register_waiter(node, request, id, &node->proposed);
+    node_register_waiter(node, request, id, &node->queues[QUEUE_PROPOSED]);
 }
 
 static void refuse_dropped(struct node *node, uint64_t id, enum raft_result result)
@@ -425,17 +449,17 @@ static void refuse_dropped(struct node *node, uint64_t id, enum raft_result resu
 static void pass_gate(struct node *node)
 {
     size_t admitted = 0;
-    for (size_t i = 0; i < node->proposal_count; i++) {
-        struct node_proposal proposal = node->proposals[i];
+    for (size_t i = 0; i < node->proposals->count; i++) {
+        struct node_proposal proposal = node->proposals->items[i];
         if (node_gate_admits(node, blob_bytes(proposal.entry))) {
-            node->proposals[admitted++] = proposal;
+            node->proposals->items[admitted++] = proposal;
             continue;
         }
         blob_unref(proposal.entry);
         struct node_request *request = node_take_waiter(node, proposal.id);
         if (request != NULL) node_reply(node, request, API_ERROR_MEMBER_TOO_OLD);
     }
-    node->proposal_count = admitted;
+    node->proposals->count = admitted;
 }
 
 /* While there is no leader, proposals wait here until there is one or they time out. Clients of etcd see the
@@ -444,31 +468,31 @@ static void pass_gate(struct node *node)
  * they fail at once. */
 void node_flush_proposals(struct node *node)
 {
-    if (node->proposal_count == 0 || node_cannot_propose(node)) return;
+    if (node->proposals->count == 0 || node_cannot_propose(node)) return;
     pass_gate(node);
-    size_t count = node->proposal_count;
+    size_t count = node->proposals->count;
     if (count == 0) return;
     struct blob **entries = mem_alloc(count * sizeof(struct blob *));
-    for (size_t i = 0; i < count; i++) entries[i] = node->proposals[i].entry;
+    for (size_t i = 0; i < count; i++) entries[i] = node->proposals->items[i].entry;
     enum raft_result result = raft_propose(node->raft, entries, count);
     free(entries);
     uint64_t term = raft_status(node->raft).hard_state.term;
     bool is_bound = result == RAFT_OK && node->config.shortcuts && raft_binds_proposals(node->raft);
     uint64_t epoch = raft_epoch(node->raft).number;
-    if (epoch < node->resend.oldest_epoch) node->resend.oldest_epoch = epoch;
+    if (epoch < node->proposals->oldest_epoch) node->proposals->oldest_epoch = epoch;
     for (size_t i = 0; i < count; i++) {
-        struct node_request *request = node->proposals[i].request;
+        struct node_request *request = node->proposals->items[i].request;
         if (request != NULL) {
             request->node.term = term;
             request->node.epoch = epoch;
         }
         if (request != NULL && is_bound)
-            request->node.entry = node->proposals[i].entry;
+            request->node.entry = node->proposals->items[i].entry;
         else
-            blob_unref(node->proposals[i].entry);
-        if (result != RAFT_OK) refuse_dropped(node, node->proposals[i].id, result);
+            blob_unref(node->proposals->items[i].entry);
+        if (result != RAFT_OK) refuse_dropped(node, node->proposals->items[i].id, result);
     }
-    node->proposal_count = 0;
+    node->proposals->count = 0;
 }
 
 static int by_id(const void *one, const void *other)
@@ -492,8 +516,8 @@ static void repeat(struct node *node, struct node_request *request)
 
 static void end_repeating(struct node *node)
 {
-    if (node->proposal_count > 1)
-        qsort(node->proposals, node->proposal_count, sizeof(*node->proposals), by_id);
+    if (node->proposals->count > 1)
+        qsort(node->proposals->items, node->proposals->count, sizeof(*node->proposals->items), by_id);
     node->publishing = false; /* that entry may be lost, too, and may be repeated */
 }
 
@@ -503,7 +527,7 @@ static void repeat_or_doubt(struct node *node, struct node_request_queue *queue)
     TAILQ_FOREACH (request, queue, node.link) {
         if (!is_of_earlier_term(node, request)) continue;
         if (request->node.entry == NULL)
-            node->resend.fail_at = node->now + node_election_timeout(node);
+            node->proposals->fail_at = node->now + node_election_timeout(node);
         else
             repeat(node, request);
     }
@@ -511,19 +535,19 @@ static void repeat_or_doubt(struct node *node, struct node_request_queue *queue)
 
 void node_repeat_proposals(struct node *node)
 {
-    repeat_or_doubt(node, &node->proposed);
-    repeat_or_doubt(node, &node->member_changes);
+    repeat_or_doubt(node, &node->queues[QUEUE_PROPOSED]);
+    repeat_or_doubt(node, &node->queues[QUEUE_MEMBER_CHANGES]);
     end_repeating(node);
 }
 
 void node_repeat_late_proposals(struct node *node)
 {
     struct raft_epoch epoch = raft_epoch(node->raft);
-    if (epoch.number <= node->resend.oldest_epoch || node->applied < epoch.after) return;
-    node->resend.oldest_epoch = epoch.number;
+    if (epoch.number <= node->proposals->oldest_epoch || node->applied < epoch.after) return;
+    node->proposals->oldest_epoch = epoch.number;
     uint64_t term = raft_status(node->raft).hard_state.term;
     struct node_request *request;
-    TAILQ_FOREACH (request, &node->proposed, node.link) {
+    TAILQ_FOREACH (request, &node->queues[QUEUE_PROPOSED], node.link) {
         bool is_late = request->node.term == term && request->node.epoch < epoch.number;
         if (is_late && request->node.entry != NULL) repeat(node, request);
     }
@@ -533,7 +557,7 @@ void node_repeat_late_proposals(struct node *node)
 void node_doubt_proposals(struct node *node)
 {
     struct node_request *request;
-    TAILQ_FOREACH (request, &node->proposed, node.link) {
+    TAILQ_FOREACH (request, &node->queues[QUEUE_PROPOSED], node.link) {
         blob_unref(request->node.entry);
         request->node.entry = NULL;
     }
@@ -553,19 +577,19 @@ static enum api_error timeout_reason(const struct node *node, const struct node_
 /* Removes a collected proposal. Returns false if raft already has it. */
 static bool withdraw(struct node *node, uint64_t id)
 {
-    size_t first = 0, end = node->proposal_count;
+    size_t first = 0, end = node->proposals->count;
     while (first < end) {
         size_t middle = first + (end - first) / 2;
-        if (node->proposals[middle].id < id)
+        if (node->proposals->items[middle].id < id)
             first = middle + 1;
         else
             end = middle;
     }
-    if (first == node->proposal_count || node->proposals[first].id != id) return false;
-    blob_unref(node->proposals[first].entry);
-    node->proposal_count--;
-    memmove(node->proposals + first, node->proposals + first + 1,
-            (node->proposal_count - first) * sizeof(*node->proposals));
+    if (first == node->proposals->count || node->proposals->items[first].id != id) return false;
+    blob_unref(node->proposals->items[first].entry);
+    node->proposals->count--;
+    memmove(node->proposals->items + first, node->proposals->items + first + 1,
+            (node->proposals->count - first) * sizeof(*node->proposals->items));
     return true;
 }
 
@@ -595,24 +619,43 @@ static void fail_doubtful(struct node *node, struct node_request_queue *queue)
 void node_abandon_proposals(struct node *node)
 {
     struct node_request *request;
-    while ((request = TAILQ_FIRST(&node->proposed)) != NULL) fail(node, request, API_ERROR_TIMEOUT);
-    while ((request = TAILQ_FIRST(&node->member_changes)) != NULL) fail(node, request, API_ERROR_TIMEOUT);
+    while ((request = TAILQ_FIRST(&node->queues[QUEUE_PROPOSED])) != NULL)
+        fail(node, request, API_ERROR_TIMEOUT);
+    while ((request = TAILQ_FIRST(&node->queues[QUEUE_MEMBER_CHANGES])) != NULL)
+        fail(node, request, API_ERROR_TIMEOUT);
     node->next_id += ABANDONED_IDS;
 }
 
 void node_expire_proposals(struct node *node)
 {
     struct node_request *request;
-    if (node->resend.fail_at != 0 && node->now >= node->resend.fail_at) {
-        node->resend.fail_at = 0;
-        fail_doubtful(node, &node->proposed);
-        fail_doubtful(node, &node->member_changes);
+    if (node->proposals->fail_at != 0 && node->now >= node->proposals->fail_at) {
+        node->proposals->fail_at = 0;
+        fail_doubtful(node, &node->queues[QUEUE_PROPOSED]);
+        fail_doubtful(node, &node->queues[QUEUE_MEMBER_CHANGES]);
     }
-    while ((request = TAILQ_FIRST(&node->proposed)) != NULL) {
+    while ((request = TAILQ_FIRST(&node->queues[QUEUE_PROPOSED])) != NULL) {
         if (node->now - request->submitted_at < node->request_timeout + request->node.queued_for) return;
         bool never_proposed = node_withdraw(node, request);
         metric_add(&node->metrics.proposals_failed, 1);
         node_reply(node, request,
                    never_proposed ? API_ERROR_DEADLINE_EXCEEDED : timeout_reason(node, request));
     }
+}
+
+void node_proposals_deinit(struct node *node)
+{
+    for (size_t i = 0; i < node->proposals->count; i++) blob_unref(node->proposals->items[i].entry);
+    free(node->proposals->items);
+    assert(node->proposals->waiters == NULL);
+}
+
+size_t node_waiter_count(const struct node *node)
+{
+    return HASH_CNT(node.waiter, node->proposals->waiters);
+}
+
+size_t node_proposal_count(const struct node *node)
+{
+    return node->proposals->count;
 }

@@ -9,11 +9,31 @@
  * connections, and within a connection between kinds of requests. While nobody waits, requests bypass the queues.
  * Lease renewals, status calls and the server's own requests, such as health checks, always do.
  */
-#include "node/node_internal.h"
+#include "node/queuing.h"
 
 #include "base/container.h"
 #include "base/crc32c.h"
 #include "base/number.h"
+#include "node/cost.h"
+#include "node/jobs.h"
+#include "node/propose.h"
+#include "node/snapshot.h"
+
+struct node_queuing {
+    struct admission *admission; /* orders the writes */
+    struct fair_queue read_order;
+    int64_t idle_since;  /* the time before it was spent on applying, or has been reported to `admission` */
+    int64_t progress_at; /* when a proposal was last applied, or became the only one in flight */
+
+    struct budget_queue claims; /* of the requests that wait for memory */
+    int64_t poll_at;
+};
+
+void node_queuing_init(struct node *node)
+{
+    node->queuing = arena_zalloc(node->parts, sizeof(*node->queuing));
+    node->queuing->admission = admission_new(node->config.limits.admission);
+}
 
 enum { SMALL_ANSWER = 4096 }; /* needs no memory beyond that of its call */
 
@@ -40,10 +60,10 @@ bool node_reserve_answer(struct node *node, struct node_request *request, uint64
     struct budget_claim *claim = &request->memory;
     if (size <= SMALL_ANSWER || claim->account == NULL || size / 2 <= claim->size) return true;
     budget_choose(claim, request->identity.origin.responses, (size_t)size);
-    if (budget_claim(&node->queuing.claims, claim, (size_t)size, node_demand_of(node, request).kind))
+    if (budget_claim(&node->queuing->claims, claim, (size_t)size, node_demand_of(node, request).kind))
         return true;
-    node_queue_put(request->node.is_write ? &node->queuing.writes_without_memory
-                                          : &node->queuing.reads_without_memory,
+    node_queue_put(request->node.is_write ? &node->queues[QUEUE_WRITES_WITHOUT_MEMORY]
+                                          : &node->queues[QUEUE_READS_WITHOUT_MEMORY],
                    request);
     return false;
 }
@@ -53,18 +73,20 @@ static void on_memory(void *context, struct budget_claim *claim)
     struct node *node = context;
     struct node_request *request = CONTAINER(claim, struct node_request, memory);
     node_queue_remove(request);
-    node_queue_put(request->node.is_write ? &node->queuing.writes : &node->reads_local, request);
+    node_queue_put(request->node.is_write ? &node->queues[QUEUE_FAIR_WRITES]
+                                          : &node->queues[QUEUE_READS_LOCAL],
+                   request);
     if (request->node.is_write)
-        admission_requeue(node->queuing.admission, &request->node.ticket, flow_of(node, request));
+        admission_requeue(node->queuing->admission, &request->node.ticket, flow_of(node, request));
 }
 
 void node_queuing_end(struct node *node, struct node_request *request)
 {
     struct admission_ticket *ticket = &request->node.ticket;
     if (fair_item_waits(&ticket->item) && request->node.is_write)
-        admission_withdraw(node->queuing.admission, ticket);
+        admission_withdraw(node->queuing->admission, ticket);
     else if (fair_item_waits(&ticket->item))
-        fair_queue_remove(&node->queuing.read_order, &ticket->item);
+        fair_queue_remove(&node->queuing->read_order, &ticket->item);
 
     size_t size = node_response_size(request);
     budget_choose(&request->memory, request->identity.origin.responses, size);
@@ -82,27 +104,27 @@ static bool may_read_much(const struct node_request *request)
 
 bool node_admit_read(struct node *node, struct node_request *request)
 {
-    struct fair_queue *order = &node->queuing.read_order;
+    struct fair_queue *order = &node->queuing->read_order;
     bool is_free = order->count == 0 && node_may_read_more(node);
     if (is_free || request->internal || !may_read_much(request)) return true;
 
     request->node.demand = node_demand_of(node, request);
     const struct admission_flow flow = flow_of(node, request);
     fair_queue_put(order, &request->node.ticket.item, flow.path, ADMISSION_LEVELS, request->node.demand.work);
-    node_queue_put(&node->queuing.reads, request);
+    node_queue_put(&node->queues[QUEUE_FAIR_READS], request);
     return false;
 }
 
 struct node_request *node_next_read(const struct node *node)
 {
-    if (node->queuing.read_order.count == 0) return NULL;
-    return CONTAINER(fair_queue_first(&node->queuing.read_order), struct node_request, node.ticket.item);
+    if (node->queuing->read_order.count == 0) return NULL;
+    return CONTAINER(fair_queue_first(&node->queuing->read_order), struct node_request, node.ticket.item);
 }
 
 void node_take_next_read(struct node *node)
 {
     node_queue_remove(
-        CONTAINER(fair_queue_take(&node->queuing.read_order), struct node_request, node.ticket.item));
+        CONTAINER(fair_queue_take(&node->queuing->read_order), struct node_request, node.ticket.item));
 }
 
 /* ---- writes ---- */
@@ -124,7 +146,7 @@ static void expire_oldest(struct node *node, struct node_request_queue *queue)
 
 static void propose(struct node *node, struct node_request *request)
 {
-    struct node_queuing *queuing = &node->queuing;
+    struct node_queuing *queuing = node->queuing;
     if (!node_reserve_answer(node, request, node_expected_answer(node, request->node.demand))) return;
     request->node.queued_for = node->now - request->submitted_at;
     node_propose(node, request);
@@ -137,7 +159,7 @@ static void propose(struct node *node, struct node_request *request)
 /* Call it before admitting anything, so that earlier idle time does not count for later writes. */
 static void report_idle_time(struct node *node)
 {
-    struct node_queuing *queuing = &node->queuing;
+    struct node_queuing *queuing = node->queuing;
     if (node->now <= queuing->idle_since) return;
     if (STAILQ_EMPTY(&node->apply_queue))
         admission_idled(queuing->admission, node->now - queuing->idle_since);
@@ -155,11 +177,11 @@ void node_admit_write(struct node *node, struct node_request *request)
     report_idle_time(node);
     request->node.demand = node_demand_of(node, request);
     request->node.ticket.work = node_write_cost(node, request->node.demand);
-    if (admission_admit_at_once(node->queuing.admission, &request->node.ticket) ||
-        admission_queue(node->queuing.admission, &request->node.ticket, flow_of(node, request)))
+    if (admission_admit_at_once(node->queuing->admission, &request->node.ticket) ||
+        admission_queue(node->queuing->admission, &request->node.ticket, flow_of(node, request)))
         propose(node, request);
     else
-        node_queue_put(&node->queuing.writes, request);
+        node_queue_put(&node->queues[QUEUE_FAIR_WRITES], request);
 }
 
 /* Applying stops altogether when twice as much waits for the database. */
@@ -171,7 +193,7 @@ static bool database_lags(const struct node *node)
 
 bool node_admit_waiting_writes(struct node *node)
 {
-    struct admission *admission = node->queuing.admission;
+    struct admission *admission = node->queuing->admission;
     struct admission_ticket *ticket;
     bool has_admitted = false;
     admission_set_database_lags(admission, database_lags(node));
@@ -191,30 +213,30 @@ bool node_admit_waiting_writes(struct node *node)
 void node_queuing_applied(struct node *node, uint64_t id)
 {
     if (!node_proposal_is_of(id, node->config.member_id) || id >= node->next_id) return;
-    admission_settled(node->queuing.admission, id);
-    node->queuing.progress_at = node->now;
+    admission_settled(node->queuing->admission, id);
+    node->queuing->progress_at = node->now;
 }
 
 void node_queuing_worked(struct node *node, int64_t time)
 {
-    node->queuing.idle_since += time;
+    node->queuing->idle_since += time;
 }
 
 /* Nobody reports a proposal that was lost on its way, or skipped by a snapshot. */
 static void forget_lost_proposals(struct node *node)
 {
-    int64_t progress_at = node->queuing.progress_at;
+    int64_t progress_at = node->queuing->progress_at;
     bool is_overdue =
         node->now - progress_at >= node_election_timeout(node) || node->leader_since > progress_at;
-    if (is_overdue && node->applied >= node->committed && node->proposal_count == 0)
-        admission_settled(node->queuing.admission, UINT64_MAX);
+    if (is_overdue && node->applied >= node->committed && node_proposal_count(node) == 0)
+        admission_settled(node->queuing->admission, UINT64_MAX);
 }
 
 void node_queuing_run(struct node *node)
 {
-    struct node_queuing *queuing = &node->queuing;
-    expire_oldest(node, &queuing->writes);
-    expire_oldest(node, &queuing->writes_without_memory);
+    struct node_queuing *queuing = node->queuing;
+    expire_oldest(node, &node->queues[QUEUE_FAIR_WRITES]);
+    expire_oldest(node, &node->queues[QUEUE_WRITES_WITHOUT_MEMORY]);
     report_idle_time(node);
     forget_lost_proposals(node);
     if (queuing->claims.count > 0 && node->now >= queuing->poll_at) {
@@ -226,9 +248,24 @@ void node_queuing_run(struct node *node)
 
 int64_t node_queuing_wake_at(const struct node *node)
 {
-    const struct node_queuing *queuing = &node->queuing;
-    if (node->run_is_long && !TAILQ_EMPTY(&queuing->writes)) return node->now;
+    const struct node_queuing *queuing = node->queuing;
+    if (node->run_is_long && !TAILQ_EMPTY(&node->queues[QUEUE_FAIR_WRITES])) return node->now;
     int64_t at = queuing->claims.count > 0 ? queuing->poll_at : INT64_MAX;
     int64_t pause = STAILQ_EMPTY(&node->apply_queue) ? admission_retry_after(queuing->admission) : INT64_MAX;
     return pause == INT64_MAX ? at : min_int64(at, queuing->idle_since + pause);
+}
+
+void node_queuing_deinit(struct node *node)
+{
+    admission_free(node->queuing->admission);
+}
+
+size_t node_queued_writes(const struct node *node)
+{
+    return admission_waiting(node->queuing->admission);
+}
+
+size_t node_queued_reads(const struct node *node)
+{
+    return node->queuing->read_order.count;
 }

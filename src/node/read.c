@@ -8,6 +8,14 @@
 
 #include "api/message.h"
 #include "base/wire.h"
+#include "node/authorize.h"
+#include "node/jobs.h"
+#include "node/persist.h"
+#include "node/propose.h"
+#include "node/queuing.h"
+#include "node/snapshot.h"
+#include "node/stand_in.h"
+#include "node/versions.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -59,16 +67,18 @@ void node_read_submit(struct node *node, struct node_request *request)
         node_reply(node, request, error);
     } else if (needs_round(node, request)) {
         request->node.wait = WAIT_QUORUM;
-        node_queue_put(&node->reads_waiting, request);
+        node_queue_put(&node->queues[QUEUE_READS_WAITING], request);
     } else {
-        node_queue_put(&node->reads_local, request);
+        node_queue_put(&node->queues[QUEUE_READS_LOCAL], request);
     }
 }
 
 int64_t node_renewed_until(const struct node *node)
 {
-    const struct node_request_queue *queues[] = {&node->reads_waiting, &node->reads_asked,
-                                                 &node->reads_confirmed, &node->reads_local};
+    const struct node_request_queue *queues[] = {&node->queues[QUEUE_READS_WAITING],
+                                                 &node->queues[QUEUE_READS_ASKED],
+                                                 &node->queues[QUEUE_READS_CONFIRMED],
+                                                 &node->queues[QUEUE_READS_LOCAL]};
     const struct node_request *request;
     int64_t until = node_arrival(node);
     for (size_t i = 0; i < sizeof(queues) / sizeof(queues[0]); i++)
@@ -92,7 +102,7 @@ static void serve_status(struct node *node, struct node_request *request)
     if (status.leader == 0 && !node->config.is_offline)
         errors[response.n_errors++] =
             arena_string(node->arena, bytes_from_string(api_error_text(API_ERROR_NO_LEADER)));
-    if (!node_is_fit(node))
+    if (!node_may(node, MAY_SERVE))
         errors[response.n_errors++] =
             arena_string(node->arena, bytes_from_string(api_error_text(API_ERROR_UNFIT)));
     for (size_t i = 0; i < node->alarm_count; i++)
@@ -132,7 +142,7 @@ static bool is_for_leader(struct node *node, struct node_request *request)
         return true;
     }
     if (lessor_is_primary(node->lessor)) return false;
-    node_queue_put(&node->reads_local, request);
+    node_queue_put(&node->queues[QUEUE_READS_LOCAL], request);
     return true;
 }
 
@@ -140,7 +150,7 @@ static bool is_for_leader(struct node *node, struct node_request *request)
 static void reply_list(struct node *node, struct node_request *request)
 {
     enum { BYTES_PER_ROW = 64 };
-    node->jobs.read_work += node->scratch.size / BYTES_PER_ROW;
+    node->read_work += node->scratch.size / BYTES_PER_ROW;
     if (node_reserve_answer(node, request, node->scratch.size)) node_reply(node, request, API_OK);
 }
 
@@ -202,11 +212,11 @@ static void serve_keep_alive(struct node *node, struct node_request *request)
         node->more = true; /* this run has already passed its proposals to raft */
         /* fall through */
     case LESSOR_RESETTING:
-        node_queue_put(&node->reads_local, request);
+        node_queue_put(&node->queues[QUEUE_READS_LOCAL], request);
         return;
     case LESSOR_EXPIRING: /* until the revocation is applied */
         request->node.arrived = INT64_MAX;
-        node_queue_put(&node->reads_local, request);
+        node_queue_put(&node->queues[QUEUE_READS_LOCAL], request);
         return;
     }
     node_begin_response(node);
@@ -220,13 +230,13 @@ static void serve_keep_alive(struct node *node, struct node_request *request)
 struct error *node_serve_settled(struct node *node)
 {
     struct node_request *request, *next;
-    for (request = TAILQ_FIRST(&node->settling); request != NULL; request = next) {
+    for (request = TAILQ_FIRST(&node->queues[QUEUE_SETTLING]); request != NULL; request = next) {
         next = TAILQ_NEXT(request, node.link);
         if (!node_is_settled(node, request)) continue;
         node_queue_remove(request);
         if (request->operation == NODE_HASH) {
             node_work_begin(request, node_clock(node));
-            TRY(node_strand(node, request, node_job_begin(node, request)));
+            TRY(node_strand_read(node, request, node_job_begin(node, request)));
             node_work_end(node, request);
             node->more = true; /* this run has already served its jobs */
             continue;
@@ -257,7 +267,7 @@ static struct error *serve_operation(struct node *node, struct node_request *req
     case NODE_HASH:
     case NODE_SETTLE:
     case NODE_BACK_UP:
-        node_queue_put(&node->settling, request);
+        node_queue_put(&node->queues[QUEUE_SETTLING], request);
         return NULL;
     case NODE_STATUS:
         serve_status(node, request);
@@ -295,7 +305,7 @@ static struct error *serve(struct node *node, struct node_request *request)
     node_work_begin(request, node_clock(node));
     struct error *error = serve_operation(node, request);
     node_work_end(node, request);
-    return node_strand(node, request, error);
+    return node_strand_read(node, request, error);
 }
 
 /* Compares, and the lists of leases and of their keys, are not done in slices. */
@@ -360,13 +370,13 @@ static struct error *serve_turns(struct node *node)
 
 struct error *node_read_serve(struct node *node)
 {
-    node->jobs.read_work = 0;
-    TRY(serve_queue(node, &node->reads_local));
+    node->read_work = 0;
+    TRY(serve_queue(node, &node->queues[QUEUE_READS_LOCAL]));
     if (node->read_round.waits && node->applied >= node->read_round.index) {
         node->read_round.waits = false;
         if (node_is_traced(node->read_round.asked_at, (uint64_t)node->now)) node_trace_read_round(node);
     }
-    TRY(serve_queue(node, &node->reads_confirmed));
+    TRY(serve_queue(node, &node->queues[QUEUE_READS_CONFIRMED]));
     TRY(serve_turns(node));
     return node_jobs_run(node);
 }

@@ -10,10 +10,30 @@
  * round, on average, before its own round begins. So slow rounds overlap: a new one begins after a tenth of the
  * round-trip time.
  */
-#include "node/node_internal.h"
+#include "node/read_rounds.h"
 
 #include "base/duration.h"
 #include "base/log_code.h"
+#include "node/propose.h"
+
+enum { NODE_READ_ASKS_MAX = 64 }; /* unanswered requests for a read index that are remembered */
+
+struct node_rounds {
+    uint64_t latest; /* the number of the latest ReadIndex round */
+    struct node_read_ask {
+        uint64_t id, round;
+        int64_t at;
+    } asks[NODE_READ_ASKS_MAX]; /* unanswered ReadIndex requests, oldest first */
+    size_t ask_count;
+    int64_t retry_at;
+    /* The duration of the shortest round in this period and in the one before; 0: there was none. */
+    int64_t shortest, shortest_before, period_end;
+};
+
+void node_rounds_init(struct node *node)
+{
+    node->rounds = arena_zalloc(node->parts, sizeof(*node->rounds));
+}
 
 #define READ_RETRY   (500 * MILLISECOND)
 #define LONG_ROUND   (700 * MICROSECOND)
@@ -25,21 +45,21 @@ enum { OVERLAP = 10, UNDER_WAY_MAX = 3 * OVERLAP };
 
 static void forget_asks(struct node *node, size_t count)
 {
-    node->rounds.ask_count -= count;
-    memmove(node->rounds.asks, node->rounds.asks + count,
-            node->rounds.ask_count * sizeof(node->rounds.asks[0]));
+    node->rounds->ask_count -= count;
+    memmove(node->rounds->asks, node->rounds->asks + count,
+            node->rounds->ask_count * sizeof(node->rounds->asks[0]));
 }
 
 static void ask(struct node *node)
 {
     /* Without a leader raft would drop the request, so leave it to the retry. */
-    node->rounds.retry_at = node->now + READ_RETRY;
+    node->rounds->retry_at = node->now + READ_RETRY;
     if (node->soft.lead == RAFT_NONE) return;
 
-    if (node->rounds.ask_count == NODE_READ_ASKS_MAX) forget_asks(node, 1);
+    if (node->rounds->ask_count == NODE_READ_ASKS_MAX) forget_asks(node, 1);
     uint64_t id = node_next_id(node);
-    node->rounds.asks[node->rounds.ask_count++] =
-        (struct node_read_ask){.id = id, .round = node->rounds.latest, .at = node->now};
+    node->rounds->asks[node->rounds->ask_count++] =
+        (struct node_read_ask){.id = id, .round = node->rounds->latest, .at = node->now};
     struct blob *context = blob_new(sizeof(id));
     be64_put(context->data, id);
     raft_read_index(node->raft, context);
@@ -49,13 +69,13 @@ static void ask(struct node *node)
 static void begin_round(struct node *node)
 {
     struct node_request *request;
-    if (TAILQ_EMPTY(&node->reads_asked)) node->rounds.ask_count = 0;
-    node->rounds.latest++;
-    TAILQ_FOREACH (request, &node->reads_waiting, node.link) {
-        request->node.round = node->rounds.latest;
+    if (TAILQ_EMPTY(&node->queues[QUEUE_READS_ASKED])) node->rounds->ask_count = 0;
+    node->rounds->latest++;
+    TAILQ_FOREACH (request, &node->queues[QUEUE_READS_WAITING], node.link) {
+        request->node.round = node->rounds->latest;
         request->node.asked_at = node->now;
     }
-    node_queue_move_all(&node->reads_waiting, &node->reads_asked);
+    node_queue_move_all(&node->queues[QUEUE_READS_WAITING], &node->queues[QUEUE_READS_ASKED]);
     ask(node);
 }
 
@@ -63,24 +83,25 @@ static void begin_round(struct node *node)
 
 static void note_round_time(struct node *node, int64_t time)
 {
-    if (node->now >= node->rounds.period_end) {
-        node->rounds.shortest_before = node->rounds.shortest;
-        node->rounds.shortest = 0;
-        node->rounds.period_end = node->now + TIMED_PERIOD;
+    if (node->now >= node->rounds->period_end) {
+        node->rounds->shortest_before = node->rounds->shortest;
+        node->rounds->shortest = 0;
+        node->rounds->period_end = node->now + TIMED_PERIOD;
     }
-    if (node->rounds.shortest == 0 || time < node->rounds.shortest)
-        node->rounds.shortest = time > 0 ? time : 1;
+    if (node->rounds->shortest == 0 || time < node->rounds->shortest)
+        node->rounds->shortest = time > 0 ? time : 1;
 }
 
 int64_t node_read_wake_at(const struct node *node)
 {
-    int64_t time = node->rounds.shortest, before = node->rounds.shortest_before;
+    int64_t time = node->rounds->shortest, before = node->rounds->shortest_before;
     if (before != 0 && before < time) time = before;
-    if (!node->config.shortcuts || time < LONG_ROUND || TAILQ_EMPTY(&node->reads_waiting)) return INT64_MAX;
-    if (node->soft.lead == RAFT_NONE || node->rounds.ask_count == 0 ||
-        node->rounds.ask_count >= UNDER_WAY_MAX)
+    if (!node->config.shortcuts || time < LONG_ROUND || TAILQ_EMPTY(&node->queues[QUEUE_READS_WAITING]))
         return INT64_MAX;
-    return node->rounds.asks[node->rounds.ask_count - 1].at + time / OVERLAP;
+    if (node->soft.lead == RAFT_NONE || node->rounds->ask_count == 0 ||
+        node->rounds->ask_count >= UNDER_WAY_MAX)
+        return INT64_MAX;
+    return node->rounds->asks[node->rounds->ask_count - 1].at + time / OVERLAP;
 }
 
 /* ---- failures ---- */
@@ -94,7 +115,7 @@ static void fail(struct node *node, struct node_request *request, enum api_error
 {
     node_queue_remove(request);
     if (node_is_member_change(request)) { /* membership changes have no timeout */
-        node_queue_put(&node->changes_held, request);
+        node_queue_put(&node->queues[QUEUE_CHANGES_HELD], request);
         return;
     }
     node_trace_given_up(node, request);
@@ -113,15 +134,15 @@ static void fail_overdue(struct node *node)
     log_warn(node->logger, "timed out waiting for read index response (local node might have slow network)",
              LOG_DURATION("timeout", node->request_timeout), LOG_CODE(FAILED_CALL));
     metric_add(&node->metrics.read_indexes_failed, 1);
-    while (is_overdue(node, TAILQ_FIRST(&node->reads_asked)))
-        fail(node, TAILQ_FIRST(&node->reads_asked), API_ERROR_TIMEOUT);
+    while (is_overdue(node, TAILQ_FIRST(&node->queues[QUEUE_READS_ASKED])))
+        fail(node, TAILQ_FIRST(&node->queues[QUEUE_READS_ASKED]), API_ERROR_TIMEOUT);
 }
 
 static void ask_again(struct node *node)
 {
     log_warn(node->logger, "waiting for ReadIndex response took too long, retrying",
              LOG_UINT("sent-request-id",
-                      node->rounds.ask_count == 0 ? 0 : node->rounds.asks[node->rounds.ask_count - 1].id),
+                      node->rounds->ask_count == 0 ? 0 : node->rounds->asks[node->rounds->ask_count - 1].id),
              LOG_DURATION("retry-timeout", READ_RETRY), LOG_CODE(SLOW_CALL));
     metric_add(&node->metrics.slow_read_indexes, 1);
     ask(node);
@@ -132,7 +153,7 @@ static void ask_again(struct node *node)
 static void fail_unapplied(struct node *node)
 {
     struct node_request *request;
-    while (is_overdue(node, request = TAILQ_FIRST(&node->reads_confirmed)) &&
+    while (is_overdue(node, request = TAILQ_FIRST(&node->queues[QUEUE_READS_CONFIRMED])) &&
            request->node.read_index > node->applied)
         fail(node, request, API_ERROR_TIMEOUT);
 }
@@ -140,13 +161,13 @@ static void fail_unapplied(struct node *node)
 void node_read_advance(struct node *node)
 {
     fail_unapplied(node);
-    if (TAILQ_EMPTY(&node->reads_asked)) {
-        if (!TAILQ_EMPTY(&node->reads_waiting)) begin_round(node);
-    } else if (is_overdue(node, TAILQ_FIRST(&node->reads_asked))) {
+    if (TAILQ_EMPTY(&node->queues[QUEUE_READS_ASKED])) {
+        if (!TAILQ_EMPTY(&node->queues[QUEUE_READS_WAITING])) begin_round(node);
+    } else if (is_overdue(node, TAILQ_FIRST(&node->queues[QUEUE_READS_ASKED]))) {
         fail_overdue(node);
     } else if (node->now >= node_read_wake_at(node)) {
         begin_round(node);
-    } else if (node->now >= node->rounds.retry_at) {
+    } else if (node->now >= node->rounds->retry_at) {
         ask_again(node);
     }
 }
@@ -155,7 +176,7 @@ void node_read_advance(struct node *node)
 
 static void confirm(struct node *node, uint64_t round, uint64_t index)
 {
-    struct node_request *request = TAILQ_FIRST(&node->reads_asked);
+    struct node_request *request = TAILQ_FIRST(&node->queues[QUEUE_READS_ASKED]);
     if (request == NULL || request->node.round > round) return;
 
     if (index > node->read_index) node->read_index = index;
@@ -166,11 +187,12 @@ static void confirm(struct node *node, uint64_t round, uint64_t index)
                                                     .applied = node->applied,
                                                     .waits = true};
 
-    while ((request = TAILQ_FIRST(&node->reads_asked)) != NULL && request->node.round <= round) {
+    while ((request = TAILQ_FIRST(&node->queues[QUEUE_READS_ASKED])) != NULL &&
+           request->node.round <= round) {
         request->node.read_index = node->read_index;
         node_wait_for(node, request, node->read_index > node->applied ? WAIT_APPLY : WAIT_PROCESSOR);
         node_queue_remove(request);
-        node_queue_put(&node->reads_confirmed, request);
+        node_queue_put(&node->queues[QUEUE_READS_CONFIRMED], request);
     }
 }
 
@@ -178,11 +200,11 @@ void node_read_state(struct node *node, const struct raft_read_state *state)
 {
     if (state->context == NULL || state->context->size != sizeof(uint64_t)) return;
     uint64_t id = be64_get(state->context->data);
-    for (size_t i = 0; i < node->rounds.ask_count; i++) {
-        if (node->rounds.asks[i].id != id) continue;
-        uint64_t round = node->rounds.asks[i].round;
-        note_round_time(node, node->now - node->rounds.asks[i].at);
-        while (i < node->rounds.ask_count && node->rounds.asks[i].round <= round) i++;
+    for (size_t i = 0; i < node->rounds->ask_count; i++) {
+        if (node->rounds->asks[i].id != id) continue;
+        uint64_t round = node->rounds->asks[i].round;
+        note_round_time(node, node->now - node->rounds->asks[i].at);
+        while (i < node->rounds->ask_count && node->rounds->asks[i].round <= round) i++;
         forget_asks(node, i);
         confirm(node, round, state->index);
         return;
@@ -196,11 +218,11 @@ void node_read_state(struct node *node, const struct raft_read_state *state)
 static void take_back_confirmed(struct node *node)
 {
     struct node_request *request;
-    while ((request = TAILQ_LAST(&node->reads_confirmed, node_request_queue)) != NULL &&
+    while ((request = TAILQ_LAST(&node->queues[QUEUE_READS_CONFIRMED], node_request_queue)) != NULL &&
            request->node.read_index > node->committed) {
         node_queue_remove(request);
-        request->node.queue = &node->reads_asked;
-        TAILQ_INSERT_HEAD(&node->reads_asked, request, node.link);
+        request->node.queue = &node->queues[QUEUE_READS_ASKED];
+        TAILQ_INSERT_HEAD(&node->queues[QUEUE_READS_ASKED], request, node.link);
     }
     if (node->read_index > node->committed) node->read_index = node->committed;
     if (node->read_round.index > node->committed) node->read_round.waits = false;
@@ -211,7 +233,7 @@ static void take_back_confirmed(struct node *node)
 static void fail_for_new_leader(struct node *node)
 {
     bool has_failed = false;
-    for (struct node_request *request = TAILQ_FIRST(&node->reads_asked), *next; request != NULL;
+    for (struct node_request *request = TAILQ_FIRST(&node->queues[QUEUE_READS_ASKED]), *next; request != NULL;
          request = next) {
         next = TAILQ_NEXT(request, node.link);
         if (node->config.shortcuts && !is_for_lease(request) && !node_is_member_change(request)) continue;
@@ -225,7 +247,7 @@ void node_read_leader_changed(struct node *node)
 {
     if (node->config.shortcuts) take_back_confirmed(node);
     /* If no request was sent yet, the round has only waited for a leader, and can go on. */
-    if (node->rounds.ask_count > 0) fail_for_new_leader(node);
-    node->rounds.ask_count = 0;
-    if (!TAILQ_EMPTY(&node->reads_asked)) ask(node);
+    if (node->rounds->ask_count > 0) fail_for_new_leader(node);
+    node->rounds->ask_count = 0;
+    if (!TAILQ_EMPTY(&node->queues[QUEUE_READS_ASKED])) ask(node);
 }

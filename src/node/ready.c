@@ -2,6 +2,10 @@
 #include "node/node_internal.h"
 
 #include "base/log_code.h"
+#include "node/persist.h"
+#include "node/read_rounds.h"
+#include "node/snapshot.h"
+#include "node/stand_in.h"
 
 #include <stdio.h>
 
@@ -91,7 +95,7 @@ void node_route_messages(struct node *node, struct raft_messages *messages)
         } else {
             struct node_peer_message *out = mem_zalloc(1, sizeof(*out));
             out->message = raft_message_take(message);
-            if (out->message.type == RAFT_HEARTBEAT && !node->stand_in.is_in_step)
+            if (out->message.type == RAFT_HEARTBEAT && !node_stands_in(node))
                 node_observe_heartbeat(node, out->message.to);
             if (out->message.type == RAFT_SNAP)
                 node_snapshot_hold(node, out);

@@ -8,7 +8,11 @@
 
 #include "backend/backend.h"
 #include "base/duration.h"
+#include "node/comparison.h"
+#include "node/fence.h"
+#include "node/rejoin.h"
 #include "node/replay.h"
+#include "node/versions.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -208,12 +212,14 @@ static struct error *build_raft(struct node *node)
     return NULL;
 }
 
-static void init_queues(struct node *node)
+static void init_parts(struct node *node)
 {
-    node_init_request_queues(node);
+    for (enum node_queue i = 0; i < NODE_QUEUES; i++) TAILQ_INIT(&node->queues[i]);
     STAILQ_INIT(&node->apply_queue);
-    STAILQ_INIT(&node->stand_in.deferred);
-    TAILQ_INIT(&node->held_watches);
+    node->parts = arena_new();
+#define PART(name) node_##name##_init(node);
+#include "node/parts.def"
+#undef PART
 }
 
 /* Takes over the log. */
@@ -235,16 +241,13 @@ static struct node *allocate(const struct node_config *config, struct node_recov
     recovery->log = NULL;
     node->recovered.index = raft_memory_storage_last_index(node->log);
     node->recovered.term = raft_memory_storage_last_term(node->log);
-    node->queuing.admission = admission_new(config->limits.admission);
     node->arena = arena_new();
     node->tokens = auth_tokens_new(config->token_ttl);
     node->snapshot_index = recovery->snapshot_index;
-    node->versions.newer_index =
-        node->log->compacted_index; /* entries that were not loaded may be of any version */
     node->next_id = first_id(config->member_id, wall_ms);
     node->backend_durable = backend_consistent_index(node->backend);
     rng_init(&node->rng, config->seed);
-    init_queues(node);
+    init_parts(node);
     node_init_histograms(&node->metrics);
     return node;
 }
@@ -263,11 +266,9 @@ struct error *node_new(const struct node_config *config, struct node_recovery *r
         node_free(node);
         return error;
     }
-    node_fence_init(node, recovery);
-    if (recovery->is_fenced) node_healing_resume(node);
-    if (backend_damage(node->backend) != NULL)
-        metric_set(&node->metrics.fitness, NODE_DAMAGED); /* until its first run */
-    memcpy(node->marks, recovery->marks, sizeof(node->marks));
+    node_fence_recover(node, recovery);
+    if (recovery->is_fenced) node_rejoin_resume(node);
+    node_recover_marks(node, recovery);
     node_log_version(node);
     node_observe_position(node, NODE_STARTED);
     *result = node;

@@ -13,12 +13,38 @@
  *
  * To claim less than one has is always safe. Votes still go by the real log. tests/model/healing.pml has the model.
  */
-#include "node/node_internal.h"
+#include "node/repair.h"
 
 #include "base/log_code.h"
+#include "node/gossip.h"
+#include "node/healing.h"
+#include "node/peers.h"
+#include "node/rejoin.h"
+#include "node/snapshot.h"
 
 #include <assert.h>
 #include <sys/param.h>
+
+struct node_repair {
+    int64_t ask_at, warn_at;
+    int64_t hopeless_since;        /* all other voters need a repair, too; 0: not so */
+    struct raft_position received; /* of the database that waits to be installed */
+    uint64_t count;                /* repairs that each began within an hour of the one before */
+    int64_t last_at;
+
+    /* From a leader that takes no reports */
+    uint64_t feigns_after;   /* the log is said to be empty to the leaders of later terms */
+    uint64_t taken, rebuilt; /* of their entries, the last that was accepted, and the last that was applied */
+    struct node_rebuild next, handed; /* for node_ready.rebuild */
+    size_t next_bytes;
+
+    int64_t donate_at; /* at the leader: the earliest time to send its database again */
+};
+
+void node_repair_init(struct node *node)
+{
+    node->repair = arena_zalloc(node->parts, sizeof(*node->repair));
+}
 
 enum {
     PROMPT_REPAIRS = 3, /* further ones wait for 1 s, 2 s, 4 s and so on */
@@ -38,25 +64,34 @@ static const char *disk_of(const struct node *node)
 
 /* ---- beginning and end ---- */
 
-static void stop_feigning(struct node_repair *repair)
+static void stop_feigning(struct node *node)
 {
+    struct node_repair *repair = node->repair;
+    if (node_is(node, FITNESS_REPAIR_FEIGNING)) fitness_enter(&node->fitness, FITNESS_REPAIR_WAITING);
     raft_entries_deinit(&repair->next.entries);
     repair->next = (struct node_rebuild){0};
-    repair->feigns_after = repair->taken = repair->rebuilt = repair->next_bytes = 0;
+    repair->taken = repair->rebuilt = repair->next_bytes = 0;
+}
+
+static void receive(struct node *node, struct raft_position position)
+{
+    node->repair->received = position;
+    fitness_enter(&node->fitness, FITNESS_REPAIR_RECEIVED);
 }
 
 void node_repair_deinit(struct node *node)
 {
-    raft_entries_deinit(&node->repair.next.entries);
-    raft_entries_deinit(&node->repair.handed.entries);
+    raft_entries_deinit(&node->repair->next.entries);
+    raft_entries_deinit(&node->repair->handed.entries);
 }
 
 void node_repair_begin(struct node *node)
 {
-    struct node_repair *repair = &node->repair;
+    struct node_repair *repair = node->repair;
     repair->count = node->now - repair->last_at < HOUR ? repair->count + 1 : 1;
     repair->last_at = repair->ask_at = node->now;
-    repair->received.index = 0;
+    stop_feigning(node);
+    fitness_enter(&node->fitness, FITNESS_REPAIR_WAITING);
     repair->hopeless_since = 0;
     if (repair->count > PROMPT_REPAIRS) {
         int64_t pause = SECOND << MIN(repair->count - PROMPT_REPAIRS - 1, DOUBLINGS_MAX);
@@ -71,21 +106,21 @@ void node_repair_begin(struct node *node)
 
 void node_repair_end(struct node *node)
 {
-    stop_feigning(&node->repair);
-    node->repair.received.index = 0;
+    stop_feigning(node);
+    fitness_enter(&node->fitness, FITNESS_REPAIR_NONE);
     metric_add(&node->metrics.repairs, 1);
     log_warn(node->logger, "this member has replaced its database by the leader's",
-             LOG_STRING("cause", node_fitness_name(node->condition.fitness)),
+             LOG_STRING("cause", node_fitness_name(fitness_cause(&node->fitness))),
              LOG_STRING("disk", disk_of(node)), LOG_STRING("path", backend_path(node->backend)),
              LOG_UINT("index", node_data_index(node)),
              LOG_STRING("advice", "check the disk and the memory of its host"), LOG_CODE(FIT));
-    node_become_fit(node);
+    node_data_repaired(node);
 }
 
 bool node_wants_database(const struct node *node)
 {
-    if (!node_needs_repair(node) || !node->config.repairs || node->now < node->repair.ask_at) return false;
-    return node->repair.received.index == 0 && !node_is_installing(node) && !node_is_healing(node);
+    if (!node_needs_repair(node) || !node->config.repairs || node->now < node->repair->ask_at) return false;
+    return !node_is(node, FITNESS_REPAIR_RECEIVED) && !node_is_installing(node) && !node_is_rejoining(node);
 }
 
 /* ---- a leader that takes reports ---- */
@@ -93,13 +128,12 @@ bool node_wants_database(const struct node *node)
 void node_donate(struct node *node)
 {
     /* The member needs a moment to say that it has the database. */
-    if (node_is_sending_snapshot(node)) node->repair.donate_at = retry_time(node);
-    if (node->now < node->repair.donate_at) return;
+    if (node_is_sending_snapshot(node)) node->repair->donate_at = retry_time(node);
+    if (node->now < node->repair->donate_at) return;
 
     for (const struct node_peer *peer = node->peers; peer < node->peers + node->peer_count; peer++) {
         if (!peer->report.wants_database || node_fresh_report(node, peer->id, 1) == NULL) continue;
-        /* Disputed data may be the wrong ones. */
-        if (peer->report.index > node->applied || node_is_disputed(node)) continue;
+        if (peer->report.index > node->applied) continue;
 
         struct node_peer_message *out = mem_zalloc(1, sizeof(*out));
         out->message = (struct raft_message){.type = RAFT_SNAP,
@@ -108,41 +142,41 @@ void node_donate(struct node *node)
                                              .term = node->term,
                                              .snapshot = mem_zalloc(1, sizeof(struct raft_snapshot))};
         node_snapshot_hold(node, out);
-        node->repair.donate_at = retry_time(node);
+        node->repair->donate_at = retry_time(node);
         node->more = true;
     }
 }
 
 void node_repair_hear_snapshot(struct node *node, const struct raft_message *message)
 {
-    struct node_repair *repair = &node->repair;
     const struct raft_snapshot *snapshot = message->snapshot;
     struct raft_status status = raft_status(node->raft);
-    if (!node_needs_repair(node) || message->term != status.hard_state.term) return;
+    if (node_is(node, FITNESS_REPAIR_NONE) || message->term != status.hard_state.term) return;
 
-    stop_feigning(repair); /* raft has told the leader the truth */
+    stop_feigning(node); /* raft has told the leader the truth */
     if (snapshot->index >= node_data_index(node) && snapshot->index <= status.hard_state.commit)
-        repair->received = (struct raft_position){snapshot->term, snapshot->index};
+        receive(node, (struct raft_position){snapshot->term, snapshot->index});
 }
 
 /* ---- any other leader ---- */
 
 static void feign_empty_log(struct node *node)
 {
-    struct node_repair *repair = &node->repair;
+    struct node_repair *repair = node->repair;
     const struct node_peer *leader = node_find_peer(node, node->soft.lead);
     if (node->soft.lead == RAFT_NONE || node->soft.role == RAFT_LEADER) return;
     if (leader != NULL && leader->reports == NODE_REPORTS_TAKEN && leader->active_since != 0) {
-        stop_feigning(repair);
+        stop_feigning(node);
         return;
     }
     /* A leader may never say which kind it is: it may have joined, or moved, in an entry that is not applied. */
     bool is_known = leader != NULL && leader->reports == NODE_REPORTS_NOT_TAKEN;
     if (!is_known && node->now - node->leader_since < RETRY_ELECTIONS * node_election_timeout(node)) return;
 
-    bool is_reelected = repair->feigns_after != 0 && node->term > repair->feigns_after;
+    bool is_reelected = node_is(node, FITNESS_REPAIR_FEIGNING) && node->term > repair->feigns_after;
     if (is_reelected || node->committed == 0 || repair->handed.entries.count > 0) return;
 
+    fitness_enter(&node->fitness, FITNESS_REPAIR_FEIGNING);
     repair->feigns_after = node->term;
     repair->next.last = node->committed;
     repair->ask_at = retry_time(node);
@@ -151,7 +185,7 @@ static void feign_empty_log(struct node *node)
 
 static void take_entries(struct node *node, const struct raft_entries *entries)
 {
-    struct node_repair *repair = &node->repair;
+    struct node_repair *repair = node->repair;
     for (size_t i = 0; i < entries->count && repair->taken < repair->next.last; i++) {
         struct raft_entry entry = entries->items[i];
         if (entry.index != repair->taken + 1 || repair->next_bytes > node->config.limits.log_backlog_bytes)
@@ -166,8 +200,9 @@ static void take_entries(struct node *node, const struct raft_entries *entries)
 /* Only entries that were committed before this leader's term are taken, so their terms need no check. */
 bool node_repair_intercepts(struct node *node, const struct raft_message *message)
 {
-    struct node_repair *repair = &node->repair;
-    if (repair->feigns_after == 0 || message->type != RAFT_APP || message->term <= repair->feigns_after)
+    struct node_repair *repair = node->repair;
+    if (!node_is(node, FITNESS_REPAIR_FEIGNING) || message->type != RAFT_APP ||
+        message->term <= repair->feigns_after)
         return false;
     struct raft_status status = raft_status(node->raft);
     if (message->term != status.hard_state.term || message->from != status.soft_state.lead) return true;
@@ -189,7 +224,7 @@ bool node_repair_intercepts(struct node *node, const struct raft_message *messag
 
 const struct node_rebuild *node_next_rebuild(struct node *node)
 {
-    struct node_repair *repair = &node->repair;
+    struct node_repair *repair = node->repair;
     if (repair->next.entries.count == 0 || repair->handed.entries.count > 0 || node->stopped) return NULL;
     repair->handed = repair->next;
     repair->next.entries = (struct raft_entries){0};
@@ -199,20 +234,19 @@ const struct node_rebuild *node_next_rebuild(struct node *node)
 
 void node_rebuilt(struct node *node, bool success)
 {
-    struct node_repair *repair = &node->repair;
+    struct node_repair *repair = node->repair;
     assert(repair->handed.entries.count > 0);
     const struct raft_entry *entry = &repair->handed.entries.items[repair->handed.entries.count - 1];
     struct raft_position end = {entry->term, entry->index};
     raft_entries_deinit(&repair->handed.entries);
     repair->handed = (struct node_rebuild){0};
-    if (repair->feigns_after == 0) return; /* the database comes another way */
+    if (!node_is(node, FITNESS_REPAIR_FEIGNING)) return; /* the database comes another way */
 
     if (!success) {
-        stop_feigning(repair);
         node_repair_begin(node);
     } else if (end.index == repair->next.last) {
-        stop_feigning(repair);
-        repair->received = end;
+        stop_feigning(node);
+        receive(node, end);
     } else {
         repair->rebuilt = end.index;
         raft_acknowledge_committed(node->raft, end.index);
@@ -233,8 +267,7 @@ static bool may_have_donor(struct node *node)
         uint64_t id = cluster_member_at(node->cluster, i)->id;
         if (!node_is_other_voter(node, id)) continue;
         const struct node_report *report = node_fresh_report(node, id, 2 * RETRY_ELECTIONS);
-        if (report == NULL || !node_fitness_needs_repair(report->fitness) || report->has_database)
-            return true;
+        if (report == NULL || !node_report_needs_repair(report) || report->has_database) return true;
     }
     return false;
 }
@@ -242,7 +275,7 @@ static bool may_have_donor(struct node *node)
 /* The member stays for a moment, so that the others hear its report and stop, too. */
 static struct error *require_donor(struct node *node)
 {
-    struct node_repair *repair = &node->repair;
+    struct node_repair *repair = node->repair;
     if (may_have_donor(node)) {
         repair->hopeless_since = 0;
         return NULL;
@@ -274,7 +307,7 @@ static void warn_of_waiting(struct node *node)
     }
     log_warn(node->logger, "this member is still unfit", LOG_STRING("reason", reason),
              LOG_STRING("advice", advice));
-    node->repair.warn_at = node->now + MINUTE;
+    node->repair->warn_at = node->now + MINUTE;
 }
 
 static bool log_has_durably(const struct node *node, struct raft_position position)
@@ -287,9 +320,9 @@ static bool log_has_durably(const struct node *node, struct raft_position positi
 
 struct error *node_repair_run(struct node *node)
 {
-    struct node_repair *repair = &node->repair;
+    struct node_repair *repair = node->repair;
     if (node_is_installing(node)) return NULL;
-    if (repair->received.index != 0) {
+    if (node_is(node, FITNESS_REPAIR_RECEIVED)) {
         if (log_has_durably(node, repair->received)) node_install_beside_log(node, repair->received.index);
         return NULL;
     }

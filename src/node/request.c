@@ -1,6 +1,13 @@
 /* A request's way into the node and out of it: submission, the queues in which it waits, and its reply. */
 #include "node/node_internal.h"
 
+#include "node/authorize.h"
+#include "node/healing.h"
+#include "node/jobs.h"
+#include "node/propose.h"
+#include "node/queuing.h"
+#include "node/stand_in.h"
+
 #include <assert.h>
 
 /* ---- queues ---- */
@@ -90,47 +97,24 @@ void node_reply_text(struct node *node, struct node_request *request, const char
 struct error *node_strand(struct node *node, struct node_request *request, struct error *error)
 {
     if (error != NULL && request != NULL && !node->config.is_offline)
-        node_queue_put(&node->reads_local, request);
+        node_queue_put(&node->queues[QUEUE_READS_LOCAL], request);
     return error;
 }
 
-/* Each queue in which a request can wait, and then NULL. */
-static struct node_request_queue *queue_at(struct node *node, size_t index)
+struct error *node_strand_read(struct node *node, struct node_request *request, struct error *error)
 {
-    struct node_request_queue *queues[] = {&node->proposed,
-                                           &node->member_changes,
-                                           &node->changes_held,
-                                           &node->compaction.requests,
-                                           &node->reads_waiting,
-                                           &node->reads_asked,
-                                           &node->reads_confirmed,
-                                           &node->reads_local,
-                                           &node->settling,
-                                           &node->jobs.queue,
-                                           &node->cache.reads_missed,
-                                           &node->cache.reads_fetching,
-                                           &node->transfers,
-                                           &node->unidentified,
-                                           &node->queuing.writes,
-                                           &node->queuing.reads,
-                                           &node->queuing.writes_without_memory,
-                                           &node->queuing.reads_without_memory,
-                                           &node->guarded};
-    return index < sizeof(queues) / sizeof(queues[0]) ? queues[index] : NULL;
-}
-
-void node_init_request_queues(struct node *node)
-{
-    struct node_request_queue *queue;
-    for (size_t i = 0; (queue = queue_at(node, i)) != NULL; i++) TAILQ_INIT(queue);
+    if (error == NULL) return NULL;
+    TRY(node_strand(node, request, node_survive_damage(node, error)));
+    if (request->node.job != NULL) node_job_abandon(node, request);
+    node_reply(node, request, API_ERROR_UNFIT);
+    return NULL;
 }
 
 void node_fail_requests(struct node *node)
 {
-    struct node_request_queue *queue;
-    for (size_t i = 0; (queue = queue_at(node, i)) != NULL; i++) {
+    for (enum node_queue i = 0; i < NODE_QUEUES; i++) {
         struct node_request *request;
-        while ((request = TAILQ_FIRST(queue)) != NULL) {
+        while ((request = TAILQ_FIRST(&node->queues[i])) != NULL) {
             node_queue_remove(request);
             if (request->node.registered) node_withdraw(node, request);
             if (request->node.job != NULL) node_job_abandon(node, request);
@@ -189,7 +173,7 @@ void node_submit(struct node *node, struct node_request *request)
         node_reply(node, request, API_ERROR_STOPPED);
         return;
     }
-    if (!node_is_fit(node))
+    if (node_needs_repair(node))
         node_read_serve_unfit(node, request);
     else if (!node_hold_request(node, request))
         node_dispatch(node, request);

@@ -22,18 +22,62 @@
  * That write truncates the log at the snapshot, because later entries may belong to another history. It stores the
  * .snap file, the WAL record and the commit index, in this order. Watchers then continue, and long reads start again.
  */
-#include "node/node_internal.h"
+#include "node/snapshot.h"
 
 #include "base/duration.h"
+#include "node/compaction.h"
+#include "node/comparison.h"
+#include "node/healing.h"
+#include "node/jobs.h"
+#include "node/log_memory.h"
+#include "node/persist.h"
+#include "node/propose.h"
+#include "node/repair.h"
+#include "node/versions.h"
 
 #include <assert.h>
 #include <stdlib.h>
+
+enum { NODE_SNAPSHOTS_MAX = 16 }; /* RAFT_SNAP messages that may wait */
+
+/* Waiting RAFT_SNAP messages, oldest first. */
+struct node_held_snapshots {
+    struct node_peer_message *items[NODE_SNAPSHOTS_MAX];
+    size_t count;
+};
+
+struct node_snapshots {
+    /* Saved by this member */
+    uint64_t applied_bytes; /* size of the entries that were applied since the last one was begun */
+    /* Being saved; it waits until the backend is committed up to its index. index 0: none. */
+    struct raft_snapshot own;
+    uint64_t wanted; /* see node_save_snapshot_from */
+    bool has_file;   /* it was handed out as node_ready.snapshot_file */
+    bool is_written; /* it was handed out in a log write */
+    /* Snapshots sent to other members */
+    struct node_held_snapshots held;   /* waiting for the backend to be sealed */
+    struct node_held_snapshots sealed; /* waiting for the sealed batch to be committed */
+    size_t sending;                    /* handed out and not yet reported */
+    /* A snapshot received from the leader: raft has accepted it, its log write is
+     * durable, it is being installed */
+    uint64_t received_index;
+    uint64_t durable_index, durable_term;
+    uint64_t install_index, install_term; /* 0: none */
+    bool install_collected;
+    bool install_keeps_log;               /* see node_install_beside_log */
+    uint64_t away_size, away_size_in_use; /* the backend's size before it was replaced */
+};
+
+void node_snapshots_init(struct node *node)
+{
+    node->snapshots = arena_zalloc(node->parts, sizeof(*node->snapshots));
+}
 
 /* ---- saved ---- */
 
 static bool own_in_progress(const struct node *node)
 {
-    return node->snapshot.index != 0;
+    return node->snapshots->own.index != 0;
 }
 
 /* Describes the applied state as a snapshot. */
@@ -47,17 +91,11 @@ static void fill_in(struct node *node, struct raft_snapshot *snapshot)
     snapshot->data = blob_from(buf_bytes(&node->scratch));
 }
 
-/* Whether an etcd of the cluster's version might fail to replay the log. */
-static bool is_forced(const struct node *node)
-{
-    return node->versions.newer_index > node->snapshot_index;
-}
-
 void node_save_snapshot_from(struct node *node, uint64_t index)
 {
     if (node->applied >= index)
-        node->snapshot_wanted = index;
-    else if (node_is_fit(node) && !node_cannot_propose(node) && node->applied == node->committed)
+        node->snapshots->wanted = index;
+    else if (node_may(node, MAY_APPLY) && !node_cannot_propose(node) && node->applied == node->committed)
         node_propose_internal(node, NODE_FIELD_ALARM, BYTES_EMPTY); /* it lists the alarms */
 }
 
@@ -65,9 +103,11 @@ void node_save_snapshot_from(struct node *node, uint64_t index)
 static bool is_due(const struct node *node)
 {
     if (node->applied < backend_consistent_index(node->backend)) return false;
-    if (node->snapshot_wanted > node->snapshot_index) return true;
+    if (node->snapshots->wanted > node->snapshot_index) return true;
+    if (node_is(node, FITNESS_DATA_DEGRADED))
+        return false; /* the old log may have what the damage has destroyed */
     return node->applied > node->snapshot_index + node->config.snapshot_count ||
-           node->applied_bytes > node->config.limits.snapshot_bytes || is_forced(node);
+           node->snapshots->applied_bytes > node->config.limits.snapshot_bytes || node_must_snapshot(node);
 }
 
 static void begin_own(struct node *node)
@@ -76,35 +116,36 @@ static void begin_own(struct node *node)
              LOG_UINT("local-member-applied-index", node->applied),
              LOG_UINT("local-member-snapshot-index", node->snapshot_index),
              LOG_UINT("local-member-snapshot-count", node->config.snapshot_count),
-             LOG_BOOL("snapshot-forced", is_forced(node)));
-    fill_in(node, &node->snapshot);
-    node->applied_bytes = 0;
+             LOG_BOOL("snapshot-forced", node_must_snapshot(node)));
+    fill_in(node, &node->snapshots->own);
+    node->snapshots->applied_bytes = 0;
     node->seal_now = true;
 }
 
 const struct raft_snapshot *node_snapshot_file(struct node *node)
 {
-    if (!own_in_progress(node) || node->snapshot_written || node->sealed_index < node->snapshot.index)
+    if (!own_in_progress(node) || node->snapshots->is_written ||
+        node->sealed_index < node->snapshots->own.index)
         return NULL;
-    node->snapshot_has_file = true;
-    return &node->snapshot;
+    node->snapshots->has_file = true;
+    return &node->snapshots->own;
 }
 
 static void write_own(struct node *node)
 {
     struct node_log_write *write = mem_zalloc(1, sizeof(*write));
-    write->snapshot = &node->snapshot;
-    write->has_snapshot_file = node->snapshot_has_file;
+    write->snapshot = &node->snapshots->own;
+    write->has_snapshot_file = node->snapshots->has_file;
     write->must_sync = true;
     node_write_log(node, write);
-    node->snapshot_written = true;
+    node->snapshots->is_written = true;
 }
 
 static void end_own(struct node *node)
 {
-    node->snapshot_has_file = node->snapshot_written = false;
-    raft_snapshot_deinit(&node->snapshot);
-    node->snapshot = (struct raft_snapshot){0};
+    node->snapshots->has_file = node->snapshots->is_written = false;
+    raft_snapshot_deinit(&node->snapshots->own);
+    node->snapshots->own = (struct raft_snapshot){0};
 }
 
 void node_snapshot_when_due(struct node *node)
@@ -113,14 +154,14 @@ void node_snapshot_when_due(struct node *node)
         if (!is_due(node)) return;
         begin_own(node);
     }
-    if (!node->snapshot_written && node->backend_durable >= node->snapshot.index) write_own(node);
+    if (!node->snapshots->is_written && node->backend_durable >= node->snapshots->own.index) write_own(node);
 }
 
 void node_snapshot_saved(struct node *node, uint64_t index)
 {
     log_info(node->logger, "saved snapshot to disk", LOG_UINT("snapshot-index", index));
     if (index > node->snapshot_index) node->snapshot_index = index;
-    if (node->snapshot_written && node->snapshot.index == index) end_own(node);
+    if (node->snapshots->is_written && node->snapshots->own.index == index) end_own(node);
 }
 
 /* ---- sent ---- */
@@ -140,7 +181,7 @@ static void remove_at(struct node_held_snapshots *held, size_t position)
 
 void node_snapshot_hold(struct node *node, struct node_peer_message *message)
 {
-    struct node_held_snapshots *held = &node->snapshots_held;
+    struct node_held_snapshots *held = &node->snapshots->held;
     for (size_t i = 0; i < held->count; i++) {
         if (held->items[i]->message.to != message->message.to) continue;
         drop(held->items[i]); /* raft asks again, so the earlier request has ended */
@@ -159,7 +200,7 @@ void node_snapshot_hold(struct node *node, struct node_peer_message *message)
  * through apply.c. */
 bool node_snapshot_wants_seal(const struct node *node)
 {
-    return node->snapshots_held.count > 0 && node->applied == backend_consistent_index(node->backend);
+    return node->snapshots->held.count > 0 && node->applied == backend_consistent_index(node->backend);
 }
 
 static bool is_still_wanted(const struct node *node, const struct raft_message *message)
@@ -173,7 +214,7 @@ static bool is_still_wanted(const struct node *node, const struct raft_message *
 
 void node_snapshot_sealed(struct node *node)
 {
-    struct node_held_snapshots *held = &node->snapshots_held, *sealed = &node->snapshots_sealed;
+    struct node_held_snapshots *held = &node->snapshots->held, *sealed = &node->snapshots->sealed;
     if (!node_snapshot_wants_seal(node)) return;
     assert(sealed->count == 0);
     for (size_t i = 0; i < held->count; i++) {
@@ -190,15 +231,17 @@ void node_snapshot_sealed(struct node *node)
 
 void node_snapshot_committed(struct node *node)
 {
-    struct node_held_snapshots *sealed = &node->snapshots_sealed;
-    for (size_t i = 0; i < sealed->count; i++) node_outbox_put(&node->snapshots, &sealed->items[i]->mail);
-    node->snapshots_sending += sealed->count;
+    struct node_held_snapshots *sealed = &node->snapshots->sealed;
+    for (size_t i = 0; i < sealed->count; i++)
+        node_outbox_put(&node->snapshot_messages, &sealed->items[i]->mail);
+    node->snapshots->sending += sealed->count;
     sealed->count = 0;
 }
 
-void node_snapshot_forget_all(struct node *node)
+void node_snapshots_deinit(struct node *node)
 {
-    struct node_held_snapshots *lists[] = {&node->snapshots_held, &node->snapshots_sealed};
+    raft_snapshot_deinit(&node->snapshots->own);
+    struct node_held_snapshots *lists[] = {&node->snapshots->held, &node->snapshots->sealed};
     for (size_t list = 0; list < 2; list++) {
         for (size_t i = 0; i < lists[list]->count; i++) drop(lists[list]->items[i]);
         lists[list]->count = 0;
@@ -207,38 +250,39 @@ void node_snapshot_forget_all(struct node *node)
 
 void node_snapshot_reported(struct node *node, uint64_t id, bool success)
 {
-    assert(node->snapshots_sending > 0);
-    node->snapshots_sending--;
+    assert(node->snapshots->sending > 0);
+    node->snapshots->sending--;
     if (success) node_keep_log(node);
     raft_report_snapshot(node->raft, id, success);
 }
 
 bool node_is_sending_snapshot(const struct node *node)
 {
-    return node->snapshots_sending > 0 || node->snapshots_sealed.count > 0 || node->snapshots_held.count > 0;
+    return node->snapshots->sending > 0 || node->snapshots->sealed.count > 0 ||
+           node->snapshots->held.count > 0;
 }
 
 /* ---- received ---- */
 
 bool node_is_installing(const struct node *node)
 {
-    return node->received_index > node->applied || node_backend_is_away(node);
+    return node->snapshots->received_index > node->applied || node_backend_is_away(node);
 }
 
 bool node_backend_is_away(const struct node *node)
 {
-    return node->install_index != 0;
+    return node->snapshots->install_index != 0;
 }
 
 uint64_t node_backend_size(const struct node *node)
 {
-    return node_backend_is_away(node) ? node->away_size : backend_size(node->backend);
+    return node_backend_is_away(node) ? node->snapshots->away_size : backend_size(node->backend);
 }
 
 uint64_t node_data_index(const struct node *node)
 {
     uint64_t index =
-        node_backend_is_away(node) ? node->install_index : backend_consistent_index(node->backend);
+        node_backend_is_away(node) ? node->snapshots->install_index : backend_consistent_index(node->backend);
     return index > node->applied ? index : node->applied;
 }
 
@@ -255,39 +299,39 @@ static void skip_entries(struct node *node)
 
 void node_snapshot_taken(struct node *node, const struct raft_snapshot *snapshot)
 {
-    assert(snapshot->index > node->applied && snapshot->index > node->received_index);
-    node->received_index = snapshot->index;
-    if (own_in_progress(node) && !node->snapshot_written) end_own(node);
+    assert(snapshot->index > node->applied && snapshot->index > node->snapshots->received_index);
+    node->snapshots->received_index = snapshot->index;
+    if (own_in_progress(node) && !node->snapshots->is_written) end_own(node);
     skip_entries(node);
 }
 
 void node_snapshot_durable(struct node *node, const struct raft_snapshot *snapshot)
 {
-    node->durable_index = snapshot->index;
-    node->durable_term = snapshot->term;
+    node->snapshots->durable_index = snapshot->index;
+    node->snapshots->durable_term = snapshot->term;
 }
 
 static void begin_install(struct node *node, uint64_t index, bool keeps_log)
 {
     assert(index >= node->applied && !node_backend_is_away(node));
-    if (own_in_progress(node) && !node->snapshot_written) end_own(node);
-    node->away_size = backend_size(node->backend);
-    node->away_size_in_use = backend_size_in_use(node->backend);
-    node->install_index = index;
-    node->install_keeps_log = keeps_log;
+    if (own_in_progress(node) && !node->snapshots->is_written) end_own(node);
+    node->snapshots->away_size = backend_size(node->backend);
+    node->snapshots->away_size_in_use = backend_size_in_use(node->backend);
+    node->snapshots->install_index = index;
+    node->snapshots->install_keeps_log = keeps_log;
     if (node->config.repairs) node_set_mark(node, NODE_MARK_COPIED, true);
-    node->install_collected = false;
+    node->snapshots->install_collected = false;
 }
 
 void node_install_when_due(struct node *node)
 {
-    if (node->durable_index <= node->applied || node_backend_is_away(node)) return;
+    if (node->snapshots->durable_index <= node->applied || node_backend_is_away(node)) return;
     if (backend_in_flight(node->backend)) return;
     log_info(node->logger, "applying snapshot", LOG_UINT("current-applied-index", node->applied),
-             LOG_UINT("incoming-leader-snapshot-index", node->durable_index),
-             LOG_UINT("incoming-leader-snapshot-term", node->durable_term));
-    node->install_term = node->durable_term;
-    begin_install(node, node->durable_index, false);
+             LOG_UINT("incoming-leader-snapshot-index", node->snapshots->durable_index),
+             LOG_UINT("incoming-leader-snapshot-term", node->snapshots->durable_term));
+    node->snapshots->install_term = node->snapshots->durable_term;
+    begin_install(node, node->snapshots->durable_index, false);
 }
 
 void node_install_beside_log(struct node *node, uint64_t index)
@@ -298,29 +342,25 @@ void node_install_beside_log(struct node *node, uint64_t index)
 /* Everything in the new backend is committed, and uncommitted changes to the old one are gone. */
 static void take_backend_back(struct node *node)
 {
-    assert(node_backend_is_away(node) && node->install_collected);
-    if (!node->install_keeps_log) {
-        node->applied = node->install_index;
-        node_set_applied_term(node, node->install_term);
-        node->applied_bytes = 0;
+    assert(node_backend_is_away(node) && node->snapshots->install_collected);
+    if (!node->snapshots->install_keeps_log) {
+        node->applied = node->snapshots->install_index;
+        node_set_applied_term(node, node->snapshots->install_term);
+        node->snapshots->applied_bytes = 0;
     }
-    node->backend_durable = node->sealed_index = node->install_index;
-    node->batches_committed = ++node->batches_sealed;
-    node->seal_now = false;
-    node->seal_at = node->now + node->config.backend_batch_interval;
-    node->compaction.began = 0;
-    node->compaction.next_at = node->now;
-    node->install_index = 0;
+    node_restart_batches(node, node->snapshots->install_index);
+    node_restart_compaction(node);
+    node->snapshots->install_index = 0;
 }
 
 void node_install_failed(struct node *node, const struct error *error)
 {
     take_backend_back(node);
     backend_condemn(node->backend, error->text);
-    if (node_needs_repair(node))
+    if (!node_is(node, FITNESS_REPAIR_NONE))
         node_repair_begin(node);
     else
-        node_become_unfit(node, NODE_DAMAGED, error->text);
+        node_give_up_data(node, FITNESS_DATA_DAMAGED, error->text);
 }
 
 /* Raft has not seen this database, and the changes of members in it are skipped like all its entries. */
@@ -336,21 +376,39 @@ static void give_members_to_raft(struct node *node)
 
 void node_installed(struct node *node, struct node_state *state)
 {
-    assert(backend_consistent_index(node->backend) == node->install_index);
+    assert(backend_consistent_index(node->backend) == node->snapshots->install_index);
     node_jobs_restart(node);
     take_backend_back(node);
     node_exchange_state(node, state);
-    if (node->install_keeps_log) give_members_to_raft(node);
+    if (node->snapshots->install_keeps_log) give_members_to_raft(node);
     node_forget_digests(node);
     auth_tokens_forget_all(node->tokens); /* a skipped entry may have ended them */
     watch_hub_restore(node->watches, node->store);
     node_observe_position(node, NODE_INSTALLED);
     node_doubt_proposals(node);
     node->removed = cluster_is_removed(node->cluster, node->config.member_id);
-    node->versions.schema = node->versions.returns_to = (struct version){0};
+    node_forget_schema(node);
     node->publishing = false; /* the entry may be among the skipped ones; publishing twice is harmless */
     node->more = true;
     log_info(node->logger, "applied snapshot", LOG_UINT("current-applied-index", node->applied),
              LOG_INT("revision", mvcc_revision(node->store)));
-    if (node_needs_repair(node)) node_repair_end(node);
+    if (!node_is(node, FITNESS_REPAIR_NONE)) node_repair_end(node);
+}
+
+uint64_t node_next_install(struct node *node)
+{
+    if (!node_backend_is_away(node) || node->snapshots->install_collected) return 0;
+    node->snapshots->install_collected = true;
+    return node->snapshots->install_index;
+}
+
+void node_snapshot_count_entry(struct node *node, const struct raft_entry *entry)
+{
+    node->snapshots->applied_bytes += sizeof(*entry) + blob_bytes(entry->data).size;
+}
+
+uint64_t node_backend_size_in_use(const struct node *node)
+{
+    return node_backend_is_away(node) ? node->snapshots->away_size_in_use
+                                      : backend_size_in_use(node->backend);
 }

@@ -1,6 +1,14 @@
 /* The node's state in numbers, for the Status call and for the gauges of the metrics. */
 #include "node/node_internal.h"
 
+#include "node/comparison.h"
+#include "node/peers.h"
+#include "node/persist.h"
+#include "node/propose.h"
+#include "node/queuing.h"
+#include "node/snapshot.h"
+#include "node/versions.h"
+
 void node_status(const struct node *node, struct node_status *status)
 {
     struct watch_stats watches;
@@ -14,8 +22,7 @@ void node_status(const struct node *node, struct node_status *status)
         .applied = node->applied,
         .is_learner = raft.is_learner,
         .backend_size = node_backend_size(node),
-        .backend_size_in_use =
-            node_backend_is_away(node) ? node->away_size_in_use : backend_size_in_use(node->backend),
+        .backend_size_in_use = node_backend_size_in_use(node),
         .revision = mvcc_revision(node->store),
         .compact_revision = mvcc_compact_revision(node->store),
         .keys = mvcc_index_live_keys(mvcc_index(node->store)),
@@ -24,12 +31,11 @@ void node_status(const struct node *node, struct node_status *status)
         .watch_streams = watches.streams,
         .watch_events = watches.events,
         .leases = lessor_count(node->lessor),
-        .proposals_pending =
-            HASH_CNT(node.waiter, node->waiters) + admission_waiting(node->queuing.admission),
-        .log_writes_pending = node->disk.writes_pending,
-        .fitness = node->condition.fitness,
-        .is_copy = node->marks[NODE_MARK_COPIED],
-        .has_fence = node->healing.stage >= NODE_ASKING,
+        .proposals_pending = node_waiter_count(node) + node_queued_writes(node),
+        .log_writes_pending = node_log_writes_pending(node),
+        .fitness = fitness_cause(&node->fitness),
+        .has_agreed = node_has_agreed(node),
+        .has_fence = node_is(node, FITNESS_LOG_ASKING) || node_is(node, FITNESS_LOG_CATCHING_UP),
         .alarm_nospace = node_alarm_active(node, ETCDSERVERPB__ALARM_TYPE__NOSPACE),
         .alarm_corrupt = node_alarm_active(node, ETCDSERVERPB__ALARM_TYPE__CORRUPT),
         .auth_enabled = auth_is_enabled(node->auth),
@@ -55,16 +61,15 @@ void node_update_gauges(struct node *node)
     take_counts(metrics, &node->kv.counts);
 
     metric_set(&metrics->has_leader, status.leader != 0);
-    metric_set(&metrics->expects_leader,
-               status.leader != 0 || node->now < node->failover.expects_leader_until);
+    metric_set(&metrics->expects_leader, node_expects_leader(node));
     metric_set(&metrics->is_leader, node->soft.role == RAFT_LEADER);
     metric_set(&metrics->is_learner, status.is_learner);
     metric_set(&metrics->leader, (int64_t)status.leader);
     metric_set(&metrics->term, (int64_t)status.term);
     metric_set(&metrics->proposals_committed, (int64_t)status.committed);
     metric_set(&metrics->proposals_applied, (int64_t)status.applied);
-    metric_set(&metrics->queued_writes, (int64_t)admission_waiting(node->queuing.admission));
-    metric_set(&metrics->queued_reads, (int64_t)node->queuing.read_order.count);
+    metric_set(&metrics->queued_writes, (int64_t)node_queued_writes(node));
+    metric_set(&metrics->queued_reads, (int64_t)node_queued_reads(node));
     metric_set(&metrics->proposals_pending, (int64_t)status.proposals_pending);
     metric_set(&metrics->saved_snapshot, (int64_t)node->snapshot_index);
 
@@ -84,7 +89,6 @@ void node_update_gauges(struct node *node)
     node_show_alarms(node);
 
     metric_set(&metrics->applying_snapshot, node_is_installing(node));
-    metric_set(&metrics->fitness, status.fitness);
     metric_set(&metrics->log_waits, node_log_waits(node));
     metric_set(&metrics->auth_enabled, status.auth_enabled);
     metric_set(&metrics->auth_revision, (int64_t)status.auth_revision);
@@ -92,7 +96,7 @@ void node_update_gauges(struct node *node)
 
     struct version version;
     int64_t cluster = cluster_version(node->cluster, &version) ? version.major * 1000 + version.minor : 0;
-    int64_t schema = node->versions.schema.major * 1000 + node->versions.schema.minor;
+    int64_t schema = node_schema(node).major * 1000 + node_schema(node).minor;
     metric_set(&metrics->cluster_version, cluster);
     metric_set(&metrics->storage_version, schema >= 3004 ? schema : 0); /* earlier schemas have no version */
 }

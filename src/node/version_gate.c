@@ -6,6 +6,8 @@
 #include "auth/permission_order.h"
 #include "base/wire.h"
 #include "node/node_internal.h"
+#include "node/peers.h"
+#include "node/versions.h"
 
 /* ---- what an entry needs: the last column of entries.def ---- */
 

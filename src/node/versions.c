@@ -15,12 +15,36 @@
  * at which it can meet that release, a snapshot covers these entries, and they are sent to nobody. The same
  * holds for entries of later releases in a cluster that can meet etcd 3.4.
  */
-#include "node/node_internal.h"
+#include "node/versions.h"
 
 #include "base/duration.h"
 #include "base/wire.h"
+#include "node/log_memory.h"
+#include "node/peers.h"
+#include "node/propose.h"
 
 #include <stdio.h>
+
+struct node_versions {
+    int64_t check_at; /* when the leader checks the cluster version again */
+    /* The version from which a cancelled downgrade began, if all members still run it; otherwise zero. */
+    struct version returns_to;
+    struct version schema; /* last known schema version of the database; zero: unknown */
+    uint64_t schema_batch; /* if not 0, a lower version is stored, and counts once this batch is committed */
+    /* A snapshot must cover this index, because an etcd of the cluster's version may fail to replay up to it. */
+    uint64_t newer_index;
+    uint64_t v2_index;         /* last entry with a request of the v2 API that was applied or skipped */
+    uint64_t bare_v2_index;    /* last v2 request that is not inside an InternalRaftRequest */
+    uint64_t after_3_4_index;  /* last entry that etcd 3.4 cannot apply */
+    uint64_t unreadable_index; /* an etcd that may join the cluster cannot read the log up to here */
+};
+
+void node_versions_init(struct node *node)
+{
+    node->versions = arena_zalloc(node->parts, sizeof(*node->versions));
+    /* Entries that were not loaded may be of any version. */
+    node->versions->newer_index = node->log->compacted_index;
+}
 
 #define VERSION_INTERVAL (4 * SECOND)
 #define VERSION_PATIENCE SECOND
@@ -66,8 +90,8 @@ char *node_stored_version(struct node *node, char text[NODE_VERSION_SIZE])
 char *node_storage_version(struct node *node, char text[NODE_VERSION_SIZE])
 {
     struct version cluster;
-    if (!version_is_zero(node->versions.schema)) {
-        node_format_version(text, node->versions.schema);
+    if (!version_is_zero(node->versions->schema)) {
+        node_format_version(text, node->versions->schema);
         return text;
     }
     node_stored_version(node, text);
@@ -94,22 +118,22 @@ static bool store_version(struct node *node, struct version version)
 
 void node_note_v2_entry(struct node *node, const struct raft_entry *entry)
 {
-    node->versions.v2_index = entry->index;
-    if (cluster_is_v2_request(blob_bytes(entry->data))) node->versions.bare_v2_index = entry->index;
+    node->versions->v2_index = entry->index;
+    if (cluster_is_v2_request(blob_bytes(entry->data))) node->versions->bare_v2_index = entry->index;
 }
 
 /* Requests a snapshot that covers `index`, so that an etcd which takes over this directory does not replay it. */
 static void cover_by_snapshot(struct node *node, uint64_t index)
 {
-    if (index > node->versions.newer_index) node->versions.newer_index = index;
+    if (index > node->versions->newer_index) node->versions->newer_index = index;
 }
 
 /* Drops the entries up to `index` from memory, so that a member that lacks them gets a snapshot instead. */
 static void stop_sending(struct node *node, uint64_t index)
 {
-    if (index <= node->versions.unreadable_index) return;
-    node->versions.unreadable_index = index;
-    node->log_memory.has_surplus = node->more = true;
+    if (index <= node->versions->unreadable_index) return;
+    node->versions->unreadable_index = index;
+    node_compact_log_soon(node);
 }
 
 void node_cover_entry(struct node *node, uint64_t index)
@@ -121,7 +145,7 @@ void node_cover_entry(struct node *node, uint64_t index)
 void node_note_entry(struct node *node, const struct node_entry_view *view, uint64_t index)
 {
     struct version first = node_first_release(view->field, view->message);
-    if (!version_is_zero(first)) node->versions.after_3_4_index = index;
+    if (!version_is_zero(first)) node->versions->after_3_4_index = index;
     if (first.major == NODE_NO_RELEASE.major) node_cover_entry(node, index);
 }
 
@@ -149,8 +173,8 @@ static void leave_v2_entries_behind(struct node *node, struct version cluster)
 {
     int order = version_compare_minor(cluster, version_of(3, 6));
     if (order < 0) return;
-    cover_by_snapshot(node, order == 0 ? node->versions.bare_v2_index : node->versions.v2_index);
-    stop_sending(node, node->versions.v2_index);
+    cover_by_snapshot(node, order == 0 ? node->versions->bare_v2_index : node->versions->v2_index);
+    stop_sending(node, node->versions->v2_index);
 }
 
 /* Updates the schema version. It is not lowered while the log holds entries that an etcd of the cluster's
@@ -160,33 +184,34 @@ void node_follow_cluster_version(struct node *node)
     struct version cluster;
     char text[NODE_VERSION_SIZE];
     if (!node_settled_version(node, &cluster)) {
-        if (lacks_founder(node)) stop_sending(node, node->versions.after_3_4_index);
+        if (lacks_founder(node)) stop_sending(node, node->versions->after_3_4_index);
         return;
     }
 
     leave_v2_entries_behind(node, cluster);
     if (is_oldest(cluster)) {
-        cover_by_snapshot(node, node->versions.after_3_4_index);
-        stop_sending(node, node->versions.after_3_4_index);
+        cover_by_snapshot(node, node->versions->after_3_4_index);
+        stop_sending(node, node->versions->after_3_4_index);
     }
 
-    if (version_is_zero(node->versions.schema) &&
-        !version_parse(bytes_from_string(node_storage_version(node, text)), &node->versions.schema))
-        node->versions.schema = versions.unnamed;
-    int order = version_compare_minor(cluster, node->versions.schema);
-    if ((order == 0 && node->versions.schema_batch == 0) || node->versions.newer_index > node->snapshot_index)
+    if (version_is_zero(node->versions->schema) &&
+        !version_parse(bytes_from_string(node_storage_version(node, text)), &node->versions->schema))
+        node->versions->schema = versions.unnamed;
+    int order = version_compare_minor(cluster, node->versions->schema);
+    if ((order == 0 && node->versions->schema_batch == 0) ||
+        node->versions->newer_index > node->snapshot_index)
         return;
     if (order < 0 && node->applied < backend_consistent_index(node->backend))
         return; /* the replay has not yet seen all entries that may need a snapshot */
 
     /* Commit the lower version before reporting it, because the operator may then kill this member at once. */
     if (store_version(node, cluster) && order < 0) {
-        node->versions.schema_batch = node->batches_sealed + 1;
+        node->versions->schema_batch = node->batches_sealed + 1;
         node->seal_now = true;
     }
-    if (node->batches_committed < node->versions.schema_batch) return;
-    node->versions.schema_batch = 0;
-    node->versions.schema = cluster;
+    if (node->batches_committed < node->versions->schema_batch) return;
+    node->versions->schema_batch = 0;
+    node->versions->schema = cluster;
 
     if (order >= 0) return;
     node_format_version(text, cluster);
@@ -266,7 +291,7 @@ void node_log_version(struct node *node)
     if (node->config.max_cluster_version != NULL || !node_settled_version(node, &cluster)) return;
     if (!version_parse(bytes_from_string(node->config.version), &own)) return;
     if (version_compare_minor(cluster, own) >= 0 || cluster_downgrade(node->cluster).enabled ||
-        !version_is_zero(node->versions.returns_to))
+        !version_is_zero(node->versions->returns_to))
         return;
 
     if (version_compare_minor(cluster, CLUSTER_OLDEST_VERSION) < 0)
@@ -338,7 +363,7 @@ static struct version not_above_limit(struct node *node, struct version lowest)
     struct version present, highest = node_version_limit(setting);
     if (cluster_downgrade(node->cluster).enabled) return lowest;
     if (setting == NULL && !node_settled_version(node, &present)) return lowest;
-    if (setting == NULL && !version_is_zero(node->versions.returns_to)) highest = node->versions.returns_to;
+    if (setting == NULL && !version_is_zero(node->versions->returns_to)) highest = node->versions->returns_to;
     return version_compare_minor(highest, lowest) < 0 ? highest : lowest;
 }
 
@@ -348,7 +373,7 @@ void node_downgrade_changes(struct node *node, bool enabled)
     if (former.enabled == enabled) return;
     struct version from = version_of(former.target.major, former.target.minor + 1);
     bool returns = !enabled && version_compare_minor(from, lowest_version(node)) <= 0;
-    node->versions.returns_to = returns ? from : (struct version){0};
+    node->versions->returns_to = returns ? from : (struct version){0};
 }
 
 /* Returns API_OK if member `id`, as the leader, would keep the cluster version at 3.4. */
@@ -393,7 +418,7 @@ void node_check_version_soon(struct node *node)
 {
     bool at_once = is_oldest(cluster_downgrade(node->cluster).target);
     int64_t due = node->now + (at_once ? 0 : version_interval(node));
-    if (due < node->versions.check_at) node->versions.check_at = due;
+    if (due < node->versions->check_at) node->versions->check_at = due;
 }
 
 /* Whether every member is known to run a release with this major and minor version. */
@@ -423,14 +448,14 @@ void node_agree_on_version(struct node *node)
 {
     struct version decided, before;
     /* The leader's view of the cluster is complete only after it has applied the first entry of its term. */
-    if (node->now < node->versions.check_at || !lessor_is_primary(node->lessor)) return;
+    if (node->now < node->versions->check_at || !lessor_is_primary(node->lessor)) return;
     struct version lowest = not_above_limit(node, lowest_version(node));
     bool has_version = cluster_version(node->cluster, &before);
     /* Give members that have just started a moment to report their version before assuming the lowest. */
     if (!has_version && version_is_zero(lowest) && node->now < node->leader_since + VERSION_PATIENCE) return;
     if (node_awaits_releases(node)) return;
 
-    node->versions.check_at = node->now + version_interval(node);
+    node->versions->check_at = node->now + version_interval(node);
     end_downgrade(node);
     if (!cluster_decide_version(node->cluster, lowest, &decided)) return;
     if (cluster_downgrade(node->cluster).enabled && node_check_downgrade_members(node, decided) != API_OK)
@@ -452,4 +477,29 @@ void node_agree_on_version(struct node *node)
     }
     wire_bytes_field(&node->scratch, 1, bytes_from_string(text));
     node_propose_internal(node, NODE_FIELD_CLUSTER_VERSION_SET, buf_bytes(&node->scratch));
+}
+
+uint64_t node_unreadable_index(const struct node *node)
+{
+    return node->versions->unreadable_index;
+}
+
+void node_check_version_now(struct node *node)
+{
+    node->versions->check_at = node->now;
+}
+
+bool node_must_snapshot(const struct node *node)
+{
+    return node->versions->newer_index > node->snapshot_index;
+}
+
+void node_forget_schema(struct node *node)
+{
+    node->versions->schema = node->versions->returns_to = (struct version){0};
+}
+
+struct version node_schema(const struct node *node)
+{
+    return node->versions->schema;
 }

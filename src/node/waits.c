@@ -9,6 +9,8 @@
 #include "base/number.h"
 #include "node/node_internal.h"
 
+#include "node/stand_in.h"
+
 /* Adds without an atomic read-modify-write, which is safe because only the node's thread writes these counters. */
 static void add(metric_counter *counter, int64_t amount)
 {
@@ -28,7 +30,7 @@ static int64_t log_time(const struct node_pipeline *pipeline, int64_t from, int6
 /* A write that has not had its turn waits for the same things as those before it. */
 static bool waits_for_log(const struct node *node, const struct node_request *request)
 {
-    return request->node.id != 0 || request->node.queue == &node->queuing.writes;
+    return request->node.id != 0 || request->node.queue == &node->queues[QUEUE_FAIR_WRITES];
 }
 
 /* Counts the time spent waiting for the quorum, the log and the apply queue. Returns when the node began to work on
@@ -95,23 +97,23 @@ void node_account_end(struct node *node, struct node_request *request, int64_t n
 
 void node_account_waiting(struct node *node)
 {
-    struct node_request_queue *const queues[] = {&node->proposed,
-                                                 &node->compaction.requests,
-                                                 &node->reads_waiting,
-                                                 &node->reads_asked,
-                                                 &node->reads_confirmed,
-                                                 &node->reads_local,
-                                                 &node->queuing.writes,
-                                                 &node->queuing.reads,
-                                                 &node->queuing.writes_without_memory,
-                                                 &node->queuing.reads_without_memory,
-                                                 &node->jobs.queue,
-                                                 &node->cache.reads_missed,
-                                                 &node->cache.reads_fetching};
+    static const enum node_queue queues[] = {QUEUE_PROPOSED,
+                                             QUEUE_COMPACTIONS,
+                                             QUEUE_READS_WAITING,
+                                             QUEUE_READS_ASKED,
+                                             QUEUE_READS_CONFIRMED,
+                                             QUEUE_READS_LOCAL,
+                                             QUEUE_FAIR_WRITES,
+                                             QUEUE_FAIR_READS,
+                                             QUEUE_WRITES_WITHOUT_MEMORY,
+                                             QUEUE_READS_WITHOUT_MEMORY,
+                                             QUEUE_JOBS,
+                                             QUEUE_READS_MISSED,
+                                             QUEUE_READS_FETCHING};
     const struct node_observer *observer = node->config.observer;
     if (observer == NULL || observer->on_tick == NULL) return;
     for (size_t i = 0; i < sizeof(queues) / sizeof(queues[0]); i++) {
-        struct node_request *request = TAILQ_FIRST(queues[i]);
+        struct node_request *request = TAILQ_FIRST(&node->queues[queues[i]]);
         for (; request != NULL && request->submitted_at < node->now - node->config.tick;
              request = TAILQ_NEXT(request, node.link))
             account(node, request, node->now);

@@ -3,11 +3,13 @@
 
 #include "api/keys.h"
 #include "api/message.h"
+#include "node/authorize.h"
+#include "node/relist.h"
 
 struct watch_stream *node_watch_open(struct node *node, void *owner)
 {
     struct watch_stream *stream = watch_stream_open(node->watches, owner, node->now);
-    if (!node_is_fit(node)) watch_stream_abort(stream);
+    if (node_needs_repair(node)) watch_stream_abort(stream);
     return stream;
 }
 
@@ -37,6 +39,7 @@ static const char *create(struct node *node, struct watch_stream *stream,
     const struct node_guard *guard = node->config.guard;
     if (refusal == NULL && guard != NULL && identity->origin.connection != NULL)
         refusal = guard->check_watch(guard->context, node, identity, request);
+    watch.is_void = refusal == NULL && node_is_void_watch(node, identity->origin.client, &watch);
     if (refusal != NULL)
         watch_refuse(stream, refusal);
     else
@@ -69,7 +72,7 @@ void node_watch_run(struct node *node, struct watch_stream *stream, const struct
 void node_watch_request(struct node *node, struct watch_stream *stream, const struct node_identity *identity,
                         const void *watch_request)
 {
-    if (node_is_fit(node) && !node_hold_watch(node, stream, identity, watch_request))
+    if (node_may(node, MAY_APPLY) && !node_hold_watch(node, stream, identity, watch_request))
         node_watch_run(node, stream, identity, watch_request);
 }
 
@@ -83,4 +86,14 @@ void node_watch_close(struct node *node, struct watch_stream *stream)
 {
     node_drop_held_watches(node, stream);
     watch_stream_close(stream);
+}
+
+void node_take_watch_messages(struct node *node)
+{
+    struct mail *mail = watch_hub_take(node->watches);
+    while (mail != NULL) {
+        struct mail *next = mail->next;
+        node_outbox_put(&node->watch_messages, mail);
+        mail = next;
+    }
 }

@@ -240,7 +240,7 @@ enum raft_message_type {
     RAFT_STORAGE_APPLY_RESP = 22,  /* local: they are applied */
     RAFT_FORGET_LEADER = 23,       /* makes a follower forget its leader, so that it can vote */
     RAFT_MESSAGE_TYPES,
-    /* Not in etcd, and not for raft: it travels with raft's messages from node to node (node/reports.c). */
+    /* Not in etcd, and not for raft: it travels with raft's messages from node to node (node/gossip.c). */
     RAFT_NODE_REPORT = 2000,
 };
 

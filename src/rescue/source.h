@@ -36,7 +36,7 @@ struct rescue_source {
     size_t voters;                /* the number of voters in its cluster; 0: unknown */
     uint64_t *voter_ids;
     const char *fence; /* why the member must not rejoin its cluster, or NULL */
-    bool must_heal;    /* the member starts, but has lost part of its log (node/healing.c) */
+    bool must_heal;    /* the member starts, but has lost part of its log (node/rejoin.c) */
     bool is_removed;   /* the member was removed from its cluster; `fence` is set, too */
     bool has_rivals;   /* its archive has histories that the newest state does not continue */
     bool has_v2_keys;  /* a member refuses v2 keys, and a rescue leaves them out */

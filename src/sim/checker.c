@@ -35,6 +35,7 @@ struct seen {
 };
 
 struct sim_checker {
+    bool has_had_edit;
     struct sim_cluster *cluster;
     struct sim_model *model;
     char violation[VIOLATION_SIZE];
@@ -261,7 +262,7 @@ static void check_state(struct sim_checker *checker, size_t member)
         return;
     }
     /* A damaged member may have stopped within an entry, or have only a placeholder. */
-    bool is_damaged = metric_gauge_read(&node_metrics(sim_member_node(place))->fitness) >= NODE_DAMAGED;
+    bool is_damaged = status.fitness >= NODE_DAMAGED;
     if (is_damaged || checker->members[member].is_edited) return;
 
     int64_t expected = applied == 0 ? 1 : sim_model_entry(checker->model, applied)->revision;
@@ -327,6 +328,7 @@ void sim_checker_forget(struct sim_checker *checker, size_t member)
 void sim_checker_excuse(struct sim_checker *checker, size_t member, bool is_edited)
 {
     checker->members[member].is_edited = is_edited;
+    checker->has_had_edit |= is_edited;
 }
 
 void sim_checker_event(struct sim_checker *checker, const struct sim_event *event)
@@ -604,8 +606,10 @@ static void check_canceled(struct sim_checker *checker, struct sim_watcher *watc
                            const Etcdserverpb__WatchResponse *told)
 {
     watcher->canceled = true;
-    if (told->compact_revision > sim_model_compact_revision(checker->model) ||
-        told->compact_revision < watcher->next)
+    bool is_compacted = told->compact_revision <= sim_model_compact_revision(checker->model) &&
+                        told->compact_revision >= watcher->next;
+    if (!is_compacted && checker->has_had_edit) return; /* an outvoted member makes its watchers list again */
+    if (!is_compacted)
         sim_checker_fail(checker, "a watcher that waits for revision %lld is canceled, compacted at %lld",
                          (long long)watcher->next, (long long)told->compact_revision);
     watcher->next = told->compact_revision;

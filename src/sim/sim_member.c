@@ -752,7 +752,7 @@ int64_t sim_member_next(const struct sim_member *member)
 
 static struct error *run(struct sim_member *member)
 {
-    if (member->options.never_heals && node_is_healing(member->node))
+    if (member->options.never_heals && node_is_rejoining(member->node))
         return error_new(ERROR_FENCED, "it has lost entries that it had acknowledged");
     if (member->busy_until > member->now) return stand_in(member);
     if (member->busy_until != 0)

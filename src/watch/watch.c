@@ -379,7 +379,7 @@ static bool cancel_forgotten(struct watch_stream *stream, int64_t id)
     return true;
 }
 
-void watcher_compacted(struct watcher *watcher)
+static void cancel_as_compacted(struct watcher *watcher, int64_t revision)
 {
     struct watch_hub *hub = watcher->stream->hub;
     if (watcher->stream->compacted_count == WATCH_COMPACTED_MAX) forget_oldest_compacted(watcher->stream);
@@ -388,8 +388,24 @@ void watcher_compacted(struct watcher *watcher)
     /* etcd omits the revision here, because this response says nothing about what was delivered. */
     struct watch_head head = head_of(hub, watcher->id, 0);
     head.canceled = true;
-    head.compact_revision = mvcc_compact_revision(hub->store);
+    head.compact_revision = revision;
     send_control(watcher->stream, WATCH_ANSWER, &head, NULL);
+}
+
+void watcher_compacted(struct watcher *watcher)
+{
+    cancel_as_compacted(watcher, mvcc_compact_revision(watcher->stream->hub->store));
+}
+
+void watch_hub_void(struct watch_hub *hub)
+{
+    struct watch_stream *stream;
+    TAILQ_FOREACH (stream, &hub->streams, link) {
+        send_waiting_batches(stream);
+        /* Canceling may free an earlier compacted watcher, but never this one. */
+        for (struct watcher *watcher = stream->watchers; watcher != NULL; watcher = watcher->hh.next)
+            if (watcher->state != WATCHER_COMPACTED) cancel_as_compacted(watcher, hub->revision);
+    }
 }
 
 /* ---- batches ---- */
@@ -877,6 +893,7 @@ bool watch_create(struct watch_stream *stream, const struct watch_create *create
     struct watch_head head = head_of(hub, watcher->id, hub->revision);
     head.created = true;
     send_control(stream, WATCH_ANSWER, &head, NULL);
+    if (create->is_void) cancel_as_compacted(watcher, hub->revision);
     return true;
 }
 

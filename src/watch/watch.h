@@ -155,6 +155,8 @@ void watch_stream_close(struct watch_stream *stream);
  * this with all streams: their responses may hold a part of a revision. */
 void watch_stream_abort(struct watch_stream *stream);
 void watch_hub_abort_streams(struct watch_hub *hub);
+/* Cancels all watchers as if the store had been compacted, so that their clients read the keys again. */
+void watch_hub_void(struct watch_hub *hub);
 
 /* `bytes` (watch_message.size) of messages taken earlier were sent to the client. */
 void watch_delivered(struct watch_stream *stream, size_t bytes);
@@ -171,6 +173,7 @@ struct watch_create {
     bool fragment;
     bool no_put;
     bool no_delete;
+    bool is_void; /* it is canceled at once, as by watch_hub_void */
 };
 
 /* Creates a watcher and sends exactly one response: created, and also canceled with a reason if the request

@@ -9,14 +9,14 @@ from pathlib import Path
 
 import pytest
 from harness.client import grpc, put_op, refusal, rpc
-from harness.member import stopped_thread
-from harness.programs import ETCD34, ETCD35, LAST_RELEASE, OURS, built, run
+from harness.programs import ETCD34, ETCD35, LAST_RELEASE, OURS, built, installed, run
 from harness.waiting import holds_for, wait_for
 from restoring import restore, save
 
 UNFIT, FIT, REPLACED = "this member is unfit", "this member is fit again", "has replaced its database"
 NO_SCRUB, FAST_SCRUB = "--scrub-rate=0", f"--scrub-rate={256 << 20}"
 RIGHT, WRONG = b"balance=1000" + b"." * 600, b"balance=9000" + b"." * 600
+DEGRADED, REWRITTEN = "no other member offers a copy", "wrote it again from memory"
 SERVING, NOT_SERVING = b"\x08\x01", b"\x08\x02"
 
 
@@ -36,12 +36,12 @@ def filled(cluster):
     return cluster
 
 
-def damage(member, path=None):
+def damage(member, path=None, old=RIGHT, new=WRONG):
     with open(path or member.db, "r+b") as file:
         data, at = file.read(), -1
-        assert RIGHT in data
-        while (at := data.find(RIGHT, at + 1)) >= 0:
-            os.pwrite(file.fileno(), WRONG, at)
+        assert old in data
+        while (at := data.find(old, at + 1)) >= 0:
+            os.pwrite(file.fileno(), new, at)
 
 
 def damage_and_read(member):
@@ -51,7 +51,7 @@ def damage_and_read(member):
 
 def check_healed(cluster, member, times=1):
     member.wait_for_log(REPLACED, times)
-    member.wait_until_ready()
+    member.wait_until_ready().disconnect()
     cluster.change(lambda client: client.put(b"later"))
     cluster.catch_up()
     assert not any(other.records(UNFIT) for other in cluster.others(member) if other.release.ours)
@@ -130,40 +130,139 @@ def test_damage_that_nobody_uses_is_found_by_the_scrub_or_the_start(sandbox, har
     wait_for("a pass", lambda: victim.metric("etcd_disk_scrubs_total") > 0)
 
 
-def test_the_scrub_finds_damage_that_the_page_cache_hides(sandbox):
-    cluster, device = sandbox.cluster(3, FAST_SCRUB), sandbox.path("device")
-    victim = cluster[0]
-    run("mkfs.ext4", "-q", device, "64M")
-    sandbox.mount(victim.data, "-o", "loop", device)
-    victim.flags = [*victim.flags, f"--wal-dir={sandbox.path('wal')}"]
+def on_a_device(sandbox, cluster):
+    """Returns the file behind the first member's volume. A change of it does not reach the page cache."""
+    device = sandbox.path("device")
+    run("mkfs.ext4", "-q", "-b", "4096", device, "64M")
+    sandbox.mount(cluster[0].data, "-o", "loop", device)
+    cluster[0].flags = [*cluster[0].flags, f"--wal-dir={sandbox.path('wal')}"]
     filled(cluster)
+    return device
+
+
+def doctor(member, status, data=None):
+    return " ".join(run(OURS.etcdutl, "doctor", data or member.data, "--wal-dir", member.sandbox.path("wal"), status=status).stdout.split())
+
+
+@pytest.mark.parametrize("size", [1, 3])
+def test_the_scrub_writes_a_rotten_page_again_from_memory(sandbox, size):
+    cluster = sandbox.cluster(size, FAST_SCRUB)
+    victim, device = cluster[0], on_a_device(sandbox, cluster)
     victim.freeze()
     damage(victim, device)
-    assert WRONG not in Path(victim.db).read_bytes()
     victim.thaw()
+    victim.wait_for_log(REWRITTEN)
+    assert victim.client.get(b"account").kvs[0].value == RIGHT and not victim.records(UNFIT)
+    victim.stop()
+    assert "The member can start" in doctor(victim, 0)
+
+
+def test_the_doctor_finds_what_the_page_cache_hides_and_its_advice_works(sandbox):
+    cluster = sandbox.cluster(1, NO_SCRUB)
+    victim, device = cluster[0], on_a_device(sandbox, cluster)
+    victim.stop()
+    damage(victim, device)
+    assert "not on the device" in doctor(victim, 2)
+    run("cp", "-a", victim.data, sandbox.path("copy"))
+    assert "The member can start." in doctor(victim, 0, sandbox.path("copy"))
+
+
+@pytest.mark.parametrize("use", ["get", "list"])
+def test_a_page_that_the_device_has_once_returned_wrong_is_read_again(sandbox, use):
+    cluster = sandbox.cluster(1, NO_SCRUB)
+    victim, device = cluster[0], on_a_device(sandbox, cluster)
+    victim.stop()
+    victim.start().freeze()
+    damage(victim, device)
+    with victim.db.open("rb", buffering=0) as file:
+        os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+        os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_RANDOM)
+        if WRONG not in file.read():
+            pytest.skip("the kernel keeps the page")
+    damage(victim, device, WRONG, RIGHT)
+    victim.thaw()
+    assert RIGHT.decode() in str(USES[use](victim.client)) and not victim.records(DEGRADED)
+
+
+def test_one_failed_read_is_no_damage(sandbox):
+    [member] = filled(sandbox.cluster(1, FAST_SCRUB))
+    strace = sandbox.spawn(installed("strace"), "-f", "-p", member.pid, "-P", member.db, "-e", "trace=pread64",
+                           "-e", "inject=pread64:error=EIO:when=1")
+    sandbox.defer(strace.kill)
+    strace.wait_for_log("INJECTED")
+    passes = member.metric("etcd_disk_scrubs_total")
+    wait_for("another pass", lambda: member.metric("etcd_disk_scrubs_total") > passes + 1)
+    assert not member.records("damaged")
+
+
+@pytest.mark.parametrize("use", ["get", "list", "sorted list", "hash", "compaction", "defragmentation", "snapshot"])
+def test_the_only_voter_serves_what_is_intact_and_a_restart_rebuilds_the_rest(sandbox, use):
+    [member] = filled(sandbox.cluster(1, NO_SCRUB, "--snapshot-count=100"))
+    damage(member)
+    assert refusal(USES[use], member.client).code() == grpc.StatusCode.UNAVAILABLE
+    member.wait_for_log(DEGRADED)
+    member.client.fill((b"later%d" % number, b"x") for number in range(200))
+    assert member.client.get(b"z29").count == 1 and member.http("/livez").status == 200
+    member.stop()
+    assert member.start().client.get(b"account").kvs[0].value == RIGHT and member.client.get(b"later199").count == 1
+
+
+def test_a_defragmentation_cures_a_degraded_member_whose_pages_can_be_read(sandbox):
+    [member] = filled(sandbox.cluster(1, NO_SCRUB))
+    damage_and_read(member)
+    damage(member, member.db, WRONG, RIGHT)
+    member.client.defragment()
+    member.wait_for_log("no longer damaged")
+    member.client.compact(member.client.revision())
+
+
+def test_a_degraded_member_heals_when_a_donor_returns(sandbox):
+    cluster = filled(sandbox.cluster(3, NO_SCRUB))
+    victim, *others = cluster
+    for member in others:
+        member.kill()
+    wait_for("it is alone", lambda: victim.status().leader == 0)
+    damage_and_read(victim)
+    assert victim.client.get(b"z29", serializable=True).count == 1
+    for member in others:
+        member.start()
     check_healed(cluster, victim)
 
 
+def with_metrics_ports(sandbox, cluster):
+    for member in cluster:
+        member.metrics_port = sandbox.port()
+        member.flags = [*member.flags, f"--listen-metrics-urls=http://127.0.0.1:{member.metrics_port}"]
+    return cluster
+
+
+def probes(member):
+    return [member.http(path, port=member.metrics_port).status for path in ("/readyz", "/health", "/livez")]
+
+
 @pytest.mark.quick
-def test_an_unfit_member_turns_clients_away_and_still_makes_the_quorum(sandbox):
-    cluster = filled(sandbox.cluster(3, "--self-heal=false"))
+def test_an_unfit_member_looks_dead_to_clients_unless_the_quorum_needs_it(sandbox):
+    cluster = filled(with_metrics_ports(sandbox, sandbox.cluster(3, "--self-heal=false"))).confirm_data()
     leader, (victim, other) = cluster.leader(), cluster.followers()
     watch = victim.client.watch_once(rpc.WatchCreateRequest(key=b"other"))
     health = victim.client.channel.unary_stream("/grpc.health.v1.Health/Watch")(b"")
     assert next(watch).created and next(health) == SERVING
 
-    damage_and_read(victim)
-    assert refusal(next, watch).code() == grpc.StatusCode.UNAVAILABLE and next(health) == NOT_SERVING
-    health.cancel()
-    assert [victim.http(path).status for path in ("/readyz", "/health", "/livez")] == [503, 503, 200]
-    assert victim.metric("etcd_server_unfit", cause="damaged") == 1
-    assert "unfit" in victim.ctl("endpoint", "status").stdout
-    for release in (OURS, ETCD35) * 5:
-        run(release.etcdctl, f"--endpoints={victim.endpoint},{leader.endpoint}", "put", "k", "v")
+    with grpc.insecure_channel(f"ipv4:{victim.address},{leader.address}") as first_that_connects:
+        def answerer():
+            return rpc.KVStub(first_that_connects).Put(rpc.PutRequest(key=b"k")).header.member_id
+        assert answerer() == victim.id()
+        damage_and_read(victim)
+        assert refusal(next, watch).code() == refusal(list, health).code() == grpc.StatusCode.UNAVAILABLE
+        assert not victim.listens() and answerer() == leader.id()
+    assert probes(victim) == [503, 503, 200]
+    assert victim.metric("etcd_server_unfit", cause="damaged", port=victim.metrics_port) == 1
 
     other.kill()
     leader.client.put(b"with the vote of the unfit")
-    assert not victim.records(REPLACED)
+    wait_for("it can be asked", victim.listens)
+    assert "unfit" in victim.ctl("endpoint", "status").stdout and not victim.records(REPLACED)
+    assert victim.connect().raw("/grpc.health.v1.Health/Check", b"") == NOT_SERVING
 
 
 def test_clients_that_log_in_move_on_from_an_unfit_member(sandbox):
@@ -174,6 +273,9 @@ def test_clients_that_log_in_move_on_from_an_unfit_member(sandbox):
     leader.ctl("auth", "enable")
     for release in (OURS, ETCD35) * 5:
         run(release.etcdctl, f"--endpoints={victim.endpoint},{leader.endpoint}", "--user=root:secret", "put", "k", "v")
+    cluster.others(leader, victim)[0].kill()
+    wait_for("it can be asked", victim.listens)
+    victim.disconnect()
     is_limited = 39
     wait_for("it stops taking everybody for an administrator", lambda: is_limited in victim.client.report())
     assert refusal(victim.client.raw, "/cetcdpb.Flight/FlightRead", b"").code() == grpc.StatusCode.UNAVAILABLE
@@ -242,7 +344,7 @@ def edit(member, bucket):
 
 @pytest.mark.parametrize("bucket", ["key", "lease", "authRoles"])
 def test_a_minority_with_other_data_stays_unfit_across_a_restart_until_it_has_healed(sandbox, bucket):
-    cluster = filled(sandbox.cluster(3))
+    cluster = filled(sandbox.cluster(3)).confirm_data()
     victim = cluster[0]
     victim.client.grant(1000)
     victim.ctl("role", "add", "reader")
@@ -261,7 +363,7 @@ def test_a_minority_with_other_data_stays_unfit_across_a_restart_until_it_has_he
 
 
 def test_a_copy_of_wrong_data_does_not_outvote_the_last_good_one_and_the_advice_works(sandbox):
-    cluster = filled(sandbox.cluster(3))
+    cluster = filled(sandbox.cluster(3)).confirm_data()
     edited, copy, good = cluster
     right = good.client.hash_kv().hash
     cluster.stop()
@@ -281,7 +383,7 @@ def test_a_copy_of_wrong_data_does_not_outvote_the_last_good_one_and_the_advice_
 
 
 def test_the_archive_of_a_member_that_had_diverged_is_right_after_its_repair(sandbox):
-    cluster = filled(sandbox.cluster(3))
+    cluster = filled(sandbox.cluster(3)).confirm_data()
     victim, backups = cluster[0], sandbox.path("backups")
     right = victim.ctl("get", "--prefix", "z").stdout
     victim.stop()
@@ -296,6 +398,51 @@ def test_the_archive_of_a_member_that_had_diverged_is_right_after_its_repair(san
     victim.spawn(f"--backup-dir={backups}")
     check_healed(cluster, victim)
     wait_for("the right value in the archive", lambda: archived() == right, pause=0.5)
+
+
+@pytest.mark.parametrize("past", [[ETCD35], [LAST_RELEASE], [OURS, ETCD35]], ids=str)
+def test_two_members_that_have_inherited_a_wrong_value_do_not_outvote_the_third(sandbox, past):
+    cluster = filled(sandbox.cluster([past[0]] * 3, env={"ETCD_MAX_CLUSTER_VERSION": "3.5"}))
+    if past[0] is OURS:
+        cluster.confirm_data()
+    cluster.stop()
+    for member in cluster[:2]:
+        edit(member, "key")
+    for release in past[-1], OURS:
+        for member in cluster.running():
+            member.stop()
+        for member in cluster:
+            member.release = release
+        cluster.start()
+    cluster[2].wait_for_log("no majority shows which is right")
+    assert not cluster[2].records(UNFIT)
+
+
+@pytest.mark.parametrize("is_busy", [False, True])
+def test_watchers_of_an_outvoted_member_list_again_once(sandbox, is_busy):
+    cluster = filled(sandbox.cluster(3)).confirm_data()
+    victim, absent = cluster.followers()
+    absent.stop()
+    victim.stop()
+    edit(victim, "key")
+
+    def watch_after(revision):
+        stream = victim.client.watch_once(rpc.WatchCreateRequest(key=b"z29", start_revision=revision + 1))
+        assert next(stream).created
+        return stream
+    listed = victim.start().client.revision()
+    open_watch = watch_after(listed)
+    absent.start()
+    assert next(open_watch).compact_revision
+    victim.wait_for_log(REPLACED)
+    victim.wait_until_ready().disconnect()
+    if is_busy:
+        victim.client.fill([(b"other", b"")] * 3)
+
+    assert next(watch_after(listed)).compact_revision
+    renewed = watch_after(victim.client.revision())
+    victim.client.put(b"z29")
+    assert next(renewed).events
 
 
 def test_of_two_members_that_differ_neither_gives_up_its_data(sandbox):
@@ -366,22 +513,39 @@ def test_the_archive_of_a_healed_member_restores_the_right_data(sandbox):
     assert archived("account") == RIGHT.decode()
 
 
-def test_a_leader_whose_database_hangs_withdraws_until_it_goes_on(sandbox):
-    cluster = sandbox.cluster(3, "--election-timeout=500", "--heartbeat-interval=50").start()
+def with_slow_disks(sandbox, cluster):
+    for member in cluster:
+        delay_syncs(member, 0, 0)
+        member.wrapper = [built("tests/bench/slow_sync"), sandbox.path(f"{member}.syncs")]
+        sandbox.defer(delay_syncs, member, 0, 0)
+    return cluster.start().confirm_data()
+
+
+def delay_syncs(member, log, database):
+    member.sandbox.path(f"{member}.syncs").write_text(f"{log * 1000} {database * 1000}")
+
+
+def test_a_frozen_leader_withdraws_when_writes_time_out_and_its_watches_survive(sandbox):
+    cluster = with_slow_disks(sandbox, with_metrics_ports(sandbox, sandbox.cluster(3)))
     victim = cluster.leader()
-    with stopped_thread(victim, "etcd-backend"):
-        victim.client.put(b"key")
-        victim.wait_for_log(UNFIT)
-        cluster.leader(among=cluster.others(victim)).client.put(b"meanwhile")
-        assert victim.http("/livez").status == 503
-    victim.wait_for_log(FIT)
-    assert victim.client.get(b"meanwhile").count == 1 and not victim.records(REPLACED)
+    watch = victim.client.watch_once(rpc.WatchCreateRequest(key=b"meanwhile"))
+    assert next(watch).created
+    delay_syncs(victim, 1000, 1000)
+
+    def withdraws():
+        with contextlib.suppress(grpc.RpcError):
+            victim.connect(timeout=1).put(b"key")
+        return not victim.listens()
+    wait_for("it withdraws", withdraws)
+    cluster.leader(among=cluster.others(victim)).client.put(b"meanwhile")
+    assert probes(victim) == [503, 503, 503]
+
+    delay_syncs(victim, 0, 0)
+    assert next(watch).events and not victim.wait_until_ready().records(REPLACED)
 
 
-def test_nobody_withdraws_if_all_databases_hang(sandbox):
-    cluster = sandbox.cluster(3, "--election-timeout=500", "--heartbeat-interval=50").start()
-    with contextlib.ExitStack() as stack:
-        for member in cluster:
-            stack.enter_context(stopped_thread(member, "etcd-backend"))
-        cluster.change(lambda client: client.put(b"key"))
-        holds_for("all serve", lambda: not any(member.records(UNFIT) for member in cluster), 4)
+def test_a_hung_database_that_no_client_waits_for_is_no_reason_to_withdraw(sandbox):
+    cluster = with_slow_disks(sandbox, sandbox.cluster(3, "--election-timeout=500", "--heartbeat-interval=50"))
+    victim = cluster.followers()[0]
+    delay_syncs(victim, 0, 1000)
+    holds_for("it serves", lambda: victim.client.put(b"key") and not victim.records(UNFIT), 8)

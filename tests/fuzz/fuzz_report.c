@@ -1,5 +1,5 @@
 /* Arbitrary bytes as a member's report about its data. What is accepted means the same after another round. */
-#include "node/node_internal.h"
+#include "node/gossip.h"
 #include "tests/fuzz/fuzz.h"
 
 static void check_round_trip(const struct node_report *sent)
@@ -10,10 +10,10 @@ static void check_round_trip(const struct node_report *sent)
     FUZZ_CHECK(node_report_decode(buf_bytes(&encoded), &heard));
     buf_deinit(&encoded);
 
-    FUZZ_CHECK(heard.fitness == sent->fitness && heard.is_copy == sent->is_copy);
+    FUZZ_CHECK(heard.fitness == sent->fitness && heard.has_agreed == sent->has_agreed);
     FUZZ_CHECK(heard.wants_database == sent->wants_database && heard.has_database == sent->has_database);
     FUZZ_CHECK(heard.wants_answer == sent->wants_answer);
-    FUZZ_CHECK(heard.index == sent->index && heard.database_ticks == sent->database_ticks);
+    FUZZ_CHECK(heard.index == sent->index && heard.is_degraded == sent->is_degraded);
     for (size_t i = 0; i < NODE_DIGESTS && sent->digests[i].index != 0; i++) {
         FUZZ_CHECK(heard.digests[i].index == sent->digests[i].index);
         FUZZ_CHECK(heard.digests[i].value == sent->digests[i].value);
@@ -36,9 +36,9 @@ bool fuzz_seed(size_t number, struct buf *out)
                                  .wants_database = (number & 1) != 0,
                                  .has_database = (number & 2) != 0,
                                  .wants_answer = (number & 4) != 0,
-                                 .is_copy = (number & 8) != 0,
+                                 .has_agreed = (number & 8) != 0,
                                  .index = 1000 + number,
-                                 .database_ticks = number};
+                                 .is_degraded = number % 3 == 0};
     for (size_t i = 0; i < number; i++) report.digests[i] = (struct node_digest){1000 - i, UINT64_MAX - i};
     check_round_trip(&report);
     node_report_encode(&report, out);

@@ -147,6 +147,11 @@ class Cluster:
         self.members.remove(member)
         assert member.process is None or member.frozen or member.ended() == 0
 
+    def confirm_data(self):
+        """Waits until all have compared their data, after which a majority can outvote a member."""
+        wait_for("all agree", lambda: all((member.data / "member/agreed").exists() for member in self))
+        return self
+
     def catch_up(self, limit=LIMIT):
         """Waits until all members have the same revision, compares their data, and returns the revision."""
         def look():

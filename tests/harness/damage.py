@@ -23,7 +23,7 @@ AGING = 2  # commits, after which pages have been freed and written again
 
 UNFIT = "this member is unfit, and has stopped serving clients"
 _REPORTS = (UNFIT, "this member has replaced its database by the leader's", "this member's data differ from another member's",
-            "WAL is damaged", "renewed the WAL")
+            "WAL is damaged", "renewed the WAL", "no other member offers a copy")
 _DRAWS = 200
 
 

@@ -140,10 +140,14 @@ class Server(Process):
         self.sandbox.defer(client.close)
         return client
 
-    def ended(self, limit=LIMIT):
+    def disconnect(self):
+        """The next use of `client` makes a new connection, which has no backoff to wait for."""
         if self._client is not None:
             self._client.close()
             self._client = None
+
+    def ended(self, limit=LIMIT):
+        self.disconnect()
         return super().ended(limit)
 
     def listens(self, port=None):

@@ -1,4 +1,4 @@
-/* Healing (src/node/healing.c, src/raft/log_loss.c). A member is rolled back in small steps, at any time and any number
+/* Healing (src/node/rejoin.c, src/raft/log_loss.c). A member is rolled back in small steps, at any time and any number
  * of times: it loses its last entry, its vote or a term, or gets back an entry that another member still has. At most
  * LOSSES members of VICTIMS are in that state at once. Each may notice at any time, or never. Until then, the messages
  * with which it would break a promise of its other self are dropped, as in tests/sim/mistakes.h.
@@ -33,7 +33,7 @@
 
 hidden byte n, p, q, round, chief;
 
-/* ---- the state of healing.c ---- */
+/* ---- the state of rejoin.c ---- */
 
 #define SOUND 0
 #define ASKING 1

@@ -19,7 +19,7 @@
 #define EDIT_TAG BYTES_LITERAL("edited") /* a row of the bucket meta, which the product ignores */
 
 enum { LINE_HARMS = 1 << 20, LINE_DISTURBANCES }; /* of the plan */
-enum { PAGE = 4096, FILE_MAX = 1 << 26, TRIAL_SECONDS = 10 };
+enum { PAGE = 4096, FILE_MAX = 1 << 26 };
 
 static const char *const names[DAMAGE_COUNTS] = {
     [DAMAGE_FLIPPED] = "bit flipped",
@@ -50,8 +50,6 @@ static const char *const names[DAMAGE_COUNTS] = {
     [DAMAGE_SENT_BY_ETCD] = "repaired from etcd's snapshot",
     [DAMAGE_REBUILT] = "repaired from etcd's entries",
     [DAMAGE_MEMBERS_CHANGED] = "repaired across a change of voters",
-    [DAMAGE_TRIAL_OF_ONE] = "one hangs in a calm cluster",
-    [DAMAGE_TRIAL_OF_ALL] = "all hang in a calm cluster",
 };
 
 static void note(struct world *world, size_t member, enum damage_count what)
@@ -272,7 +270,7 @@ static void harm_somebody(struct world *world)
     struct damage_record *record = &damage->records[member];
     if (!may_harm(world, member)) return;
     if (draw(world, 12) == 0) {
-        stall(world, member, 5 + (int64_t)draw(world, 5));
+        stall(world, member, 5 + (int64_t)draw(world, 8));
         return;
     }
 
@@ -337,11 +335,9 @@ static void observe(struct world *world, size_t member)
 
     size_t voters = cluster_voter_count(node_cluster(sim_member_node(member_of(world, member))));
     record->fitness = status.fitness;
-    if (before == NODE_FIT) record->unfit_since = sim_cluster_now(world->cluster);
+    if (before < NODE_DAMAGED) record->unfit_since = sim_cluster_now(world->cluster);
     if (status.fitness == NODE_HUNG) {
         note(world, member, DAMAGE_HUNG);
-        if (world->damage.all_are_stalled)
-            world_give_up(world, "m%zu withdraws although all databases hang", member);
     } else if (status.fitness != NODE_FIT) {
         const char *evidence = backend_damage(sim_member_backend(member_of(world, member)));
         if (strstr(evidence, "the power is off") != NULL) return; /* a real process would be gone */
@@ -466,8 +462,8 @@ bool damage_excuses(const struct world *world, size_t member)
 void damage_check_answer(const struct world *world, size_t member, int64_t begun_at)
 {
     const struct damage_record *record = &world->damage.records[member];
-    if (record->fitness != NODE_FIT && begun_at > record->unfit_since &&
-        status_of(world, member).fitness != NODE_FIT)
+    if (record->fitness >= NODE_DAMAGED && begun_at > record->unfit_since &&
+        status_of(world, member).fitness >= NODE_DAMAGED)
         world_give_up(world, "m%zu answers although it is %s", member, node_fitness_name(record->fitness));
 }
 
@@ -509,24 +505,12 @@ int64_t damage_next(const struct world *world)
     const struct damage *damage = &world->damage;
     if (!damage->is_on) return INT64_MAX;
     int64_t next = MIN(damage->harm_at, damage->scrub_at);
-    if (damage->verdict_at != 0) next = MIN(next, damage->verdict_at);
     for (size_t i = 0; i < SIM_CLUSTER_MEMBERS_MAX; i++)
         if (damage->records[i].harm_at != 0) next = MIN(next, damage->records[i].harm_at);
     return next;
 }
 
-static void judge_stalled(struct world *world)
-{
-    size_t member = world->damage.stalled;
-    struct node_status status = status_of(world, member);
-    world->damage.verdict_at = 0;
-    if (status.fitness != NODE_HUNG)
-        world_give_up(world, "m%zu serves although only its database hangs", member);
-    if (status.leader == sim_member_id(member_of(world, member)))
-        world_give_up(world, "m%zu leads although it is unfit", member);
-}
-
-/* Copies are no witnesses, so no majority may be left to outvote an edit. Then an operator follows the warning. */
+/* Only members that have once agreed count, so no majority may be left to outvote an edit. Then an operator follows the warning. */
 static void settle_dispute(struct world *world, size_t member)
 {
     const struct damage_record *record = &world->damage.records[member];
@@ -535,7 +519,7 @@ static void settle_dispute(struct world *world, size_t member)
     if (!faults_have_ended(world)) return;
 
     for (size_t i = 0; i < sim_cluster_members(world->cluster); i++) {
-        if (i == member || !sim_cluster_is_up(world->cluster, i) || !status_of(world, i).is_copy) continue;
+        if (i == member || !sim_cluster_is_up(world->cluster, i) || status_of(world, i).has_agreed) continue;
         faults_crash(world, member);
         harm(world, member, DATABASE, DAMAGE_REMOVED);
         note(world, member, DAMAGE_DISPUTE_SETTLED);
@@ -563,7 +547,6 @@ void damage_run(struct world *world)
         buf_clear(&record->former);
     }
     if (damage->scrub_at <= now) damage->scrub_at = now + damage->scrub_interval;
-    if (damage->verdict_at != 0 && damage->verdict_at <= now) judge_stalled(world);
     if (damage->harm_at > now) return;
 
     bool made = plan_begin(world->plan, LINE_HARMS, damage->harms++, &damage->rng);
@@ -583,36 +566,6 @@ bool damage_is_repaired(const struct world *world)
         if (record->fitness != NODE_FIT || (record->is_suspect && !record->edit_may_vanish)) return false;
     }
     return true;
-}
-
-static bool is_calm(const struct world *world)
-{
-    if (world->damage.changes_members || other_suspects(world, SIM_CLUSTER_MEMBERS_MAX) > 0) return false;
-    for (size_t i = 0; i < sim_cluster_members(world->cluster); i++) {
-        struct sim_member *member = member_of(world, i);
-        if (!sim_member_is_up(member) || sim_member_options(member)->long_one_in != 0) return false;
-        if (status_of(world, i).fitness != NODE_FIT || backend_in_flight(sim_member_backend(member)))
-            return false;
-        if (status_of(world, i).applied != sim_model_last_index(sim_checker_model(world->checker)))
-            return false;
-    }
-    return true;
-}
-
-int64_t damage_begin_trial(struct world *world)
-{
-    struct damage *damage = &world->damage;
-    if (!damage->is_on || damage->etcd_one_in != 0 || draw(world, 4) != 0 || !is_calm(world)) return 0;
-    damage->stalled = draw(world, sim_cluster_members(world->cluster));
-    if (!workload_delete_and_compact(world->workload, damage->stalled)) return 0; /* something to commit */
-
-    damage->all_are_stalled = draw(world, 2) == 0;
-    if (!damage->all_are_stalled)
-        damage->verdict_at = sim_cluster_now(world->cluster) + (TRIAL_SECONDS - 1) * SECOND;
-    note(world, damage->stalled, damage->all_are_stalled ? DAMAGE_TRIAL_OF_ALL : DAMAGE_TRIAL_OF_ONE);
-    for (size_t i = 0; i < sim_cluster_members(world->cluster); i++)
-        if (damage->all_are_stalled || i == damage->stalled) stall(world, i, TRIAL_SECONDS);
-    return TRIAL_SECONDS;
 }
 
 static struct error *verify_file(struct fs *fs)

@@ -51,8 +51,6 @@ enum damage_count {
     DAMAGE_SENT_BY_ETCD,
     DAMAGE_REBUILT,
     DAMAGE_MEMBERS_CHANGED,
-    DAMAGE_TRIAL_OF_ONE,
-    DAMAGE_TRIAL_OF_ALL,
     DAMAGE_COUNTS,
 };
 
@@ -86,9 +84,6 @@ struct damage {
     struct rng rng;       /* of the current choice */
     uint32_t harms, disturbances;
     int64_t harm_at, scrub_at, scrub_interval;
-    int64_t verdict_at; /* on `stalled`; 0: none is due */
-    size_t stalled;
-    bool all_are_stalled;
     struct damage_record records[SIM_CLUSTER_MEMBERS_MAX];
     struct damage_counts counts;
 };
@@ -112,9 +107,8 @@ bool damage_excuses(const struct world *world, size_t member);
 /* The member has served a request that was made at that time. */
 void damage_check_answer(const struct world *world, size_t member, int64_t begun_at);
 
-/* For the end of a run, in this order. A trial makes databases hang; it returns the seconds that it needs. */
+/* For the end of a run, in this order. */
 bool damage_is_repaired(const struct world *world);
-int64_t damage_begin_trial(struct world *world);
 void damage_check_end(struct world *world);
 void damage_print(const struct damage_counts *counts);
 

@@ -53,7 +53,7 @@ static struct node_status node_status_of(struct sim_member *member)
 
 static bool is_healing(struct sim_member *member)
 {
-    return sim_member_is_up(member) && node_is_healing(sim_member_node(member));
+    return sim_member_is_up(member) && node_is_rejoining(sim_member_node(member));
 }
 
 /* NULL if no such member is up. */
@@ -231,7 +231,7 @@ static bool reaches_stray(const struct world *world, const struct raft_message *
 {
     const struct mistakes *mistakes = &world->mistakes;
     if (mistakes->stray == NULL || message->type == RAFT_SNAP) return false;
-    if (is_healing(mistakes->stray)) return false; /* as node_is_healing asks of its caller */
+    if (is_healing(mistakes->stray)) return false; /* as node_is_rejoining asks of its caller */
     return mistakes->kind != MISTAKE_COPY || ((uint64_t)(now_of(world) / FLAP) + message->from) % 3 == 0;
 }
 

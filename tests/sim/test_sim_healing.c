@@ -1,4 +1,4 @@
-/* Members that have lost a part of their logs, several at once (src/node/healing.c). mistakes.h does that to one member
+/* Members that have lost a part of their logs, several at once (src/node/rejoin.c). mistakes.h does that to one member
  * among all other faults.
  *
  *     test_sim_healing [FIRST COUNT]     the seeds of the generator
@@ -49,14 +49,15 @@ static void roll_back(struct story *story, size_t member, struct fs_sim *disk)
 
 static bool has_raised_fence(struct story *story, void *member)
 {
-    return story_node(story, *(size_t *)member)->healing.stage >= NODE_ASKING;
+    return node_is_rejoining(story_node(story, *(size_t *)member)) &&
+           !node_is(story_node(story, *(size_t *)member), FITNESS_LOG_FENCING);
 }
 
 static bool all_are_sound(struct story *story, void *context)
 {
     (void)context;
     for (size_t i = 0; i < sim_cluster_members(story->cluster); i++)
-        if (!sim_cluster_is_up(story->cluster, i) || node_is_healing(story_node(story, i))) return false;
+        if (!sim_cluster_is_up(story->cluster, i) || node_is_rejoining(story_node(story, i))) return false;
     return true;
 }
 
@@ -189,7 +190,7 @@ static void it_waits_for_a_member_that_may_have_newer_writes(void **state)
 
 static bool catches_up(struct story *story, void *member)
 {
-    return story_node(story, *(size_t *)member)->healing.stage == NODE_CATCHING_UP;
+    return node_is(story_node(story, *(size_t *)member), FITNESS_LOG_CATCHING_UP);
 }
 
 static void it_votes_for_no_log_that_lacks_what_it_has_lost(void **state)

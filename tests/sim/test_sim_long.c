@@ -200,7 +200,7 @@ static void a_busy_follower_raises_its_fence_at_once(void **state)
     assert_true(is_busy(story, &busy));
     sim_cluster_crash(story->cluster, busy, FS_SIM_LOSE_ALL);
     must(sim_cluster_start(story->cluster, busy));
-    assert_true(node_is_healing(story_node(story, busy)));
+    assert_true(node_is_rejoining(story_node(story, busy)));
 }
 
 /* Renewals are forwarded to the leader that the metrics name. */

@@ -2,7 +2,8 @@
  * count the work of single runs, so they do not depend on the speed of the machine. */
 #include "api/message.h"
 #include "base/crc32c.h"
-#include "node/node_internal.h"
+#include "node/page_fetch.h"
+#include "node/snapshot.h"
 #include "sim/sim_member.h"
 #include "tests/unit/expect.h"
 
@@ -174,11 +175,11 @@ static void a_canceled_range_is_freed_in_small_slices(void **state)
     while (large.request.read_work < KEYS) run_once(world);
     node_cancel(node, &large.request);
     sim_member_wake(world->member);
-    assert_true(node->jobs.garbage.count > FREED_MAX);
-    while (node->jobs.garbage.count > 0) {
-        size_t before = node->jobs.garbage.count;
+    assert_true(node->garbage.count > FREED_MAX);
+    while (node->garbage.count > 0) {
+        size_t before = node->garbage.count;
         run_once(world);
-        assert_in_range(before - node->jobs.garbage.count, 1, FREED_MAX);
+        assert_in_range(before - node->garbage.count, 1, FREED_MAX);
     }
     assert_true(large.answered);
     buf_deinit(&large.raw);
@@ -217,7 +218,7 @@ static void evict_pages(struct world *world)
     const Etcdserverpb__HashRequest hash = ETCDSERVERPB__HASH_REQUEST__INIT;
     response_to(world, NODE_HASH, &hash.base); /* afterwards all rows are in the file */
     fs_sim_evict(world->disk, 1);
-    bolt_residency_clear(&sim_member_node(world->member)->cache.residency);
+    node_forget_residency(sim_member_node(world->member));
 }
 
 static int keep_pages(void **state)
@@ -354,7 +355,7 @@ static void a_transaction_counts_keys_without_visiting_them(void **state)
     must(kv_txn_begin(&node->kv, &txn, &(const struct kv_header){0}, &job, &status));
     put_keys(world, 1, VALUE_SIZE);
     must(kv_txn_step(job, SLICE_MAX, &done));
-    assert_int_equal(kv_txn_finish(job, &node->jobs.garbage), 1);
+    assert_int_equal(kv_txn_finish(job, &node->garbage), 1);
     assert_true(done);
 }
 
@@ -429,7 +430,7 @@ static void a_stop_does_not_wait_for_a_compaction(void **state)
 }
 
 struct snapshot_files {
-    const struct node *node;
+    struct node *node;
     unsigned created, in_log_writes;
 };
 
@@ -438,7 +439,7 @@ static bool count_snapshot_file(void *context, enum fs_sim_operation operation, 
     struct snapshot_files *files = context;
     if (operation != FS_SIM_CREATE || strstr(path, ".snap") == NULL) return true;
     files->created++;
-    files->in_log_writes += files->node->snapshot_written;
+    files->in_log_writes += node_snapshot_file(files->node) == NULL;
     return true;
 }
 

@@ -342,7 +342,6 @@ static void run_phases_with_damage(struct world *world)
     faults_end(world);
     await_repairs(world);
     run_for(world, 1);
-    run_for(world, damage_begin_trial(world));
 
     workload_quiet(world->workload);
     for (int waited = 0, rested = 0; rested < 3 && waited < 2 * SILENCE_SECONDS; waited++) {

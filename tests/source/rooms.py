@@ -131,6 +131,13 @@ def includes(path):
                 yield number, match[1]
 
 
+def is_private_to_node(header):
+    if not header.startswith("src/node/"):
+        return False
+    with open("src/node/parts.def") as parts:
+        return os.path.basename(header)[:-2] in ("node_internal", *re.findall(r"(\w+)\.c ", parts.read()))
+
+
 def find(name, folder):
     for path in (f"src/{name}", name, f"{folder}/{name}"):
         if os.path.exists(path):
@@ -155,7 +162,7 @@ def main():
                 target = find(included, room)
                 if target and os.path.dirname(target) not in [room, *uses]:
                     wrong.append(f"{path}:{number}: {room} must not include {included}")
-                elif target and room != "src/node" and re.fullmatch(r"src/node/\w+_internal\.h", target):
+                elif target and room != "src/node" and is_private_to_node(target):
                     wrong.append(f"{path}:{number}: {included} is private to src/node")
     found = subprocess.run(["find", "src", "server", "shell", "tui", "-name", "*.[ch]"], capture_output=True, text=True, check=True)
     unknown = {os.path.dirname(path) for path in found.stdout.split()} - set(rooms)

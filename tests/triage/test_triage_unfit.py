@@ -5,6 +5,7 @@ import re
 
 import pytest
 from diagnosis import comes, faults, goes, look
+from harness.client import refusal
 from harness.flight import wait_for_samples
 from harness.programs import OURS, built, installed, run
 from harness.waiting import wait_for
@@ -20,17 +21,17 @@ def started(sandbox, *flags):
     cluster[0].client.fill((b"%d" % number, b"value") for number in range(20))
     cluster[0].client.put(b"balance", MARK)
     cluster.catch_up()
-    return cluster
+    return cluster.confirm_data()
 
 
-def damage(member):
+def damage(member, until=UNFIT):
     """Returns once a running member has noticed."""
-    before = member.log().count(UNFIT)
+    before = member.log().count(until)
     wait_for("the value is in the file", lambda: MARK in member.db.read_bytes())
     with member.db.open("r+b") as file:
         for match in re.finditer(MARK, file.read()):
             os.pwrite(file.fileno(), b"A", match.start())
-    wait_for("it has noticed", lambda: not member.running or member.log().count(UNFIT) > before)
+    wait_for("it has noticed", lambda: not member.running or member.log().count(until) > before)
 
 
 def diverge(member):
@@ -70,7 +71,7 @@ def test_a_damaged_member_that_must_not_heal_does_after_the_advice(sandbox, flag
     damage(victim)
     finding = only("member-unfit.healing-off", cluster, *flags)
     assert (finding["sign"], finding["text"].split()[0]) == ("UNFIT_DAMAGED", victim.name)
-    assert faults(look([victim], *flags))[0]["sign"] == ("UNFIT" if flags else "UNFIT_DAMAGED")
+    assert faults(look(cluster.others(victim)[:1], *flags))[0]["sign"] == "UNFIT_DAMAGED"
     victim.stop()
     victim.spawn("--self-heal=true").wait_for_log("ready to serve client requests", times=2)
     disk = victim.records("has replaced its database")[0]["disk"]
@@ -103,7 +104,8 @@ def test_without_a_donor_the_others_must_come_back(sandbox):
     cluster = started(sandbox, "--self-heal=false")
     cluster[2].stop()
     for member in cluster[:2]:
-        damage(member)
+        damage(member, until="is not what was written")
+    refusal(cluster[1].client.delete, b"balance", prev_kv=True)
     only("member-unfit.no-donor", cluster, beside=["quorum-lost", "member-down", "restarts"], can_write=False)
 
 
@@ -114,7 +116,7 @@ def test_a_database_that_hangs(sandbox):
                            "-e", "inject=fdatasync,fsync:delay_exit=100s")
     sandbox.defer(strace.kill)
     strace.wait_for_log("attached")
-    cluster.leader().client.put(b"key", b"value")
+    cluster.leader().client.fill((b"key", bytes(1 << 20)) for _ in range(70))  # more than it holds in memory
     only("member-unfit.hung", cluster)
     strace.kill()
     victim.wait_for_log(FIT)
@@ -151,6 +153,29 @@ def test_a_repair_is_remembered_and_repeated_damage_is_graver(sandbox):
         damage(victim)
         victim.wait_for_log(FIT, times=times)
     assert only("member-healed.again", cluster)["severity"] == "critical"
+
+
+def test_the_file_and_the_keys_of_an_outvoted_member_are_named_until_it_is_moved(sandbox):
+    cluster = started(sandbox)
+    victim = cluster.followers()[0]
+    victim.stop()
+    diverge(victim)
+    victim.spawn().wait_for_log(FIT)
+    victim.stop()
+    victim.start()
+    finding = only("member-healed.outvoted", cluster, beside=["restarts"])
+    assert f"{victim.db}.diverged; keys that differ: balance" in str(finding)
+    differences = victim.ctl("diff", "--prefix", "", "--from-file", f"{victim.db}.diverged", status=1)
+    assert "balance" in differences.stdout, differences.stderr
+    os.remove(f"{victim.db}.diverged")
+    goes("member-healed", cluster)
+
+
+def test_a_member_that_is_degraded(sandbox):
+    member = sandbox.member(f"--scrub-rate={400 << 20}").start()
+    member.client.put(b"balance", MARK * 1000)
+    damage(member, until="no other member offers a copy")
+    comes([member], says="DEGRADED")
 
 
 def test_nobody_is_to_be_replaced_if_no_majority_agrees(sandbox):

@@ -63,7 +63,7 @@ static void the_tree_the_image_and_the_scrub_agree_on_each_page(void **state)
 
         bool is_sound = call_succeeds(bolt_write_to(tx, discard, NULL));
         assert_int_equal(call_succeeds(bolt_compact_size(tx, &size)), is_sound);
-        assert_int_equal(call_succeeds(bolt_scrub(tx, file.device, 0)), is_sound);
+        assert_int_equal(call_succeeds(bolt_scrub(tx, file.device, 0, &(struct error *){NULL})), is_sound);
         found += !is_sound;
         bolt_end_read(tx);
         close_file(&file);
@@ -94,7 +94,8 @@ static void the_scrub_needs_only_the_newer_meta_page(void **state)
     must(bolt_begin_read(file.db, &tx));
     for (uint64_t page = 0; page < 2; page++) {
         assert_true(fs_sim_flip_bit(file.sim, "/db", page * PAGE + 40, 0));
-        assert_int_equal(call_succeeds(bolt_scrub(tx, file.device, 0)), page != stats.txid % 2);
+        assert_int_equal(call_succeeds(bolt_scrub(tx, file.device, 0, &(struct error *){NULL})),
+                         page != stats.txid % 2);
         assert_true(fs_sim_flip_bit(file.sim, "/db", page * PAGE + 40, 0));
     }
     bolt_end_read(tx);
@@ -119,7 +120,7 @@ static void the_scrub_finds_a_valid_meta_page_of_another_file(void **state)
         must(fs_file_close(writer));
 
         must(bolt_begin_read(file.db, &tx));
-        assert_false(call_succeeds(bolt_scrub(tx, file.device, 0)));
+        assert_false(call_succeeds(bolt_scrub(tx, file.device, 0, &(struct error *){NULL})));
         bolt_end_read(tx);
         close_file(&file);
     }

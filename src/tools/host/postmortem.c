@@ -432,11 +432,13 @@ static void inspect_process(const struct check *check, const struct postmortem_s
     if (subject->is_refused && host_is_listened_at(check->host, check->arena, member->pid, &url))
         ADD_FACT(HOST_LISTENS);
 
+    const struct member_log_line *unfit = find_step(check, LOG_CODE_UNFIT),
+                                 *fit = find_step(check, LOG_CODE_FIT);
+    if (unfit != NULL && (fit == NULL || fit < unfit))
+        ADD_FACT(UNFIT, .text = unfit->error, .sign = SIGN_UNFIT);
+
     if (run_has_served(log, check->run, log->count) || !(subject->is_late || subject->is_refused)) return;
     if (subject->is_late) {
-        const struct member_log_line *unfit = find_step(check, LOG_CODE_UNFIT);
-        if (unfit != NULL && find_step(check, LOG_CODE_FIT) == NULL)
-            ADD_FACT(UNFIT, .text = unfit->error, .sign = SIGN_UNFIT);
         inspect_peers(check);
         inspect_locks(check);
     }

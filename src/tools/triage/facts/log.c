@@ -13,6 +13,7 @@ enum {
     BACKOFF_LONGEST = 150, /* the longest backoff of a gRPC client, with jitter */
     FILES_MISSED = 35,     /* a member whose files are gone stops within this time */
     AFTERMATH = 30,        /* failed calls are remembered this long after a repair */
+    OUTVOTED_REPEATS = 4,  /* a member repeats that this often while it has its former database */
     DISPUTE_REPEATS = 70,  /* a member whose data still differs warns again within this time */
 };
 
@@ -103,10 +104,12 @@ static void gather_fitness(const struct gathering *on)
     const Cetcdpb__Report *report = on->report;
     const Cetcdpb__Condition *found = gather_logged(on, SIGN_UNFIT, INFINITY);
     const char *evidence = found == NULL ? NULL : found->detail;
+    const Cetcdpb__Condition *outvoted = gather_logged(on, SIGN_OUTVOTED, OUTVOTED_REPEATS);
     bool recurs = gather_logged(on, SIGN_DAMAGE_RECURS, INFINITY) != NULL;
 
     if (report->disk[0] != 0) ADD_FACT(on, DEVICE, .text = report->disk);
     if (report->heals > 0) ADD_FACT(on, HEALED, .value = (double)report->heals, .text = evidence);
+    if (outvoted != NULL) ADD_FACT(on, OUTVOTED, .text = outvoted->detail);
     if (recurs) ADD_FACT(on, DAMAGE_RECURS);
     if (gather_logged(on, SIGN_HEALED, AFTERMATH) != NULL) ADD_FACT(on, JUST_HEALED);
     if (gather_logged(on, SIGN_DATA_DISPUTED, DISPUTE_REPEATS) != NULL) ADD_FACT(on, DISPUTED);
@@ -125,7 +128,7 @@ static void gather_fitness(const struct gathering *on)
 static bool is_of_fitness(enum sign sign)
 {
     return sign == SIGN_UNFIT || sign == SIGN_HEALED || sign == SIGN_DAMAGE_RECURS ||
-           sign == SIGN_DATA_DISPUTED;
+           sign == SIGN_DATA_DISPUTED || sign == SIGN_OUTVOTED;
 }
 
 /* Whether a TLS rejection is outdated, because the certificates were renewed after it. */

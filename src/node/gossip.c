@@ -1,16 +1,43 @@
-/* What members tell each other about their data: whether they are fit, how fast their database is, and its digests.
+/* What members tell each other about their data: whether they are fit, and their digests.
  *
  * A report is the context of a RAFT_NODE_REPORT, which only goes to members that have said that they take it. It
  * describes a state, so any report may be lost. They are rare, except while somebody is unfit or in doubt.
  */
-#include "node/node_internal.h"
+#include "node/gossip.h"
 
 #include "base/wire.h"
+#include "node/comparison.h"
+#include "node/peers.h"
+#include "node/repair.h"
+#include "node/snapshot.h"
+#include "node/stand_in.h"
 
-enum { USUAL_ELECTIONS = 5, HURRY_ELECTIONS = 2 }; /* election timeouts between reports; of frequent ones */
+struct node_gossip {
+    int64_t next_at;
+    int64_t hurry_until;
+};
+
+void node_gossip_init(struct node *node)
+{
+    node->gossip = arena_zalloc(node->parts, sizeof(*node->gossip));
+}
+
+enum { USUAL_ELECTIONS = 5 }; /* election timeouts between reports */
 
 /* Field numbers of the protobuf encoding. Each digest is a field of 16 bytes: index and value, big endian. */
-enum { FITNESS = 1, WANTS_DATABASE, HAS_DATABASE, WANTS_ANSWER, INDEX, DATABASE_TICKS, IS_COPY, DIGEST };
+enum {
+    FITNESS = 1,
+    WANTS_DATABASE,
+    HAS_DATABASE,
+    WANTS_ANSWER,
+    INDEX,
+    DATABASE_TICKS,
+    IS_COPY,
+    DIGEST,
+    HAS_AGREED,
+    IS_DEGRADED,
+    FIELDS
+};
 enum { DIGEST_SIZE = 16 };
 
 void node_report_encode(const struct node_report *report, struct buf *out)
@@ -19,9 +46,12 @@ void node_report_encode(const struct node_report *report, struct buf *out)
     wire_uint_field_nonzero(out, WANTS_DATABASE, report->wants_database);
     wire_uint_field_nonzero(out, HAS_DATABASE, report->has_database);
     wire_uint_field_nonzero(out, WANTS_ANSWER, report->wants_answer);
-    wire_uint_field_nonzero(out, IS_COPY, report->is_copy);
+    wire_uint_field_nonzero(out, HAS_AGREED, report->has_agreed);
+    wire_uint_field_nonzero(out, IS_DEGRADED, report->is_degraded);
     wire_uint_field_nonzero(out, INDEX, report->index);
-    wire_uint_field_nonzero(out, DATABASE_TICKS, report->database_ticks);
+    /* Only 0.6.0 reads these two. It would withdraw for a slow database if this one claimed to be faster. */
+    wire_uint_field_nonzero(out, IS_COPY, !report->has_agreed);
+    wire_uint_field_nonzero(out, DATABASE_TICKS, UINT32_MAX);
     for (size_t i = 0; i < NODE_DIGESTS && report->digests[i].index != 0; i++) {
         uint8_t digest[DIGEST_SIZE];
         be64_put(digest, report->digests[i].index);
@@ -34,11 +64,11 @@ bool node_report_decode(struct bytes encoded, struct node_report *report)
 {
     struct wire_reader reader = wire_reader_of(encoded);
     struct wire_field field;
-    uint64_t numbers[DIGEST] = {0};
+    uint64_t numbers[FIELDS] = {0};
     size_t count = 0;
     *report = (struct node_report){0};
     while (wire_next(&reader, &field)) {
-        if (field.type == WIRE_VARINT && field.number < DIGEST) numbers[field.number] = field.value;
+        if (field.type == WIRE_VARINT && field.number < FIELDS) numbers[field.number] = field.value;
         if (field.type != WIRE_LENGTH || field.number != DIGEST) continue;
         if (field.bytes.size == DIGEST_SIZE && count < NODE_DIGESTS)
             report->digests[count++] =
@@ -50,9 +80,9 @@ bool node_report_decode(struct bytes encoded, struct node_report *report)
     report->wants_database = numbers[WANTS_DATABASE] != 0;
     report->has_database = numbers[HAS_DATABASE] != 0;
     report->wants_answer = numbers[WANTS_ANSWER] != 0;
-    report->is_copy = numbers[IS_COPY] != 0;
+    report->has_agreed = numbers[HAS_AGREED] != 0;
+    report->is_degraded = numbers[IS_DEGRADED] != 0;
     report->index = numbers[INDEX];
-    report->database_ticks = numbers[DATABASE_TICKS];
     return true;
 }
 
@@ -73,21 +103,23 @@ void node_peer_takes_reports(struct node *node, uint64_t id, bool takes_reports)
 
 void node_hurry_reports(struct node *node)
 {
-    struct node_reporting *reporting = &node->reporting;
-    if (node->now >= reporting->hurry_until) reporting->next_at = node->now;
-    reporting->hurry_until = node->now + HURRY_ELECTIONS * node_election_timeout(node);
+    struct node_gossip *gossip = node->gossip;
+    if (node->now >= gossip->hurry_until) gossip->next_at = node->now;
+    gossip->hurry_until = node->now + NODE_HURRY_ELECTIONS * node_election_timeout(node);
 }
 
 static void send_report(struct node *node, uint64_t to, bool wants_answer)
 {
-    struct node_report report = {.fitness = node->condition.fitness,
+    struct node_report report = {.fitness = fitness_cause(&node->fitness),
+                                 .is_degraded = node_is(node, FITNESS_DATA_DEGRADED),
                                  .wants_database = node_wants_database(node),
-                                 .has_database = node->repair.received.index != 0 || node_is_installing(node),
+                                 .has_database =
+                                     node_is(node, FITNESS_REPAIR_RECEIVED) || node_is_installing(node),
                                  .wants_answer = wants_answer,
-                                 .is_copy = node->marks[NODE_MARK_COPIED],
-                                 .index = node_data_index(node),
-                                 .database_ticks = node_database_ticks(node)};
-    memcpy(report.digests, node->comparison.reported, sizeof(report.digests));
+                                 .has_agreed = node_has_agreed(node),
+                                 .index = node_data_index(node)};
+    if (report.fitness == NODE_FIT && node_is(node, FITNESS_DISK_STALLED)) report.fitness = NODE_HUNG;
+    memcpy(report.digests, node_digests(node), sizeof(report.digests));
     struct buf *out = &node->scratch;
     buf_clear(out);
     node_report_encode(&report, out);
@@ -99,10 +131,10 @@ static void send_report(struct node *node, uint64_t to, bool wants_answer)
 
 void node_report_when_due(struct node *node)
 {
-    struct node_reporting *reporting = &node->reporting;
-    bool is_due = node->now >= reporting->next_at, hurries = node->now < reporting->hurry_until;
+    struct node_gossip *gossip = node->gossip;
+    bool is_due = node->now >= gossip->next_at, hurries = node->now < gossip->hurry_until;
     if (is_due)
-        reporting->next_at =
+        gossip->next_at =
             node->now + (hurries ? node->config.tick : USUAL_ELECTIONS * node_election_timeout(node));
 
     for (struct node_peer *peer = node->peers; peer < node->peers + node->peer_count; peer++) {
@@ -124,7 +156,7 @@ void node_hear_report(struct node *node, const struct raft_message *message)
         return;
     peer->report = report;
     peer->reported_at = node->now;
-    node->comparison.is_due = true;
+    node_compare_soon(node);
 }
 
 const struct node_report *node_fresh_report(struct node *node, uint64_t id, int64_t elections)
@@ -138,4 +170,36 @@ bool node_peer_is_unfit(struct node *node, uint64_t id)
 {
     const struct node_peer *peer = node_find_peer(node, id);
     return peer != NULL && peer->report.fitness != NODE_FIT;
+}
+
+static bool is_connected_voter(const struct node *node, const struct node_peer *peer)
+{
+    return peer->active_since != 0 && node_is_other_voter(node, peer->id);
+}
+
+/* An entry that keeps this member busy may do the same to the others, so the stand-in wants proof that they are past it. */
+bool node_peer_serves(struct node *node, const struct node_peer *peer)
+{
+    if (!is_connected_voter(node, peer) || peer->report.fitness != NODE_FIT) return false;
+    if (node_stands_in(node)) return peer->report.index > node->applied;
+    return peer->reports == NODE_REPORTS_NOT_TAKEN ||
+           node_fresh_report(node, peer->id, USUAL_ELECTIONS + 1) != NULL;
+}
+
+bool node_majority_serves(struct node *node)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < node->peer_count; i++) count += node_peer_serves(node, &node->peers[i]);
+    return count > cluster_voter_count(node->cluster) / 2;
+}
+
+bool node_has_donor(const struct node *node)
+{
+    for (const struct node_peer *peer = node->peers; peer < node->peers + node->peer_count; peer++) {
+        bool is_known = peer->reports == NODE_REPORTS_NOT_TAKEN || peer->reported_at != 0;
+        if (is_known && is_connected_voter(node, peer) && !node_report_needs_repair(&peer->report) &&
+            !peer->report.is_degraded)
+            return true;
+    }
+    return false;
 }

@@ -1,0 +1,74 @@
+/* Makes an unfit member look dead to its clients, because that is the one failure which every client library and load
+ * balancer handles:
+ *
+ *     the client ports refuse connections, and open ones take no new requests ─▶ a grace period ─▶ those are closed
+ *
+ * The ports for peers and metrics stay open, so the other members can tell the operator's tools why.
+ */
+#include "server/server_internal.h"
+
+#include "base/container.h"
+#include "base/duration.h"
+#include "server/http/gateway_websocket.h"
+
+/* A hung disk may only be frozen for a snapshot, and some clients never resume a watch or the renewal of a lease. */
+#define HUNG_GRACE (20 * SECOND)
+/* Otherwise only the last answers have to leave. */
+#define DAMAGED_GRACE SECOND
+
+static void close_connections(struct loop *loop, struct loop_timer *timer)
+{
+    struct io *io = CONTAINER(timer, struct io, withdrawal.grace);
+    (void)loop;
+    gateway_websockets_close(&io->endpoints);
+    grpc_server_disconnect(io->grpc);
+    http1_server_disconnect(io->http);
+}
+
+static void update_connections(struct loop *loop, struct loop_task *task)
+{
+    struct io *io = CONTAINER(task, struct io, withdrawal.task);
+    atomic_store(&io->withdrawal.is_posted, false);
+    loop_timer_clear(loop, &io->withdrawal.grace);
+    if (!atomic_load(&io->server->is_withdrawn)) return;
+
+    for (size_t i = TRAFFIC_GRPC_HTTP; i < TRAFFIC_KINDS; i++)
+        for (size_t j = 0; j < PROTECTIONS; j++) port_close(&io->ports[i][j]);
+    grpc_server_drain(io->grpc);
+    http1_server_drain(io->http);
+    int64_t grace =
+        fitness_allows(engine_fitness(io->server->engine), MAY_APPLY) ? HUNG_GRACE : DAMAGED_GRACE;
+    io->withdrawal.grace.run = close_connections;
+    loop_timer_set(loop, &io->withdrawal.grace, clock_monotonic() + grace);
+}
+
+static void post(struct loop *loop, struct withdrawal *withdrawal,
+                 void (*run)(struct loop *, struct loop_task *))
+{
+    if (atomic_exchange(&withdrawal->is_posted, true)) return;
+    withdrawal->task.run = run;
+    loop_post(loop, &withdrawal->task);
+}
+
+/* The listeners go first, so that a client that is sent away does not come straight back. */
+static void update_listeners(struct loop *loop, struct loop_task *task)
+{
+    struct server *server = CONTAINER(task, struct server, withdrawal.task);
+    (void)loop;
+    atomic_store(&server->withdrawal.is_posted, false);
+    if (server->is_stopping) return;
+
+    for (struct bound *bound = server->bound; bound < server->bound + server->bound_count; bound++)
+        if (bound->traffic >= TRAFFIC_GRPC_HTTP)
+            listener_refuse(bound->listener, atomic_load(&server->is_withdrawn));
+    for (size_t i = 0; i < server->io_count; i++)
+        post(server->io[i].loop, &server->io[i].withdrawal, update_connections);
+    vitals_measure(server);
+}
+
+void withdrawal_set(void *context, bool withdraws)
+{
+    struct server *server = context;
+    atomic_store(&server->is_withdrawn, withdraws);
+    post(server->control, &server->withdrawal, update_listeners);
+}

@@ -1,0 +1,12 @@
+/* expiry: revokes expired leases. Private to src/node. */
+#ifndef NODE_EXPIRY_H
+#define NODE_EXPIRY_H
+
+#include "node/node_internal.h"
+
+/* For the leader only. */
+void node_maintain_leases(struct node *node);
+/* Leases are checked at intervals, so this may be later than the next expiry. */
+int64_t node_expiry_wake_at(const struct node *node);
+
+#endif

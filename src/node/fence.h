@@ -1,0 +1,15 @@
+/* fence: messages from peers, and whether this member may take part. Private to src/node. */
+#ifndef NODE_FENCE_H
+#define NODE_FENCE_H
+
+#include "node/node_internal.h"
+
+/* Call this once raft exists. */
+void node_fence_recover(struct node *node, const struct node_recovery *recovery);
+void node_fence_deinit(struct node *node);
+/* Returns ERROR_FENCED, with the reason, if the member must take no part. */
+struct error *node_check_fence(const struct node *node) __attribute__((warn_unused_result));
+/* The peers are asked again before their next messages count. */
+void node_forget_peer_views(struct node *node);
+
+#endif

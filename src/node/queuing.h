@@ -1,0 +1,32 @@
+/* queuing: where requests wait when clients ask for too much. Private to src/node. */
+#ifndef NODE_QUEUING_H
+#define NODE_QUEUING_H
+
+#include "node/node_internal.h"
+
+/* Passes the request to node_propose, now or when it is its turn. */
+void node_admit_write(struct node *node, struct node_request *request);
+/* Returns true if any has had its turn. */
+bool node_admit_waiting_writes(struct node *node);
+/* Returns false if the read must not be served now, and waits in QUEUE_FAIR_READS. */
+bool node_admit_read(struct node *node, struct node_request *request);
+/* NULL: nobody waits. node_take_next_read removes this request from the queue. */
+struct node_request *node_next_read(const struct node *node);
+void node_take_next_read(struct node *node);
+/* Whether a response of about this size may be built. If not, drop what there is of it: the request waits for memory, and
+ * then starts over. */
+bool node_reserve_answer(struct node *node, struct node_request *request, uint64_t size)
+    __attribute__((warn_unused_result));
+/* For each request that is answered. */
+void node_queuing_end(struct node *node, struct node_request *request);
+/* For each applied entry, whichever member has proposed it. */
+void node_queuing_applied(struct node *node, uint64_t id);
+/* This run has spent so many nanoseconds on applying entries. */
+void node_queuing_worked(struct node *node, int64_t time);
+void node_queuing_run(struct node *node);
+int64_t node_queuing_wake_at(const struct node *node);
+void node_queuing_deinit(struct node *node);
+size_t node_queued_writes(const struct node *node);
+size_t node_queued_reads(const struct node *node);
+
+#endif

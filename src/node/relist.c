@@ -1,0 +1,49 @@
+#include "node/relist.h"
+
+#define RESUME_TIME (3 * MINUTE) /* gRPC waits up to two minutes between attempts to connect */
+
+enum { TOLD_MAX = 1 << 16 };
+
+struct node_relist {
+    int64_t wrong_revision; /* the last one of the wrong data */
+    int64_t until;
+    struct raft_ids told; /* a client and the checksum of a key, for each watch that was canceled */
+};
+
+void node_relist_init(struct node *node)
+{
+    node->relist = arena_zalloc(node->parts, sizeof(*node->relist));
+}
+
+void node_relist_deinit(struct node *node)
+{
+    raft_ids_deinit(&node->relist->told);
+}
+
+void node_void_watches(struct node *node)
+{
+    node->relist->wrong_revision = mvcc_revision(node->store);
+    watch_hub_void(node->watches);
+    node_take_watch_messages(node);
+}
+
+void node_void_resumed_watches(struct node *node)
+{
+    node->relist->until = node->now + RESUME_TIME;
+    node->relist->told.count = 0;
+}
+
+bool node_is_void_watch(struct node *node, uint32_t client, const struct watch_create *watch)
+{
+    struct node_relist *relist = node->relist;
+    if (node->now >= relist->until || watch->start_revision <= 0 ||
+        watch->start_revision > relist->wrong_revision + 1)
+        return false;
+    if (watch->start_revision < mvcc_revision(node->store)) return true;
+
+    /* Nothing was written since, so a client that has listed again asks for the same revision. It is told only once. */
+    uint64_t id = (uint64_t)client << 32 | crc32c(0, watch->key.data, watch->key.size);
+    if (raft_ids_contain(&relist->told, id) || relist->told.count == TOLD_MAX) return false;
+    raft_ids_insert(&relist->told, id);
+    return true;
+}

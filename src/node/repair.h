@@ -1,0 +1,22 @@
+/* repair: how an unfit member gets another database. Private to src/node. */
+#ifndef NODE_REPAIR_H
+#define NODE_REPAIR_H
+
+#include "node/node_internal.h"
+
+void node_repair_begin(struct node *node);
+/* Another database was installed, by whichever path. */
+void node_repair_end(struct node *node);
+void node_repair_deinit(struct node *node);
+bool node_wants_database(const struct node *node);
+/* Returns true if the message is dealt with, and not for raft. */
+bool node_repair_intercepts(struct node *node, const struct raft_message *message);
+/* Raft has had this RAFT_SNAP. */
+void node_repair_hear_snapshot(struct node *node, const struct raft_message *message);
+/* Returns ERROR_CORRUPT if no other member has a database to give. */
+struct error *node_repair_run(struct node *node) __attribute__((warn_unused_result));
+const struct node_rebuild *node_next_rebuild(struct node *node);
+/* For a fit leader: sends its database to a member that wants it. */
+void node_donate(struct node *node);
+
+#endif
