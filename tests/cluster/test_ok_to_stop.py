@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 from harness.certificates import Authority, Security
 from harness.guides import Reader, blocks_of
-from harness.programs import ETCD35, LAST_RELEASE, OURS
+from harness.programs import ETCD35, FIFTH_RELEASE, OURS
 from harness.waiting import wait_for
 
 
@@ -79,6 +79,6 @@ def test_going_back_to_the_last_release(sandbox):
             member.client.put(f"{member}/{number}".encode(), b"value")
         Reader(sandbox, ETCDCTL_ENDPOINTS=cluster.endpoints, NAME=member.name).follow([each])
         member.stop()
-        member.release = LAST_RELEASE
+        member.release = FIFTH_RELEASE
         member.start()
     assert cluster.catch_up() == 91

@@ -1,14 +1,15 @@
-"""Compares this build with controls, seed by seed. Exits with 1 if a loss was repeated."""
+"""Compares this build with controls, seed by seed. Exits with 1 if a loss was repeated, or a seed could not be run."""
 import argparse
 import collections
 import contextlib
 import signal
 import sys
+import threading
 import time
 from pathlib import Path
 
 import pytest
-from harness.programs import ETCD35, ETCD36, ETCD37, LAST_RELEASE, OURS, Release
+from harness.programs import ETCD35, ETCD36, ETCD37, FIFTH_RELEASE, OURS, Release
 
 from . import scenario, trial
 from .verdict import TOLERANCES, Figures, figures_of, judge
@@ -58,19 +59,28 @@ def main() -> int:
     parser.add_argument("--seeds", type=int, default=1, help="how many")
     parser.add_argument("--ours", type=release_in, default=OURS, metavar="FOLDER", help="judge the etcd in this folder instead")
     parser.add_argument("--control", type=release_in, action="append", metavar="FOLDER",
-                        help=f"may be repeated; by default our release {LAST_RELEASE} and the newest etcd at hand")
+                        help=f"may be repeated; by default our release {FIFTH_RELEASE} and the newest etcd at hand")
+    parser.add_argument("--kubernetes", action="store_true", help="add a real API server as a client; it cannot log in, so no seed has users")
     parser.add_argument("--verbose", action="store_true", help="print all figures, not only the losses")
     options = parser.parse_args()
     signal.signal(signal.SIGTERM, signal.default_int_handler)
 
-    counts = {control: collections.Counter[str]() for control in options.control or (LAST_RELEASE, newest_etcd())}
+    counts = {control: collections.Counter[str]() for control in options.control or (FIFTH_RELEASE, newest_etcd())}
+    broken = 0
     for seed in range(options.seed, options.seed + options.seeds):
         chosen = scenario.choose(seed)
+        if options.kubernetes:
+            chosen = chosen._replace(has_api_server=True, is_secured=False)
         print(f"seed {seed}: {chosen}", flush=True)
-        compare(chosen, options, counts)
+        try:
+            compare(chosen, options, counts)
+        except (AssertionError, pytest.fail.Exception, threading.BrokenBarrierError) as error:
+            print(f"  broken off: {error!r}", flush=True)
+            broken += 1
     for control, count in counts.items():
         print(f"against {control}:", ", ".join(f"{count[verdict]} {verdict}" for verdict in ("better", "equal", "worse once", "worse")))
-    return int(any(count["worse"] for count in counts.values()))
+    print(f"{broken} of {options.seeds} seeds were broken off")
+    return int(broken > 0 or any(count["worse"] for count in counts.values()))
 
 
 sys.exit(main())

@@ -38,6 +38,7 @@ class Scenario(NamedTuple):
     list_mb: int
     applications: tuple[Application, ...]
     events: tuple[Event, ...]
+    has_api_server: bool = False
 
     def __str__(self) -> str:
         settings = self.conditions | {name: value for name, value in self._asdict().items() if isinstance(value, int)}
@@ -56,7 +57,7 @@ def _choose_events(rng: random.Random, busy: int) -> tuple[Event, ...]:
 
     fault = rng.choice(("damage", "damage", *(name for name, delays in DISK_FAULTS.items() if any(delays))))
     members, end = rng.sample(range(MEMBERS), rng.choice((1, 1, 2, 3))), rng.choice((10, 15, 23))
-    return (_choose_event(rng, 1, busy), *(Event(5, fault, member) for member in members),
+    return (*(Event(5, fault, member) for member in members),
             *(Event(end, "sound_disk", member) for member in members))
 
 

@@ -2,15 +2,18 @@
 import contextlib
 import mmap
 import re
+import subprocess
 import sys
 import threading
 import time
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from harness import users
 from harness.certificates import Certificates
 from harness.client import Client, grpc
+from harness.control_plane import start_api_server
 from harness.member import Member, Process
 from harness.programs import OURS, Release, built
 from harness.sandbox import Sandbox
@@ -19,9 +22,19 @@ from torture.relays import HOST, Network
 
 from .application import CONFIG
 from .scenario import ALL, BALANCER, CONDITIONS, DISK_FAULTS, MEMBERS, SECONDS, SLOW_LINK, Application, Scenario
-from .verdict import Figures, figures_of, read_streams
+from .verdict import PERIOD, Call, Figures, figures_of, read_streams
 
 PASSWORD, WARM_UP, DOWNTIME = "rootpw", 5, 1
+STOP_PATIENCE = 10  # as in Docker
+
+
+def _create_objects(ask: Callable[..., tuple[int, str]], until: float, calls: list[Call]) -> None:
+    while (began := time.time()) < until:
+        status = 0
+        with contextlib.suppress(OSError):
+            status, _ = ask("POST", "/configmaps?timeout=10s", {"metadata": {"generateName": "object-"}})
+        calls.append(Call("ok" if status == 201 else "failed", began, time.time()))
+        time.sleep(max(0, began + PERIOD - time.time()))
 
 
 class Trial:
@@ -56,19 +69,18 @@ class Trial:
         count = 0 if self.is_control else self.conditions["busy_processors"]  # the builds share the processors
         self.spinners = [self.sandbox.spawn("sh", "-c", "while :; do :; done") for _ in range(count)]
 
-    def _come_back(self, member: Member) -> None:
+    def restart(self, member: Member) -> None:
+        member.process.terminate()
+        with contextlib.suppress(subprocess.TimeoutExpired):
+            member.process.wait(STOP_PATIENCE)
+        self.crash(member)
+
+    def crash(self, member: Member) -> None:
+        member.kill()
         self.network.close_port(member)
         time.sleep(DOWNTIME)
         self.network.open_port(member)
         member.start()
-
-    def restart(self, member: Member) -> None:
-        member.stop()
-        self._come_back(member)
-
-    def crash(self, member: Member) -> None:
-        member.kill()
-        self._come_back(member)
 
     def damage(self, member: Member) -> None:
         """Flips a bit of a value that clients read. A control would serve it, so its member is killed instead."""
@@ -130,10 +142,17 @@ class Trial:
 
     def run(self, others: threading.Barrier) -> dict[str, Figures]:
         self._bootstrap()
+        ask = None
+        if self.scenario.has_api_server:
+            others_too = ",".join(member.endpoint for member in self.cluster[1:])
+            ask = start_api_server(self.sandbox, self.cluster[0], Certificates(str(self.sandbox.folder)), f"--etcd-servers={others_too}")
         others.wait()
         self.set_conditions(self.scenario.conditions)
         processes = {application: self._start(application) for application in self.scenario.applications}
         start = time.time() + WARM_UP
+        creations: list[Call] = []
+        if ask:
+            threading.Thread(target=_create_objects, args=(ask, start + SECONDS, creations), daemon=True).start()
         for event in self.scenario.events:
             time.sleep(max(0, start + event.at - time.time()))
             if event.action in CONDITIONS:
@@ -148,7 +167,7 @@ class Trial:
         for process in *processes.values(), *self.cluster.others(*self.damaged):
             process.check_alive()
             process.kill()
-        figures = {}
+        figures = {"kube-apiserver: creations": figures_of(creations, start, start + SECONDS)} if ask else {}
         for application in processes:
             for stream, calls in read_streams(self.sandbox.path(str(application)).read_text().split("\n")[:-1]).items():
                 figures[f"{application}: {stream}"] = figures_of(calls, start, start + SECONDS)

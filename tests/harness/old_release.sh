@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # old_release.sh [RELEASE]: builds the server of one of our releases in ./old-release/RELEASE, unless that was done before, and prints
-# the folder. The releases are a36cc9e, 58d8b03, ea46e15d, 095f0506 and a4af88dc; the default is the last.
+# the folder. The releases are a36cc9e, 58d8b03, ea46e15d, 095f0506, a4af88dc (the default) and 19f2f0ff.
 # Prints nothing if the sources are not in a git checkout that contains the release.
 # For tests that take over data directories of earlier releases, or compare with them.
 set -euo pipefail

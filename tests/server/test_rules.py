@@ -317,6 +317,12 @@ def test_a_restored_cluster_has_no_rules(member):
     assert not listed(member.start())
 
 
+def test_a_refusal_of_another_request_does_not_wait_behind_a_loop(member):
+    loop = [member.client.later("range", key=b"a", revision=99) for _ in range(250)]
+    refusal(member.client.get, b"b", revision=99)
+    assert sum(not call.done() for call in loop) > 50
+
+
 def test_a_loop_of_refused_calls_is_paced_and_does_not_hold_up_a_stop(member):
     began = time.monotonic()
     for _ in range(160):

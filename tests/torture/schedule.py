@@ -8,9 +8,9 @@ from harness.programs import (
     ETCD35,
     ETCD36,
     ETCD37,
+    FIFTH_RELEASE,
     FIRST_RELEASE,
     FOURTH_RELEASE,
-    LAST_RELEASE,
     OURS,
     SECOND_RELEASE,
     THIRD_RELEASE,
@@ -23,7 +23,7 @@ from .faults import DAMAGE, FAULTS, Role
 STEPS = 10
 DAMAGE_STEPS = 2  # in addition
 # Which release stands beside ours. The seed's last digits choose, so that any twenty seeds in a row have them all.
-PARTNERS = (OURS, ETCD35, OURS, FOURTH_RELEASE, OURS, ETCD35, OURS, ETCD36, OURS, LAST_RELEASE,
+PARTNERS = (OURS, ETCD35, OURS, FOURTH_RELEASE, OURS, ETCD35, OURS, ETCD36, OURS, FIFTH_RELEASE,
             OURS, ETCD35, OURS, THIRD_RELEASE, OURS, SECOND_RELEASE, OURS, ETCD37, OURS, FIRST_RELEASE)
 
 
