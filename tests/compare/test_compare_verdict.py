@@ -4,9 +4,9 @@ import pytest
 from .verdict import figures_of, judge, read_streams
 
 
-def test_only_the_measured_time_counts_and_a_silence_at_its_end_is_an_outage():
+def test_only_the_measured_time_counts_and_a_silence_at_its_end_is_a_failure():
     lines = "put failed 0 9", "put ok 10 11", "put failed 11 14", "put ok 14 15", "put lost-lease 15 15", "get ok 20 21", "put ok 15 31"
-    assert figures_of(read_streams(lines)["put"], 10, 30) == {"failed %": 3000 / 51, "outage s": 15, "p99 s": 3, "calls/s": 0.1,
+    assert figures_of(read_streams(lines)["put"], 10, 30) == {"failed %": 18000 / 201, "outage s": 15, "p99 s": 15, "calls/s": 0.1,
                                                               "lost leases": 1, "ended watches": 0, "wrong answers": 0}
 
 

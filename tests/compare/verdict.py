@@ -6,6 +6,7 @@ from typing import NamedTuple
 
 Figures = dict[str, float]
 PERIOD = 0.1  # of the clients' calls
+UNANSWERED = 6  # seconds of silence at the end that count as a failed call; no client pauses so long
 
 
 class Tolerance(NamedTuple):
@@ -34,12 +35,16 @@ def _calls_due(calls: Iterable[Call]) -> float:
 
 def figures_of(calls: list[Call], start: float, end: float) -> Figures:
     calls = [call for call in calls if start <= call.ended <= end]
+    silent_since = max((call.ended for call in calls), default=start)
+    unanswered = end - silent_since if end - silent_since >= UNANSWERED else 0
+    if unanswered:
+        calls.append(Call("failed", silent_since, end))
     counts = collections.Counter(call.outcome for call in calls)
     successes = sorted(call.ended for call in calls if call.outcome == "ok")
-    durations = sorted(call.ended - call.began for call in calls) or [end - start]
+    durations = sorted(call.ended - call.began for call in calls)
     return {"failed %": 100 * _calls_due(call for call in calls if call.outcome == "failed") / max(_calls_due(calls), 1),
             "outage s": max(later - earlier for earlier, later in itertools.pairwise([start, *successes, end])),
-            "p99 s": durations[len(durations) * 99 // 100], "calls/s": counts["ok"] / (end - start),
+            "p99 s": max(durations[len(durations) * 99 // 100], unanswered), "calls/s": counts["ok"] / (end - start),
             "lost leases": counts["lost-lease"], "ended watches": counts["ended-watch"], "wrong answers": counts["wrong"]}
 
 
