@@ -119,7 +119,7 @@ static void check_disks(struct server *server)
     const char *fullest = NULL, *most_crowded = NULL;
     int64_t now = clock_monotonic();
     bool may_warn = server->vitals.warned_at == 0 || now - server->vitals.warned_at >= WARN_INTERVAL;
-    bool is_damaged = fitness_is(engine_fitness(server->engine), FITNESS_DATA_DAMAGED);
+    bool is_damaged = fitness_cause(engine_fitness(server->engine)) == NODE_DAMAGED;
 
     server->vitals.disks_seen = (struct vitals_disks){0};
     for (size_t i = 0; i < sizeof(paths) / sizeof(paths[0]); i++) {

@@ -421,9 +421,9 @@ struct error *backend_read_begin(struct backend *backend, struct backend_reader 
     return error;
 }
 
-void backend_tolerate_damage(struct backend *backend)
+void backend_tolerate_damage(struct backend *backend, bool tolerates)
 {
-    bolt_tolerate_damage(backend->view.file->bolt, true);
+    bolt_tolerate_damage(backend->view.file->bolt, tolerates);
 }
 
 void backend_preserve(struct backend *backend)

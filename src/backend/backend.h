@@ -162,9 +162,9 @@ uint32_t backend_hash_finish(struct backend_hash_job *job);
 const char *backend_damage(const struct backend *backend);
 /* Declares the file damaged for this reason, unless it is already, and drops the active batch. */
 void backend_condemn(struct backend *backend, const char *reason);
-/* Until it is condemned, the damaged file gets new readers after all. They fail only if they meet the damage. */
-void backend_tolerate_damage(struct backend *backend);
-/* The next backend_install keeps the condemned file as PATH.diverged, however full the disk is. */
+/* Whether the damaged file gets new readers after all, which fail only if they meet the damage. */
+void backend_tolerate_damage(struct backend *backend, bool tolerates);
+/* The next backend_install keeps the file, however full the disk is: as PATH.diverged, or if that exists as PATH.damaged. */
 #define BACKEND_DIVERGED_SUFFIX ".diverged"
 void backend_preserve(struct backend *backend);
 bool backend_is_preserved(const struct backend *backend);

@@ -9,7 +9,7 @@
 #include "base/error_combine.h"
 #include "base/memory.h"
 #include "base/wire.h"
-#include "fs/fs.h"
+#include "fs/files.h"
 #include "wal/snap.h"
 
 #include <assert.h>
@@ -97,8 +97,11 @@ struct error *backend_open_placeholder(struct fs *fs, const char *path, const st
 static struct error *set_aside(const struct backend *backend, struct bolt *image)
 {
     char *target = fs_follow_links(backend->fs, backend->path);
-    char *kept =
-        mem_printf("%s%s", target, backend->is_preserved ? BACKEND_DIVERGED_SUFFIX : BACKEND_DAMAGED_SUFFIX);
+    char *kept = mem_printf("%s" BACKEND_DIVERGED_SUFFIX, target);
+    if (!backend->is_preserved || fs_size_or_zero(backend->fs, kept) > 0) {
+        free(kept);
+        kept = mem_printf("%s" BACKEND_DAMAGED_SUFFIX, target);
+    }
     struct bolt_stats stats;
     uint64_t space = UINT64_MAX;
     bolt_stats(image, &stats);
@@ -116,13 +119,18 @@ static struct error *set_aside(const struct backend *backend, struct bolt *image
     return error;
 }
 
+static bool is_kept(const struct backend *backend)
+{
+    return backend->is_preserved || bolt_damage(backend->file->bolt) != NULL;
+}
+
 static struct error *make_way(const struct backend *backend, struct bolt *image)
 {
     bool exists = true;
     TRY(fs_exists(backend->fs, backend->path, &exists));
     if (!exists) return NULL;
     TRY(backend_check_path(backend));
-    return bolt_damage(backend->file->bolt) == NULL ? NULL : set_aside(backend, image);
+    return is_kept(backend) ? set_aside(backend, image) : NULL;
 }
 
 static struct error *put_in_place(struct backend *backend, struct bolt *image)
@@ -132,7 +140,7 @@ static struct error *put_in_place(struct backend *backend, struct bolt *image)
     struct error *error = make_way(backend, image);
     if (error == NULL) error = bolt_rename(image, backend->path, &renamed);
     if (renamed) {
-        backend_swap_files(backend, image, error == NULL && bolt_damage(backend->file->bolt) == NULL);
+        backend_swap_files(backend, image, error == NULL && !is_kept(backend));
         backend->generation++;
         backend->is_preserved = false;
         if (backend->unusable != NULL) error_free(fs_file_close(backend->unusable));

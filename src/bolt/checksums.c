@@ -104,12 +104,17 @@ static bool differs(const struct bolt *db, uint64_t id, const uint8_t *page)
 
 /* ---- pages of the tree ---- */
 
+/* The kernel drops only whole folios, whose size it does not tell. No more is dropped than that needs, because the cache
+ * may have the last good copy of a neighbor. */
 void bolt_read_again(const struct bolt_tx *tx, struct bytes mapped)
 {
-    uint64_t offset = (uint64_t)(mapped.data - tx->map->data), before = offset % tx->db->page_size;
-    uint64_t size = roundup(before + mapped.size, tx->db->page_size);
-    fs_file_forget(tx->db->file, mapped.data - before, size);
-    fs_file_advise(tx->db->file, offset - before, size, FS_DONT_NEED);
+    uint64_t offset = (uint64_t)(mapped.data - tx->map->data);
+    for (uint64_t unit = FS_BLOCK; unit <= BOLT_WINDOW; unit *= 2) {
+        uint64_t from = offset - offset % unit, to = roundup(offset + mapped.size, unit);
+        fs_file_forget(tx->db->file, tx->map->data + from, MIN(to, tx->map->length) - from);
+        fs_file_advise(tx->db->file, from, to - from, FS_DONT_NEED);
+        if (!fs_file_is_cached(tx->db->file, offset)) return;
+    }
 }
 
 struct error *bolt_check_mapped(const struct bolt_tx *tx, uint64_t first, uint64_t count)

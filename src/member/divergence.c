@@ -1,6 +1,5 @@
 #include "member/divergence.h"
 
-#include "base/error_combine.h"
 #include "base/escape.h"
 #include "bolt/bolt.h"
 #include "fs/files.h"
@@ -121,8 +120,9 @@ struct error *divergence_list_keys(const struct member *member)
     struct error *error = open_history(member, BACKEND_DIVERGED_SUFFIX, &old);
     if (error == NULL) error = open_history(member, "", &new);
     if (error == NULL) error = list_differences(&old, &new, &list);
-    error = error_first(error, fs_write_file(member->wal_options.fs, path, FS_CREATE | FS_TRUNCATE,
-                                             bytes_of(list.data + 1, list.size - 1)));
+    if (error == NULL)
+        error = fs_write_file(member->wal_options.fs, path, FS_CREATE | FS_TRUNCATE,
+                              bytes_of(list.data + 1, list.size - 1));
 
     close_history(&old);
     close_history(&new);

@@ -55,7 +55,8 @@ static struct error *forget(const struct member *member, const char *name)
     char *path = path_of(member, name);
     bool exists = false;
     struct error *error = fs_exists(fs, path, &exists);
-    if (error == NULL && exists) error = fs_remove(fs, path);
+    if (error == NULL && exists)
+        error = error_ignore(ERROR_NOT_FOUND, fs_remove(fs, path)); /* another thread may be first */
     if (error == NULL && exists) error = fs_sync_directory(fs, member->directory.member);
     free(path);
     return error;
@@ -244,8 +245,10 @@ struct error *marker_load_fence(struct member *member, uint64_t last_term)
 
 /* ---- starting ---- */
 
-static const char *const mark_names[NODE_MARKS] = {
-    [NODE_MARK_DIVERGED] = "diverged", [NODE_MARK_COPIED] = "copied", [NODE_MARK_AGREED] = "agreed"};
+static const char *const mark_names[NODE_MARKS] = {[NODE_MARK_DIVERGED] = "diverged",
+                                                   [NODE_MARK_COPIED] = "copied",
+                                                   [NODE_MARK_AGREED] = "agreed",
+                                                   [NODE_MARK_DISPUTED] = "disputed"};
 
 struct error *marker_set(const struct member *member, enum node_mark mark, bool is_set)
 {

@@ -13,6 +13,7 @@
  *     member/diverged  diverged 1                      each exists while its enum node_mark is set
  *     member/copied    copied 1
  *     member/agreed    agreed 1
+ *     member/disputed  disputed 1
  *
  *     member/restored  restored 1                      what `etcdutl restore` has done: the revision at which the
  *                      revision 2000000000             cluster went on, and the members whose place it took

@@ -3,6 +3,7 @@
 #include "backend/backend.h"
 #include "base/memory.h"
 #include "member/divergence.h"
+#include "member/marker_files.h"
 #include "member/offline.h"
 #include "mvcc/store.h"
 #include "node/replay.h"
@@ -47,6 +48,8 @@ struct error *member_load_damaged(const struct member_options *options, struct m
 
 struct error *member_install(const struct member *member, uint64_t index)
 {
+    TRY(marker_set(member, NODE_MARK_AGREED,
+                   false)); /* the node's log write for that may come too late for a crash */
     char *path = snap_database_path(member->directory.snap, index);
     bool has_diverged = backend_is_preserved(member->backend);
     struct error *error = backend_install(member->backend, path, index);

@@ -18,6 +18,7 @@
 #include "node/gossip.h"
 #include "node/peers.h"
 #include "node/persist.h"
+#include "node/relist.h"
 #include "node/snapshot.h"
 
 #include <assert.h>
@@ -32,7 +33,7 @@ struct node_comparison {
     struct node_digest recent[NODE_RECENT_DIGESTS]; /* each at its index modulo their number */
     uint64_t outvoted_at; /* a majority agrees on other data at this index; 0: not so */
     bool is_due;
-    bool is_disputed;
+    bool is_disputed, has_warned;
     int64_t warn_at;
 };
 
@@ -86,8 +87,24 @@ void node_record_digest(struct node *node)
         comparison->is_due || !node->published; /* if possible, before the first client is served */
 }
 
-void node_forget_digests(struct node *node)
+static bool has_differed(const struct node *node)
 {
+    return node->comparison->marks[NODE_MARK_DIVERGED] || node->comparison->marks[NODE_MARK_DISPUTED];
+}
+
+void node_comparison_before_install(struct node *node)
+{
+    if (has_differed(node)) backend_preserve(node->backend);
+    node_set_mark(node, NODE_MARK_AGREED, false);
+    if (node->config.repairs) node_set_mark(node, NODE_MARK_COPIED, true);
+}
+
+void node_comparison_after_install(struct node *node)
+{
+    if (has_differed(node)) node_void_watches(node);
+    node_set_mark(node, NODE_MARK_DIVERGED, false);
+    node_set_mark(node, NODE_MARK_DISPUTED, false);
+
     struct node_comparison *comparison = node->comparison;
     memset(comparison->reported, 0, sizeof(comparison->reported));
     memset(comparison->recent, 0, sizeof(comparison->recent));
@@ -194,12 +211,19 @@ static void compare_with_all(struct node *node)
 
     if (is_confirmed(node)) {
         node_set_mark(node, NODE_MARK_COPIED, false);
+        node_set_mark(node, NODE_MARK_DISPUTED, false);
         if (take_tally(node).equal > 1) node_set_mark(node, NODE_MARK_AGREED, true);
     }
     comparison->is_disputed = take_tally(node).different > 0 && !is_confirmed(node);
 
+    if (comparison->has_warned && !comparison->is_disputed) {
+        comparison->has_warned = false;
+        log_info(node->logger, "no running member disputes this member's data any more");
+    }
     if (node->now < comparison->warn_at || !comparison->is_disputed) return;
     comparison->warn_at = node->now + MINUTE;
+    comparison->has_warned = true;
+    node_set_mark(node, NODE_MARK_DISPUTED, true);
     log_warn(node->logger, "this member's data differ from another member's",
              LOG_STRING("reason",
                         comparison->outvoted_at != 0

@@ -23,7 +23,9 @@ bool node_has_agreed(const struct node *node);
 void node_compare_soon(struct node *node);
 /* Returns FITNESS_DATA_SOUND, FITNESS_DATA_DISPUTED, or FITNESS_DATA_DIVERGED with its evidence. */
 enum fitness_state node_compare(struct node *node, char evidence[NODE_EVIDENCE_SIZE]);
-/* The data were replaced. */
-void node_forget_digests(struct node *node);
+/* For each installation of a database, for whatever reason. Data that are known to differ are kept, because they may be
+ * right, and their watchers list again, because they may be wrong. */
+void node_comparison_before_install(struct node *node);
+void node_comparison_after_install(struct node *node);
 
 #endif

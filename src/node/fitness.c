@@ -26,10 +26,11 @@ static const struct row {
     ROW(DISK,   STALLED,     1,   0,   1,    1,    1,     1,  TO(DISK_SOUND) | TO(DISK_HUNG)),
     ROW(DISK,   HUNG,        1,   0,   1,    0,    0,     0,  TO(DISK_SOUND) | TO(DISK_STALLED)),
 
-    ROW(DATA,   SOUND,       1,   1,   1,    1,    1,     1,  TO(DATA_DISPUTED) | TO(DATA_DEGRADED) | TO(DATA_DAMAGED) | TO(DATA_DIVERGED)),
-    ROW(DATA,   DISPUTED,    1,   1,   1,    1,    0,     1,  TO(DATA_SOUND) | TO(DATA_DEGRADED) | TO(DATA_DAMAGED) | TO(DATA_DIVERGED)),
-    ROW(DATA,   DEGRADED,    1,   1,   1,    1,    0,     1,  TO(DATA_SOUND) | TO(DATA_DAMAGED) | TO(DATA_DIVERGED)),
-    ROW(DATA,   DAMAGED,     1,   0,   0,    0,    0,     0,  TO(DATA_SOUND)),
+    ROW(DATA,   SOUND,       1,   1,   1,    1,    1,     1,  TO(DATA_DISPUTED) | TO(DATA_DEGRADED) | TO(DATA_DAMAGED) | TO(DATA_BROKEN) | TO(DATA_DIVERGED)),
+    ROW(DATA,   DISPUTED,    1,   1,   1,    1,    0,     1,  TO(DATA_SOUND) | TO(DATA_DEGRADED) | TO(DATA_DAMAGED) | TO(DATA_BROKEN) | TO(DATA_DIVERGED)),
+    ROW(DATA,   DEGRADED,    1,   1,   1,    1,    0,     1,  TO(DATA_SOUND) | TO(DATA_DAMAGED) | TO(DATA_BROKEN) | TO(DATA_DIVERGED)),
+    ROW(DATA,   DAMAGED,     1,   0,   0,    0,    0,     0,  TO(DATA_SOUND) | TO(DATA_DEGRADED) | TO(DATA_BROKEN)),
+    ROW(DATA,   BROKEN,      1,   0,   0,    0,    0,     0,  TO(DATA_SOUND)),
     ROW(DATA,   DIVERGED,    1,   0,   0,    0,    0,     0,  TO(DATA_SOUND)),
 
     ROW(REPAIR, NONE,        1,   1,   1,    1,    1,     1,  TO(REPAIR_WAITING)),
@@ -53,9 +54,10 @@ bool fitness_is(const struct fitness *fitness, enum fitness_state state)
 bool fitness_can_enter(const struct fitness *fitness, enum fitness_state state)
 {
     enum fitness_state from = fitness->of[table[state].aspect];
-    /* Only data that were given up are repaired, and they are sound again only after the repair. */
+    /* Only data that were given up are repaired, and they are used again only after the repair has ended. */
     if (state == FITNESS_REPAIR_WAITING && fitness_cause(fitness) < NODE_DAMAGED) return false;
-    if (state == FITNESS_DATA_SOUND && !fitness_is(fitness, FITNESS_REPAIR_NONE)) return false;
+    bool uses_data = table[state].aspect == FITNESS_OF_DATA && (table[state].rights & MAY_APPLY) != 0;
+    if (uses_data && !fitness_is(fitness, FITNESS_REPAIR_NONE)) return false;
     return from == state || (table[from].next & 1U << state) != 0;
 }
 
@@ -75,7 +77,8 @@ bool fitness_allows(const struct fitness *fitness, enum fitness_right right)
 
 enum node_fitness fitness_cause(const struct fitness *fitness)
 {
-    if (fitness_is(fitness, FITNESS_DATA_DAMAGED)) return NODE_DAMAGED;
+    if (fitness_is(fitness, FITNESS_DATA_DAMAGED) || fitness_is(fitness, FITNESS_DATA_BROKEN))
+        return NODE_DAMAGED;
     if (fitness_is(fitness, FITNESS_DATA_DIVERGED)) return NODE_DIVERGED;
     return fitness_is(fitness, FITNESS_DISK_HUNG) ? NODE_HUNG : NODE_FIT;
 }

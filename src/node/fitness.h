@@ -28,7 +28,8 @@ enum fitness_state {
     FITNESS_DATA_SOUND,
     FITNESS_DATA_DISPUTED, /* they differ from another member's, and nothing shows which are right */
     FITNESS_DATA_DEGRADED, /* pages are damaged, but no peer offers a database. Only reads of those pages fail */
-    FITNESS_DATA_DAMAGED,
+    FITNESS_DATA_DAMAGED,  /* they rest while a peer sends its database, but could be used again */
+    FITNESS_DATA_BROKEN,   /* damage has interrupted a change, or they are only a placeholder */
     FITNESS_DATA_DIVERGED, /* a majority has outvoted them */
 
     FITNESS_REPAIR_NONE,

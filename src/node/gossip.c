@@ -10,6 +10,7 @@
 #include "node/peers.h"
 #include "node/repair.h"
 #include "node/snapshot.h"
+#include "node/stall.h"
 #include "node/stand_in.h"
 
 struct node_gossip {
@@ -35,7 +36,7 @@ enum {
     IS_COPY,
     DIGEST,
     HAS_AGREED,
-    IS_DEGRADED,
+    CANNOT_DONATE,
     FIELDS
 };
 enum { DIGEST_SIZE = 16 };
@@ -47,7 +48,7 @@ void node_report_encode(const struct node_report *report, struct buf *out)
     wire_uint_field_nonzero(out, HAS_DATABASE, report->has_database);
     wire_uint_field_nonzero(out, WANTS_ANSWER, report->wants_answer);
     wire_uint_field_nonzero(out, HAS_AGREED, report->has_agreed);
-    wire_uint_field_nonzero(out, IS_DEGRADED, report->is_degraded);
+    wire_uint_field_nonzero(out, CANNOT_DONATE, report->cannot_donate);
     wire_uint_field_nonzero(out, INDEX, report->index);
     /* Only 0.6.0 reads these two. It would withdraw for a slow database if this one claimed to be faster. */
     wire_uint_field_nonzero(out, IS_COPY, !report->has_agreed);
@@ -81,7 +82,7 @@ bool node_report_decode(struct bytes encoded, struct node_report *report)
     report->has_database = numbers[HAS_DATABASE] != 0;
     report->wants_answer = numbers[WANTS_ANSWER] != 0;
     report->has_agreed = numbers[HAS_AGREED] != 0;
-    report->is_degraded = numbers[IS_DEGRADED] != 0;
+    report->cannot_donate = numbers[CANNOT_DONATE] != 0;
     report->index = numbers[INDEX];
     return true;
 }
@@ -111,14 +112,14 @@ void node_hurry_reports(struct node *node)
 static void send_report(struct node *node, uint64_t to, bool wants_answer)
 {
     struct node_report report = {.fitness = fitness_cause(&node->fitness),
-                                 .is_degraded = node_is(node, FITNESS_DATA_DEGRADED),
+                                 .cannot_donate = !node_may(node, MAY_DONATE),
                                  .wants_database = node_wants_database(node),
                                  .has_database =
                                      node_is(node, FITNESS_REPAIR_RECEIVED) || node_is_installing(node),
                                  .wants_answer = wants_answer,
                                  .has_agreed = node_has_agreed(node),
                                  .index = node_data_index(node)};
-    if (report.fitness == NODE_FIT && node_is(node, FITNESS_DISK_STALLED)) report.fitness = NODE_HUNG;
+    if (report.fitness == NODE_FIT && node_is_held_up(node)) report.fitness = NODE_HUNG;
     memcpy(report.digests, node_digests(node), sizeof(report.digests));
     struct buf *out = &node->scratch;
     buf_clear(out);
@@ -193,12 +194,13 @@ bool node_majority_serves(struct node *node)
     return count > cluster_voter_count(node->cluster) / 2;
 }
 
-bool node_has_donor(const struct node *node)
+bool node_has_donor(const struct node *node, uint64_t index)
 {
     for (const struct node_peer *peer = node->peers; peer < node->peers + node->peer_count; peer++) {
-        bool is_known = peer->reports == NODE_REPORTS_NOT_TAKEN || peer->reported_at != 0;
-        if (is_known && is_connected_voter(node, peer) && !node_report_needs_repair(&peer->report) &&
-            !peer->report.is_degraded)
+        bool is_far_enough = peer->reports == NODE_REPORTS_NOT_TAKEN ||
+                             (peer->reported_at != 0 && peer->report.index >= index);
+        if (is_far_enough && is_connected_voter(node, peer) && !node_report_needs_repair(&peer->report) &&
+            !peer->report.cannot_donate)
             return true;
     }
     return false;

@@ -9,8 +9,8 @@ struct node_peer;
 enum { NODE_HURRY_ELECTIONS = 2 }; /* election timeouts for which node_hurry_reports lasts */
 
 struct node_report {
-    enum node_fitness fitness; /* NODE_HUNG from FITNESS_DISK_STALLED on */
-    bool is_degraded;
+    enum node_fitness fitness; /* NODE_HUNG also if node_is_held_up */
+    bool cannot_donate;
     bool wants_database, has_database; /* for its repair: from the leader; received, and not yet installed */
     bool wants_answer;
     bool has_agreed; /* see node_has_agreed */
@@ -37,7 +37,7 @@ bool node_peer_is_unfit(struct node *node, uint64_t id);
 /* Whether this is another voter, and could serve this member's clients. */
 bool node_peer_serves(struct node *node, const struct node_peer *peer);
 bool node_majority_serves(struct node *node);
-/* Whether a voter is connected that has reported nothing wrong with its data. */
-bool node_has_donor(const struct node *node);
+/* Whether a voter is connected that has reported nothing wrong with its data, nor that they end before `index`. */
+bool node_has_donor(const struct node *node, uint64_t index);
 
 #endif

@@ -9,6 +9,7 @@
 #include "node/relist.h"
 #include "node/repair.h"
 #include "node/snapshot.h"
+#include "node/stall.h"
 
 #include <assert.h>
 
@@ -20,6 +21,8 @@ enum {
 
 struct node_healing {
     int64_t fault_since;
+    uint64_t fault_index; /* of the data at that time. A peer that never gets so far is no donor */
+    int64_t donor_seen_at;
     int64_t warn_at; /* of being degraded; 0: it has not been with this file */
     bool campaigns_late;
 };
@@ -30,7 +33,7 @@ void node_healing_init(struct node *node)
     fitness_init(&node->fitness);
     /* It may be a placeholder. The first run begins the repair. */
     if (backend_damage(node->backend) != NULL && !node->config.is_offline)
-        fitness_enter(&node->fitness, FITNESS_DATA_DAMAGED);
+        fitness_enter(&node->fitness, FITNESS_DATA_BROKEN);
 }
 
 void node_log_unfit(const struct node *node, const char *evidence)
@@ -56,56 +59,73 @@ bool node_withdraws(struct node *node)
 
 /* ---- the state of the data ---- */
 
-void node_give_up_data(struct node *node, enum fitness_state state, const char *evidence)
+/* Fails all requests and watches, and begins the repair. */
+static void give_up_data(struct node *node, enum fitness_state state, const char *evidence)
 {
     assert(node_is(node, FITNESS_REPAIR_NONE));
     fitness_enter(&node->fitness, state);
-    node->healing->fault_since = node->now;
+    node->healing->fault_since = node->healing->donor_seen_at = node->now;
     node->more = true;
     node_log_unfit(node, evidence);
-    if (state == FITNESS_DATA_DIVERGED) {
-        node_set_mark(node, NODE_MARK_DIVERGED, true);
-        metric_add(&node->metrics.divergences, 1);
-        backend_preserve(node->backend);
-        node_void_watches(node);
-    }
-
     node_fail_requests(node);
     node_drop_held_watches(node, NULL);
     watch_hub_abort_streams(node->watches);
-    backend_condemn(node->backend, evidence);
+    backend_tolerate_damage(node->backend, false);
     node_repair_begin(node);
 }
 
-void node_data_repaired(struct node *node)
+static void use_data_again(struct node *node, enum fitness_state state)
 {
     assert(node_needs_repair(node));
-    if (node_is(node, FITNESS_DATA_DIVERGED)) node_void_resumed_watches(node);
-    node_set_mark(node, NODE_MARK_DIVERGED, false);
-    fitness_enter(&node->fitness, FITNESS_DATA_SOUND);
+    fitness_enter(&node->fitness, state);
+    node->more = true;
     /* If nobody has taken over, no lease could be renewed meanwhile. */
     if (node->soft.role == RAFT_LEADER && node->applied_term == node->term)
         lessor_promote(node->lessor, node_election_timeout(node), node->now);
     node_log_fit(node, node->healing->fault_since);
 }
 
+void node_data_broken(struct node *node, const char *evidence)
+{
+    if (node_is(node, FITNESS_REPAIR_NONE))
+        give_up_data(node, FITNESS_DATA_BROKEN, evidence);
+    else if (node_is(node, FITNESS_DATA_DAMAGED))
+        fitness_enter(&node->fitness, FITNESS_DATA_BROKEN);
+    backend_condemn(node->backend, evidence);
+}
+
+void node_data_repaired(struct node *node)
+{
+    use_data_again(node, FITNESS_DATA_SOUND);
+}
+
 static void go_on_degraded(struct node *node, const char *damage)
 {
-    struct node_healing *healing = node->healing;
-    if (!node_is(node, FITNESS_DATA_DEGRADED)) {
-        fitness_enter(&node->fitness, FITNESS_DATA_DEGRADED);
-        backend_tolerate_damage(node->backend);
-        node_hurry_reports(node);
-    }
-    if (node->now < healing->warn_at) return;
-    healing->warn_at = node->now + WARNING_INTERVAL;
+    fitness_enter(&node->fitness, FITNESS_DATA_DEGRADED);
+    backend_tolerate_damage(node->backend, true);
+    node_hurry_reports(node);
+    if (node->now < node->healing->warn_at) return;
+    node->healing->warn_at = node->now + WARNING_INTERVAL;
     log_error(
         node->logger, "the database is damaged, and no other member offers a copy; serving what is intact",
         LOG_STRING("error", damage), LOG_STRING("path", backend_path(node->backend)),
         LOG_STRING(
             "advice",
-            "start the other members, if there are any. Otherwise run \"etcdctl defrag\"; if that fails, "
-            "stop this member and run \"etcdutl doctor\" on its data directory"));
+            "it may not start again. Start the other members, if any, or try \"etcdctl defrag\". Otherwise "
+            "export "
+            "what you need, stop it, and run \"etcdutl doctor\" on its data directory and your backups"));
+}
+
+/* The peer that seemed sound may have met damage at the same moment, or need a snapshot from this member. */
+static void keep_waiting_for_donor(struct node *node)
+{
+    struct node_healing *healing = node->healing;
+    if (node_has_donor(node, healing->fault_index) || node_is(node, FITNESS_REPAIR_RECEIVED) ||
+        node_is_installing(node))
+        healing->donor_seen_at = node->now;
+    if (node->now - healing->donor_seen_at < node_election_timeout(node)) return;
+    node_repair_cancel(node);
+    use_data_again(node, FITNESS_DATA_DEGRADED);
 }
 
 struct error *node_survive_damage(const struct node *node, struct error *error)
@@ -114,22 +134,34 @@ struct error *node_survive_damage(const struct node *node, struct error *error)
     return is_damage ? error_ignore(ERROR_CORRUPT, error) : error;
 }
 
+/* For data that are in use and consistent. */
+static void follow_damage(struct node *node, const char *damage)
+{
+    struct node_healing *healing = node->healing;
+    bool is_degraded = node_is(node, FITNESS_DATA_DEGRADED);
+    if (damage == NULL) { /* a repair or a defragmentation may have replaced the file */
+        if (is_degraded) fitness_enter(&node->fitness, FITNESS_DATA_SOUND);
+        if (healing->warn_at != 0) log_info(node->logger, "the database is no longer damaged");
+        healing->warn_at = 0;
+        return;
+    }
+
+    if (!is_degraded) healing->fault_index = node_data_index(node);
+    if (node_has_donor(node, is_degraded ? healing->fault_index : 0)) /* at first, the reports are old */
+        give_up_data(node, FITNESS_DATA_DAMAGED, damage);
+    else
+        go_on_degraded(node, damage);
+}
+
 struct error *node_notice_damage(struct node *node, struct error *error)
 {
     if (node->config.is_offline || node_backend_is_away(node)) return error;
     const char *damage = backend_damage(node->backend);
-    if (damage == NULL &&
-        node->healing->warn_at != 0) { /* a repair or a defragmentation has replaced the file */
-        node->healing->warn_at = 0;
-        fitness_enter(&node->fitness, FITNESS_DATA_SOUND);
-        log_info(node->logger, "the database is no longer damaged");
-    }
-    if (damage == NULL || !node_is(node, FITNESS_REPAIR_NONE)) return node_survive_damage(node, error);
-
-    if (error != NULL || node_needs_repair(node) || node_has_donor(node))
-        node_give_up_data(node, FITNESS_DATA_DAMAGED, damage);
-    else
-        go_on_degraded(node, damage);
+    bool has_started_broken = node_is(node, FITNESS_DATA_BROKEN) && node_is(node, FITNESS_REPAIR_NONE);
+    if (damage != NULL && (error != NULL || has_started_broken))
+        node_data_broken(node, damage);
+    else if (node_may(node, MAY_APPLY))
+        follow_damage(node, damage);
     return node_survive_damage(node, error);
 }
 
@@ -137,10 +169,15 @@ static void compare_data(struct node *node)
 {
     char evidence[NODE_EVIDENCE_SIZE];
     enum fitness_state state = node_compare(node, evidence);
-    if (state == FITNESS_DATA_DIVERGED)
-        node_give_up_data(node, state, evidence);
-    else if (!node_is(node, state) && !node_is(node, FITNESS_DATA_DEGRADED))
+    if (state == FITNESS_DATA_DIVERGED) {
+        node_set_mark(node, NODE_MARK_DIVERGED, true);
+        metric_add(&node->metrics.divergences, 1);
+        node_void_watches(node);
+        give_up_data(node, state, evidence);
+        backend_condemn(node->backend, evidence);
+    } else if (!node_is(node, state) && !node_is(node, FITNESS_DATA_DEGRADED)) {
         fitness_enter(&node->fitness, state);
+    }
 }
 
 /* ---- leadership ---- */
@@ -157,7 +194,7 @@ static void avoid_leading(struct node *node)
     if (status.soft_state.role != RAFT_LEADER || status.lead_transferee != RAFT_NONE ||
         node->now < node->leave_again_at)
         return;
-    if (node_hand_over(node) == NODE_HANDING_OVER)
+    if (node_can_be_succeeded(node) && node_hand_over(node) == NODE_HANDING_OVER)
         node->leave_again_at = node->now + 2 * node_election_timeout(node);
     node->more = node->more || raft_has_ready(node->raft);
 }
@@ -173,6 +210,7 @@ struct error *node_healing_run(struct node *node)
 {
     if (node->stopped || node->config.is_offline) return NULL;
     if (node_may(node, MAY_APPLY) && !node_is_installing(node)) compare_data(node);
+    if (node_is(node, FITNESS_DATA_DAMAGED)) keep_waiting_for_donor(node);
     if (!node_is(node, FITNESS_REPAIR_NONE)) TRY(node_repair_run(node));
 
     if (!node_may(node, MAY_LEAD) &&

@@ -1,8 +1,10 @@
 /* healing: what a member does about faults of its data (doc/healing.md). Private to src/node.
  *
- *     damage is found ─┬─ no peer offers a database ─▶ degraded: it goes on with the other pages
- *                      └─ one does, or a write has failed ─▶ damaged ──┬─▶ repair.c ─▶ sound
- *     a majority has other data (comparison.c) ────────────▶ diverged ─┘
+ *                                         degraded: it goes on with the other pages
+ *                          a peer offers a database ▼ ▲ none does
+ *     a read or the scrub meets damage ─────────▶ damaged ──┬─▶ repair.c ─▶ sound
+ *     a write or the start does ────────────────▶ broken ───┤
+ *     a majority has other data (comparison.c) ─▶ diverged ─┘
  *
  * A member that has given up its data still votes and acknowledges entries, because its log is sound. It even campaigns,
  * though after all others: if it has the longest log, nobody else can be elected until it has passed that on.
@@ -12,11 +14,11 @@
 
 #include "node/node_internal.h"
 
-/* Enters FITNESS_DATA_DAMAGED or FITNESS_DATA_DIVERGED: fails all requests and watches, and begins the repair. */
-void node_give_up_data(struct node *node, enum fitness_state state, const char *evidence);
+/* The data cannot be used again. Begins the repair, unless it is under way. */
+void node_data_broken(struct node *node, const char *evidence);
 void node_data_repaired(struct node *node);
 /* Acts on damage that anybody has found in the backend. If that has caused `error`, which may be NULL, the data may be
- * half changed, and are given up. Any other error is returned. */
+ * half changed, and are broken. Any other error is returned. */
 struct error *node_notice_damage(struct node *node, struct error *error) __attribute__((warn_unused_result));
 /* For work that can stop at any read without harm: drops an error that damage has caused. */
 struct error *node_survive_damage(const struct node *node, struct error *error)

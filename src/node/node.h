@@ -343,8 +343,9 @@ struct node_config {
 /* What a member must remember about its database, because the file does not show it (comparison.c). */
 enum node_mark {
     NODE_MARK_DIVERGED,
-    NODE_MARK_COPIED, /* it is another member's, and the rest have not confirmed it yet */
-    NODE_MARK_AGREED, /* it has once equaled the others', and has had checksums ever since */
+    NODE_MARK_COPIED,   /* it is another member's, and the rest have not confirmed it yet */
+    NODE_MARK_AGREED,   /* it has once equaled the others', and has had checksums ever since */
+    NODE_MARK_DISPUTED, /* it has differed from another member's, and was not confirmed since */
     NODE_MARKS,
 };
 

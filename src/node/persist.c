@@ -9,6 +9,7 @@
 #include "node/healing.h"
 #include "node/rejoin.h"
 #include "node/snapshot.h"
+#include "node/stall.h"
 #include "node/stand_in.h"
 
 #include <assert.h>
@@ -80,7 +81,7 @@ void node_leave_hung_disk(struct node *node)
     if (node_log_waits(node) < patience || !others_go_on || node->now < node->leave_again_at) return;
     log_warn(node->logger, "the disk of the log hangs; another member should take over as leader",
              LOG_DURATION("without-progress", node_log_waits(node)), LOG_CODE(SLOW_SYNC));
-    node_hand_over(node);
+    if (node_can_be_succeeded(node)) node_hand_over(node);
     node->leave_again_at = node->now + patience;
 }
 

@@ -5,9 +5,9 @@
 enum { TOLD_MAX = 1 << 16 };
 
 struct node_relist {
-    int64_t wrong_revision; /* the last one of the wrong data */
+    int64_t wrong_revision; /* no client has seen wrong data of a later one */
     int64_t until;
-    struct raft_ids told; /* a client and the checksum of a key, for each watch that was canceled */
+    struct raft_ids told; /* a client and the checksum of a range, for each watch that was canceled */
 };
 
 void node_relist_init(struct node *node)
@@ -25,10 +25,6 @@ void node_void_watches(struct node *node)
     node->relist->wrong_revision = mvcc_revision(node->store);
     watch_hub_void(node->watches);
     node_take_watch_messages(node);
-}
-
-void node_void_resumed_watches(struct node *node)
-{
     node->relist->until = node->now + RESUME_TIME;
     node->relist->told.count = 0;
 }
@@ -42,7 +38,8 @@ bool node_is_void_watch(struct node *node, uint32_t client, const struct watch_c
     if (watch->start_revision < mvcc_revision(node->store)) return true;
 
     /* Nothing was written since, so a client that has listed again asks for the same revision. It is told only once. */
-    uint64_t id = (uint64_t)client << 32 | crc32c(0, watch->key.data, watch->key.size);
+    uint64_t id =
+        (uint64_t)client << 32 | crc32c(backend_checksum(watch->range_end), watch->key.data, watch->key.size);
     if (raft_ids_contain(&relist->told, id) || relist->told.count == TOLD_MAX) return false;
     raft_ids_insert(&relist->told, id);
     return true;

@@ -8,10 +8,8 @@
 
 #include "node/node_internal.h"
 
-/* Cancels the watches that are open. Call it before the data are replaced. */
+/* Cancels the watches that are open. For a while, node_is_void_watch then finds those of clients that come back. */
 void node_void_watches(struct node *node);
-/* Call it afterwards. For a while, node_is_void_watch then finds the watches of clients that come back. */
-void node_void_resumed_watches(struct node *node);
 bool node_is_void_watch(struct node *node, uint32_t client, const struct watch_create *watch);
 void node_relist_deinit(struct node *node);
 

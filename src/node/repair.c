@@ -104,10 +104,15 @@ void node_repair_begin(struct node *node)
     repair->warn_at = node->config.repairs ? repair->ask_at + node->request_timeout : node->now;
 }
 
-void node_repair_end(struct node *node)
+void node_repair_cancel(struct node *node)
 {
     stop_feigning(node);
     fitness_enter(&node->fitness, FITNESS_REPAIR_NONE);
+}
+
+void node_repair_end(struct node *node)
+{
+    node_repair_cancel(node);
     metric_add(&node->metrics.repairs, 1);
     log_warn(node->logger, "this member has replaced its database by the leader's",
              LOG_STRING("cause", node_fitness_name(fitness_cause(&node->fitness))),
@@ -276,7 +281,7 @@ static bool may_have_donor(struct node *node)
 static struct error *require_donor(struct node *node)
 {
     struct node_repair *repair = node->repair;
-    if (may_have_donor(node)) {
+    if (node_is(node, FITNESS_DATA_DAMAGED) || may_have_donor(node)) {
         repair->hopeless_since = 0;
         return NULL;
     }
@@ -285,7 +290,8 @@ static struct error *require_donor(struct node *node)
     if (!has_waited && cluster_member_count(node->cluster) > 1) return NULL;
     return error_new(
         ERROR_CORRUPT, "the database %s is damaged (%s), and no other voter has a sound copy%s",
-        backend_path(node->backend), backend_damage(node->backend),
+        backend_path(node->backend),
+        backend_damage(node->backend) != NULL ? backend_damage(node->backend) : "see above",
         cluster_member_count(node->cluster) > 1
             ? ", so bring the data directories of all members together, and examine them in one command"
             : "");
@@ -300,7 +306,7 @@ static void warn_of_waiting(struct node *node)
     if (!node->config.repairs) {
         reason = "--self-heal is off";
         advice = "restart it with --self-heal=true";
-    } else if (!has_leader) {
+    } else if (!has_leader || !node_has_donor(node, 0)) {
         reason = "no member with sound data leads";
         advice = "start the other members. If they are lost, stop this one and run \"etcdutl doctor\" on its "
                  "data directory";

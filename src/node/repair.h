@@ -5,6 +5,7 @@
 #include "node/node_internal.h"
 
 void node_repair_begin(struct node *node);
+void node_repair_cancel(struct node *node);
 /* Another database was installed, by whichever path. */
 void node_repair_end(struct node *node);
 void node_repair_deinit(struct node *node);

@@ -319,7 +319,7 @@ static void begin_install(struct node *node, uint64_t index, bool keeps_log)
     node->snapshots->away_size_in_use = backend_size_in_use(node->backend);
     node->snapshots->install_index = index;
     node->snapshots->install_keeps_log = keeps_log;
-    if (node->config.repairs) node_set_mark(node, NODE_MARK_COPIED, true);
+    node_comparison_before_install(node);
     node->snapshots->install_collected = false;
 }
 
@@ -356,22 +356,18 @@ static void take_backend_back(struct node *node)
 void node_install_failed(struct node *node, const struct error *error)
 {
     take_backend_back(node);
-    backend_condemn(node->backend, error->text);
-    if (!node_is(node, FITNESS_REPAIR_NONE))
-        node_repair_begin(node);
-    else
-        node_give_up_data(node, FITNESS_DATA_DAMAGED, error->text);
+    if (!node_is(node, FITNESS_REPAIR_NONE)) node_repair_begin(node);
+    node_data_broken(node, error->text);
 }
 
 /* Raft has not seen this database, and the changes of members in it are skipped like all its entries. */
-static void give_members_to_raft(struct node *node)
+static struct error *give_members_to_raft(struct node *node)
 {
     struct raft_conf_state state = {0};
     cluster_conf_state(node->cluster, &state);
     struct error *error = raft_restore_conf_state(node->raft, node_data_index(node), &state);
-    if (error != NULL) backend_condemn(node->backend, error->text);
-    error_free(error);
     raft_conf_state_deinit(&state);
+    return error;
 }
 
 void node_installed(struct node *node, struct node_state *state)
@@ -380,10 +376,10 @@ void node_installed(struct node *node, struct node_state *state)
     node_jobs_restart(node);
     take_backend_back(node);
     node_exchange_state(node, state);
-    if (node->snapshots->install_keeps_log) give_members_to_raft(node);
-    node_forget_digests(node);
+    struct error *error = node->snapshots->install_keeps_log ? give_members_to_raft(node) : NULL;
     auth_tokens_forget_all(node->tokens); /* a skipped entry may have ended them */
     watch_hub_restore(node->watches, node->store);
+    node_comparison_after_install(node);
     node_observe_position(node, NODE_INSTALLED);
     node_doubt_proposals(node);
     node->removed = cluster_is_removed(node->cluster, node->config.member_id);
@@ -393,6 +389,8 @@ void node_installed(struct node *node, struct node_state *state)
     log_info(node->logger, "applied snapshot", LOG_UINT("current-applied-index", node->applied),
              LOG_INT("revision", mvcc_revision(node->store)));
     if (!node_is(node, FITNESS_REPAIR_NONE)) node_repair_end(node);
+    if (error != NULL) node_data_broken(node, error->text);
+    error_free(error);
 }
 
 uint64_t node_next_install(struct node *node)

@@ -14,16 +14,20 @@ enum {
     /* Request timeouts until watchers alone are a reason to withdraw. Their events are only late, and some clients
      * never resume a watch. */
     WATCH_TIMEOUTS = 3,
+    COMMIT_TIMEOUTS = 2, /* request timeouts until a commit is worth a warning */
 };
 
 /* Ticks are counted instead of time, so that a paused process does not blame its disk. */
 struct node_stall {
-    uint64_t index; /* a committed entry, which is timed until it is applied */
-    uint64_t apply_ticks,
-        last_apply_ticks; /* for which it has waited for a disk; the same of the one before */
+    uint64_t applied, batches; /* at the last tick */
+    uint64_t apply_ticks;      /* for which the next entry has waited for a disk */
+    uint64_t
+        last_apply_ticks; /* the same of the one before, so that one finished sync does not end a stall */
+    uint64_t commit_ticks;
     uint64_t fetch_ticks;
     uint64_t stand_in_ticks; /* of the current long run */
     bool holds_up_clients;   /* at some time during this stall */
+    bool has_warned;         /* of the current commit */
     int64_t hung_since;
 };
 
@@ -35,6 +39,22 @@ void node_stall_init(struct node *node)
 void node_stall_fetched(struct node *node)
 {
     node->stall->fetch_ticks = 0;
+}
+
+static bool log_hangs(const struct node *node)
+{
+    return node->config.repairs &&
+           node_log_waits(node) >= (STALL_ELECTIONS - 1) * node_election_timeout(node);
+}
+
+bool node_is_held_up(const struct node *node)
+{
+    return !node_is(node, FITNESS_DISK_SOUND) || log_hangs(node);
+}
+
+bool node_can_be_succeeded(struct node *node)
+{
+    return !log_hangs(node) || node_majority_serves(node);
 }
 
 static uint64_t request_timeouts(const struct node *node, uint64_t ticks)
@@ -73,16 +93,33 @@ static void judge(struct node *node, uint64_t ticks, const char *evidence)
 static void time_applying(struct node *node)
 {
     struct node_stall *stall = node->stall;
-    if (node->applied >= stall->index || node_needs_repair(node)) {
+    if (node->applied != stall->applied || node->applied >= MAX(node->committed, node->read_index) ||
+        node_needs_repair(node)) {
         stall->last_apply_ticks = stall->apply_ticks;
         stall->apply_ticks = 0;
-        stall->index = MAX(node->committed, node->read_index);
+        stall->applied = node->applied;
     } else if (!node_is_installing(node)) {
-        /* A member that catches up always has a write under way, but its disk finishes them. */
-        bool waits_for_log = stall->index > raft_memory_storage_last_index(node->log) &&
-                             node_log_waits(node) > node->config.tick;
+        bool waits_for_log =
+            node->applied >= raft_memory_storage_last_index(node->log) && node_log_waits(node) > 0;
         stall->apply_ticks += waits_for_log || node_backend_is_behind(node);
     }
+}
+
+/* No client may notice it for a long time, but snapshots and backups wait, and memory fills. */
+static void warn_of_long_commit(struct node *node)
+{
+    struct node_stall *stall = node->stall;
+    bool is_same =
+        stall->batches == node->batches_committed && node->batches_committed < node->batches_sealed;
+    stall->batches = node->batches_committed;
+    stall->commit_ticks = is_same ? stall->commit_ticks + 1 : 0;
+    uint64_t timeouts = request_timeouts(node, stall->commit_ticks);
+    if (timeouts >= COMMIT_TIMEOUTS && timeouts > request_timeouts(node, stall->commit_ticks - 1))
+        log_warn(node->logger, "the disk does not finish a commit of the database",
+                 LOG_STRING("path", backend_path(node->backend)),
+                 LOG_DURATION("without-progress", (int64_t)stall->commit_ticks * node->config.tick));
+    if (!is_same && stall->has_warned) log_info(node->logger, "the database is being committed again");
+    stall->has_warned = timeouts >= COMMIT_TIMEOUTS;
 }
 
 static bool has_client_in(const struct node *node, enum node_queue queue)
@@ -108,6 +145,8 @@ void node_stall_tick(struct node *node)
     stall->stand_in_ticks = 0;
     stall->fetch_ticks += node_is_fetching(node);
     time_applying(node);
+    warn_of_long_commit(node);
+    if (log_hangs(node)) node_hurry_reports(node);
 
     uint64_t apply_ticks = MAX(stall->apply_ticks, stall->last_apply_ticks);
     if (node_is(node, FITNESS_DISK_SOUND)) stall->holds_up_clients = false;

@@ -171,14 +171,9 @@ def test_the_doctor_finds_what_the_page_cache_hides_and_its_advice_works(sandbox
 def test_a_page_that_the_device_has_once_returned_wrong_is_read_again(sandbox, use):
     cluster = sandbox.cluster(1, NO_SCRUB)
     victim, device = cluster[0], on_a_device(sandbox, cluster)
-    victim.stop()
-    victim.start().freeze()
-    damage(victim, device)
-    with victim.db.open("rb", buffering=0) as file:
-        os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
-        os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_RANDOM)
-        if WRONG not in file.read():
-            pytest.skip("the kernel keeps the page")
+    victim.freeze()
+    damage(victim)
+    run("sync", victim.db)
     damage(victim, device, WRONG, RIGHT)
     victim.thaw()
     assert RIGHT.decode() in str(USES[use](victim.client)) and not victim.records(DEGRADED)
@@ -227,6 +222,17 @@ def test_a_degraded_member_heals_when_a_donor_returns(sandbox):
     for member in others:
         member.start()
     check_healed(cluster, victim)
+
+
+def test_members_that_all_meet_damage_at_once_go_on_with_what_is_intact(sandbox):
+    cluster = filled(sandbox.cluster(3, NO_SCRUB))
+    for member in cluster:
+        damage(member)
+    refusal(USES["compaction"], cluster[0].client)
+    for member in cluster:
+        member.wait_for_log(DEGRADED)
+    for member in cluster:
+        wait_for("a write", lambda member=member: member.connect().put(b"later"))
 
 
 def with_metrics_ports(sandbox, cluster):
@@ -361,6 +367,13 @@ def test_a_minority_with_other_data_stays_unfit_across_a_restart_until_it_has_he
     victim.stop()
     assert len(victim.start().records(UNFIT)) == 2
 
+    kept = Path(f"{victim.db}.diverged").read_bytes()
+    victim.kill()
+    (victim.data / "member/diverged").write_text("diverged 1\n")  # as after a crash at the end of the repair
+    victim.spawn()
+    check_healed(cluster, victim, 2)
+    assert Path(f"{victim.db}.diverged").read_bytes() == kept
+
 
 def test_a_copy_of_wrong_data_does_not_outvote_the_last_good_one_and_the_advice_works(sandbox):
     cluster = filled(sandbox.cluster(3)).confirm_data()
@@ -380,6 +393,7 @@ def test_a_copy_of_wrong_data_does_not_outvote_the_last_good_one_and_the_advice_
         os.remove(member.db)
     for member in edited, copy:
         assert member.start().client.hash_kv().hash == right
+    good.wait_for_log("no running member disputes")
 
 
 def test_the_archive_of_a_member_that_had_diverged_is_right_after_its_repair(sandbox):
@@ -443,6 +457,26 @@ def test_watchers_of_an_outvoted_member_list_again_once(sandbox, is_busy):
     renewed = watch_after(victim.client.revision())
     victim.client.put(b"z29")
     assert next(renewed).events
+
+
+def test_a_snapshot_does_not_destroy_disputed_data(sandbox):
+    cluster = filled(sandbox.cluster([ETCD35] * 3))
+    cluster.stop()
+    right = cluster[2]
+    for member in cluster:
+        member.release, member.flags = OURS, ["--snapshot-count=10", "--snapshot-catchup-entries=10"]
+        if member is not right:
+            edit(member, "key")
+    cluster.start()
+    wait_for("the dispute", (right.data / "member/disputed").exists)
+    cluster.stop()
+    for _ in range(2):  # after the second start, the log begins at a snapshot
+        for member in cluster.running():
+            member.stop()
+        cluster[0].spawn()
+        cluster[1].start().client.fill([(b"later", b"")] * 100)
+    right.start()
+    assert Path(f"{right.db}.diverged.keys").read_text() == "z29\n"
 
 
 def test_of_two_members_that_differ_neither_gives_up_its_data(sandbox):
@@ -549,6 +583,14 @@ def test_a_hung_database_that_no_client_waits_for_is_no_reason_to_withdraw(sandb
     victim = cluster.followers()[0]
     delay_syncs(victim, 0, 1000)
     holds_for("it serves", lambda: victim.client.put(b"key") and not victim.records(UNFIT), 8)
+    victim.wait_for_log("does not finish a commit")
+
+
+def test_a_log_that_is_very_slow_but_makes_progress_is_no_reason_to_withdraw(sandbox):
+    cluster = with_slow_disks(sandbox, sandbox.cluster(3))
+    victim, writes = cluster.followers()[0], []
+    delay_syncs(victim, 5, 0)
+    holds_for("it serves", lambda: writes.append(victim.client.later("put_", key=b"key")) or not victim.records(UNFIT), 11)
 
 
 @pytest.mark.parametrize("finder, healer", [(OURS, SIXTH_RELEASE), (SIXTH_RELEASE, OURS)])

@@ -13,7 +13,7 @@ static void check_round_trip(const struct node_report *sent)
     FUZZ_CHECK(heard.fitness == sent->fitness && heard.has_agreed == sent->has_agreed);
     FUZZ_CHECK(heard.wants_database == sent->wants_database && heard.has_database == sent->has_database);
     FUZZ_CHECK(heard.wants_answer == sent->wants_answer);
-    FUZZ_CHECK(heard.index == sent->index && heard.is_degraded == sent->is_degraded);
+    FUZZ_CHECK(heard.index == sent->index && heard.cannot_donate == sent->cannot_donate);
     for (size_t i = 0; i < NODE_DIGESTS && sent->digests[i].index != 0; i++) {
         FUZZ_CHECK(heard.digests[i].index == sent->digests[i].index);
         FUZZ_CHECK(heard.digests[i].value == sent->digests[i].value);
@@ -38,7 +38,7 @@ bool fuzz_seed(size_t number, struct buf *out)
                                  .wants_answer = (number & 4) != 0,
                                  .has_agreed = (number & 8) != 0,
                                  .index = 1000 + number,
-                                 .is_degraded = number % 3 == 0};
+                                 .cannot_donate = number % 3 == 0};
     for (size_t i = 0; i < number; i++) report.digests[i] = (struct node_digest){1000 - i, UINT64_MAX - i};
     check_round_trip(&report);
     node_report_encode(&report, out);

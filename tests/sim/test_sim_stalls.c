@@ -83,9 +83,27 @@ static void a_member_withdraws_only_if_its_clients_wait_and_a_majority_serves(vo
         }
 }
 
+static void a_stalled_leader_stays_if_no_other_could_be_elected(void **state)
+{
+    (void)state;
+    for (size_t hung = 1; hung < MEMBERS; hung++) {
+        struct story *story = begin(hung, (struct trial){.heals = true});
+        size_t leader = story_leader(story), follower = (leader + 1) % MEMBERS;
+        sim_member_set_write_time(sim_cluster_member(story->cluster, leader), 24 * HOUR);
+        story_put(story, follower, "committed", "without the leader's disk", 0);
+        for (size_t i = 1; i <= hung; i++)
+            sim_member_set_write_time(sim_cluster_member(story->cluster, (leader + i) % MEMBERS), 24 * HOUR);
+        write_for_a_while(story, follower);
+        assert_non_null(story_get(story, follower, "committed", false));
+        story_free(story);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_member_withdraws_only_if_its_clients_wait_and_a_majority_serves)};
+        cmocka_unit_test(a_member_withdraws_only_if_its_clients_wait_and_a_majority_serves),
+        cmocka_unit_test(a_stalled_leader_stays_if_no_other_could_be_elected),
+    };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -105,6 +105,8 @@ def test_without_a_donor_the_others_must_come_back(sandbox):
     cluster[2].stop()
     for member in cluster[:2]:
         damage(member, until="is not what was written")
+    for member in cluster[:2]:
+        member.wait_for_log("no other member offers a copy")
     refusal(cluster[1].client.delete, b"balance", prev_kv=True)
     only("member-unfit.no-donor", cluster, beside=["quorum-lost", "member-down", "restarts"], can_write=False)
 
