@@ -1,4 +1,4 @@
-/* snapshot: snapshots: saved, sent and received. Private to src/node. */
+/* snapshot: saves, sends and receives snapshots. Private to src/node. */
 #ifndef NODE_SNAPSHOT_H
 #define NODE_SNAPSHOT_H
 

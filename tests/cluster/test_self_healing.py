@@ -29,7 +29,8 @@ def filled(cluster):
     client = cluster.start()[0].client
     client.fill((b"a%d" % number, b"x" * 600) for number in range(30))
     client.put(b"account", RIGHT)
-    client.fill((b"z%d" % number, b"x" * 600) for number in range(30))
+    client.fill((b"z%d" % number, b"x" * 600) for number in range(29))
+    client.put(b"z29", b"x" * 600)  # the newest row, which edit() changes
     cluster.catch_up()
     for member in cluster:
         commit(member)
