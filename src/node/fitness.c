@@ -1,6 +1,7 @@
 #include "node/fitness.h"
 
 #include <assert.h>
+#include <stdatomic.h>
 
 #define TO(state) (1U << FITNESS_##state)
 #define ROW(aspect, state, vote, lead, apply, serve, donate, archive, next)                                  \
@@ -71,7 +72,7 @@ bool fitness_allows(const struct fitness *fitness, enum fitness_right right)
 {
     unsigned rights = right;
     for (enum fitness_aspect aspect = 0; aspect < FITNESS_ASPECTS; aspect++)
-        rights &= table[fitness->of[aspect]].rights;
+        rights &= table[atomic_load(&fitness->of[aspect])].rights;
     return rights != 0;
 }
 
