@@ -40,8 +40,8 @@ struct error *listener_new(struct loop *loop, const struct listener_config *conf
                            struct listener **listener) __attribute__((warn_unused_result));
 /* On the listener's loop. */
 void listener_start(struct listener *listener);
-/* Makes the kernel refuse connections, as if nobody listened, or ends that. The address stays bound. It has no effect
- * on a unix socket, which could not listen again. On the listener's loop. */
+/* Makes the kernel refuse connections, as if nobody listened, or ends that. It keeps its port, unless that
+ * was given as 0. It has no effect on a unix socket, which could not listen again. On the listener's loop. */
 void listener_refuse(struct listener *listener, bool refuses);
 /* Closes the socket; call it on the listener's loop. Open connections are not affected. The listener is freed
  * once all accepted sockets have reached their loops, so all loops must keep running until then. */
