@@ -89,11 +89,9 @@ def comes(members, *flags, says=""):
 
 
 def ends_and_is_heard(end, members, says):
-    """A member that ends waits only a moment for the others to hear why, so end() may have to be called again."""
-    def is_heard():
-        end()
-        return says in str(faults(look(members)))
-    wait_for(f"the others have heard {says!r}", is_heard)
+    """A member that ends waits only a moment for the others to hear why, so mark the test as timed."""
+    end()
+    assert says in str(faults(look(members)))
 
 
 def goes(rule, members, *flags):

@@ -133,7 +133,7 @@ class OnCall:
         self.done, command, advice = [], finding["next"] or "", finding["advice"]
         if command:
             self.type(at, f"etcdctl {command}")
-        if "rule " in command:  # a rule must end the trouble without the client's help, and without more room
+        if re.search("rule (cap|throttle)", command):  # a rule must end the trouble without the client's help, and without more room
             advice = advice.partition("if that is intended")[0]
         else:
             self.repair_outside(finding, broken)

@@ -21,30 +21,29 @@ ROOT = "--user=root:secret"
 only_ours = pytest.mark.parametrize("release", [OURS])  # etcd tells the cause only to its log
 
 
+@pytest.mark.timed
 @only_ours
 def test_an_orderly_stop_is_no_crash(cluster):
     victim = cluster.followers()[0]
     wait_for("they have heard of each other", lambda: look(cluster)["may_fail"] == 1)
-    ends_and_is_heard(lambda: (victim if victim.running else victim.start()).stop(), cluster, "member-down.stopped")
+    ends_and_is_heard(victim.stop, cluster, "member-down.stopped")
     first_is("member-down.stopped", cluster, health="DEGRADED")
 
 
+@pytest.mark.timed
 def test_a_restart_is_watched_to_its_end(cluster):
     victim = cluster.followers()[0]
-
-    def is_quiet():  # not at the first attempt if the machine stalls, or if the others miss its goodbye
-        victim.stop()
-        start = threading.Timer(2, victim.start)
-        start.start()
-        report = look(cluster)
-        was_back = victim.running
-        start.join()
-        assert was_back or report["health"] != "HEALTHY"
-        return all(finding["severity"] == "note" for finding in faults(report))
     wait_for("they have heard of each other", lambda: look(cluster)["may_fail"] == 1)
-    assert any(is_quiet() for _ in range(3))
+    victim.stop()
+    start = threading.Timer(2, victim.start)
+    start.start()
+    report = look(cluster)
+    was_back = victim.running
+    start.join()
+    assert was_back and all(finding["severity"] == "note" for finding in faults(report)), report
 
 
+@pytest.mark.timed
 @only_ours
 def test_port_taken(cluster):
     victim = cluster.followers()[0]
@@ -57,6 +56,7 @@ def test_port_taken(cluster):
     goes("member-failed", cluster)
 
 
+@pytest.mark.timed
 @only_ours
 def test_one_port_in_two_flags(cluster):
     victim = cluster.followers()[0]
@@ -64,6 +64,7 @@ def test_one_port_in_two_flags(cluster):
     ends_and_is_heard(lambda: victim.start_refused(f"--listen-peer-urls={victim.endpoint}"), cluster, "PORT_TWICE")
 
 
+@pytest.mark.timed
 @only_ours
 def test_restored_alone(cluster, sandbox):
     """It ends at its first contact with the others."""
@@ -79,6 +80,7 @@ def test_restored_alone(cluster, sandbox):
     assert (finding["member"], finding["resource"]) == (victim.name, "data")
 
 
+@pytest.mark.timed
 @only_ours
 def test_added_member_does_not_start(sandbox, release):
     cluster = sandbox.cluster(2).start()
@@ -96,14 +98,13 @@ def test_the_error_of_refused_calls_is_quoted(member):
     wait_for("the error is the cause", is_quoted)
 
 
+@pytest.mark.timed
 @only_ours
 @pytest.mark.parametrize(("number", "says"), [(signal.SIGHUP, "HANGUP"), (signal.SIGABRT, "SIGNALED")])
 def test_a_fatal_signal_is_told_and_still_ends_the_member(cluster, number, says):
     victim = cluster.followers()[0]
 
     def end():
-        if victim.process is None:
-            victim.start()
         wait_for("they have heard of each other", lambda: look(cluster)["may_fail"] == 1)
         resource.prlimit(victim.pid, resource.RLIMIT_CORE, (0, resource.getrlimit(resource.RLIMIT_CORE)[1]))
         victim.process.send_signal(number)
@@ -317,6 +318,15 @@ def test_timers_too_short(sandbox):
     cluster.network.delay(30)
     comes(cluster, says="timers-short")
     first_is("timers-short", cluster, says="25ms")
+
+
+@pytest.mark.soak
+def test_one_slow_link_is_not_blamed_on_the_timers(sandbox):
+    cluster = sandbox.cluster(3, network=sandbox.network(slow=True)).start()
+    cluster.followers()[0].place.delay(350)
+    comes(cluster, says="link-slow")
+    for _ in range(5):  # the measured round trip rises gradually
+        assert "timers-short" not in str(look(cluster)["findings"])
 
 
 @pytest.mark.soak

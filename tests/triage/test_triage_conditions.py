@@ -56,6 +56,7 @@ def test_the_volume_of_a_linked_database_is_watched(sandbox):
     first_is("disk-full", [member.start()])
 
 
+@pytest.mark.timed
 def test_a_member_that_does_not_start_tells_the_others_why(sandbox):
     cluster = sandbox.cluster(3, "--self-heal=false").start()
     victim = cluster.followers()[0]

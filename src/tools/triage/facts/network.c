@@ -62,6 +62,20 @@ static void gather_handshakes(const struct gathering *on)
         ADD_FACT(on, AWAIT_HANDSHAKES, .value = PATIENCE_SOME);
 }
 
+/* Whether some voter reaches a majority within this round trip. If so, the timers suit the cluster, and a member that is
+ * farther away has a slow link. */
+static bool has_quorum_within(const struct gathering *on, double round_trip)
+{
+    EACH_MEMBER (candidate, on) {
+        size_t votes = 1;
+        EACH_MEMBER (voter, on)
+            votes += voter != candidate && !voter->member->is_learner &&
+                     link_of(on->model, candidate->member, voter->member).round_trip <= round_trip;
+        if (!candidate->member->is_learner && 2 * votes > on->model->voters) return true;
+    }
+    return false;
+}
+
 void gather_replication(const struct gathering *on)
 {
     const struct model *model = on->model;
@@ -100,7 +114,8 @@ void gather_replication(const struct gathering *on)
 
     /* A candidate starts over at the election timeout, so the timeout must be well above a round trip. */
     const char *timeout = gather_setting(on, "election-timeout");
-    if (timeout != NULL && strtod(timeout, NULL) / 1e3 < 3 * nearest &&
+    double tolerated = timeout == NULL ? INFINITY : strtod(timeout, NULL) / 1e3 / 3;
+    if (nearest > tolerated && !has_quorum_within(on, tolerated) &&
         (model->leader == 0 || gather_has_symptoms(on)))
         ADD_FACT(on, TIMER_SHORT, .value = nearest, .text = timeout);
 }
