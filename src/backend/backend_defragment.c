@@ -150,9 +150,7 @@ static bool copy_goes_on(void *context, uint64_t written)
 
 void backend_stop_defragmenting(struct backend *backend)
 {
-    pthread_mutex_lock(&backend->write_lock);
-    backend->is_ending = true;
-    pthread_mutex_unlock(&backend->write_lock);
+    atomic_store(&backend->is_ending, true); /* without write_lock, which a hung commit holds */
 }
 
 static struct error *begin(struct backend *backend, struct backend_reader *reader)

@@ -81,7 +81,7 @@ struct backend {
     atomic_uint open_files;        /* `file`, and the replaced ones with or without readers */
     pthread_mutex_t write_lock;    /* held while writing to `file` */
     pthread_mutex_t defragment_lock;
-    bool is_ending;             /* no further defragmentation; under write_lock */
+    atomic_bool is_ending;      /* no further defragmentation */
     uint64_t generation;        /* number of files installed so far; under write_lock */
     struct recording recording; /* under write_lock */
     size_t written;             /* bytes of batches since pages were last released; under write_lock */

@@ -587,6 +587,17 @@ def test_a_hung_database_that_no_client_waits_for_is_no_reason_to_withdraw(sandb
     victim.wait_for_log("does not finish a commit")
 
 
+def test_a_member_with_a_hung_database_leaves_its_peers_when_told_to_stop(sandbox):
+    victim = with_slow_disks(sandbox, sandbox.cluster(3)).followers()[0]
+    delay_syncs(victim, 0, 1000)
+    victim.client.put(b"key")
+    victim.wait_for_log("does not finish a commit")
+    victim.process.terminate()
+    victim.wait_for_log("stopping serving peer traffic")
+    delay_syncs(victim, 0, 0)
+    victim.ended()
+
+
 def test_a_log_that_is_very_slow_but_makes_progress_is_no_reason_to_withdraw(sandbox):
     cluster = with_slow_disks(sandbox, sandbox.cluster(3))
     victim, writes = cluster.followers()[0], []
