@@ -82,6 +82,8 @@ class Scene:
         return [other], [victim, other]
 
     def restart(self, victim, *flags):
+        if victim.running:
+            victim.stop()  # a kill would be an incident of its own
         victim.kill()
         victim.flags += flags
         victim.spawn()

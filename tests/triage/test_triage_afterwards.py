@@ -22,13 +22,15 @@ from test_triage_generator import Bystander, faults_of, start_cluster
 
 BEFORE, DURING, AFTER = 8, 14, 7  # seconds. A time is right within five, and etcd takes five to notice a dead link
 
-# A wrong address is seen as the link that it breaks, a stopped process as one without CPU, and a slow link as short timers.
-ALSO_RIGHT = {"peer_url_wrong": "link", "listens_on_loopback": "link", "stopped": "processor", "link_slow": "settings"}
+# A wrong address is seen as the link that it breaks, and a stopped process as one without CPU.
+ALSO_RIGHT = {"peer_url_wrong": "link", "listens_on_loopback": "link", "stopped": "processor"}
 # A recorder lacks what does not reach its member, single keys, and the true time. The timeline must only not blame anybody else.
 UNRECORDED = {"client_port_blocked", "client_url_wrong", "listens_on_loopback", "hot_key", "clock_wrong"}
 # And of these, etcd logs nothing or only symptoms, at least in some draws.
 UNLOGGED = UNRECORDED | {"packets_lost", "link_slow", "link_flaps", "disk_slow", "throttled", "paused", "stopped", "connections_left_open",
-                         "descriptor_limit_lowered", "setting_differs", "flood", "reads_everything", "bad_requests"}
+                         "descriptor_limit_lowered", "setting_differs", "flood", "reads_everything", "bad_requests", "proxy_in_environment"}
+# These can end before they harm a client. Then they are no incident.
+MAY_BE_HARMLESS = {"flood", "setting_differs"}
 
 
 def restart_one_by_one(cluster):
@@ -120,7 +122,8 @@ def draw(release, seed, fault):
         timeline = ask(cluster, truth)
     result = judge(timeline, truth)
     print("\ndraw", json.dumps({**truth, **result}))
-    parts = ["honest", "rolling"] + ["cause", "member", "time"] * (truth["fault"] not in (UNRECORDED if release.ours else UNLOGGED))
+    untold = (UNRECORDED if release.ours else UNLOGGED) | (set() if truth["felt"] else MAY_BE_HARMLESS)
+    parts = ["honest", "rolling"] + ["cause", "member", "time"] * (truth["fault"] not in untold)
     assert all(result[part] for part in parts), json.dumps(timeline["episodes"], indent=1)
 
 

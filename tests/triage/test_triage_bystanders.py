@@ -66,7 +66,8 @@ def test_a_rule_is_offered_only_while_others_are_slowed(sandbox):
     assert not (found["next"] or "").startswith("rule")
 
 
-def test_a_forgotten_cap_is_in_the_first_lines_and_in_the_timeline(member):
+def test_a_forgotten_cap_is_in_the_first_lines_and_in_the_timeline(sandbox):
+    member = sandbox.member().start()
     client = Outsider(member, NOISY).repeat(lambda client, turn: client.put(f"/app/{turn}"), 0.1)
     member.ctl("rule", "cap", "prefix:/app/", "--keys=1", "--name=forgotten")
     wait_for("it is refused", lambda: client.refused)
