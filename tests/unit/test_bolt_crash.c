@@ -120,6 +120,29 @@ static void a_power_cut_at_any_write_or_sync_leaves_the_old_or_the_new_state(voi
     fs_sim_free(cut.disk);
 }
 
+/* After a kill, the newest state may be only in the page cache. */
+static void a_kill_and_a_later_power_cut_leave_a_sound_state(void **state)
+{
+    (void)state;
+    for (uint64_t operations = 0; operations < 12; operations++) {
+        struct cut cut = {.disk = fs_sim_new(&(struct fs_sim_options){.seed = 3, .file_size = 16 << 20})};
+        struct bolt *db;
+        must(bolt_open(fs_sim_fs(cut.disk), path, NULL, &db));
+        must(write_state(db, 1));
+        fs_sim_cut_power_after(cut.disk, operations);
+        error_free(write_state(db, 2));
+        error_free(bolt_close(db));
+        fs_sim_kill(cut.disk);
+
+        must(bolt_open(fs_sim_fs(cut.disk), path, NULL, &db));
+        cut.acknowledged = read_state(db);
+        fs_sim_set_hook(cut.disk, try_power_cut, &cut);
+        must(write_state(db, cut.acknowledged + 1));
+        must(bolt_close(db));
+        fs_sim_free(cut.disk);
+    }
+}
+
 /* Makes many commits and cuts the power anywhere, so that pages are reused that were freed long ago. */
 static void the_file_stays_sound_after_many_crashes(void **state)
 {
@@ -199,6 +222,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_power_cut_at_any_write_or_sync_leaves_the_old_or_the_new_state),
+        cmocka_unit_test(a_kill_and_a_later_power_cut_leave_a_sound_state),
         cmocka_unit_test(the_file_stays_sound_after_many_crashes),
         cmocka_unit_test(without_the_newest_meta_page_the_previous_state_is_read),
         cmocka_unit_test(any_failing_operation_leaves_the_old_or_the_new_state),
