@@ -82,7 +82,8 @@ def test_a_forgotten_cap_is_in_the_first_lines_and_in_the_timeline(sandbox):
 
 
 @pytest.mark.soak
-def test_stops_at_the_period_of_kubeadms_liveness_probe_are_reported(cluster):
+def test_stops_at_the_period_of_kubeadms_liveness_probe_are_reported(sandbox):
+    cluster = sandbox.cluster(3).start()
     for _ in range(4):
         time.sleep(83)
         cluster[0].stop()

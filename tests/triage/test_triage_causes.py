@@ -1,7 +1,9 @@
 """Faults that look like others: the finding must name the cause, and its advice must fit."""
 import os
+import re
 import resource
 import shlex
+import shutil
 import signal
 import socket
 import threading
@@ -120,16 +122,26 @@ def test_a_fatal_signal_ends_a_member_whose_main_thread_hangs(member):
     assert member.ended() == -signal.SIGHUP
 
 
+def start_with_own_library(member):
+    """Returns a function that crashes the member with SIGBUS, by truncating a library that it has mapped."""
+    original = re.search(r"/\S+/libnghttp2\S+", run("ldd", member.release.etcd).stdout)[0]
+    library = shutil.copy(original, member.sandbox.path("library.so"))
+    member.env["LD_PRELOAD"] = str(library)
+    member.start()
+
+    def crash():
+        os.truncate(library, 0)
+        refusal(member.client.everything)
+    return crash
+
+
 @pytest.mark.soak
 def test_the_first_process_of_a_container_ends_by_its_fault(sandbox):
     """An exit status would leave no core dump."""
     need_root("make a namespace")
-    member = sandbox.member(wrapper=["prlimit", "--core=0", "unshare", "--pid", "--kill-child"],
-                            env={"ASAN_OPTIONS": "handle_sigbus=0"}).start()
-    member.client.fill((b"%d" % number, bytes(9000)) for number in range(100))
-    member.ctl("defrag")
-    os.truncate(member.db, 8192)
-    refusal(member.client.everything)
+    member = sandbox.member(wrapper=["prlimit", "--core=0", "unshare", "--pid", "--kill-child"], release=OPTIMIZED)
+    crash = start_with_own_library(member)
+    crash()
     assert member.ended() == -signal.SIGBUS
 
 
@@ -137,11 +149,10 @@ def test_the_first_process_of_a_container_ends_by_its_fault(sandbox):
 def test_a_crash_is_told_and_still_ends_the_member(sandbox):
     cluster = sandbox.cluster([OPTIMIZED] * 3).start()
     victim = cluster.followers()[0]
-    victim.client.fill((b"%d" % number, bytes(9000)) for number in range(100))
-    victim.ctl("defrag")
+    victim.stop()
+    crash = start_with_own_library(victim)
     wait_for("they have heard of each other", lambda: look(cluster)["may_fail"] == 1)
-    os.truncate(victim.db, 8192)
-    refusal(victim.client.everything)
+    crash()
     assert victim.ended() == -signal.SIGBUS
     first_is("member-failed", cluster, sign="DISK_FAILS")
 
@@ -177,6 +188,7 @@ def test_a_member_has_moved(cluster, sandbox):
     goes("peer-url-wrong", cluster)
 
 
+@only_ours
 def test_a_default_peer_url_is_not_taken_for_a_move(cluster, sandbox):
     victim = cluster.followers()[0]
     victim.stop()
@@ -186,6 +198,7 @@ def test_a_default_peer_url_is_not_taken_for_a_move(cluster, sandbox):
     assert "localhost" not in str(first_is("peer-url-wrong.listener", cluster)["next"])
 
 
+@only_ours
 def test_the_next_command_runs_as_it_is_printed(member):
     name = r"CORP\Jo Smith"
     member.ctl("rule", "block", "prefix:/old/")  # its note has a next command

@@ -18,6 +18,12 @@ COMMITS_SOON = "--backend-batch-interval=10ms"
 REFUSALS = {"calls-refused", "client-fails"}
 
 
+@pytest.fixture
+def release():
+    """etcd has no rules."""
+    return OURS
+
+
 def finding(member, name, command="", *flags):
     """Waits for a finding with this id whose next command begins so."""
     def found():

@@ -188,6 +188,7 @@ def test_its_rules_and_settings_can_be_changed(sandbox, certificates, secure):
     cluster[1].wait_for_log("a setting is overridden")
 
 
+@pytest.mark.parametrize("release", [OURS])
 def test_it_shows_no_data_to_an_early_connection(cluster):
     cluster[0].client.put(b"key", b"secret")
     waiting = alone_after_power_cut(cluster)
