@@ -22,7 +22,7 @@ QUOTA = str(8 << 30), "override"
 
 def manual(page, start):
     """The first command on a page that starts so."""
-    return re.search(rf"^ *({re.escape(start)}(?:.*\\\n)*.*)", (SOURCE / f"doc/{page}.md").read_text(), re.M)[1]
+    return re.search(rf"^[ $]*({re.escape(start)}(?:.*\\\n)*.*)", (SOURCE / f"doc/{page}.md").read_text(), re.M)[1]
 
 
 def recipe(verb):
@@ -237,7 +237,7 @@ def test_planned_jobs_fail_no_request_and_each_slip_is_caught(sandbox):
     assert not any(first_ca in sandbox.path(f"etc{home}/etcd/tls/ca.crt").read_text() for home in homes.values())
     assert not list(sandbox.folder.glob("certificates/*/join.sh"))
 
-    admin.do([manual("members", "etcdctl member ok-to-stop m3").replace("0.0.3", "0.0.5")])
+    admin.do([manual("members", "etcdctl member ok-to-stop m3 --wait").replace("0.0.3", "0.0.5")])
     assert sorted(member["name"] for member in admin.members()) == ["m1", "m2", "m4"]
     admin.writer.stop()
     print(admin.writer.log().count("put at"), "writes")
