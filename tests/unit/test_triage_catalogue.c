@@ -406,7 +406,7 @@ static void the_advice_fits_the_role_and_the_server(void **state)
         bool is_original;
         const char *command, *advice;
     } cases[] = {
-        {"disk-slow", 0, false, "--endpoints=m1 move-leader m2", "disk"},
+        {"disk-slow", 0, false, "--endpoints=m1 move-leader m2", "send its clients"},
         {"disk-slow", 1, false, "", "disk"},
         {"no-space.smaller", 1, false, "config set quota-backend-bytes=words", "config set"},
         {"no-space.smaller", 1, true, "", "--quota-backend-bytes=words"},

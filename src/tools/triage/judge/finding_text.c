@@ -194,7 +194,9 @@ static enum next choose_restraint(const struct facts *facts, const struct match 
                ". No command is offered to hold it back, because that would also hit {text}");
     } else {
         if (restraint == NEXT_RULE)
-            advise(finding, &phrase, ". The next command holds the client back for an hour");
+            advise(finding, &phrase,
+                   ". The next command holds the client back for an hour. If it is a proxy, that includes "
+                   "everybody who sends such calls through it");
         return restraint;
     }
     return row->next == NEXT_KILL ? NEXT_NONE : row->next;
@@ -226,6 +228,10 @@ static void write_command(const struct phrase *phrase, const struct model_verdic
         if (line.size < sizeof(finding->command)) memcpy(finding->command, buf_string(&line), line.size + 1);
         finding->command_effects = entry->effects;
         finding->offers_rule = next == NEXT_RULE;
+        if (next == NEXT_HAND_OVER)
+            advise(finding, phrase,
+                   ". Before the next command, send its clients to the other members: as a follower it can "
+                   "fall behind");
         if (lacks_root) show(finding, facts, facts_own(facts, FACTS_CLUSTER, F_LACKS_ROOT));
     }
     buf_deinit(&line);
