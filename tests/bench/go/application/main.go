@@ -41,7 +41,10 @@ func main() {
 		config.TLS.RootCAs.AppendCertsFromPEM(authority)
 	}
 	client, err := clientv3.New(config)
-	check(err)
+	for ; err != nil; client, err = clientv3.New(config) { // a fault may interrupt the first login
+		log.Print(err)
+		time.Sleep(period)
+	}
 	roles := map[string]func(*clientv3.Client){"writer": write, "locker": lock, "watcher": watch, "lister": list}
 	roles[*role](client)
 	select {}
