@@ -191,6 +191,13 @@ static void the_figures_go_on_as_the_paper_tells(void **state)
     assert_leads_to("figure 8e", "not impossible and safe 2 2 and not electable S5");
 }
 
+static void a_failed_put_or_longer_timeouts_are_no_lack_of_progress(void **state)
+{
+    (void)state;
+    assert_leads_to("logs 1 leader / 1 / 1\ntimeouts 2000 3000\ndrop reply\nprogress\nrun 20s", "not broken");
+    assert_leads_to("logs 1 / 1 / 1\nprogress\ntimeouts 3000 5000\nlatency 500\nrun 30s", "not broken");
+}
+
 static void a_typed_leader_knows_what_its_commit_index_rests_on(void **state)
 {
     (void)state;
@@ -562,6 +569,7 @@ int main(int count, char **arguments)
         cmocka_unit_test(a_state_that_cannot_occur_has_its_reason_and_runs),
         cmocka_unit_test(what_is_left_out_is_chosen_so_that_the_state_can_occur),
         cmocka_unit_test(the_figures_go_on_as_the_paper_tells),
+        cmocka_unit_test(a_failed_put_or_longer_timeouts_are_no_lack_of_progress),
         cmocka_unit_test(a_typed_leader_knows_what_its_commit_index_rests_on),
         cmocka_unit_test(every_mode_is_named_and_has_a_way_back),
         cmocka_unit_test(the_answers_name_voters_and_rivals),
