@@ -92,6 +92,6 @@ def test_systemd_reads_the_same_value(tmp_path):
         values = ctypes.POINTER(ctypes.c_char_p)()
         assert systemd.load_env_file(None, bytes(file), ctypes.byref(values)) == 0
         if (ours := checked_name(file)) and (theirs := values[0].decode().partition("=")[2]).isprintable():
-            assert ours == theirs, file.read_bytes()
+            assert ours == (theirs or "default"), file.read_bytes()  # an empty variable counts as unset
             compared += 1
     assert compared > 100
