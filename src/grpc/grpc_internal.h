@@ -140,8 +140,11 @@ struct grpc_connection {
     bool answered; /* we have sent HEADERS or DATA since the client's last ping */
     bool settings_sent, settings_received;
     bool announced, final_goaway; /* shutdown steps */
-    bool closing;                 /* ignores further input */
-    bool output_full;             /* the peer does not read, so we stop reading too */
+    struct {
+        int64_t since, delivered;
+    } transfer;       /* at shutdown: the starting point for measuring the client's speed */
+    bool closing;     /* ignores further input */
+    bool output_full; /* the peer does not read, so we stop reading too */
     bool input_stopped;
     bool is_narrow;        /* streams begin with NARROW_WINDOW */
     size_t early;          /* bytes received for calls that wait for memory */
@@ -160,7 +163,7 @@ void connection_close(struct grpc_connection *connection, struct error *error);
 /* Sends GOAWAY with this code and debug data, then closes the connection. */
 void connection_reject(struct grpc_connection *connection, uint32_t code, const char *debug);
 void connection_shut_down(struct grpc_connection *connection);
-/* Refuses further calls, and closes the connection unless it is owed an answer. */
+/* Refuses further calls, and closes the connection unless it is owed an answer that can still arrive. */
 void connection_dismiss(struct grpc_connection *connection);
 void connection_stream_gone(struct grpc_connection *connection);
 /* The stream of a call is gone, but the call is still being processed; connection_forget reports the end of

@@ -124,9 +124,9 @@ void grpc_server_drain(struct grpc_server *server);
 void grpc_server_disconnect(struct grpc_server *server);
 
 /* Shuts down gracefully. Each connection gets two GOAWAY frames, a warning and a final one, and closes when
- * its calls have ended. After `drain` nanoseconds, only those stay that are owed an answer, and after
- * config.answer_time the rest is closed by force. `done` runs once on the loop when no connection and no reference to a
- * call is left. New transports are closed. */
+ * its calls have ended. After `drain` nanoseconds, only those stay that are owed an answer and read fast enough to get
+ * it within config.answer_time. Then the rest is closed by force. `done` runs once on the loop when no connection and
+ * no reference to a call is left. New transports are closed. */
 void grpc_server_close(struct grpc_server *server, int64_t drain, void (*done)(void *context), void *context);
 
 /* Any thread. */

@@ -17,13 +17,16 @@
 #include "http/http2_output.h"
 
 #include <assert.h>
+#include <math.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
-#define FULL_WAIT   (2 * SECOND)
-#define GOAWAY_WAIT SECOND
-#define PING_PACE   (10 * MILLISECOND)
-#define PING_WAIT   (50 * MILLISECOND)
-#define TWO_HOURS   (7200 * SECOND)
+#define FULL_WAIT    (2 * SECOND)
+#define GOAWAY_WAIT  SECOND
+#define PING_PACE    (10 * MILLISECOND)
+#define PING_WAIT    (50 * MILLISECOND)
+#define SPEED_SAMPLE SECOND
+#define TWO_HOURS    (7200 * SECOND)
 
 enum { PING_STRIKES_MAX = 2 };
 /* A connection writes about OUTPUT_HIGH bytes in one turn of the loop, and only this many of those that have
@@ -366,12 +369,28 @@ static void on_goaway_time(struct loop *loop, struct loop_timer *timer)
     final_goaway(CONTAINER(timer, struct grpc_connection, goaway));
 }
 
+static void start_measuring(struct grpc_connection *connection)
+{
+    connection->transfer.since = clock_monotonic();
+    connection->transfer.delivered = transport_delivered(connection->transport);
+}
+
+/* Estimates how many more bytes the client can receive before the server closes all connections by force. */
+static double deliverable_bytes(const struct grpc_connection *connection)
+{
+    int64_t now = clock_monotonic(), elapsed = now - connection->transfer.since;
+    if (elapsed < SPEED_SAMPLE) return INFINITY;
+    int64_t delivered = transport_delivered(connection->transport) - connection->transfer.delivered;
+    return (double)MAX(delivered, 0) / (double)elapsed * (double)(connection->server->cut_at - now);
+}
+
 /* Waits for the answer to a ping between the two GOAWAY frames, so that calls already on their way still
  * arrive. */
 void connection_shut_down(struct grpc_connection *connection)
 {
     if (connection->announced || connection->closing) return;
     connection->announced = true;
+    start_measuring(connection);
     nghttp2_submit_shutdown_notice(connection->session);
     nghttp2_submit_ping(connection->session, NGHTTP2_FLAG_NONE, NULL);
     struct loop *loop = connection->server->loop;
@@ -385,8 +404,13 @@ void connection_dismiss(struct grpc_connection *connection)
     if (connection->closing) return;
     final_goaway(connection);
     if (!LIST_EMPTY(&connection->exchanges)) return;
-    LIST_FOREACH (call, &connection->calls, link)
-        if (call->method == NULL || !call->method->is_endless) return;
+
+    if (connection->queued_large == 0) start_measuring(connection);
+    double deliverable = deliverable_bytes(connection);
+    LIST_FOREACH (call, &connection->calls, link) {
+        bool is_endless = call->method != NULL && call->method->is_endless;
+        if (!is_endless && (double)call->output.size <= deliverable) return;
+    }
     connection_reject(connection, NGHTTP2_NO_ERROR,
                       ""); /* a reset could destroy the last answers on their way */
 }

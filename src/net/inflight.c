@@ -8,7 +8,6 @@
 
 #include <assert.h>
 #include <stdlib.h>
-#include <sys/ioctl.h>
 #include <sys/param.h>
 
 enum {
@@ -118,18 +117,10 @@ static void evict(struct inflight *inflight, const char *reason)
     transport_close(inflight->transport, NULL);
 }
 
-/* On a slow link, the kernel takes more output only every few seconds. Its own queue shrinks all the time. */
-static int64_t delivered_bytes(struct transport *transport)
-{
-    int queued = 0;
-    (void)ioctl(transport_socket(transport), TIOCOUTQ, &queued);
-    return (int64_t)transport_accepted(transport) - queued;
-}
-
 static void check_progress(struct inflight *inflight)
 {
     const struct progress before = inflight->before;
-    const struct progress now = {delivered_bytes(inflight->transport), inflight->transport->bytes_read,
+    const struct progress now = {transport_delivered(inflight->transport), inflight->transport->bytes_read,
                                  budget_shortage(&inflight->requests) +
                                      budget_shortage(&inflight->responses) +
                                      budget_shortage(&inflight->small_responses)};

@@ -6,6 +6,7 @@
 
 #include <assert.h>
 #include <stdlib.h>
+#include <sys/ioctl.h>
 
 /* When finishing, give up if the peer accepts no data for this time. */
 #define FINISH_STALL_LIMIT   (10 * SECOND)
@@ -91,6 +92,13 @@ uint64_t transport_accepted(struct transport *transport)
 {
     if (transport->operations->accepted == NULL) return transport->bytes_written;
     return transport->operations->accepted(transport);
+}
+
+int64_t transport_delivered(struct transport *transport)
+{
+    int queued = 0;
+    (void)ioctl(transport_socket(transport), TIOCOUTQ, &queued);
+    return (int64_t)transport_accepted(transport) - queued;
 }
 
 int transport_socket(struct transport *transport)

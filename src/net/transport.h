@@ -128,6 +128,9 @@ static inline size_t transport_pending(const struct transport *transport)
 }
 /* The number of bytes that the kernel has accepted, including parts of a write and the overhead of TLS. */
 uint64_t transport_accepted(struct transport *transport);
+/* Those of them that the peer has acknowledged. On a slow link this grows steadily, while the kernel accepts more
+ * output only every few seconds. */
+int64_t transport_delivered(struct transport *transport);
 /* The descriptor of the socket below all layers, only for reading its statistics; negative: there is none. */
 int transport_socket(struct transport *transport);
 /* For how long output has been waiting without the kernel accepting a byte. Call it at intervals: the time

@@ -1,12 +1,13 @@
 """A member that has to stop finishes what it has accepted, and does not wait for work that nobody needs any more."""
 import os
+import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from harness.client import refusal, rpc
 from harness.ports import free_port
-from harness.raw_http2 import DATA, END_HEADERS, END_STREAM, GOAWAY, HEADERS, Raw, frame, grpc_message, request_headers
-from harness.waiting import wait_for
+from harness.raw_http2 import DATA, END_HEADERS, END_STREAM, GOAWAY, HEADERS, WINDOW_UPDATE, Raw, frame, grpc_message, request_headers
+from harness.waiting import LIMIT, wait_for
 from harness.wire import message
 
 
@@ -41,6 +42,29 @@ def test_requests_that_wait_for_a_slow_quorum_outlast_the_watches(sandbox):
         leader.thaw()
         assert put.result().header.revision and get.result().header.revision and json_put.result().status == 200
     member.stopped()
+
+
+@pytest.mark.timed
+@pytest.mark.parametrize(("seconds_to_read", "arrives"), [(2, True), (60, False)])
+def test_a_stop_waits_for_a_long_list_only_if_it_can_arrive_in_time(sandbox, seconds_to_read, arrives):
+    """Clients that know only this member wait for its restart meanwhile."""
+    member, size, received = sandbox.member().start(), 2000000, 0
+    member.client.fill((key, bytes(size // 2)) for key in (b"a", b"b"))
+    with Raw(member) as raw:
+        raw.send(frame(HEADERS, END_HEADERS, 1, request_headers(b"/etcdserverpb.KV/Range")) +
+                 frame(DATA, END_STREAM, 1, grpc_message(message({1: b"a", 2: b"c"}))))
+        for piece in (len(payload) for kind, _, _, payload in raw.frames(LIMIT) if kind == DATA):
+            if not received:
+                member.process.terminate()
+                began = time.monotonic()
+            received += piece
+            time.sleep(max(0, began + seconds_to_read * received / size - time.monotonic()))
+            raw.send(b"".join(frame(WINDOW_UPDATE, 0, stream, piece.to_bytes(4, "big")) for stream in (0, 1)))
+    member.stopped()
+    if arrives:
+        assert received > size
+    else:
+        assert received < 65535 + 4 * size / seconds_to_read  # the first window, and less than the stop's five seconds
 
 
 @pytest.mark.timed
