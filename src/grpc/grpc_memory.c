@@ -10,7 +10,7 @@
 #include <sys/param.h>
 
 enum {
-    CALL_BYTES = 4096,     /* the state of a call in all layers, and a small response */
+    CALL_BYTES = 1024,     /* what a running call needs beyond a waiting one, including a small response */
     DECODED_MAX = 1 << 16, /* a large request consists of values, which are not copied */
     GZIP_RATIO_MAX = 1000,
     EARLY_MAX = 256 * 1024, /* of a connection's waiting calls, before the window narrows */

@@ -87,6 +87,16 @@ def test_a_long_list_holds_up_neither_small_calls_nor_another_connection_of_its_
 
 
 @pytest.mark.timed
+def test_a_burst_of_small_writes_does_not_wait_for_memory_while_the_quorum_is_slow(sandbox):
+    cluster = sandbox.cluster(1, f"--max-inflight-bytes={32 << 20}", "--election-timeout=20000").start()
+    leader, follower = cluster[0], cluster.join()
+    follower.freeze()
+    with h2.Raw(leader) as raw:
+        raw.send(b"".join(call(stream, b"KV/Put", rpc.PutRequest(key=b"key", value=bytes(100))) for stream in range(1, 2000, 2)))
+        wait_for("all are proposed", lambda: leader.metric("etcd_server_proposals_pending") >= 1000)
+        follower.thaw()
+
+
 def test_a_slow_reader_is_not_cut_off_for_those_who_wait(member):
     member.client.fill((b"data/large/%d" % number, bytes(1000000)) for number in range(20))
     with contextlib.ExitStack() as connections:
