@@ -12,7 +12,11 @@ import pytest
 from harness.programs import ETCD35, ETCD36, ETCD37, FIFTH_RELEASE, OURS, Release
 
 from . import scenario, trial
-from .verdict import TOLERANCES, Figures, figures_of, judge
+from .verdict import figures_of, judge, pair_up
+
+REPEATS = 2  # of a loss, before it is reported; client libraries choose their delays and windows at random
+Figure = tuple[Release, str, str]  # the control, the stream and the figure's name
+Results = dict[Figure, tuple[float, float]]  # our value and the control's
 
 
 def release_in(folder: str) -> Release:
@@ -27,27 +31,27 @@ def newest_etcd() -> Release:
     sys.exit("compare: there is no etcd to compare with: run tests/get-etcd, or set ETCD37_BIN")
 
 
-def pair_up(ours: dict[str, Figures], theirs: dict[str, Figures]) -> dict[tuple[str, str], tuple[float, float]]:
-    """Both values of each figure, by stream and name."""
-    silence = figures_of([], 0, scenario.SECONDS)
-    return {(stream, name): (ours.get(stream, silence)[name], theirs.get(stream, silence)[name])
-            for stream in sorted({*ours, *theirs}) for name in TOLERANCES}
-
-
-def measure(chosen: scenario.Scenario, ours: Release, controls: list[Release]) -> dict[tuple[Release, str, str], tuple[float, float]]:
+def measure(chosen: scenario.Scenario, ours: Release, controls: list[Release]) -> Results:
     own, *others = trial.run(chosen, ours, controls)
-    return {(control, *figure): values for control, theirs in zip(controls, others, strict=True)
-            for figure, values in pair_up(own, theirs).items()}
+    silence = figures_of([], 0, scenario.SECONDS)
+    return {(control, stream, name): values for control, theirs in zip(controls, others, strict=True) for stream in sorted({*own, *theirs})
+            for name, values in pair_up(own.get(stream, silence), theirs.get(stream, silence)).items()}
+
+
+def losses_in(results: Results) -> set[Figure]:
+    return {figure for figure, values in results.items() if judge(figure[-1], *values) == "worse"}
 
 
 def compare(chosen: scenario.Scenario, options: argparse.Namespace, counts: dict[Release, collections.Counter[str]]) -> None:
     first = measure(chosen, options.ours, list(counts))
-    winners = {control for (control, _, name), values in first.items() if judge(name, *values) == "worse"}
-    second = measure(chosen, options.ours, list(winners)) if winners else {}
+    losses = losses_in(first)
+    for _ in range(REPEATS):
+        if losses:
+            losses &= losses_in(measure(chosen, options.ours, list({control for control, _, _ in losses})))
     for (control, stream, name), (ours, theirs) in first.items():
         verdict = judge(name, ours, theirs)
-        if verdict == "worse" and judge(name, *second.get((control, stream, name), (0, 0))) != "worse" and name != "wrong answers":
-            verdict = "worse once"
+        if verdict == "worse" and (control, stream, name) not in losses and name != "wrong answers":
+            verdict = "not repeated"
         counts[control][verdict] += 1
         if verdict == "worse" or options.verbose:
             print(f"  {verdict}: {stream}: {name} {ours:.2f}, on {control} {theirs:.2f}", flush=True)
@@ -78,7 +82,7 @@ def main() -> int:
             print(f"  broken off: {error!r}", flush=True)
             broken += 1
     for control, count in counts.items():
-        print(f"against {control}:", ", ".join(f"{count[verdict]} {verdict}" for verdict in ("better", "equal", "worse once", "worse")))
+        print(f"against {control}:", ", ".join(f"{count[verdict]} {verdict}" for verdict in ("better", "equal", "not repeated", "worse")))
     print(f"{broken} of {options.seeds} seeds were broken off")
     return int(broken > 0 or any(count["worse"] for count in counts.values()))
 

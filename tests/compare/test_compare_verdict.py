@@ -1,7 +1,7 @@
 """The figures that `make compare` takes from a client's output, and its judgment of them."""
 import pytest
 
-from .verdict import figures_of, judge, read_streams
+from .verdict import Call, figures_of, judge, pair_up, read_streams
 
 
 def test_only_the_measured_time_counts_and_a_silence_at_its_end_is_a_failure():
@@ -14,3 +14,19 @@ def test_only_the_measured_time_counts_and_a_silence_at_its_end_is_a_failure():
     ("calls/s", 100, 1000, "worse"), ("calls/s", 950, 1000, "equal"), ("outage s", 1, 29, "better"), ("lost leases", 1, 0, "worse")])
 def test_a_difference_counts_beyond_its_tolerance(name, ours, control, verdict):
     assert judge(name, ours, control) == verdict
+
+
+def steady(count, duration, outcome="ok"):
+    return [Call(outcome, 30 * number / count - duration, 30 * number / count) for number in range(count)]
+
+
+@pytest.mark.parametrize("count", [90, 197, 198, 290])
+def test_the_percentile_does_not_depend_on_how_many_calls_surround_a_stall(count):
+    assert figures_of(steady(count, 0) + steady(2, 5), 0, 30)["p99 s"] == 0
+    assert figures_of(steady(count, 0) + steady(5, 5), 0, 30)["p99 s"] == 5
+
+
+def test_quick_refusals_are_not_a_better_latency():
+    slow, fast, dead = (figures_of(calls, 0, 30) for calls in (steady(30, 1), steady(30, 0), steady(30, 0, "failed")))
+    assert judge("p99 s", *pair_up(slow, fast)["p99 s"]) == "worse"
+    assert "p99 s" not in pair_up(slow, dead)

@@ -7,6 +7,7 @@ from typing import NamedTuple
 Figures = dict[str, float]
 PERIOD = 0.1  # of the clients' calls
 UNANSWERED = 6  # seconds of silence at the end that count as a failed call; no client pauses so long
+SLOWEST = 3  # calls that the percentile always leaves out: each of a run's events may stall one, which "outage s" measures
 
 
 class Tolerance(NamedTuple):
@@ -42,9 +43,10 @@ def figures_of(calls: list[Call], start: float, end: float) -> Figures:
     counts = collections.Counter(call.outcome for call in calls)
     successes = sorted(call.ended for call in calls if call.outcome == "ok")
     durations = sorted(call.ended - call.began for call in calls)
+    rank = max(0, min(len(calls) * 99 // 100, len(calls) - 1 - SLOWEST))
     return {"failed %": 100 * _calls_due(call for call in calls if call.outcome == "failed") / max(_calls_due(calls), 1),
             "outage s": max(later - earlier for earlier, later in itertools.pairwise([start, *successes, end])),
-            "p99 s": max(durations[len(durations) * 99 // 100], unanswered), "calls/s": counts["ok"] / (end - start),
+            "p99 s": max(durations[rank], unanswered), "calls/s": counts["ok"] / (end - start),
             "lost leases": counts["lost-lease"], "ended watches": counts["ended-watch"], "wrong answers": counts["wrong"]}
 
 
@@ -61,3 +63,11 @@ def judge(name: str, ours: float, control: float) -> str:
     if max(ours, control) <= min(ours, control) * tolerance.factor + tolerance.margin:
         return "equal"
     return "better" if (ours > control) == tolerance.more_is_better else "worse"
+
+
+def pair_up(ours: Figures, control: Figures) -> dict[str, tuple[float, float]]:
+    """Both values of each figure. Latencies are compared only if equally many calls fail, because a dead server refuses quickly."""
+    pairs = {name: (ours[name], control[name]) for name in TOLERANCES}
+    if judge("failed %", *pairs["failed %"]) != "equal":
+        del pairs["p99 s"]
+    return pairs
