@@ -71,8 +71,8 @@ def test_slow_watchers(member, sandbox):
 
 @pytest.mark.timed
 def test_member_far_behind(sandbox, release):
-    """The link takes seconds, and there are more writes in that time than the rule allows. One of ours tells that it
-    receives a snapshot."""
+    """The link takes seconds, and there are more writes in that time than the rule allows. The lag may be evidence in the
+    finding about that link. One of ours tells that it receives a snapshot."""
     cluster = sandbox.cluster([release] * 3, network=sandbox.network(slow=True)).start()
     cluster.move_leader(cluster[0])  # the clients write there
     victim = cluster[2]
@@ -81,14 +81,16 @@ def test_member_far_behind(sandbox, release):
     def put(client):
         for call in [client.later("put_", key=b"many", value=b"x") for _ in range(1000)]:
             call.result()
+
+    def is_reported():
+        return any(f"{victim} has applied" in str(one) or (one["id"] in ("behind", "member-joining") and victim.name in one["text"])
+                   for one in faults(look(cluster)))
     nuisances = [Nuisance(cluster, put) for _ in range(3)]
-    wait_for("it falls behind",
-             lambda: any(one["id"] in ("behind", "member-joining") and victim.name in one["text"] for one in faults(look(cluster))))
+    wait_for("it falls behind", is_reported)
     for nuisance in nuisances:
         nuisance.finish()
     victim.place.delay(0)
-    goes("behind", cluster)
-    goes("member-joining", cluster)
+    wait_for("it has caught up", lambda: not is_reported())
 
 
 @pytest.mark.timed
