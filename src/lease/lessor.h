@@ -122,8 +122,8 @@ enum lessor_renewal {
     LESSOR_CHECKPOINTED, /* propose LeaseCheckpoint {id, 0}; ask again when that is applied */
     LESSOR_RESETTING,    /* that proposal is not applied yet: ask again later */
 };
-/* Handles a LeaseKeepAlive. Call this only while this member is certain to be the leader. It is in time if the lease
- * had not expired when it `arrived`; lessor_expired must not have been called with a later time than that. */
+/* Handles a LeaseKeepAlive. Confirm it to the client only if this member is certain to be the leader. It is in time if
+ * the lease had not expired when it `arrived`; lessor_expired must not have been called with a later time than that. */
 enum lessor_renewal lessor_renew(struct lessor *lessor, int64_t id, int64_t arrived, int64_t now,
                                  int64_t *ttl);
 

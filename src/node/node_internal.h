@@ -251,6 +251,9 @@ void node_watch_run(struct node *node, struct watch_stream *stream, const struct
 
 /* ---- read.c ---- */
 void node_read_submit(struct node *node, struct node_request *request);
+/* For a queued request that is about to fail. A lease renewal still takes effect, because its client was alive. Only the
+ * promise to that client would have needed a majority. */
+void node_read_give_up(struct node *node, struct node_request *request);
 /* All renewals that have arrived before this time are served. Leases that expire later must not end yet. */
 int64_t node_renewed_until(const struct node *node);
 struct error *node_read_serve(struct node *node) __attribute__((warn_unused_result));

@@ -35,7 +35,7 @@ void node_queuing_init(struct node *node)
     node->queuing->admission = admission_new(node->config.limits.admission);
 }
 
-enum { SMALL_ANSWER = 4096 }; /* needs no memory beyond that of its call */
+enum { SMALL_ANSWER = 4096 }; /* is built without a claim; it counts once it waits to be sent */
 
 static bool is_of_client(const struct node_request *request)
 {

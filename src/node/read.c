@@ -73,16 +73,16 @@ void node_read_submit(struct node *node, struct node_request *request)
     }
 }
 
+static const enum node_queue read_queues[] = {QUEUE_READS_WAITING, QUEUE_READS_ASKED, QUEUE_READS_CONFIRMED,
+                                              QUEUE_READS_LOCAL};
+enum { READ_QUEUES = sizeof(read_queues) / sizeof(read_queues[0]) };
+
 int64_t node_renewed_until(const struct node *node)
 {
-    const struct node_request_queue *queues[] = {&node->queues[QUEUE_READS_WAITING],
-                                                 &node->queues[QUEUE_READS_ASKED],
-                                                 &node->queues[QUEUE_READS_CONFIRMED],
-                                                 &node->queues[QUEUE_READS_LOCAL]};
     const struct node_request *request;
     int64_t until = node_arrival(node);
-    for (size_t i = 0; i < sizeof(queues) / sizeof(queues[0]); i++)
-        TAILQ_FOREACH (request, queues[i], node.link)
+    for (size_t i = 0; i < READ_QUEUES; i++)
+        TAILQ_FOREACH (request, &node->queues[read_queues[i]], node.link)
             if (request->operation == NODE_LEASE_KEEP_ALIVE && request->node.arrived < until)
                 until = request->node.arrived;
     return until;
@@ -192,12 +192,33 @@ static void serve_leases(struct node *node, struct node_request *request)
     reply_list(node, request);
 }
 
+static enum lessor_renewal renew(struct node *node, const struct node_request *request, int64_t *ttl)
+{
+    const Etcdserverpb__LeaseKeepAliveRequest *asked = request->message;
+    enum lessor_renewal result = lessor_renew(node->lessor, asked->id, request->node.arrived, node->now, ttl);
+    if (result == LESSOR_CHECKPOINTED) {
+        node_propose_checkpoint(node, asked->id, 0);
+        node->more = true; /* this run has already passed its proposals to raft */
+    }
+    return result;
+}
+
+void node_read_give_up(struct node *node, struct node_request *request)
+{
+    int64_t ttl;
+    if (request->operation != NODE_LEASE_KEEP_ALIVE) return;
+    for (size_t i = 0; i < READ_QUEUES; i++)
+        if (request->node.queue == &node->queues[read_queues[i]] &&
+            node_authorize_read(node, request) == API_OK)
+            renew(node, request, &ttl);
+}
+
 static void serve_keep_alive(struct node *node, struct node_request *request)
 {
     const Etcdserverpb__LeaseKeepAliveRequest *asked = request->message;
     int64_t ttl = 0;
     if (is_for_leader(node, request)) return;
-    switch (lessor_renew(node->lessor, asked->id, request->node.arrived, node->now, &ttl)) {
+    switch (renew(node, request, &ttl)) {
     case LESSOR_RENEWED:
         metric_add(&node->metrics.leases_renewed, 1);
         break;
@@ -208,9 +229,6 @@ static void serve_keep_alive(struct node *node, struct node_request *request)
         node_reply(node, request, API_ERROR_NOT_PRIMARY_LESSOR);
         return;
     case LESSOR_CHECKPOINTED:
-        node_propose_checkpoint(node, asked->id, 0);
-        node->more = true; /* this run has already passed its proposals to raft */
-        /* fall through */
     case LESSOR_RESETTING:
         node_queue_put(&node->queues[QUEUE_READS_LOCAL], request);
         return;

@@ -113,6 +113,7 @@ static bool is_for_lease(const struct node_request *request)
 
 static void fail(struct node *node, struct node_request *request, enum api_error error)
 {
+    node_read_give_up(node, request);
     node_queue_remove(request);
     if (node_is_member_change(request)) { /* membership changes have no timeout */
         node_queue_put(&node->queues[QUEUE_CHANGES_HELD], request);

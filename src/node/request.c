@@ -193,6 +193,7 @@ void node_dispatch(struct node *node, struct node_request *request)
 void node_cancel(struct node *node, struct node_request *request)
 {
     if (request->node.answered) return; /* the reply is already in the outbox */
+    node_read_give_up(node, request);
     node_queue_remove(request);
     if (request->node.registered) node_withdraw(node, request);
     node_trace_given_up(node, request);

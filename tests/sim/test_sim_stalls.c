@@ -99,11 +99,39 @@ static void a_stalled_leader_stays_if_no_other_could_be_elected(void **state)
     }
 }
 
+/* The hung followers still answer heartbeats, so there is no election that would extend the lease. */
+static void renewals_that_time_out_keep_the_lease(void **state)
+{
+    (void)state;
+    struct story *story = begin(1, (struct trial){.heals = true});
+    size_t leader = story_leader(story);
+    Etcdserverpb__LeaseGrantRequest grant = ETCDSERVERPB__LEASE_GRANT_REQUEST__INIT;
+    Etcdserverpb__LeaseKeepAliveRequest renewal = ETCDSERVERPB__LEASE_KEEP_ALIVE_REQUEST__INIT;
+    grant.id = renewal.id = 7;
+    grant.ttl = 20;
+    assert_non_null(story_ask(story, leader, NODE_LEASE_GRANT, &grant.base));
+
+    for (size_t i = 1; i < MEMBERS; i++)
+        sim_member_set_write_time(sim_cluster_member(story->cluster, (leader + i) % MEMBERS), 24 * HOUR);
+    write_for_a_while(story, (leader + 1) % MEMBERS);
+    for (int i = 0; i < 6; i++) {
+        assert_null(story_ask(story, leader, NODE_LEASE_KEEP_ALIVE, &renewal.base));
+        story_run(story, SECOND);
+    }
+    const struct node_metrics *metrics = node_metrics(story_node(story, leader));
+    assert_int_equal(metrics->leases_expired, 0);
+
+    story_run(story, (grant.ttl + 1) * SECOND);
+    assert_int_equal(metrics->leases_expired, 1);
+    story_free(story);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_member_withdraws_only_if_its_clients_wait_and_a_majority_serves),
         cmocka_unit_test(a_stalled_leader_stays_if_no_other_could_be_elected),
+        cmocka_unit_test(renewals_that_time_out_keep_the_lease),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
