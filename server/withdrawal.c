@@ -3,6 +3,8 @@
  *
  *     the client ports refuse connections, and open ones take no new requests ─▶ a grace period ─▶ those are closed
  *
+ * A member whose disk hangs can still forward lease renewals to the leader, so their streams stay open.
+ *
  * The ports for peers and metrics stay open, so the other members can tell the operator's tools why.
  */
 #include "server/server_internal.h"
@@ -11,17 +13,25 @@
 #include "base/duration.h"
 #include "server/http/gateway_websocket.h"
 
-/* A hung disk may only be frozen for a snapshot, and some clients never resume a watch or the renewal of a lease. */
+/* A hung disk may only be frozen for a snapshot, and some clients never resume a watch. */
 #define HUNG_GRACE (20 * SECOND)
 /* Otherwise only the last answers have to leave. */
 #define DAMAGED_GRACE SECOND
+
+static bool only_hangs(const struct io *io)
+{
+    return fitness_allows(engine_fitness(io->server->engine), MAY_APPLY);
+}
 
 static void close_connections(struct loop *loop, struct loop_timer *timer)
 {
     struct io *io = CONTAINER(timer, struct io, withdrawal.grace);
     (void)loop;
     gateway_websockets_close(&io->endpoints);
-    grpc_server_disconnect(io->grpc);
+    if (only_hangs(io))
+        grpc_server_cancel_stalled(io->grpc);
+    else
+        grpc_server_disconnect(io->grpc);
     http1_server_disconnect(io->http);
 }
 
@@ -36,8 +46,7 @@ static void update_connections(struct loop *loop, struct loop_task *task)
         for (size_t j = 0; j < PROTECTIONS; j++) port_close(&io->ports[i][j]);
     grpc_server_drain(io->grpc);
     http1_server_drain(io->http);
-    int64_t grace =
-        fitness_allows(engine_fitness(io->server->engine), MAY_APPLY) ? HUNG_GRACE : DAMAGED_GRACE;
+    int64_t grace = only_hangs(io) ? HUNG_GRACE : DAMAGED_GRACE;
     io->withdrawal.grace.run = close_connections;
     loop_timer_set(loop, &io->withdrawal.grace, clock_monotonic() + grace);
 }

@@ -43,6 +43,7 @@ const struct grpc_method *const *service_methods(size_t *count)
         rows[id].kind = method->kind;
         rows[id].is_endless =
             rows[id].kind == GRPC_BIDI || id == API_METHOD_OBSERVE || id == API_METHOD_HEALTH_WATCH;
+        rows[id].needs_no_disk = id == API_METHOD_LEASE_KEEP_ALIVE;
         rows[id].waits_for_others =
             id == API_METHOD_LOCK || id == API_METHOD_CAMPAIGN || method->kind != GRPC_UNARY;
         rows[id].extra = service;

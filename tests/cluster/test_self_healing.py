@@ -5,6 +5,7 @@ test_drawn_damage.py and the simulator draw the damage. Here it is aimed at each
 import contextlib
 import fcntl
 import os
+import queue
 from pathlib import Path
 
 import pytest
@@ -560,18 +561,35 @@ def delay_syncs(member, log, database):
     member.sandbox.path(f"{member}.syncs").write_text(f"{log * 1000} {database * 1000}")
 
 
+def hang_until_withdrawn(member):
+    def withdraws():
+        with contextlib.suppress(grpc.RpcError):
+            member.connect(timeout=1).put(b"key")
+        return not member.listens()
+    delay_syncs(member, 1000, 1000)
+    wait_for("it withdraws", withdraws)
+
+
+def test_a_hung_member_ends_its_watches_but_goes_on_renewing_leases(sandbox):
+    victim = with_slow_disks(sandbox, sandbox.cluster(3)).followers()[0]
+    client, requests = victim.connect(), queue.SimpleQueue()
+    renewal = rpc.LeaseKeepAliveRequest(ID=client.grant(600).ID)
+    renewals = rpc.LeaseStub(client.channel).LeaseKeepAlive(iter(requests.get, None), 120)
+    watch = client.watch([rpc.WatchRequest(create_request=rpc.WatchCreateRequest(key=b"quiet"))], 120)
+    assert next(watch).created
+    hang_until_withdrawn(victim)
+    assert refusal(lambda: next(watch)).code() == grpc.StatusCode.UNAVAILABLE
+    requests.put(renewal)
+    assert next(renewals).TTL == 600
+    requests.put(None)
+
+
 def test_a_frozen_leader_withdraws_when_writes_time_out_and_its_watches_survive(sandbox):
     cluster = with_slow_disks(sandbox, with_metrics_ports(sandbox, sandbox.cluster(3)))
     victim = cluster.leader()
     watch = victim.client.watch_once(rpc.WatchCreateRequest(key=b"meanwhile"))
     assert next(watch).created
-    delay_syncs(victim, 1000, 1000)
-
-    def withdraws():
-        with contextlib.suppress(grpc.RpcError):
-            victim.connect(timeout=1).put(b"key")
-        return not victim.listens()
-    wait_for("it withdraws", withdraws)
+    hang_until_withdrawn(victim)
     cluster.leader(among=cluster.others(victim)).client.put(b"meanwhile")
     assert probes(victim) == [503, 503, 503]
 
