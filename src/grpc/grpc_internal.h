@@ -146,7 +146,13 @@ struct grpc_connection {
     bool closing;     /* ignores further input */
     bool output_full; /* the peer does not read, so we stop reading too */
     bool input_stopped;
-    bool is_narrow;        /* streams begin with NARROW_WINDOW */
+    bool is_narrow; /* streams begin with NARROW_WINDOW */
+    bool is_wide;   /* otherwise they begin with the window for distant uploads */
+    struct {
+        int64_t round_trip; /* of the first SETTINGS; 0: not acknowledged yet */
+        int64_t since;      /* the beginning of the connection, and then of the current round trip */
+        size_t bytes;       /* of requests since then */
+    } upload;
     size_t early;          /* bytes received for calls that wait for memory */
     size_t held;           /* bytes received for paused calls */
     size_t owed;           /* part of `held` that has not been returned to the connection's window */
@@ -315,6 +321,8 @@ void call_memory_send(struct grpc_call *call, size_t size);
 void call_memory_closed(struct grpc_call *call);
 /* Widens a stream's flow-control window to this size. */
 void connection_open_window(struct grpc_connection *connection, int32_t stream_id, size_t size);
+/* Widens the windows if they are what limits the client. */
+void connection_measure_upload(struct grpc_connection *connection, size_t received);
 void connection_settings_acknowledged(struct grpc_connection *connection);
 
 /* ---- local calls ---- */
@@ -332,6 +340,6 @@ void http2_exchange_half_closed(struct http2_exchange *exchange);
 void http2_exchange_closed(struct http2_exchange *exchange);
 void http2_exchange_data_sent(struct http2_exchange *exchange, size_t length);
 void http2_exchange_do_work(struct grpc_connection *connection);
-void http2_exchange_open_windows(struct grpc_connection *connection);
+void http2_exchange_open_windows(struct grpc_connection *connection, size_t size);
 
 #endif

@@ -3,6 +3,8 @@
  *
  * But a client may fill the first window of any number of streams. So while much waits on a connection, that window
  * is made narrow.
+ *
+ * A client can send only one window in each round trip. So a distant client that uploads much gets wide windows.
  */
 #include "base/container.h"
 #include "grpc/grpc_internal.h"
@@ -14,18 +16,47 @@ enum {
     DECODED_MAX = 1 << 16, /* a large request consists of values, which are not copied */
     GZIP_RATIO_MAX = 1000,
     EARLY_MAX = 256 * 1024, /* of a connection's waiting calls, before the window narrows */
+    WIDE_CONNECTION_WINDOW = 8 << 20,
+    WIDE_STREAM_WINDOW = 2 << 20, /* holds a request of the default maximum size */
 };
+#define DISTANT_ROUND_TRIP (5 * MILLISECOND)
 
 /* ---- windows ---- */
 
-static void set_narrow(struct grpc_connection *connection, bool is_narrow)
+static uint32_t stream_window(const struct grpc_connection *connection)
+{
+    return connection->is_wide ? WIDE_STREAM_WINDOW : STREAM_WINDOW;
+}
+
+static void announce_window(struct grpc_connection *connection)
 {
     const nghttp2_settings_entry window = {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE,
-                                           is_narrow ? NARROW_WINDOW : STREAM_WINDOW};
-    if (connection->is_narrow == is_narrow || connection->closing) return;
-    connection->is_narrow = is_narrow;
+                                           connection->is_narrow ? NARROW_WINDOW : stream_window(connection)};
     nghttp2_submit_settings(connection->session, NGHTTP2_FLAG_NONE, &window, 1);
     connection_flush_later(connection);
+}
+
+static void set_narrow(struct grpc_connection *connection, bool is_narrow)
+{
+    if (connection->is_narrow == is_narrow || connection->closing) return;
+    connection->is_narrow = is_narrow;
+    announce_window(connection);
+}
+
+void connection_measure_upload(struct grpc_connection *connection, size_t received)
+{
+    struct inflight *inflight = connection->transport->inflight;
+    if (connection->upload.round_trip < DISTANT_ROUND_TRIP || connection->is_wide || inflight == NULL) return;
+    if (connection->last_read - connection->upload.since > connection->upload.round_trip) {
+        connection->upload.since = connection->last_read;
+        connection->upload.bytes = 0;
+    }
+    connection->upload.bytes += received;
+    if (connection->upload.bytes < STREAM_WINDOW || !inflight_widen(inflight, WIDE_CONNECTION_WINDOW)) return;
+
+    connection->is_wide = true;
+    nghttp2_session_set_local_window_size(connection->session, NGHTTP2_FLAG_NONE, 0, WIDE_CONNECTION_WINDOW);
+    announce_window(connection);
 }
 
 void connection_open_window(struct grpc_connection *connection, int32_t stream_id, size_t size)
@@ -36,14 +67,18 @@ void connection_open_window(struct grpc_connection *connection, int32_t stream_i
         nghttp2_session_set_local_window_size(session, NGHTTP2_FLAG_NONE, stream_id, (int32_t)size);
 }
 
-/* The new window also applies to open streams. Those that have used more than that would never get any again. */
 void connection_settings_acknowledged(struct grpc_connection *connection)
 {
-    struct grpc_call *call;
+    if (connection->upload.round_trip == 0)
+        connection->upload.round_trip = MAX(connection->last_read - connection->upload.since, 1);
     if (!connection->is_narrow) return;
+
+    /* The narrow window also applies to open streams. Those that have used more than that would never get any again. */
+    struct grpc_call *call;
     LIST_FOREACH (call, &connection->calls, link)
-        if (call->intake == INTAKE_OPEN) connection_open_window(connection, call->stream_id, STREAM_WINDOW);
-    http2_exchange_open_windows(connection);
+        if (call->intake == INTAKE_OPEN)
+            connection_open_window(connection, call->stream_id, stream_window(connection));
+    http2_exchange_open_windows(connection, stream_window(connection));
 }
 
 /* ---- calls ---- */

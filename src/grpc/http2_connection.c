@@ -563,6 +563,7 @@ static int on_data_chunk(nghttp2_session *session, uint8_t flags, int32_t stream
     (void)flags;
     struct grpc_connection *connection = user_data;
     connection_received(connection, size);
+    connection_measure_upload(connection, size);
     enum stream_kind *stream = nghttp2_session_get_stream_user_data(session, stream_id);
     if (stream == NULL)
         connection_consumed(connection, stream_id, size);
@@ -805,7 +806,7 @@ void connection_new(struct grpc_server *server, struct transport *transport, str
 #endif
     assert(status == 0);
     nghttp2_session_set_local_window_size(connection->session, NGHTTP2_FLAG_NONE, 0, CONNECTION_WINDOW);
-    connection->last_read = loop_now(server->loop);
+    connection->last_read = connection->upload.since = loop_now(server->loop);
     connection->preface_limit = connection->last_read + server->config.preface_timeout;
     loop_timer_set(server->loop, &connection->keepalive, next_look(connection));
     transport_set_handler(transport, &connection_transport_handler, connection);

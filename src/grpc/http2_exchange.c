@@ -259,9 +259,9 @@ void http2_exchange_do_work(struct grpc_connection *connection)
     }
 }
 
-void http2_exchange_open_windows(struct grpc_connection *connection)
+void http2_exchange_open_windows(struct grpc_connection *connection, size_t size)
 {
     struct http2_exchange *stream;
     LIST_FOREACH (stream, &connection->exchanges, link)
-        connection_open_window(connection, stream->stream_id, STREAM_WINDOW);
+        connection_open_window(connection, stream->stream_id, size);
 }

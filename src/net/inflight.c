@@ -38,6 +38,7 @@ struct inflight {
     struct inflight_budget *budget;
     struct poller *poller;
     uint32_t client;
+    size_t wide_window;
     struct budget_account requests, responses, small_responses;
 
     /* Memory that only the client can free. While there is any, the connection is polled. */
@@ -225,6 +226,7 @@ void inflight_unref(struct inflight *inflight)
 void inflight_close(struct inflight *inflight)
 {
     inflight->transport = NULL;
+    inflight->budget->wide_windows -= inflight->wide_window;
     release_sent(inflight, 0);
     update_polling(inflight);
     update_timer(inflight->poller);
@@ -255,6 +257,18 @@ void inflight_settle(struct inflight_request *request, size_t size)
     if (request->is_arriving) owner_of(request)->arriving--;
     request->is_arriving = false;
     budget_set(&request->claim, size);
+}
+
+bool inflight_widen(struct inflight *inflight, size_t window)
+{
+    struct inflight_budget *budget = inflight->budget;
+    size_t taken = budget->wide_windows;
+    assert(inflight->transport != NULL && inflight->wide_window == 0);
+    if (taken + window > budget->requests.limit ||
+        !atomic_compare_exchange_strong(&budget->wide_windows, &taken, taken + window))
+        return false;
+    inflight->wide_window = window;
+    return true;
 }
 
 struct budget_account *inflight_responses(struct inflight *inflight)

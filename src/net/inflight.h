@@ -24,7 +24,8 @@ struct transport;
 /* Shared by all loops. */
 struct inflight_budget {
     struct budget requests, responses, small_responses;
-    size_t for_events; /* of watches, which the node counts itself (watch/watch.h) */
+    size_t for_events;          /* of watches, which the node counts itself (watch/watch.h) */
+    atomic_size_t wide_windows; /* bytes of them: see inflight_widen */
     metric_counter evictions;
     const struct logger *logger;
 };
@@ -59,6 +60,10 @@ bool inflight_claim(struct inflight *inflight, struct inflight_request *request,
     __attribute__((warn_unused_result));
 /* The request has arrived and takes this much, or with 0, it is gone. Does nothing if it was never claimed. */
 void inflight_settle(struct inflight_request *request, size_t size);
+
+/* Asks for a flow-control window of this size, once for the life of the connection. A client can send that much
+ * without a claim, so all such windows together are no larger than the memory for requests. */
+bool inflight_widen(struct inflight *inflight, size_t window) __attribute__((warn_unused_result));
 
 /* ---- responses ---- */
 

@@ -1,6 +1,7 @@
 """Requests and responses that are under way share one budget. Whoever exceeds their share waits, and nobody else does."""
 import base64
 import contextlib
+import itertools
 import json
 import os
 import random
@@ -95,6 +96,36 @@ def test_a_burst_of_small_writes_does_not_wait_for_memory_while_the_quorum_is_sl
         raw.send(b"".join(call(stream, b"KV/Put", rpc.PutRequest(key=b"key", value=bytes(100))) for stream in range(1, 2000, 2)))
         wait_for("all are proposed", lambda: leader.metric("etcd_server_proposals_pending") >= 1000)
         follower.thaw()
+
+
+def test_distant_uploads_get_wide_windows_as_far_as_the_budget_allows(sandbox):
+    def is_widened(raw):
+        next(raw.frames())
+        time.sleep(0.5)  # the round trip
+        raw.send(h2.frame(h2.SETTINGS, h2.ACK, 0))
+        raw.send(b"".join(call(stream, b"KV/Put", rpc.PutRequest(key=b"key", value=bytes(16000))) for stream in range(1, 21, 2)))
+        frames = itertools.takewhile(lambda frame: frame[2] != 19, raw.frames(LIMIT))
+        return (h2.SETTINGS, 0, 0, struct.pack(">HI", 4, 2 << 20)) in frames
+
+    def newcomer_is_widened():
+        with h2.Raw(member) as raw:
+            return is_widened(raw)
+
+    member = sandbox.member(f"--max-inflight-bytes={32 << 20}").start()
+    with h2.Raw(member) as first:
+        assert is_widened(first) and not newcomer_is_widened()
+    wait_for("the window is free again", newcomer_is_widened)
+
+
+def test_distant_uploads_finish_while_their_windows_widen_and_narrow(sandbox):
+    member, rng = sandbox.member(f"--max-inflight-bytes={32 << 20}").start(), random.Random(1)
+    relay = sandbox.relay(member.port, delay=0.003)
+    with grpc.insecure_channel(f"127.0.0.1:{relay.port}") as channel:
+        for _ in range(3):
+            requests = [rpc.PutRequest(key=b"key", value=bytes(rng.choice((10, 70000, 1500000)))) for _ in range(30)]
+            calls = [rpc.KVStub(channel).Put.future(request, LIMIT) for request in requests]
+            assert all(one.result().header.revision for one in calls)
+            relay.delay = 0
 
 
 def test_a_slow_reader_is_not_cut_off_for_those_who_wait(member):
