@@ -71,6 +71,11 @@ def choose(seed: int) -> Scenario:
                     Application("lister", SLOW_LINK),
                     Application("grpc", rng.choice((ALL, rng.randrange(MEMBERS)))),
                     Application("json", BALANCER))
-    return Scenario(conditions={name: rng.choice(values) for name, values in CONDITIONS.items()},
-                    processors=rng.choice((2, 32)), is_secured=rng.random() < 0.3, budget_mb=rng.choice((0, 0, 32)),
-                    list_mb=rng.choice((1, 20, 120)), applications=applications, events=_choose_events(rng, busy))
+    chosen = Scenario(conditions={name: rng.choice(values) for name, values in CONDITIONS.items()},
+                      processors=rng.choice((2, 32)), is_secured=rng.random() < 0.3, budget_mb=rng.choice((0, 0, 32)),
+                      list_mb=rng.choice((1, 20, 120)), applications=applications, events=_choose_events(rng, busy))
+
+    # Keeping a nearby cluster busy all the time would take more processors than the builds have to share.
+    if chosen.conditions["round_trip_ms"] >= 70 and rng.random() < 0.4:
+        return chosen._replace(applications=(*applications, Application("importer", (busy + 1) % MEMBERS, count=250)))
+    return chosen

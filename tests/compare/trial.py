@@ -146,9 +146,13 @@ class Trial:
         if self.scenario.has_api_server:
             others_too = ",".join(member.endpoint for member in self.cluster[1:])
             ask = start_api_server(self.sandbox, self.cluster[0], Certificates(str(self.sandbox.folder)), f"--etcd-servers={others_too}")
+        # Creating thousands of watches takes longer than the warm-up on a busy machine.
+        [watcher] = (application for application in self.scenario.applications if application.role == "watcher")
+        processes = {watcher: self._start(watcher)}
+        wait_for("the watches are created", self.sandbox.path(str(watcher)).read_text, pause=0.1, limit=60)
         others.wait()
         self.set_conditions(self.scenario.conditions)
-        processes = {application: self._start(application) for application in self.scenario.applications}
+        processes |= {application: self._start(application) for application in self.scenario.applications if application != watcher}
         start = time.time() + WARM_UP
         creations: list[Call] = []
         if ask:

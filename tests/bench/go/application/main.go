@@ -21,7 +21,7 @@ import (
 const period, timeout, leaseSeconds = 100 * time.Millisecond, 10 * time.Second, 10
 
 var (
-	role     = flag.String("role", "", "writer, locker, watcher or lister")
+	role     = flag.String("role", "", "writer, importer, locker, watcher or lister")
 	count    = flag.Int("count", 1, "how many writers, or watches of keys that never change")
 	size     = flag.Int("size", 100, "bytes of a value")
 	ca       = flag.String("ca", "", "file with the authority; empty: no TLS")
@@ -45,15 +45,23 @@ func main() {
 		log.Print(err)
 		time.Sleep(period)
 	}
-	roles := map[string]func(*clientv3.Client){"writer": write, "locker": lock, "watcher": watch, "lister": list}
+	roles := map[string]func(*clientv3.Client){"writer": write, "importer": importKeys, "locker": lock, "watcher": watch, "lister": list}
 	roles[*role](client)
 	select {}
 }
 
 // write makes at most 500 calls a second, so many writers come in bursts.
 func write(client *clientv3.Client) {
+	startWriters(client, max(period, time.Duration(*count)*2*time.Millisecond))
+}
+
+// importKeys keeps a distant cluster busy without a pause, since a call there takes about a period.
+func importKeys(client *clientv3.Client) {
+	startWriters(client, period)
+}
+
+func startWriters(client *clientv3.Client, interval time.Duration) {
 	value := strings.Repeat("v", *size)
-	interval := max(period, time.Duration(*count)*2*time.Millisecond)
 	for i := range *count {
 		go repeat("puts", interval, timeout, func(limited context.Context) (any, error) {
 			return client.Put(limited, fmt.Sprint("/jobs/", i), value)
@@ -89,14 +97,34 @@ func watch(client *clientv3.Client) {
 		return client.Put(limited, "/clock", time.Now().Format(time.RFC3339Nano))
 	})
 	for ; ; time.Sleep(period) {
-		for answer := range client.Watch(client.Ctx(), "/clock") {
-			for _, event := range answer.Events {
-				written, err := time.Parse(time.RFC3339Nano, string(event.Kv.Value))
-				check(err)
-				report("events", "ok", written)
-			}
-		}
+		followClock(client)
 		report("events", "ended-watch", time.Now())
+	}
+}
+
+// followClock reports each event once it has reached several watches, because the client resumes them in random order.
+func followClock(client *clientv3.Client) {
+	shared, cancel := context.WithCancel(client.Ctx())
+	defer cancel()
+	others := map[clientv3.WatchChan]int64{} // the revision that each has reached
+	for range 9 {
+		others[client.Watch(shared, "/clock")] = 0
+	}
+	for answer := range client.Watch(shared, "/clock") {
+		for _, event := range answer.Events {
+			for other := range others {
+				for others[other] < event.Kv.ModRevision {
+					events := (<-other).Events
+					if len(events) == 0 {
+						return
+					}
+					others[other] = events[len(events)-1].Kv.ModRevision
+				}
+			}
+			written, err := time.Parse(time.RFC3339Nano, string(event.Kv.Value))
+			check(err)
+			report("events", "ok", written)
+		}
 	}
 }
 
