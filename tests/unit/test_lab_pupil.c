@@ -436,6 +436,7 @@ static void neither_a_standstill_nor_a_term_is_claimed_too_early(void **state)
     (void)state;
     static const char *const ways[][2] = {
         {LESSONS "06-old-terms.lesson", ":page 3\nnnnn"},
+        {LESSONS "05-survival.lesson", ":page 4\nw\n:step 40\n"},
         {LESSONS "03-replication.lesson", "1p>:delay next 30s\n:delay next 30s\n>>n"},
         {LESSONS "01-election.lesson",
          ":behaviour etcd\n:members 3\n:pre-vote off\n:cut S1\n:timeout S2\n:until candidate S2\n:step 3\n"
@@ -487,6 +488,16 @@ static void running_on_stops_where_the_next_page_begins(void **state)
     sit_down(&pupil, LESSONS "03-replication.lesson");
     type(&pupil, "1p:run 1s\n\n");
     assert_true(sees(&pupil, "but it is not committed"));
+    leave(&pupil);
+}
+
+static void turning_the_page_does_not_repeat_an_action_that_was_taken_back(void **state)
+{
+    (void)state;
+    struct pupil pupil = {.seed = 0};
+    sit_down(&pupil, LESSONS "27-forgotten-vote.lesson");
+    type(&pupil, "1>W:to 0\n\n");
+    assert_int_equal(controller_lesson(pupil.controller), CONTROLLER_WAITS_FOR_TASK);
     leave(&pupil);
 }
 
@@ -594,6 +605,7 @@ int main(int count, char **arguments)
         cmocka_unit_test(a_digit_that_is_no_choice_selects_a_member),
         cmocka_unit_test(a_task_that_is_lost_says_so),
         cmocka_unit_test(running_on_stops_where_the_next_page_begins),
+        cmocka_unit_test(turning_the_page_does_not_repeat_an_action_that_was_taken_back),
         cmocka_unit_test(a_wrong_key_in_homework_is_taken_back),
         cmocka_unit_test(hints_come_one_by_one_and_a_prediction_before_the_answer),
         cmocka_unit_test(homework_is_handed_in_only_where_it_is_solved),

@@ -626,7 +626,12 @@ static struct error *do_line(struct controller *controller, char *line)
     bool runs = lab_command_is(command, "run,until");
     if (runs) controller_return_to_goal(controller, before);
     /* Update the lesson even after an error: the task may have been solved during a wait that timed out. */
+    size_t actions = session_journal(controller->session)->count;
     controller_update_lesson(controller, true);
+    if (command->kind == LAB_TIME && session_journal(controller->session)->count > actions) {
+        error_free(error); /* the lesson's solution has acted, so the cluster no longer stands still */
+        error = NULL;
+    }
 
     /* If time has jumped past the task's goal, return to the first moment at which it held. */
     bool is_homework = controller->lesson != NULL && controller->lesson->is_homework;

@@ -582,6 +582,9 @@ static void return_to_anchor(struct controller *controller)
 {
     const struct lab_frame *now = session_frame(controller->session), *anchor = &controller->anchor.frame;
     bool is_before_homework = controller->lesson->is_homework && controller->state != PAGE_DONE;
+    /* An action that made the page untrue stays undone. */
+    if (controller->anchor.is_set && now->event < anchor->event && !is_page_true(controller, anchor))
+        set_anchor(controller);
     if (controller->anchor.is_set && controller->state != PAGE_TASK &&
         (controller_page_frame(controller) == anchor || is_before_homework || now->event < anchor->event))
         go_to(controller, anchor->event);
