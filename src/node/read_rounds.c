@@ -106,11 +106,6 @@ int64_t node_read_wake_at(const struct node *node)
 
 /* ---- failures ---- */
 
-static bool is_for_lease(const struct node_request *request)
-{
-    return request->operation == NODE_LEASE_KEEP_ALIVE || request->operation == NODE_LEASE_TIME_TO_LIVE;
-}
-
 static void fail(struct node *node, struct node_request *request, enum api_error error)
 {
     node_read_give_up(node, request);
@@ -120,8 +115,6 @@ static void fail(struct node *node, struct node_request *request, enum api_error
         return;
     }
     node_trace_given_up(node, request);
-    request->for_leader = is_for_lease(request) && error == API_ERROR_LEADER_CHANGED;
-    request->leader = node->soft.lead;
     node_reply(node, request, error);
 }
 
@@ -229,23 +222,41 @@ static void take_back_confirmed(struct node *node)
     if (node->read_round.index > node->committed) node->read_round.waits = false;
 }
 
-/* Fails the waiting reads after a change of leader. With config.shortcuts, only lease calls and membership changes
- * are affected: a lease call must prove that this member leads, so another leader's answer is of no use. */
+/* Fails the waiting reads after a change of leader. With config.shortcuts, only membership changes are affected. */
 static void fail_for_new_leader(struct node *node)
 {
     bool has_failed = false;
     for (struct node_request *request = TAILQ_FIRST(&node->queues[QUEUE_READS_ASKED]), *next; request != NULL;
          request = next) {
         next = TAILQ_NEXT(request, node.link);
-        if (node->config.shortcuts && !is_for_lease(request) && !node_is_member_change(request)) continue;
+        if (node->config.shortcuts && !node_is_member_change(request)) continue;
         fail(node, request, API_ERROR_LEADER_CHANGED);
         has_failed = true;
     }
     if (has_failed) metric_add(&node->metrics.read_indexes_failed, 1);
 }
 
+/* A lease call must prove that this member leads, so another leader's answer is of no use. Nor should it wait for this
+ * member's disk before it goes to that leader. */
+static void resubmit_lease_calls(struct node *node, enum node_queue queue)
+{
+    for (struct node_request *request = TAILQ_FIRST(&node->queues[queue]), *next; request != NULL;
+         request = next) {
+        next = TAILQ_NEXT(request, node.link);
+        if (request->operation != NODE_LEASE_KEEP_ALIVE && request->operation != NODE_LEASE_TIME_TO_LIVE)
+            continue;
+        node_queue_remove(request);
+        request->node.read_index = 0;
+        node_read_submit(node, request);
+        node->more = true;
+    }
+}
+
 void node_read_leader_changed(struct node *node)
 {
+    resubmit_lease_calls(node, QUEUE_READS_CONFIRMED);
+    resubmit_lease_calls(node, QUEUE_READS_ASKED);
+    if (node->soft.role != RAFT_LEADER) resubmit_lease_calls(node, QUEUE_READS_WAITING);
     if (node->config.shortcuts) take_back_confirmed(node);
     /* If no request was sent yet, the round has only waited for a leader, and can go on. */
     if (node->rounds->ask_count > 0) fail_for_new_leader(node);

@@ -210,6 +210,26 @@ def test_permissions_are_checked_in_order(sandbox):
         check_stream(renew(alice, [*LEASES, 1]), LEASES[:-1], grpc.StatusCode.PERMISSION_DENIED)
 
 
+@pytest.mark.timed
+def test_permissions_are_checked_before_a_deposed_leader_forwards_a_renewal(sandbox):
+    cluster = with_leases(sandbox.cluster(3, "--bcrypt-cost=4"))
+    leader, followers = cluster.leader(), cluster.followers()
+    users.User(leader).add_user("alice", "secret")
+    leader.client.put(b"not hers", lease=LEASES[-1])
+    users.enable(leader)
+    alice = users.as_user(leader, "alice", "secret")
+    for member in followers:
+        member.kill()
+    stream = renew(alice, LEASES[-1:])
+    leader.wait_for_log("waiting for ReadIndex response took too long")
+    leader.freeze()
+    for member in followers:
+        member.spawn()
+    followers[0].wait_until_ready()
+    leader.thaw()
+    check_stream(stream, [], grpc.StatusCode.PERMISSION_DENIED)
+
+
 def rate(server, seconds=5):
     """Renewals a second. Hand-made HTTP/2, because Python's gRPC would be the limit."""
     requests = b"".join(grpc_message(message({1: lease})) for lease in LEASES) * 10

@@ -584,6 +584,15 @@ def test_a_hung_member_ends_its_watches_but_goes_on_renewing_leases(sandbox):
     requests.put(None)
 
 
+def test_a_renewal_at_a_leader_whose_disk_hangs_goes_to_its_successor(sandbox):
+    cluster = with_slow_disks(sandbox, sandbox.cluster(3))
+    victim = cluster.leader()
+    lease = victim.client.grant(600).ID
+    delay_syncs(victim, 1000, 1000)
+    cluster.others(victim)[0].client.put(b"committed without the leader's disk")
+    assert victim.client.keep_alive(lease).TTL == 600
+
+
 def test_a_frozen_leader_withdraws_when_writes_time_out_and_its_watches_survive(sandbox):
     cluster = with_slow_disks(sandbox, with_metrics_ports(sandbox, sandbox.cluster(3)))
     victim = cluster.leader()
