@@ -21,7 +21,8 @@ enum {
     CONNECTION_WINDOW = 1024 * 1024,
     STREAM_WINDOW = 65535,
     NARROW_WINDOW = 1024,
-    HELD_MAX = 16 * 1024 * 1024, /* the connection's window stays closed while paused calls hold more bytes */
+    HELD_WINDOWS_MAX =
+        256, /* the connection's window stays closed while paused streams hold more than this many of theirs */
     /* No new calls while more bytes are unsent, not counting large responses. With 512 puts at a time, tonic
      * has up to 48 KiB. */
     QUEUED_MAX = 64 * 1024 * 1024,
@@ -130,6 +131,7 @@ struct grpc_connection {
     struct loop_timer goaway; /* time limit for the answer to the ping between the two GOAWAY frames */
     struct loop_timer full;   /* runs while the client may open no further stream */
     int64_t last_read;
+    int64_t round_trip;         /* of the first SETTINGS; 0: not acknowledged yet */
     int64_t preface_limit;      /* deadline for the client's SETTINGS */
     int64_t ping_sent;          /* 0: no ping is pending */
     int64_t client_ping;        /* time of the last ping from the client; 0: none yet */
@@ -149,9 +151,8 @@ struct grpc_connection {
     bool is_narrow; /* streams begin with NARROW_WINDOW */
     bool is_wide;   /* otherwise they begin with the window for distant uploads */
     struct {
-        int64_t round_trip; /* of the first SETTINGS; 0: not acknowledged yet */
-        int64_t since;      /* the beginning of the connection, and then of the current round trip */
-        size_t bytes;       /* of requests since then */
+        int64_t since; /* the beginning of the connection, and then of the current round trip */
+        size_t bytes;  /* of requests since then */
     } upload;
     size_t early;          /* bytes received for calls that wait for memory */
     size_t held;           /* bytes received for paused calls */
@@ -319,6 +320,8 @@ void call_open_intake(struct grpc_call *call);
 void call_memory_received(struct grpc_call *call, size_t size);
 void call_memory_send(struct grpc_call *call, size_t size);
 void call_memory_closed(struct grpc_call *call);
+/* The window of each stream, unless the connection is narrow. */
+uint32_t connection_stream_window(const struct grpc_connection *connection);
 /* Widens a stream's flow-control window to this size. */
 void connection_open_window(struct grpc_connection *connection, int32_t stream_id, size_t size);
 /* Widens the windows if they are what limits the client. */

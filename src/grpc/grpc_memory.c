@@ -23,7 +23,7 @@ enum {
 
 /* ---- windows ---- */
 
-static uint32_t stream_window(const struct grpc_connection *connection)
+uint32_t connection_stream_window(const struct grpc_connection *connection)
 {
     return connection->is_wide ? WIDE_STREAM_WINDOW : STREAM_WINDOW;
 }
@@ -31,7 +31,8 @@ static uint32_t stream_window(const struct grpc_connection *connection)
 static void announce_window(struct grpc_connection *connection)
 {
     const nghttp2_settings_entry window = {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE,
-                                           connection->is_narrow ? NARROW_WINDOW : stream_window(connection)};
+                                           connection->is_narrow ? NARROW_WINDOW
+                                                                 : connection_stream_window(connection)};
     nghttp2_submit_settings(connection->session, NGHTTP2_FLAG_NONE, &window, 1);
     connection_flush_later(connection);
 }
@@ -46,8 +47,8 @@ static void set_narrow(struct grpc_connection *connection, bool is_narrow)
 void connection_measure_upload(struct grpc_connection *connection, size_t received)
 {
     struct inflight *inflight = connection->transport->inflight;
-    if (connection->upload.round_trip < DISTANT_ROUND_TRIP || connection->is_wide || inflight == NULL) return;
-    if (connection->last_read - connection->upload.since > connection->upload.round_trip) {
+    if (connection->round_trip < DISTANT_ROUND_TRIP || connection->is_wide || inflight == NULL) return;
+    if (connection->last_read - connection->upload.since > connection->round_trip) {
         connection->upload.since = connection->last_read;
         connection->upload.bytes = 0;
     }
@@ -69,16 +70,16 @@ void connection_open_window(struct grpc_connection *connection, int32_t stream_i
 
 void connection_settings_acknowledged(struct grpc_connection *connection)
 {
-    if (connection->upload.round_trip == 0)
-        connection->upload.round_trip = MAX(connection->last_read - connection->upload.since, 1);
+    if (connection->round_trip == 0)
+        connection->round_trip = MAX(connection->last_read - connection->upload.since, 1);
     if (!connection->is_narrow) return;
 
     /* The narrow window also applies to open streams. Those that have used more than that would never get any again. */
     struct grpc_call *call;
     LIST_FOREACH (call, &connection->calls, link)
         if (call->intake == INTAKE_OPEN)
-            connection_open_window(connection, call->stream_id, stream_window(connection));
-    http2_exchange_open_windows(connection, stream_window(connection));
+            connection_open_window(connection, call->stream_id, connection_stream_window(connection));
+    http2_exchange_open_windows(connection, connection_stream_window(connection));
 }
 
 /* ---- calls ---- */

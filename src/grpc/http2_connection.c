@@ -160,9 +160,14 @@ void connection_forget(struct grpc_call *call)
 
 /* ---- flow-control windows ---- */
 
+static bool holds_too_much(const struct grpc_connection *connection)
+{
+    return connection->held > (size_t)HELD_WINDOWS_MAX * connection_stream_window(connection);
+}
+
 void connection_received(struct grpc_connection *connection, size_t size)
 {
-    if (connection->held > HELD_MAX) {
+    if (holds_too_much(connection)) {
         connection->owed += size;
         return;
     }
@@ -178,7 +183,7 @@ void connection_released(struct grpc_connection *connection, size_t size)
 {
     assert(connection->held >= size);
     connection->held -= size;
-    if (connection->owed > 0 && connection->held <= HELD_MAX) {
+    if (connection->owed > 0 && !holds_too_much(connection)) {
         nghttp2_session_consume_connection(connection->session, connection->owed);
         connection->owed = 0;
         connection_flush_later(connection);
@@ -378,8 +383,9 @@ static void start_measuring(struct grpc_connection *connection)
 /* Estimates how many more bytes the client can receive before the server closes all connections by force. */
 static double deliverable_bytes(const struct grpc_connection *connection)
 {
+    enum { RAMP_UP_ROUND_TRIPS = 20 }; /* until the windows of TCP and HTTP/2 have grown */
     int64_t now = clock_monotonic(), elapsed = now - connection->transfer.since;
-    if (elapsed < SPEED_SAMPLE) return INFINITY;
+    if (elapsed < MAX(SPEED_SAMPLE, RAMP_UP_ROUND_TRIPS * connection->round_trip)) return INFINITY;
     int64_t delivered = transport_delivered(connection->transport) - connection->transfer.delivered;
     return (double)MAX(delivered, 0) / (double)elapsed * (double)(connection->server->cut_at - now);
 }

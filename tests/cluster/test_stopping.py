@@ -6,7 +6,20 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from harness.client import refusal, rpc
 from harness.ports import free_port
-from harness.raw_http2 import DATA, END_HEADERS, END_STREAM, GOAWAY, HEADERS, WINDOW_UPDATE, Raw, frame, grpc_message, request_headers
+from harness.raw_http2 import (
+    ACK,
+    DATA,
+    END_HEADERS,
+    END_STREAM,
+    GOAWAY,
+    HEADERS,
+    SETTINGS,
+    WINDOW_UPDATE,
+    Raw,
+    frame,
+    grpc_message,
+    request_headers,
+)
 from harness.waiting import LIMIT, wait_for
 from harness.wire import message
 
@@ -45,18 +58,20 @@ def test_requests_that_wait_for_a_slow_quorum_outlast_the_watches(sandbox):
 
 
 @pytest.mark.timed
-@pytest.mark.parametrize(("seconds_to_read", "arrives"), [(2, True), (60, False)])
-def test_a_stop_waits_for_a_long_list_only_if_it_can_arrive_in_time(sandbox, seconds_to_read, arrives):
-    """Clients that know only this member wait for its restart meanwhile."""
+@pytest.mark.parametrize(("round_trip", "seconds_to_read", "arrives"), [(0, 2, True), (0, 60, False), (0.2, 2.5, True)])
+def test_a_stop_waits_for_a_long_list_only_if_it_can_arrive_in_time(sandbox, round_trip, seconds_to_read, arrives):
+    """Clients that know only this member wait for its restart meanwhile. A distant reader starts slowly."""
     member, size, received = sandbox.member().start(), 2000000, 0
     member.client.fill((key, bytes(size // 2)) for key in (b"a", b"b"))
     with Raw(member) as raw:
-        raw.send(frame(HEADERS, END_HEADERS, 1, request_headers(b"/etcdserverpb.KV/Range")) +
+        time.sleep(round_trip)
+        raw.send(frame(SETTINGS, ACK, 0) + frame(HEADERS, END_HEADERS, 1, request_headers(b"/etcdserverpb.KV/Range")) +
                  frame(DATA, END_STREAM, 1, grpc_message(message({1: b"a", 2: b"c"}))))
         for piece in (len(payload) for kind, _, _, payload in raw.frames(LIMIT) if kind == DATA):
             if not received:
                 member.process.terminate()
                 began = time.monotonic()
+                time.sleep(8 * round_trip)
             received += piece
             time.sleep(max(0, began + seconds_to_read * received / size - time.monotonic()))
             raw.send(b"".join(frame(WINDOW_UPDATE, 0, stream, piece.to_bytes(4, "big")) for stream in (0, 1)))

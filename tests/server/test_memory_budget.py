@@ -12,7 +12,9 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from harness import raw_http2 as h2
+from harness.certificates import Certificates
 from harness.client import Client, grpc, put_op, range_op, rpc
+from harness.programs import installed, run
 from harness.waiting import LIMIT, wait_for
 from http2_calls import NO_WINDOW, begin, call, window
 
@@ -175,6 +177,15 @@ def test_json_bodies_wait_for_memory_too(member):
             wait_for("they wait", lambda: waiting(member) or CLOSED in member.log())
         assert {put.result().status for put in puts} == {200}
     assert member.client.get(b"k").kvs[0].value == value
+
+
+def test_json_bodies_that_wait_on_a_wide_connection_leave_window_for_the_others(sandbox):
+    member = sandbox.member(f"--max-inflight-bytes={32 << 20}", security=Certificates(str(sandbox.folder)).security()).start()
+    relay, body = sandbox.relay(member.port, delay=0.003), sandbox.path("body")
+    body.write_text(json.dumps({"key": base64.b64encode(bytes(1000000)).decode()}))
+    done = run(installed("curl"), "--silent", "--noproxy", "*", "--cacert", member.security.authority.certificate, "--http2", "--parallel",
+               "--data-binary", f"@{body}", *[f"https://127.0.0.1:{relay.port}/v3/kv/range"] * 24)
+    assert done.stdout.count('"header"') == 24
 
 
 def test_those_who_wait_for_a_lock_leave_memory_for_the_unlock(member):
