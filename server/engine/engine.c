@@ -435,7 +435,9 @@ static bool is_drained(struct engine *engine)
 {
     if (atomic_load(&engine->failed)) return true;
     if (engine->install.index != 0 || atomic_load(&engine->stand_in.held_count) > 0) return false;
-    return engine->commit.batch == NULL && !backend_in_flight(engine->backend) &&
+    if (engine->commit.batch != NULL || backend_in_flight(engine->backend)) return false;
+    /* Nothing more is committed to a database that needs repair. The WAL has those writes. */
+    return !fitness_allows(node_fitness(engine->node), MAY_APPLY) ||
            backend_pending_operations(engine->backend) == 0;
 }
 

@@ -273,6 +273,18 @@ def test_an_unfit_member_looks_dead_to_clients_unless_the_quorum_needs_it(sandbo
     assert victim.connect().raw("/grpc.health.v1.Health/Check", b"") == NOT_SERVING
 
 
+def test_an_unfit_member_stops_although_it_has_uncommitted_writes(sandbox):
+    cluster = filled(sandbox.cluster(3, NO_SCRUB, "--self-heal=false", "--backend-batch-interval=1h"))
+    victim = cluster.followers()[0]
+    damage(victim)
+    victim.client.put(b"uncommitted")
+    refusal(victim.client.get, b"account")
+    victim.wait_for_log(UNFIT)
+    victim.stop()
+    victim.start("--self-heal=true")
+    assert wait_for("it serves", lambda: victim.connect().get(b"uncommitted")).kvs
+
+
 def test_clients_that_log_in_move_on_from_an_unfit_member(sandbox):
     cluster = filled(sandbox.cluster(3, "--self-heal=false", "--bcrypt-cost=4"))
     leader, victim = cluster.leader(), cluster.followers()[0]
