@@ -2,7 +2,7 @@
 
 All clients are well-behaved, and members have default flags, apart from the memory budget. For each stream of calls it compares the
 failed calls, the longest outage, the 99th percentile, the rate, lost leases, ended watches and wrong answers. The builds run at the
-same time, and a loss counts only if a second run repeats it. Where a seed damages a database, the controls have that member killed.
+same time, and a loss counts only if two more runs repeat it. Where a seed damages a database, the controls have that member killed.
 Run it on a quiet machine, and turn each loss into a deterministic test.
 
     scenario     what a seed decides
