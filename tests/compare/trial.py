@@ -185,7 +185,11 @@ def run(scenario: Scenario, ours: Release, controls: list[Release]) -> list[dict
 
     def run_one(build: tuple[Release, bool]) -> dict[str, Figures]:
         with contextlib.closing(Network()) as network, Sandbox(in_memory=True) as sandbox:
-            return Trial(sandbox, network, scenario, *build).run(start)
+            try:
+                return Trial(sandbox, network, scenario, *build).run(start)
+            except BaseException:
+                print(f"  no result for {build[0]}", flush=True)
+                raise
 
     with ThreadPoolExecutor(len(builds)) as threads:
         return list(threads.map(run_one, builds))
