@@ -21,8 +21,8 @@ enum {
     CONNECTION_WINDOW = 1024 * 1024,
     STREAM_WINDOW = 65535,
     NARROW_WINDOW = 1024,
-    HELD_WINDOWS_MAX =
-        256, /* the connection's window stays closed while paused streams hold more than this many of theirs */
+    /* The connection's window stays closed while paused streams hold more than this many stream windows. */
+    HELD_WINDOWS_MAX = 256,
     /* No new calls while more bytes are unsent, not counting large responses. With 512 puts at a time, tonic
      * has up to 48 KiB. */
     QUEUED_MAX = 64 * 1024 * 1024,
@@ -149,7 +149,7 @@ struct grpc_connection {
     bool output_full; /* the peer does not read, so we stop reading too */
     bool input_stopped;
     bool is_narrow; /* streams begin with NARROW_WINDOW */
-    bool is_wide;   /* otherwise they begin with the window for distant uploads */
+    bool is_wide;   /* it has the windows for distant uploads; is_narrow takes precedence */
     struct {
         int64_t since; /* the beginning of the connection, and then of the current round trip */
         size_t bytes;  /* of requests since then */

@@ -25,7 +25,7 @@ struct transport;
 struct inflight_budget {
     struct budget requests, responses, small_responses;
     size_t for_events;          /* of watches, which the node counts itself (watch/watch.h) */
-    atomic_size_t wide_windows; /* bytes of them: see inflight_widen */
+    atomic_size_t wide_windows; /* the bytes that inflight_widen has granted */
     metric_counter evictions;
     const struct logger *logger;
 };
