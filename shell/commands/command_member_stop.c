@@ -10,8 +10,8 @@
 #include <jansson.h>
 #include <strings.h>
 
-/* How long the members get to test their links. */
-#define HANDSHAKES_LONGEST (12 * SECOND)
+/* How long to wait for the state of the links between members. */
+#define LINKS_LONGEST (12 * SECOND)
 
 static const char *const answers[] = {[MODEL_NOT_KNOWN] = "unknown", [MODEL_YES] = "yes", [MODEL_NO] = "no"};
 
@@ -119,8 +119,8 @@ static int examine(struct shell *shell, const struct invocation *line, struct ou
         status = choose(&inspection, &line->words, &stopped);
         *answer = tolerance_may_stop(model->facts, &model->verdict, stopped,
                                      (double)(model->now - begun) / 1e9, shell->arena);
-    } while (status == SHELL_OK && answer->awaits_handshakes && shell->interrupted == 0 &&
-             model->now - begun < HANDSHAKES_LONGEST);
+    } while (status == SHELL_OK && answer->awaits_links && shell->interrupted == 0 &&
+             model->now - begun < LINKS_LONGEST);
     if (status == SHELL_OK && answer->may_stop == MODEL_YES)
         status = take_turn(shell, &line->flags,
                            (struct stop_turn){.model = model, .stopped = stopped, .sound = answer->remaining},

@@ -4,6 +4,7 @@ from pathlib import Path
 
 import pytest
 from harness.certificates import Authority, Security
+from harness.client import rpc
 from harness.guides import Reader, blocks_of
 from harness.programs import ETCD35, FIFTH_RELEASE, OURS
 from harness.waiting import wait_for
@@ -65,6 +66,14 @@ def test_on_etcd_it_says_what_it_cannot_know(sandbox):
     assert len(ask(one, one.name, "--wait=1m", status=0)["not_checked"]) == 3
     other.kill()
     assert ask(one, one.name, status=1)["answer"] == "no"
+
+
+def test_on_etcd_an_early_finding_does_not_end_the_watch_of_the_links(sandbox):
+    cluster = sandbox.cluster([ETCD35] * 3).start()
+    leader = cluster.leader()
+    ask(leader, leader.name, "--wait=1m")
+    leader.client.alarm(action=rpc.AlarmRequest.ACTIVATE, memberID=leader.id(), alarm=rpc.NOSPACE)
+    assert ask(leader, leader.name)["reasons"] == []
 
 
 @pytest.mark.soak

@@ -104,7 +104,7 @@ static void check_handshakes(const struct facts *facts, struct tolerance_answer 
             say(facts, &answer->unchecked, member,
                 "new connections from {who}; etcd and our releases before 0.6 do not test them", NULL, arena);
     } else if (tested->value > watched) {
-        answer->awaits_handshakes = true;
+        answer->awaits_links = true;
         say(facts, &answer->reasons, member, "{who} has not finished testing its links", NULL, arena);
         if (answer->may_stop == MODEL_YES) answer->may_stop = MODEL_NOT_KNOWN;
     }
@@ -123,6 +123,7 @@ struct tolerance_answer tolerance_may_stop(const struct facts *facts, const stru
     answer.may_stop = mask_count(answer.remaining) >= answer.quorum                 ? MODEL_YES
                       : mask_count(counting(facts, stopped, true)) >= answer.quorum ? MODEL_NOT_KNOWN
                                                                                     : MODEL_NO;
+    answer.awaits_links = answer.may_stop == MODEL_NOT_KNOWN && HOLDS(AWAIT_LINKS);
 
     uint64_t leaving = stopped & (HAVING(ANSWERS) | HAVING(CONNECTED)) & ~verdict_missing(facts);
     for (size_t i = 0; i < facts_member_count(facts); i++) {

@@ -15,7 +15,7 @@ struct tolerance_answer {
     enum model_answer may_stop;
     int quorum;             /* 0: unknown */
     uint64_t remaining;     /* the voters that certainly count afterwards */
-    bool awaits_handshakes; /* members have yet to test their links, so ask again soon */
+    bool awaits_links;      /* the state of some link may soon be known, so ask again */
     struct words reasons;   /* sentences */
     struct words unchecked; /* sentences on what cannot be known; they do not change the answer */
 };
