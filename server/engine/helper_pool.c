@@ -11,7 +11,8 @@ struct helper_pool {
     pthread_mutex_t mutex;
     pthread_cond_t filled;
     struct fair_queue jobs;
-    struct shares places; /* of the same jobs */
+    struct shares places;            /* of the same jobs */
+    LIST_HEAD(, helper_job) waiting; /* the same jobs, in no order */
     size_t limit;
     size_t idle; /* number of threads waiting for a job */
     bool ends;
@@ -36,6 +37,7 @@ static struct helper_job *next_job(struct helper_pool *pool)
     if (pool->jobs.count > 0) {
         job = CONTAINER(fair_queue_take(&pool->jobs), struct helper_job, turn);
         shares_remove(&job->place);
+        LIST_REMOVE(job, link);
     }
     pthread_mutex_unlock(&pool->mutex);
     return job;
@@ -90,6 +92,7 @@ static void drop(struct helper_pool *pool, struct helper_job *job)
 {
     fair_queue_remove(&pool->jobs, &job->turn);
     shares_remove(&job->place);
+    LIST_REMOVE(job, link);
     job->is_dropped = true;
     loop_post(job->loop, &job->delivery);
 }
@@ -103,6 +106,7 @@ void helper_pool_run(struct helper_pool *pool, struct helper_job *job)
     if (has_thread) {
         fair_queue_put(&pool->jobs, &job->turn, job->source, HELPER_SOURCE_DEPTH, 1);
         shares_put(&pool->places, &job->place, job->source, HELPER_SOURCE_DEPTH);
+        LIST_INSERT_HEAD(&pool->waiting, job, link);
         if (pool->jobs.count > pool->limit)
             drop(pool, CONTAINER(shares_heaviest(&pool->places), struct helper_job, place));
         pthread_cond_signal(&pool->filled);
@@ -118,5 +122,14 @@ void helper_pool_cancel(struct helper_pool *pool, struct helper_job *job)
 {
     pthread_mutex_lock(&pool->mutex);
     if (fair_item_waits(&job->turn)) drop(pool, job);
+    pthread_mutex_unlock(&pool->mutex);
+}
+
+void helper_pool_share(struct helper_pool *pool, struct helper_job *source,
+                       void (*offer)(struct helper_job *source, struct helper_job *waiting))
+{
+    struct helper_job *job;
+    pthread_mutex_lock(&pool->mutex);
+    LIST_FOREACH (job, &pool->waiting, link) offer(source, job);
     pthread_mutex_unlock(&pool->mutex);
 }

@@ -34,6 +34,7 @@ struct helper_job {
     struct loop_task delivery;
     struct fair_item turn;
     struct shares_place place;
+    LIST_ENTRY(helper_job) link;
 };
 
 /* Threads start when jobs arrive, so an idle server has none. */
@@ -45,5 +46,9 @@ void helper_pool_free(struct helper_pool *pool);
 void helper_pool_run(struct helper_pool *pool, struct helper_job *job);
 /* Drops the job if it is waiting; otherwise does nothing. Any thread. */
 void helper_pool_cancel(struct helper_pool *pool, struct helper_job *job);
+/* Lets the running job `source` pass its result to others: calls `offer` for each waiting job, none of which starts
+ * meanwhile. */
+void helper_pool_share(struct helper_pool *pool, struct helper_job *source,
+                       void (*offer)(struct helper_job *source, struct helper_job *waiting));
 
 #endif

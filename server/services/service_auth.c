@@ -320,10 +320,24 @@ static void logged_in(struct auth_call *auth)
     }
 }
 
+/* When its token expires, the Go client logs in once for each call in flight. One successful comparison serves all
+ * those logins. They keep their places in the queue, so that guessing a password gets no faster. */
+static void share_match(struct helper_job *source, struct helper_job *waiting)
+{
+    const struct auth_call *matched = CONTAINER(source, struct auth_call, job);
+    struct auth_call *other = CONTAINER(waiting, struct auth_call, job);
+    if (bytes_equal(buf_bytes(&other->hash), buf_bytes(&matched->hash)) &&
+        other->password.size == matched->password.size &&
+        CRYPTO_memcmp(other->password.data, matched->password.data, matched->password.size) == 0)
+        other->is_good = true;
+}
+
 static void compare_password(struct auth_call *auth)
 {
+    if (auth->is_good) return; /* set by share_match */
     if (auth->is_decoy) password_waste_time(auth->service->bcrypt_cost);
     auth->is_good = !auth->is_decoy && password_matches(auth->password, buf_bytes(&auth->hash));
+    if (auth->is_good) helper_pool_share(auth->service->helpers, &auth->job, share_match);
 }
 
 static void warn_of_login(const struct auth_call *auth, enum api_error error)
@@ -359,6 +373,7 @@ static void looked_up(struct auth_call *auth)
     buf_append_bytes(&auth->hash, blob_bytes(request->response));
     blob_unref(request->response);
     auth->revision = request->auth_revision;
+    auth->is_good = false;
     help(auth, compare_password, password_compared);
 }
 

@@ -1,6 +1,9 @@
 #include "auth/tokens.h"
 
+#include "base/container.h"
+#include "base/crc32c.h"
 #include "base/list.h"
+#include "base/shares.h"
 
 #include <stdlib.h>
 
@@ -9,6 +12,7 @@ struct token {
     size_t size;      /* size of the token */
     size_t user_size; /* size of the user's name, which follows the token */
     TAILQ_ENTRY(token) link;
+    struct shares_place place;
     UT_hash_handle hh;
     uint8_t text[];
 };
@@ -17,6 +21,7 @@ struct auth_tokens {
     int64_t ttl;
     struct token *table;        /* hash table by token */
     TAILQ_HEAD(, token) by_use; /* least recently used first; all have the same TTL */
+    struct shares by_user;
 };
 
 struct auth_tokens *auth_tokens_new(int64_t ttl)
@@ -39,10 +44,20 @@ static struct bytes user_of(const struct token *token)
     return bytes_of(token->text + token->size, token->user_size);
 }
 
+/* Restarts the TTL of a token that is not in `by_use`, and makes it the most recently used one. */
+static void touch(struct auth_tokens *tokens, struct token *token, int64_t now)
+{
+    const uint64_t user = crc32c(0, user_of(token).data, token->user_size);
+    token->expires_at = now + tokens->ttl;
+    TAILQ_INSERT_TAIL(&tokens->by_use, token, link);
+    shares_put(&tokens->by_user, &token->place, &user, 1);
+}
+
 static void forget(struct auth_tokens *tokens, struct token *token)
 {
     HASH_DELETE(hh, tokens->table, token);
     TAILQ_REMOVE(&tokens->by_use, token, link);
+    shares_remove(&token->place);
     free(token);
 }
 
@@ -58,24 +73,23 @@ void auth_tokens_assign(struct auth_tokens *tokens, struct bytes text, struct by
     struct token *token = find(tokens, text);
     if (token != NULL) forget(tokens, token);
     auth_tokens_expire(tokens, now);
-    if (auth_tokens_count(tokens) == AUTH_TOKENS_MAX) forget(tokens, TAILQ_FIRST(&tokens->by_use));
+    if (auth_tokens_count(tokens) == AUTH_TOKENS_MAX)
+        forget(tokens, CONTAINER(shares_heaviest(&tokens->by_user), struct token, place));
     token = mem_zalloc(1, sizeof(*token) + text.size + user.size);
     token->size = text.size;
     token->user_size = user.size;
-    token->expires_at = now + tokens->ttl;
     bytes_copy(token->text, text);
     bytes_copy(token->text + text.size, user);
     HASH_ADD_KEYPTR(hh, tokens->table, token->text, token->size, token);
-    TAILQ_INSERT_TAIL(&tokens->by_use, token, link);
+    touch(tokens, token, now);
 }
 
 bool auth_tokens_use(struct auth_tokens *tokens, struct bytes text, int64_t now, struct bytes *user)
 {
     struct token *token = find(tokens, text);
     if (token == NULL || now > token->expires_at) return false;
-    token->expires_at = now + tokens->ttl;
     TAILQ_REMOVE(&tokens->by_use, token, link);
-    TAILQ_INSERT_TAIL(&tokens->by_use, token, link);
+    touch(tokens, token, now);
     *user = user_of(token);
     return true;
 }

@@ -35,7 +35,7 @@ enum auth_token_fault {
 
 const char *auth_token_fault_text(enum auth_token_fault fault);
 
-/* Maximum number of tokens. If there are more, the least recently used ones are removed. */
+/* Maximum number of tokens. Beyond it, the user with the most tokens loses the least recently used one. */
 enum { AUTH_TOKENS_MAX = 1 << 17 };
 
 struct auth_tokens *auth_tokens_new(int64_t ttl) __attribute__((returns_nonnull, warn_unused_result));

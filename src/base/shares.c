@@ -43,7 +43,6 @@ static void rank(struct shares *group)
 void shares_put(struct shares *shares, struct shares_place *place, const uint64_t *path, size_t depth)
 {
     assert(depth > 0);
-    shares_remove(place);
     shares->count++;
 
     struct shares *group = shares;
@@ -51,6 +50,7 @@ void shares_put(struct shares *shares, struct shares_place *place, const uint64_
         group = find_or_add(group, path[i]);
         heap_put(&group->parent->by_count, &group->rank, -(int64_t)++group->count);
     }
+    shares_remove(place); /* only now, so that a group that keeps the place is not freed in between */
     TAILQ_INSERT_TAIL(&group->places, place, link);
     place->group = group;
 }

@@ -5,6 +5,7 @@ import os
 from pathlib import Path
 
 import pytest
+from harness.client import rpc
 from harness.programs import ETCD35, OURS
 from harness.users import AUTH_FAILED, BAD_TOKEN, DENIED, OK, READ, User, as_user, enable
 from harness.waiting import holds_for
@@ -77,6 +78,21 @@ def test_an_unknown_name_costs_as_much_as_a_wrong_password(sandbox):
     member = sandbox.member("--bcrypt-cost=10").start()
     nobody = User(enable(member).member)
     assert cost("ghost") > cost("root") / 3
+
+
+def test_simultaneous_logins_share_a_check_only_if_user_and_password_are_right(sandbox):
+    """After a restart, the Go client logs in once for each call in flight."""
+    def cost(logins):
+        before = member.processor_time()
+        calls = [log_in.future(rpc.AuthenticateRequest(name=name, password=password)) for name, password in logins]
+        assert [call.exception() is None for call in calls] == [login == right for login in logins]
+        return member.processor_time() - before
+    member, right = sandbox.member("--bcrypt-cost=11").start(), ("root", "secret")
+    member.ctl("user", "add", "ann:other")
+    enable(member, "secret")
+    log_in = member.connect().channel.unary_unary("/etcdserverpb.Auth/Authenticate", rpc.AuthenticateRequest.SerializeToString)
+    wrong = [("root", "secreT"), ("root", "secre"), ("root", "secret1"), ("ann", "secret"), ("ghost", "secret")] * 2
+    assert cost([right] * 300 + wrong) < 10 * cost(wrong)
 
 
 @quick

@@ -163,11 +163,11 @@ def test_a_slow_handshake_outlasts_a_flood_of_silent_ones(sandbox, certificates,
     assert "{}:{}".format(*slow[0].getsockname()) not in ended
 
 
-@pytest.mark.parametrize("host, password", [(OTHER, "secret"), (OWN, "wrong")])
-def test_root_logs_in_while_the_queue_of_logins_is_full(sandbox, host, password):
+@pytest.mark.parametrize("host", [OTHER, OWN])
+def test_root_logs_in_while_the_queue_of_logins_is_full(sandbox, host):
     member = sandbox.member(wrapper=ONE_PROCESSOR).start()
     users.enable(member, "secret")
-    login = post("auth/authenticate", name="root", password=password)
+    login = post("auth/authenticate", name="root", password="wrong")
     flood = connect(member, host, 1200, login)
     wait_for("some are refused", lambda: answered(flood) >= 190)
 

@@ -766,13 +766,15 @@ static void the_number_of_tokens_is_limited(void **state)
     struct bytes user;
     char text[32];
     (void)state;
-    for (int i = 0; i < AUTH_TOKENS_MAX + 2; i++) {
+    auth_tokens_assign(tokens, B("bb.0"), B("bob"), 0);
+    for (int i = 0; i < AUTH_TOKENS_MAX + 1; i++) {
         snprintf(text, sizeof(text), "aa.%d", i);
         auth_tokens_assign(tokens, bytes_from_string(text), B("ann"), 0);
     }
     assert_int_equal(auth_tokens_count(tokens), AUTH_TOKENS_MAX);
     assert_false(auth_tokens_use(tokens, B("aa.1"), 0, &user));
     assert_true(auth_tokens_use(tokens, B("aa.2"), 0, &user));
+    assert_true(auth_tokens_use(tokens, B("bb.0"), 0, &user));
     auth_tokens_free(tokens);
 }
 
