@@ -29,4 +29,5 @@ def test_the_percentile_does_not_depend_on_how_many_calls_surround_a_stall(count
 def test_quick_refusals_are_not_a_better_latency():
     slow, fast, dead = (figures_of(calls, 0, 30) for calls in (steady(30, 1), steady(30, 0), steady(30, 0, "failed")))
     assert judge("p99 s", *pair_up(slow, fast)["p99 s"]) == "worse"
-    assert "p99 s" not in pair_up(slow, dead)
+    assert not {"p99 s", "ended watches"} & pair_up(slow, dead).keys()
+    assert "p99 s" not in pair_up(slow, figures_of(steady(15, 0), 0, 30))

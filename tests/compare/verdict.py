@@ -66,8 +66,10 @@ def judge(name: str, ours: float, control: float) -> str:
 
 
 def pair_up(ours: Figures, control: Figures) -> dict[str, tuple[float, float]]:
-    """Both values of each figure. Latencies are compared only if equally many calls fail, because a dead server refuses quickly."""
+    """Both values of each comparable figure. A server that serves fewer calls has fewer to delay, and a dead one ends no watch."""
     pairs = {name: (ours[name], control[name]) for name in TOLERANCES}
-    if judge("failed %", *pairs["failed %"]) != "equal":
+    if 0 in pairs["calls/s"]:
+        del pairs["p99 s"], pairs["ended watches"]
+    elif any(judge(name, *pairs[name]) != "equal" for name in ("failed %", "calls/s")):
         del pairs["p99 s"]
     return pairs
