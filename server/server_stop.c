@@ -54,14 +54,33 @@ static void close_listeners(struct server *server, bool of_peers)
     loop_run_once(server->control, 0);
 }
 
+static void post_to_io(struct server *server, void (*run)(struct loop *loop, struct loop_task *task))
+{
+    for (size_t i = 0; i < server->io_count; i++) {
+        server->io[i].close.run = run;
+        loop_post(server->io[i].loop, &server->io[i].close);
+    }
+}
+
+static void await_downloads(struct loop *loop, struct loop_task *task)
+{
+    struct io *io = CONTAINER(task, struct io, close);
+    (void)loop;
+    grpc_server_await_downloads(io->grpc, part_closed, io->server);
+}
+
+static void serve_until_downloads_end(struct server *server)
+{
+    atomic_store(&server->still_closing, (int)server->io_count);
+    post_to_io(server, await_downloads);
+    while (atomic_load(&server->still_closing) > 0) loop_run_once(server->control, MILLISECOND);
+}
+
 static void drain_clients(struct server *server)
 {
     close_listeners(server, false);
     atomic_store(&server->still_closing, (int)server->io_count * 2);
-    for (size_t i = 0; i < server->io_count; i++) {
-        server->io[i].close.run = close_io;
-        loop_post(server->io[i].loop, &server->io[i].close);
-    }
+    post_to_io(server, close_io);
     backend_stop_defragmenting(server->member.backend);
 
     /* A call that waits for a peer may end only when the peers are closed. */
@@ -208,6 +227,7 @@ struct error *server_stop(struct server *server)
     bool has_followed = metric_gauge_read(is_leader) == 0;
     compactor_stop(server->compactor);
     vitals_tell_stop(server); /* first, since calls that wait for a hanging disk hold up the drain */
+    if (server->dismissed_at == 0) serve_until_downloads_end(server);
     drain_clients(server);
     /* A leader that stops at the same time may have chosen this member. */
     if (has_followed && metric_gauge_read(is_leader) != 0) hand_over_leadership(server);

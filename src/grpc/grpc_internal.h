@@ -144,9 +144,10 @@ struct grpc_connection {
     bool announced, final_goaway; /* shutdown steps */
     struct {
         int64_t since, delivered;
-    } transfer;       /* at shutdown: the starting point for measuring the client's speed */
-    bool closing;     /* ignores further input */
-    bool output_full; /* the peer does not read, so we stop reading too */
+        int32_t last_stream; /* newest stream that a stop waits for while it still serves; 0: none */
+    } transfer;              /* at shutdown: the starting point for measuring the client's speed */
+    bool closing;            /* ignores further input */
+    bool output_full;        /* the peer does not read, so we stop reading too */
     bool input_stopped;
     bool is_narrow; /* streams begin with NARROW_WINDOW */
     bool is_wide;   /* it has the windows for distant uploads; is_narrow takes precedence */
@@ -172,6 +173,10 @@ void connection_reject(struct grpc_connection *connection, uint32_t code, const 
 void connection_shut_down(struct grpc_connection *connection);
 /* Refuses further calls, and closes the connection unless it is owed an answer that can still arrive. */
 void connection_dismiss(struct grpc_connection *connection);
+/* Notes which calls have begun by now, and starts to measure how fast the client reads. */
+void connection_mark_downloads(struct grpc_connection *connection);
+/* Whether one of those calls is still sending a large response that can arrive in time. */
+bool connection_has_download(struct grpc_connection *connection);
 void connection_stream_gone(struct grpc_connection *connection);
 /* The stream of a call is gone, but the call is still being processed; connection_forget reports the end of
  * that. */

@@ -9,6 +9,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#define DRAIN_POLL              (20 * MILLISECOND)
 #define DEFAULT_MIN_TIME        (300 * SECOND)
 #define DEFAULT_INTERVAL        (7200 * SECOND)
 #define DEFAULT_PREFACE_TIMEOUT (120 * SECOND) /* as in grpc-go */
@@ -163,7 +164,7 @@ static void on_drain_over(struct loop *loop, struct loop_timer *timer)
 
     struct grpc_connection *connection;
     struct grpc_call *call;
-    loop_timer_set(loop, timer, clock_monotonic() + 20 * MILLISECOND);
+    loop_timer_set(loop, timer, clock_monotonic() + DRAIN_POLL);
     LIST_FOREACH (connection, &server->connections, link) connection_dismiss(connection);
     while ((call = first_endless_local_call(server)) != NULL) cancel_local_call(call);
 }
@@ -188,7 +189,6 @@ struct grpc_server *grpc_server_new(struct loop *loop, const struct grpc_server_
         mem_zalloc(1, sizeof(*server->metrics) + config->method_count * sizeof(server->metrics->methods[0]));
     server->callbacks = connection_callbacks_new();
     server->option = connection_option_new();
-    server->drain.run = on_drain_over;
     server->closed.run = on_closed;
     return server;
 }
@@ -240,6 +240,30 @@ void server_connection_gone(struct grpc_server *server)
     }
 }
 
+static void check_downloads(struct loop *loop, struct loop_timer *timer)
+{
+    struct grpc_server *server = CONTAINER(timer, struct grpc_server, drain);
+    struct grpc_connection *connection;
+    bool has_download = false;
+    LIST_FOREACH (connection, &server->connections, link) has_download |= connection_has_download(connection);
+    if (has_download && clock_monotonic() < server->cut_at)
+        loop_timer_set(loop, timer, clock_monotonic() + DRAIN_POLL);
+    else
+        server->done(server->done_context);
+}
+
+void grpc_server_await_downloads(struct grpc_server *server, void (*done)(void *context), void *context)
+{
+    struct grpc_connection *connection;
+    assert(!server->closing);
+    server->cut_at = clock_monotonic() + server->config.answer_time;
+    server->done = done;
+    server->done_context = context;
+    LIST_FOREACH (connection, &server->connections, link) connection_mark_downloads(connection);
+    server->drain.run = check_downloads;
+    check_downloads(server->loop, &server->drain);
+}
+
 void grpc_server_close(struct grpc_server *server, int64_t drain, void (*done)(void *context), void *context)
 {
     assert(!server->closing);
@@ -251,6 +275,7 @@ void grpc_server_close(struct grpc_server *server, int64_t drain, void (*done)(v
         cut_connections(server);
     } else {
         grpc_server_drain(server);
+        server->drain.run = on_drain_over;
         loop_timer_set(server->loop, &server->drain, clock_monotonic() + drain);
     }
     server_connection_gone(server);

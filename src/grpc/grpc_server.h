@@ -126,6 +126,10 @@ void grpc_server_cancel_stalled(struct grpc_server *server);
 /* Closes them all at once. After each of these calls, the server still takes new connections. */
 void grpc_server_disconnect(struct grpc_server *server);
 
+/* Calls `done` once the large responses that are now being sent have left, or cannot arrive within config.answer_time.
+ * The server goes on serving. Use it before grpc_server_close, so that a slow reader does not lengthen the time in which
+ * the other clients have no server. */
+void grpc_server_await_downloads(struct grpc_server *server, void (*done)(void *context), void *context);
 /* Shuts down gracefully. Each connection gets two GOAWAY frames, a warning and a final one, and closes when
  * its calls have ended. After `drain` nanoseconds, only those stay that are owed an answer and read fast enough to get
  * it within config.answer_time. Then the rest is closed by force. `done` runs once on the loop when no connection and

@@ -390,13 +390,41 @@ static double deliverable_bytes(const struct grpc_connection *connection)
     return (double)MAX(delivered, 0) / (double)elapsed * (double)(connection->server->cut_at - now);
 }
 
+static bool can_finish(const struct grpc_call *call, double deliverable)
+{
+    bool is_endless = call->method != NULL && call->method->is_endless;
+    return !is_endless && (double)call->output.size <= deliverable;
+}
+
+void connection_mark_downloads(struct grpc_connection *connection)
+{
+    start_measuring(connection);
+    connection->transfer.last_stream = nghttp2_session_get_last_proc_stream_id(connection->session);
+}
+
+bool connection_has_download(struct grpc_connection *connection)
+{
+    const struct grpc_call *call;
+    if (connection->closing || connection->queued_large == 0) {
+        connection->transfer.last_stream = 0;
+        return false;
+    }
+
+    double deliverable = deliverable_bytes(connection);
+    LIST_FOREACH (call, &connection->calls, link)
+        if (call->is_large && call->stream_id <= connection->transfer.last_stream &&
+            can_finish(call, deliverable))
+            return true;
+    return false;
+}
+
 /* Waits for the answer to a ping between the two GOAWAY frames, so that calls already on their way still
  * arrive. */
 void connection_shut_down(struct grpc_connection *connection)
 {
     if (connection->announced || connection->closing) return;
     connection->announced = true;
-    start_measuring(connection);
+    if (connection->transfer.last_stream == 0) start_measuring(connection);
     nghttp2_submit_shutdown_notice(connection->session);
     nghttp2_submit_ping(connection->session, NGHTTP2_FLAG_NONE, NULL);
     struct loop *loop = connection->server->loop;
@@ -413,10 +441,8 @@ void connection_dismiss(struct grpc_connection *connection)
 
     if (connection->queued_large == 0) start_measuring(connection);
     double deliverable = deliverable_bytes(connection);
-    LIST_FOREACH (call, &connection->calls, link) {
-        bool is_endless = call->method != NULL && call->method->is_endless;
-        if (!is_endless && (double)call->output.size <= deliverable) return;
-    }
+    LIST_FOREACH (call, &connection->calls, link)
+        if (can_finish(call, deliverable)) return;
     connection_reject(connection, NGHTTP2_NO_ERROR,
                       ""); /* a reset could destroy the last answers on their way */
 }

@@ -60,7 +60,7 @@ def test_requests_that_wait_for_a_slow_quorum_outlast_the_watches(sandbox):
 @pytest.mark.timed
 @pytest.mark.parametrize(("round_trip", "seconds_to_read", "arrives"), [(0, 2, True), (0, 60, False), (0.2, 2.5, True)])
 def test_a_stop_waits_for_a_long_list_only_if_it_can_arrive_in_time(sandbox, round_trip, seconds_to_read, arrives):
-    """Clients that know only this member wait for its restart meanwhile. A distant reader starts slowly."""
+    """Other clients are served meanwhile, since they may know only this member. A distant reader starts slowly."""
     member, size, received = sandbox.member().start(), 2000000, 0
     member.client.fill((key, bytes(size // 2)) for key in (b"a", b"b"))
     with Raw(member) as raw:
@@ -73,6 +73,8 @@ def test_a_stop_waits_for_a_long_list_only_if_it_can_arrive_in_time(sandbox, rou
                 began = time.monotonic()
                 time.sleep(8 * round_trip)
             received += piece
+            if arrives and received - piece < size // 2 <= received:
+                member.connect().put(b"bystander")
             time.sleep(max(0, began + seconds_to_read * received / size - time.monotonic()))
             raw.send(b"".join(frame(WINDOW_UPDATE, 0, stream, piece.to_bytes(4, "big")) for stream in (0, 1)))
     member.stopped()
