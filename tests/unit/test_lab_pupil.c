@@ -435,6 +435,7 @@ static void neither_a_standstill_nor_a_term_is_claimed_too_early(void **state)
 {
     (void)state;
     static const char *const ways[][2] = {
+        {LESSONS "00-why-consensus.lesson", "p\n>"},
         {LESSONS "06-old-terms.lesson", ":page 3\nnnnn"},
         {LESSONS "05-survival.lesson", ":page 4\nw\n:step 40\n"},
         {LESSONS "03-replication.lesson", "1p>:delay next 30s\n:delay next 30s\n>>n"},

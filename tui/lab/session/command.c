@@ -199,12 +199,13 @@ static struct error *run_find(struct player *player, struct lab_words *words)
 
 /* ---- time ---- */
 
-/* After a step that found nothing, rewinds to `event` and only delivers the messages in flight. */
+/* After a step that found nothing, rewinds to `event`, finishes its highlight and delivers the messages in flight. */
 static struct error *rewind_and_drain(struct player *player, uint64_t event)
 {
     TRY(player_go(player, event));
     struct stage *stage = player_stage(player);
     int64_t until = stage_now(stage) + WAIT_MAX;
+    stage_finish_highlight(stage);
     while (!stage_is_quiet(stage) && stage_next(stage, until, NULL)) {
     }
     return NULL;

@@ -148,6 +148,13 @@ static bool awaits_arrival(const struct stage *stage)
     return false;
 }
 
+void stage_finish_highlight(struct stage *stage)
+{
+    while (!has_arrival_at(stage, stage->engine->next(stage)) &&
+           stage_next(stage, stage->highlight_ends, NULL)) {
+    }
+}
+
 bool stage_step_highlight(struct stage *stage)
 {
     int64_t until =
@@ -155,9 +162,7 @@ bool stage_step_highlight(struct stage *stage)
     size_t seen = stage->highlights.count;
     while (stage->highlights.count == seen)
         if (!stage_next(stage, awaits_arrival(stage) ? INT64_MAX - 1 : until, NULL)) return false;
-    while (!has_arrival_at(stage, stage->engine->next(stage)) &&
-           stage_next(stage, stage->highlight_ends, NULL)) {
-    }
+    stage_finish_highlight(stage);
     return true;
 }
 

@@ -80,6 +80,8 @@ bool stage_next(struct stage *stage, int64_t until, bool *is_new);
 bool stage_step(struct stage *stage);
 /* Runs to the next highlight: a change or a message other than a heartbeat, with its immediate consequences. */
 bool stage_step_highlight(struct stage *stage);
+/* Runs the remaining events of the current highlight, if any. */
+void stage_finish_highlight(struct stage *stage);
 /* Runs to the arrival of the next message. */
 bool stage_step_message(struct stage *stage);
 /* Runs to the next change of a role, a term or a commit index. */
