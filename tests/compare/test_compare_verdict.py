@@ -7,7 +7,7 @@ from .verdict import Call, figures_of, judge, pair_up, read_streams
 def test_only_the_measured_time_counts_and_a_silence_at_its_end_is_a_failure():
     lines = "put failed 0 9", "put ok 10 11", "put failed 11 14", "put ok 14 15", "put lost-lease 15 15", "get ok 20 21", "put ok 15 31"
     assert figures_of(read_streams(lines)["put"], 10, 30) == {"failed %": 18000 / 201, "outage s": 15, "p99 s": 15, "calls/s": 0.1,
-                                                              "lost leases": 1, "ended watches": 0, "wrong answers": 0}
+                                                              "lost leases": 1, "ended watches": 0, "wrong answers": 0, "unanswered s": 15}
 
 
 @pytest.mark.parametrize("name, ours, control, verdict", [
@@ -31,3 +31,9 @@ def test_quick_refusals_are_not_a_better_latency():
     assert judge("p99 s", *pair_up(slow, fast)["p99 s"]) == "worse"
     assert not {"p99 s", "ended watches"} & pair_up(slow, dead).keys()
     assert "p99 s" not in pair_up(slow, figures_of(steady(15, 0), 0, 30))
+
+
+def test_a_watch_that_hangs_is_not_better_than_one_that_ended():
+    ended = figures_of([*steady(30, 0), Call("ended-watch", 9, 9)], 0, 30)
+    assert pair_up(ended, figures_of(steady(30, 0), 0, 30))["ended watches"] == (1, 0)
+    assert "ended watches" not in pair_up(ended, figures_of(steady(30, 0)[:9], 0, 30))

@@ -47,7 +47,8 @@ def figures_of(calls: list[Call], start: float, end: float) -> Figures:
     return {"failed %": 100 * _calls_due(call for call in calls if call.outcome == "failed") / max(_calls_due(calls), 1),
             "outage s": max(later - earlier for earlier, later in itertools.pairwise([start, *successes, end])),
             "p99 s": max(durations[rank], unanswered), "calls/s": counts["ok"] / (end - start),
-            "lost leases": counts["lost-lease"], "ended watches": counts["ended-watch"], "wrong answers": counts["wrong"]}
+            "lost leases": counts["lost-lease"], "ended watches": counts["ended-watch"], "wrong answers": counts["wrong"],
+            "unanswered s": unanswered}
 
 
 def read_streams(lines: Iterable[str]) -> dict[str, list[Call]]:
@@ -66,10 +67,12 @@ def judge(name: str, ours: float, control: float) -> str:
 
 
 def pair_up(ours: Figures, control: Figures) -> dict[str, tuple[float, float]]:
-    """Both values of each comparable figure. A server that serves fewer calls has fewer to delay, and a dead one ends no watch."""
+    """Both values of each comparable figure. A server that serves fewer calls has fewer to delay, and a watch that has not resumed
+    cannot have ended yet."""
     pairs = {name: (ours[name], control[name]) for name in TOLERANCES}
-    if 0 in pairs["calls/s"]:
-        del pairs["p99 s"], pairs["ended watches"]
-    elif any(judge(name, *pairs[name]) != "equal" for name in ("failed %", "calls/s")):
+    is_unserved = 0 in pairs["calls/s"]
+    if is_unserved or any(judge(name, *pairs[name]) != "equal" for name in ("failed %", "outage s", "calls/s")):
         del pairs["p99 s"]
+    if is_unserved or ours["unanswered s"] or control["unanswered s"]:
+        del pairs["ended watches"]
     return pairs
