@@ -443,8 +443,10 @@ void connection_dismiss(struct grpc_connection *connection)
     double deliverable = deliverable_bytes(connection);
     LIST_FOREACH (call, &connection->calls, link)
         if (can_finish(call, deliverable)) return;
-    connection_reject(connection, NGHTTP2_NO_ERROR,
-                      ""); /* a reset could destroy the last answers on their way */
+    if ((double)connection->queued_answers > deliverable)
+        connection_close(connection, error_new(ERROR_CANCELED, "server is stopped"));
+    else /* a reset could destroy the last answers on their way */
+        connection_reject(connection, NGHTTP2_NO_ERROR, "");
 }
 
 void connection_stream_gone(struct grpc_connection *connection)
