@@ -1,7 +1,6 @@
 #include "server/scrubber.h"
 
 #include "backend/backend.h"
-#include "base/background.h"
 #include "base/clock.h"
 #include "base/container.h"
 #include "base/duration.h"
@@ -68,7 +67,6 @@ static struct error *read_database(struct scrubber *scrubber)
 static void step(uv_work_t *work)
 {
     struct scrubber *scrubber = CONTAINER(work, struct scrubber, work);
-    background_thread();
     scrubber->bytes = 0;
     do scrubber->error = scrubber->is_at_log ? read_log(scrubber) : read_database(scrubber);
     while (scrubber->error == NULL && !scrubber->is_pass_over && scrubber->bytes < STEP_BYTES);

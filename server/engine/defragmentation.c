@@ -1,6 +1,5 @@
 #include "server/engine/defragmentation.h"
 
-#include "base/background.h"
 #include "base/container.h"
 
 #include <assert.h>
@@ -52,7 +51,6 @@ static void move_reads(struct engine *engine, struct node *node, struct engine_t
 static void copy(uv_work_t *work)
 {
     struct defragmentation *defragmentation = CONTAINER(work, struct defragmentation, work);
-    background_thread();
     defragmentation->error = backend_defragment(defragmentation->backend, &defragmentation->is_fatal);
 }
 

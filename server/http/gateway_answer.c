@@ -1,7 +1,6 @@
 #include "server/http/gateway_answer.h"
 
 #include "api/message.h"
-#include "base/background.h"
 #include "base/container.h"
 #include "base/memory.h"
 #include "net/inflight.h"
@@ -35,7 +34,6 @@ struct error *gateway_answer_write(struct buf *out, const struct gateway_answer 
 static void convert(uv_work_t *work)
 {
     struct gateway_conversion *conversion = CONTAINER(work, struct gateway_conversion, work);
-    background_thread();
     conversion->error = gateway_answer_write(&conversion->json, &conversion->answer);
     buf_deinit(&conversion->encoded);
 }

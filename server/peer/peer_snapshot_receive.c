@@ -8,7 +8,6 @@
  */
 #include "server/peer/peer_internal.h"
 
-#include "base/background.h"
 #include "base/container.h"
 #include "base/log_code.h"
 #include "base/wire.h"
@@ -116,7 +115,6 @@ static void discard_file(struct peer_receiving *receiving)
 static void run_job(uv_work_t *work)
 {
     struct peer_receiving *receiving = CONTAINER(work, struct peer_receiving, work);
-    background_thread();
     switch (receiving->job) {
     case JOB_WRITE:
         receiving->error = write_portion(receiving);

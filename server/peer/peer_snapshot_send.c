@@ -8,7 +8,6 @@
  */
 #include "server/peer/peer_internal.h"
 
-#include "base/background.h"
 #include "base/container.h"
 #include "base/duration.h"
 #include "base/log_code.h"
@@ -140,7 +139,6 @@ static void give_up(struct peer_sending *sending, const char *why)
 static void read_portion(uv_work_t *work)
 {
     struct peer_sending *sending = CONTAINER(work, struct peer_sending, work);
-    background_thread();
     uint64_t left = sending->size - sending->offset;
     size_t size = left < PORTION_SIZE ? (size_t)left : PORTION_SIZE, read = 0;
     sending->portion = blob_new(size);

@@ -14,7 +14,6 @@
 #include "server/services/service.h"
 
 #include "backend/backend.h"
-#include "base/background.h"
 #include "base/buf.h"
 #include "base/container.h"
 #include "base/memory.h"
@@ -129,7 +128,6 @@ static void free_when_over(struct snapshot *snapshot)
 static void read_portion(uv_work_t *work)
 {
     struct snapshot *snapshot = CONTAINER(work, struct snapshot, work);
-    background_thread();
     for (size_t i = 0; i < PORTION_CHUNKS && snapshot->offset < snapshot->size; i++) {
         uint64_t left = snapshot->size - snapshot->offset;
         size_t size = left < CHUNK_SIZE ? (size_t)left : CHUNK_SIZE, read;

@@ -1,9 +1,11 @@
 """What a member finds around itself: files of another user or on another volume, a disk without inodes, a log that nobody
 reads, the alarm of a former member, its old cluster, and another member's directory."""
+import contextlib
 import json
 import os
 import shutil
 import subprocess
+from pathlib import Path
 
 import pytest
 from harness.client import refusal
@@ -155,3 +157,18 @@ def test_swapped_directories_are_explained(cluster):
     one.start()
     other.start()
     cluster.catch_up()
+
+
+def test_catching_up_by_snapshot_does_not_give_way_to_other_programs(sandbox):
+    """Only the thread that prepares the next segment of the log has a lower priority."""
+    cluster = sandbox.cluster(3, *FEW_ENTRIES).start()
+    leader, behind = cluster.leader(), cluster.followers()[0]
+    behind.stop()
+    for _ in range(250):
+        leader.client.put(b"key")
+    behind.start().process.wait_for_log("received and saved database snapshot")
+    for member in cluster:
+        usual = os.getpriority(os.PRIO_PROCESS, member.pid)
+        for thread in Path(f"/proc/{member.pid}/task").iterdir():
+            with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+                assert os.getpriority(os.PRIO_PROCESS, int(thread.name)) == usual or (thread / "comm").read_text() == "etcd-segment\n"
