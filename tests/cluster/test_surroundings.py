@@ -166,7 +166,7 @@ def test_catching_up_by_snapshot_does_not_give_way_to_other_programs(sandbox):
     behind.stop()
     for _ in range(250):
         leader.client.put(b"key")
-    behind.start().process.wait_for_log("received and saved database snapshot")
+    behind.start().wait_for_log("received and saved database snapshot")
     for member in cluster:
         usual = os.getpriority(os.PRIO_PROCESS, member.pid)
         for thread in Path(f"/proc/{member.pid}/task").iterdir():
