@@ -122,7 +122,7 @@ static int diagnose_files(struct diagnosis *diagnosis, const struct words *words
         timeline_report_text(timeline, diagnosis->is_verbose, &diagnosis->out);
     json_decref(bundles);
     return are_healthy && timeline->has_seen && timeline->reading.problems == 0 &&
-                   timeline->incident_count == 0
+                   !timeline->reading.is_over_limit && timeline->incident_count == 0
                ? SHELL_OK
                : SHELL_FAILED;
 }

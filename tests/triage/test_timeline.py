@@ -273,6 +273,15 @@ def test_a_state_that_began_before_the_wanted_span_is_told(lines):
     assert seconds(episode) == 200
 
 
+def test_logs_beyond_the_limit_fail_the_command(tmp_path):
+    """One of them may have the incident."""
+    first_line = json.dumps({"level": "info", "ts": "2026-01-02T03:04:05Z", "msg": "restarting local member", "local-member-id": "a1"})
+    for count, status in (2, 0), (4097, 1):
+        for number in range(count):
+            (tmp_path / f"{number}.log").write_text(first_line + "\n")
+        diagnose(tmp_path, status=status)
+
+
 def incidents(folder, lines, *missing):
     episodes = timeline(save(folder / "logs", logs_of(lines, *missing), random.Random(1)))["episodes"]
     return [episode for episode in episodes if episode["severity"] != "note"]

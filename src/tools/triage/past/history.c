@@ -372,6 +372,7 @@ void history_close(struct history *history)
     note_writers(history);
     history->seen.begin = min_int64(history->seen.begin, history->seen.end);
 
+    history->timeline.reading.is_over_limit = history->events_dropped > 0 || history->writers.is_full;
     if (history->events_dropped > 0)
         history_add_note(history,
                          "%zu events are beyond the limit; choose a shorter span with --since and --until",

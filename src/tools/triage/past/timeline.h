@@ -61,7 +61,8 @@ struct timeline_gap {
 
 struct timeline_reading {
     uint64_t files, lines, unknown;
-    size_t problems; /* files that were not read whole */
+    size_t problems;    /* files that were not read whole */
+    bool is_over_limit; /* some logs, members or events were left out */
 };
 
 struct timeline {
