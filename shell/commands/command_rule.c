@@ -267,7 +267,7 @@ static int run_list(struct shell *shell, const struct invocation *line)
 #define SCOPE_FLAGS                                                                                          \
     {"method", 0, FLAG_STRING, "", "only calls of this method", "Range Put Txn DeleteRange Watch"},          \
     {                                                                                                        \
-        "larger-than", 0, FLAG_STRING, "0", "let calls pass whose request and answer are at most this size", \
+        "larger-than", 0, FLAG_STRING, "0", "exempt calls up to this size; a cap counts only the request",   \
             NULL                                                                                             \
     }
 
