@@ -161,11 +161,13 @@ def test_swapped_directories_are_explained(cluster):
 
 def test_catching_up_by_snapshot_does_not_give_way_to_other_programs(sandbox):
     """Only the thread that prepares the next segment of the log has a lower priority."""
-    cluster = sandbox.cluster(3, *FEW_ENTRIES).start()
-    leader, behind = cluster.leader(), cluster.followers()[0]
+    def has_dropped_entries(member):
+        member.client.put(b"key")
+        return any(line["compact-index"] > 50 for line in member.records("compacted Raft logs"))
+    cluster = sandbox.cluster(3, *FEW_ENTRIES, "--log-level=debug").start()
+    behind = cluster.followers()[0]
     behind.stop()
-    for _ in range(250):
-        leader.client.put(b"key")
+    wait_for("the others have compacted their logs", lambda: all(map(has_dropped_entries, cluster.others(behind))))
     behind.start().wait_for_log("received and saved database snapshot")
     for member in cluster:
         usual = os.getpriority(os.PRIO_PROCESS, member.pid)
