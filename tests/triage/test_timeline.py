@@ -191,6 +191,14 @@ def test_every_row_has_a_story():
     assert set(re.findall(r'ROW\("([^"]+)"', (SOURCE / "src/tools/triage/judge/past.def").read_text())) == {*STORIES, FROZEN}
 
 
+@pytest.mark.parametrize("message", ["a rule is in force", "a setting is overridden"])
+def test_a_restart_does_not_look_like_the_end_of_a_rule_or_override(message):
+    lines = line("m2", AT, message, "info", name="lists") + restarts("m2", AT + 60) + line("m2", AT + 62.2, message, "info", name="lists")
+    episodes = timeline("-", input="".join(logs_of(lines)["m2"]))["episodes"]
+    change, = (episode for episode in episodes if message in episode["steps"][0]["text"])
+    assert change["begin"] == change["end"]
+
+
 def test_before_3_6_only_raft_says_that_a_new_member_is_a_learner(tmp_path):
     switch = line("m1", AT - .01, f"{IDS['m1']} switched to configuration voters=(1 2 3) learners=({int(IDS['m4'], 16)})", "info")
     for name, texts in logs_of(switch + added("m4") + misses("m1", "m4", REFUSED)).items():

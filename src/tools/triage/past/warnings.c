@@ -1,6 +1,8 @@
 /* warnings: concludes facts from events that need no comparison with the other members' logs. */
 #include "tools/triage/past/history_internal.h"
 
+#include <string.h>
+
 enum { REPEATED = 3 }; /* a typo causes fewer refusals than this */
 
 #define PASSING (10 * SECOND)
@@ -105,10 +107,30 @@ static void conclude_error(struct history *history, const struct event *event)
     }
 }
 
+/* A starting member logs the rules and overrides that it has stored. Those logged before are no change. */
+static bool is_repeated_by_start(const struct history *history, const struct event *change)
+{
+    if (!history_has(history, EVENT_STARTS, change->member, change->begin - PASSING, change->begin))
+        return false;
+    for (const struct event *earlier = change; earlier > history->events[change->kind].items;) {
+        earlier--;
+        if (earlier->name == change->name) return strcmp(earlier->quote, change->quote) == 0;
+    }
+    return false;
+}
+
+static void conclude_change(struct history *history, const struct event *change, enum fact_kind kind)
+{
+    if (!is_repeated_by_start(history, change))
+        history_conclude(history, kind, change, span_of(change))->has_ended = true;
+}
+
 static bool has_rule_changed(const struct history *history, const struct event *effect)
 {
     EACH_IN (change, history->events[EVENT_RULE_CHANGES])
-        if (change->name == effect->name && change->begin > effect->end) return true;
+        if (change->name == effect->name && change->begin > effect->end &&
+            !is_repeated_by_start(history, change))
+            return true;
     return false;
 }
 
@@ -148,9 +170,7 @@ void warnings_conclude(struct history *history)
             if (plain[kind] != F_NONE)
                 conclude_plain(history, event, plain[kind]);
             else if (kind == EVENT_RULE_CHANGES || kind == EVENT_OVERRIDE)
-                history_conclude(history, kind == EVENT_OVERRIDE ? F_OVERRIDDEN : F_RULE_CHANGED, event,
-                                 span_of(event))
-                    ->has_ended = true;
+                conclude_change(history, event, kind == EVENT_OVERRIDE ? F_OVERRIDDEN : F_RULE_CHANGED);
             else if (kind == EVENT_UNFIT)
                 conclude_unfit(history, event);
             else if (kind == EVENT_ERROR || kind == EVENT_OTHER_ERROR)
