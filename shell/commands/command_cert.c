@@ -33,7 +33,7 @@ static const struct {
          "A client stays listed until it reconnects."},
     [CA_DROP] =
         {"drop",
-         "Only connected gRPC clients are seen: first make sure that the others have new certificates, too.\n"
+         "Only connected clients are seen: first make sure that the others have new certificates, too.\n"
          "Then take the old CA out of all CA files (etcdutl cert rotate DIR drop).\n"
          "If an issuer has already replaced it there, restart the members in turn."},
     [CA_NONE] = {"none", "No CA is being replaced."},
