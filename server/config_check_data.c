@@ -4,6 +4,7 @@
 
 #include "api/message.h"
 #include "base/cstring.h"
+#include "base/path_call.h"
 #include "base/permission.h"
 #include "bolt/bolt.h"
 #include "cluster/cluster.h"
@@ -30,7 +31,8 @@ static struct error *check_writable(const char *folder, struct arena *arena)
 {
     char *path = arena_strdup(arena, folder);
     if (*path == '\0') return NULL;
-    while (access(arena_printf(arena, "%s/.", path), W_OK) != 0) {
+    while (path_call_rehearse(&(struct path_call){.operation = PATH_MKDIR,
+                                                  .path = arena_printf(arena, "%s/.probe", path)}) != 0) {
         if (errno != ENOENT || strcmp(path, ".") == 0)
             return permission_explain(error_system(errno, "write in %s", path), path, PERMISSION_WRITE);
         path = arena_strdup(arena, dirname(path));

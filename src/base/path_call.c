@@ -1,5 +1,8 @@
 #include "base/path_call.h"
 
+#include "base/array.h"
+#include "base/memory.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <libgen.h>
@@ -34,25 +37,50 @@ int path_call_make(const struct path_call *call)
     return -1;
 }
 
+/* The files and directories that the rehearsed calls would have created. They last until the process ends. */
+static struct created {
+    char *path;
+    bool is_directory;
+} * created;
+static size_t created_count;
+
+static bool would_exist(const char *path, bool is_directory)
+{
+    for (size_t i = 0; i < created_count; i++)
+        if (created[i].is_directory == is_directory && strcmp(created[i].path, path) == 0) return true;
+    return false;
+}
+
+/* Returns the errno with which the call would fail, or 0. */
+static int predict(const char *path, bool is_open)
+{
+    struct stat status;
+    if (stat(path, &status) == 0) {
+        if (!is_open) return EEXIST;
+        if (S_ISDIR(status.st_mode)) return EISDIR;
+        return access(path, W_OK) == 0 ? 0 : errno;
+    }
+    if (errno != ENOENT || path[0] == '\0') return errno;
+    if (is_open && would_exist(path, true)) return EISDIR;
+    if (!is_open && would_exist(path, false)) return ENOTDIR;
+
+    char copy[PATH_MAX];
+    snprintf(copy, sizeof(copy), "%s", path);
+    const char *parent = dirname(copy);
+    if (would_exist(parent, false)) return ENOTDIR;
+    return would_exist(parent, true) || access(parent, W_OK | X_OK) == 0 ? 0 : errno;
+}
+
 int path_call_rehearse(const struct path_call *call)
 {
-    static char made[PATH_MAX]; /* the last directory that would have been made */
-    char copy[PATH_MAX];
-    struct stat status;
-    if (call->operation == PATH_OPEN && (call->flags & O_ACCMODE) == O_RDONLY) return path_call_make(call);
+    bool is_open = call->operation == PATH_OPEN;
+    if (is_open && (call->flags & O_ACCMODE) == O_RDONLY) return path_call_make(call);
 
-    snprintf(copy, sizeof(copy), "%s", call->path);
-    const char *parent = dirname(copy);
-    if (stat(call->path, &status) == 0) {
-        errno = call->operation == PATH_OPEN ? EISDIR : EEXIST;
-        if (call->operation != PATH_OPEN || S_ISDIR(status.st_mode) || access(call->path, W_OK) != 0)
-            return -1;
-    } else if (errno != ENOENT || call->path[0] == '\0' ||
-               (strcmp(parent, made) != 0 && access(parent, W_OK | X_OK) != 0)) {
-        return -1;
-    }
-    if (call->operation == PATH_MKDIR) snprintf(made, sizeof(made), "%s", call->path);
-    return call->operation == PATH_OPEN ? open("/dev/null", O_WRONLY | O_CLOEXEC) : 0;
+    errno = predict(call->path, is_open);
+    if (errno != 0) return -1;
+    if (is_open || call->operation == PATH_MKDIR)
+        ARRAY_ADD(created, created_count, (struct created){mem_strdup(call->path), !is_open});
+    return is_open ? open("/dev/null", O_WRONLY | O_CLOEXEC) : 0;
 }
 
 int path_open(const char *path, int flags, mode_t mode)

@@ -1,6 +1,7 @@
 """`etcd --check-config` agrees with a real start, and reads environment files as systemd does."""
 import ctypes
 import glob
+import itertools
 import random
 import re
 
@@ -13,19 +14,19 @@ from harness.waiting import wait_for
 STRICTER = "it counts bytes|no room|is not valid for|lacks the usage|would refuse|crl-file"
 # These make a member ask others, print something, or run a program.
 LEFT_OUT = re.compile("discovery|tracing|version$|help|check-config|env-file|config-file|initial-cluster-state|mlock")
+PATH_FLAGS = "--log-outputs", "--audit-log-path", "--backup-dir", "--wal-dir", "--data-dir"
 
 
 def usual_mistakes(member, certificates):
     own, other, pair = member.peer_url, f"http://127.0.0.1:{member.sandbox.port()}", certificates.server
     name, secure = member.name, own.replace("http", "https")
-    paths = ("new", "new/deep/er", "file", "file/below", ".", "stdout")
     return [
         [f"--initial-cluster={text}" for text in (f"{name}={other}", f"x={own}", f"{name}={secure}", f"{name}={own},x={own}",
                                                   f"{name}={own},x={other},y={other}", f"{name}={own},x={other}", f"{name}={own},", own)],
         [f"--listen-{kind}-urls={url}" for kind in ("peer", "client", "client-http", "metrics")
          for url in (own, other, secure, f"{other},{other}", own.replace("127.0.0.1", "0.0.0.0"), "http://192.0.2.77:1",
                      "unix://socket:1", "unix:///no/such/socket", "http://127.0.0.1:0")],
-        [f"--{flag}={path}" for flag in ("log-outputs", "audit-log-path", "backup-dir", "wal-dir", "data-dir") for path in paths],
+        [f"{flag}={path}" for flag in PATH_FLAGS for path in ("new", "new/deep/er", "file", "file/below", ".", "stdout")],
         ["--log-outputs=default,stderr", "--enable-log-rotation", "--enable-log-rotation --log-outputs=new/log", "--socket-reuse-port",
          "--audit-log-path=audit --audit-log-events=all", "--audit-log-path=audit --audit-log-rotation-config-json={", "--auth-token=jwt"],
         [f"--listen-peer-urls={secure} {more}" for more in (
@@ -46,20 +47,14 @@ def starts(member, flags, folder):
     return has_served()
 
 
-def test_the_check_agrees_with_the_start(sandbox, certificates):
-    rng, differences, verdicts = random.Random(first_seed()), [], set()
-    names = [name for name in re.findall(r"^ +(--[a-z0-9-]+)", run(OURS.etcd, "--help").stdout, re.M) if not LEFT_OUT.search(name)]
-    member = sandbox.member("--wal-zero-fill=false")
-    mistakes = usual_mistakes(member, certificates)
-    mistakes += [[f"{name}={value}" for name in names if name != "--log-outputs" for value in ("0", "1", "5000", "10s", "true", "file")]] * 3
-
-    for number in range(scale(80, in_soak=500)):
-        folder = sandbox.path(f"try{number}")
+def assert_agreement(member, configurations):
+    differences, verdicts = [], set()
+    for number, flags in enumerate(configurations):
+        folder = member.sandbox.path(f"try{number}")
         folder.mkdir()
         (folder / "file").touch()
         member.data = folder / "data"
         member.log_path.write_text("")
-        flags = " ".join(rng.choice(rng.choice(mistakes)) for _ in range(rng.choice((1, 1, 2, 3)))).split()
         check = run(*member.command(*flags), "--check-config", cwd=folder, status=None)
         assert [path.name for path in folder.iterdir()] == ["file"], flags
         verdicts.add(has_started := starts(member, flags, folder))
@@ -68,6 +63,21 @@ def test_the_check_agrees_with_the_start(sandbox, certificates):
         run("rm", "-r", folder)
     assert not differences, "\n".join(map(str, differences))
     assert verdicts == {False, True}
+
+
+def test_the_check_agrees_with_the_start(sandbox, certificates):
+    rng = random.Random(first_seed())
+    names = [name for name in re.findall(r"^ +(--[a-z0-9-]+)", run(OURS.etcd, "--help").stdout, re.M) if not LEFT_OUT.search(name)]
+    member = sandbox.member("--wal-zero-fill=false")
+    mistakes = usual_mistakes(member, certificates)
+    mistakes += [[f"{name}={value}" for name in names if name != "--log-outputs" for value in ("0", "1", "5000", "10s", "true", "file")]] * 3
+    assert_agreement(member, (" ".join(rng.choice(rng.choice(mistakes)) for _ in range(rng.choice((1, 1, 2, 3)))).split()
+                              for _ in range(scale(80, in_soak=500))))
+
+
+def test_the_check_sees_paths_that_collide(sandbox):
+    assert_agreement(sandbox.member("--wal-zero-fill=false"),
+                     ([f"{one}=new", f"{other}={path}"] for one, other in itertools.permutations(PATH_FLAGS, 2) for path in ("new", "new/deep/er")))
 
 
 def checked_name(file):
