@@ -103,8 +103,11 @@ def test_etcdctl_prints_the_same_with_stream(sandbox, release):
 
 @pytest.mark.parametrize("release", [ETCD37])
 def test_etcd_sends_the_same_parts_and_refusals(sandbox, ours, release):
+    """With a sort target, etcd sorts each part alone, so its parts do not add up to its own range."""
+    unsorted = {name: fields for name, fields in SERVED.items() if "sort_target" not in fields}
+
     def answers(member):
         errors = {name: refusal(list, stream(member, **fields)) for name, (fields, _) in REFUSED.items()}
-        return ({name: [len(part.kvs) for part in checked_parts(member, **fields)] for name, fields in SERVED.items()},
+        return ({name: [len(part.kvs) for part in checked_parts(member, **fields)] for name, fields in unsorted.items()},
                 {name: (error.code(), error.details()) for name, error in errors.items()})
     assert answers(ours) == answers(filled(sandbox, release))
