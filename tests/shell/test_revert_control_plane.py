@@ -1,6 +1,7 @@
 """A deleted namespace comes back while a real API server, controller manager and scheduler run."""
 import json
 import shlex
+import uuid
 
 import pytest
 from harness.control_plane import kubernetes, start_api_server
@@ -78,6 +79,16 @@ class Shop:
         return [item["status"]["phase"] for item in both] == ["Bound"] * 6
 
     def delete(self):
+        self.delete_namespace()
+        self.wait_for_garbage_collector()
+
+    def wait_for_garbage_collector(self):
+        """Its queue is first in, first out, so it has finished its earlier work once it deletes a new orphan."""
+        owner = {"apiVersion": "v1", "kind": "Secret", "name": "none", "uid": str(uuid.uuid4())}
+        self.post("/configmaps", {"name": "orphan", "ownerReferences": [owner]})
+        wait_for("the orphan is collected", lambda: self.ask("GET", "/configmaps/orphan")[0] == 404, limit=180, pause=0.5)
+
+    def delete_namespace(self):
         assert self.ask("DELETE", SHOP)[0] == 200
         wait_for("the namespace is gone", lambda: self.ask("GET", SHOP)[0] == 404, limit=180, pause=0.5)
 
@@ -102,6 +113,23 @@ def test_a_namespace_is_deleted_and_brought_back_ten_times(sandbox, member, cert
         shop.delete()
         print(member.ctl(*command).stderr)
         shop.check(60)
+
+
+def test_the_advice_works_if_the_garbage_collector_is_still_busy(sandbox, member, certificates):
+    """It has queued the dependents of a deleted owner, and deletes them if they are back when it reaches them."""
+    shop = Shop(sandbox, member, certificates)
+    widget, = shop.items("widgets")
+    for number in range(2000):
+        shop.create("configmaps", f"more-{number}", widget)
+    shop.before, words = shop.uids(), ("revert", "--namespace=shop", f"--rev={member.client.revision()}")
+    assert shop.ask("DELETE", "/apis/example.com/v1/namespaces/shop/widgets/db")[0] == 200
+    shop.delete_namespace()
+    assert "did not survive" in member.ctl(*words, status=1).stderr
+
+    shop.manager.kill()
+    member.ctl(*words, "--overwrite")
+    shop.manager = shop.start("kube-controller-manager")
+    shop.check(20)
 
 
 def test_bitmaps_of_addresses_encrypted_secrets_and_a_stuck_deletion(sandbox, member, certificates):
