@@ -283,7 +283,7 @@ static bool are_simultaneous(const struct writer *a, const struct writer *b)
 {
     const struct writer *earlier = a->first <= b->first ? a : b, *later = earlier == a ? b : a;
     int64_t overlap = earlier->last - later->first;
-    return overlap > DISORDER && 10 * overlap > earlier->last - earlier->first;
+    return overlap > DISORDER && overlap > (earlier->last - earlier->first) / 10;
 }
 
 /* The evidence that two writers are the same member, from none to the strongest. */
