@@ -52,12 +52,14 @@ static void on_alarm(int number)
  * control loop itself. */
 static void on_signal(int number, siginfo_t *info, void *context)
 {
-    int none = 0, cause = errno; /* base/memory.c aborts with ENOMEM */
+    /* When memory runs out, errno is ENOMEM: base/memory.c then aborts, and jemalloc 5.3 follows a null pointer
+     * if it cannot create an arena for a thread's first allocation. */
+    int none = 0, cause = errno;
     bool is_own = signals_is_own_fault(number, info);
     (void)context;
     if (atomic_compare_exchange_strong(&state.number, &none, number)) {
         state.is_own = is_own;
-        state.lacks_memory = is_own && number == SIGABRT && cause == ENOMEM;
+        state.lacks_memory = is_own && cause == ENOMEM;
         sigaction(SIGALRM, &(const struct sigaction){.sa_handler = on_alarm}, NULL);
         (void)OPTIONAL_CALL(OPTIONAL_ALARM, (int)alarm(END_SECONDS));
         uv_async_send(&state.async);

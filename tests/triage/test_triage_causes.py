@@ -114,6 +114,21 @@ def test_a_fatal_signal_is_told_and_still_ends_the_member(cluster, number, says)
     ends_and_is_heard(end, cluster, says)
 
 
+@pytest.mark.timed
+def test_a_crash_of_the_allocator_is_lack_of_memory(sandbox):
+    """The member has more threads than it has used so far, and jemalloc crashes if a thread's first allocation is refused."""
+    cluster = sandbox.cluster([OPTIMIZED] * 3, env={"GOMAXPROCS": "8"}).start()
+    victim = cluster.followers()[0]
+
+    def end():
+        wait_for("they have heard of each other", lambda: look(cluster)["may_fail"] == 1)
+        resource.prlimit(victim.pid, resource.RLIMIT_CORE, (0, 0))
+        resource.prlimit(victim.pid, resource.RLIMIT_DATA, (victim.memory("VmData"),) * 2)
+        refusal(lambda: [victim.connect(timeout=2).put(b"k", bytes(size * size)) for size in range(1000)])
+        victim.ended()
+    ends_and_is_heard(end, cluster, "NO_MEMORY")
+
+
 @only_ours
 def test_a_fatal_signal_ends_a_member_whose_main_thread_hangs(member):
     with stopped_thread(member, "etcd"):
