@@ -198,6 +198,12 @@ def test_drawn_faults_are_gone_after_the_advice(installer, release):
             mend(site, harms)
 
 
+@pytest.mark.parametrize("installer", LAYOUTS)
+def test_only_the_certificate_of_the_api_server_is_left(sandbox, installer):
+    site = Installation(sandbox, installer)
+    mend(site, {role: "wrong-key" for role in site.leaves if role != "api-server"})
+
+
 @pytest.mark.parametrize("with_ca", [False, True])
 def test_all_certificates_of_kubeadm_expire_together(sandbox, release, with_ca):
     site = Installation(sandbox, "kubeadm", release)

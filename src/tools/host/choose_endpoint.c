@@ -274,7 +274,7 @@ static const char *find_access(const struct host *host, const struct host_member
         return arena_printf(arena, "the %s (%s) listens at no address of this host: %s", title,
                             member->origin, member->settings[HOST_LISTEN_URLS]);
 
-    const char *denied = url.is_secure ? host_find_credentials(member, arena, access) : NULL;
+    const char *denied = url.is_secure ? host_find_credentials(host, member, arena, access) : NULL;
     access->endpoint = host_url_text(arena, &url);
     access->member = member;
     access->ca = arena_strdup(arena, access->ca);

@@ -199,8 +199,8 @@ size_t host_list_pairs(const struct host_member *member, struct arena *arena,
     return count;
 }
 
-const char *host_find_credentials(const struct host_member *member, struct arena *arena,
-                                  struct host_access *found)
+const char *host_find_credentials(const struct host *host, const struct host_member *member,
+                                  struct arena *arena, struct host_access *found)
 {
     const char *denied = NULL, *denied_key = NULL, *authority = member->settings[HOST_CA];
     found->ca = find_authority(member, arena, &denied);
@@ -208,6 +208,9 @@ const char *host_find_credentials(const struct host_member *member, struct arena
 
     struct host_pair pairs[HOST_PAIRS_MAX];
     size_t count = host_list_pairs(member, arena, pairs);
+    const struct host_api_server api_server = host_find_api_server(host, arena);
+    if (api_server.cert != NULL) pairs[count++] = (struct host_pair){api_server.cert, api_server.key};
+
     enum fit best = FIT_NOT;
     for (size_t i = 0; i < count && best != FIT_WELL; i++) {
         enum fit fit = fit_of(member, pairs[i].cert, authority, XKU_SSL_CLIENT);

@@ -129,7 +129,7 @@ void host_find_pods(struct host *host, struct arena *arena, const char *folder)
     for (size_t i = 0; i < files.count; i++) host_read_manifest(host, arena, word_string(&files, i));
 }
 
-struct host_api_server host_find_api_server(struct host *host, struct arena *arena)
+struct host_api_server host_find_api_server(const struct host *host, struct arena *arena)
 {
     const char *path = host_path(host, arena, HOST_MANIFESTS "/kube-apiserver.yaml");
     const struct document_value *spec = host_yaml_entry(host_read_yaml(arena, host_open(path)), "spec");
@@ -142,7 +142,10 @@ struct host_api_server host_find_api_server(struct host *host, struct arena *are
         launch.arguments = command;
         launch.is_contained = launch.mounts.count > 0;
     } else {
-        host_find_service(host, arena, "kube-apiserver", NULL, &launch, &service);
+        struct host files; /* a file of this unit that cannot be read says nothing about the host's members */
+        host_init(&files, host->root);
+        host_find_service(&files, arena, "kube-apiserver", NULL, &launch, &service);
+        host_deinit(&files);
     }
 
     const struct host_api_server server = launch_describe_api_server(&launch, host, &service);

@@ -139,7 +139,7 @@ void host_find_units(struct host *host, struct arena *arena);
 void host_find_files(struct host *host, struct arena *arena);
 
 /* Reads the etcd flags of Kubernetes' API server from its manifest or its unit. */
-struct host_api_server host_find_api_server(struct host *host, struct arena *arena);
+struct host_api_server host_find_api_server(const struct host *host, struct arena *arena);
 /* Reads a unit with its drop-ins. Returns false if it starts no member. `member` gets the log's location. */
 bool host_read_unit(struct host *host, struct arena *arena, const char *unit, struct launch *launch,
                     struct host_member *member);
@@ -216,8 +216,8 @@ enum certificate_state host_check_key(int opened, const X509 *certificate);
 /* Whether a client accepts the member's certificate for this name. True if the certificate cannot be read. */
 bool host_certificate_names(const struct host_member *member, const char *name);
 /* Fills in access->ca, cert and key. Returns a file that is needed but that this user may not read, or NULL. */
-const char *host_find_credentials(const struct host_member *member, struct arena *arena,
-                                  struct host_access *access);
+const char *host_find_credentials(const struct host *host, const struct host_member *member,
+                                  struct arena *arena, struct host_access *access);
 /* Whether the member requires a certificate from its clients. */
 bool host_wants_certificate(const struct host_member *member);
 

@@ -282,7 +282,7 @@ static const struct query *ask_client_ports(const struct survey *survey, struct 
     struct query *queries = new_queries(survey, urls);
     struct host_access found = {.ca = "", .cert = "", .key = ""};
     struct client *clients[PEERS_MAX] = {NULL};
-    (void)host_find_credentials(survey->member, survey->arena, &found);
+    (void)host_find_credentials(survey->host, survey->member, survey->arena, &found);
 
     for (size_t i = 0; i < urls->count; i++) {
         const Etcdserverpb__MemberListRequest request = ETCDSERVERPB__MEMBER_LIST_REQUEST__INIT;
