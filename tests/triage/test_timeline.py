@@ -425,8 +425,24 @@ def test_a_story_keeps_its_harm_while_another_member_is_down(code, tmp_path):
         assert told(kill + story) == sorted(told(kill) + told(story))
 
 
+def test_a_member_that_deposes_leaders_gets_no_other_link_blamed(tmp_path):
+    """Without pre-vote, m3's campaigns end the leader's term. The third member loses its leader too, over a good link."""
+    for seed in options.seeds(range(30)):
+        rng, lines, leader, at = random.Random(seed), [], "m1", AT
+        for term in range(3, 3 + rng.randint(2, 5)):
+            for member in "m3", leader, "m2" if leader == "m1" else "m1":
+                at += rng.uniform(1, 1.8)
+                lines += line(member, at, f"raft.node: {IDS[member]} lost leader {IDS[leader]} at term {term}", "info")
+            leader = rng.choice(["m1", "m1", "m2"])
+            lines += elected(leader, at + .01, term)
+            at += rng.uniform(0, 4)
+        for episode in timeline(save(tmp_path / str(seed), logs_of(lines), rng))["episodes"]:
+            assert episode["id"] != "partition" or ["m3"] in (episode["members"], episode["other_ends"]), seed
+            assert not re.search("the others (was|won)", str(episode)), seed
+
+
 def test_no_pair_of_stories_hides_failed_calls(tmp_path):
-    for seed in options.seeds(range(40)):
+    for seed in options.seeds([*range(40), 1798871637]):  # the last one rotates the log between two failures
         rng = random.Random(seed)
         lines = STORIES["certificate-expired.past"][1] + later(rng.choice(list(STORIES.values()))[1], rng.randint(5, 20))
         assert "no slow or failed" not in diagnose("--verbose", save(tmp_path / str(seed), logs_of(lines), rng)).stdout

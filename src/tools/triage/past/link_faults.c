@@ -89,6 +89,14 @@ static void add_complaint(const struct history *history, const struct event *eve
         ARRAY_ADD(complaints->items, complaints->count, complaint);
 }
 
+/* Whether the member led during the last moments before that time. A leader that is deposed may be elected again, and
+ * its followers then lose it although their links are good. */
+static bool was_in_office(const struct history *history, size_t member, int64_t time)
+{
+    return leaders_at(history, time - SECOND) == member &&
+           !history_has(history, EVENT_NO_LEADER, member, time - LASTING, time);
+}
+
 /* Infers a bad link to the leader if a member campaigns while the leader stays the same. etcd 3.6 logs little else
  * about such a link. */
 static void add_campaign(const struct history *history, const struct event *event,
@@ -97,7 +105,7 @@ static void add_campaign(const struct history *history, const struct event *even
     struct span late = {event->end - span_length(span_of(event)) / 2, event->end};
     size_t leader = leaders_at(history, late.begin);
     bool recurs = history_has(history, EVENT_NO_LEADER, event->member, event->end + 1, event->end + ECHO) &&
-                  leaders_at(history, event->begin - SECOND) == leader &&
+                  was_in_office(history, leader, event->begin) &&
                   leaders_at(history, event->end + ECHO) == leader;
     if ((span_length(span_of(event)) < LASTING && !recurs) || leader == event->member ||
         !coverage_includes(history, leader, late) || downtime_within(history, leader, late, 0) >= 0 ||

@@ -81,6 +81,9 @@ static struct phrase phrase_of(struct builder *builder, const struct timed_fact 
         if (!writers->members[i].is_complete) unseen.others |= facts_bit(i);
     }
     facts_add(facts, unseen);
+    /* A sentence about a change of leader names the new one, even if that member is among the former leaders. */
+    if (timed->fact.kind == F_WAS_ELECTION || timed->fact.kind == F_HANDED_OVER)
+        subjects &= facts_bit(subject);
     if (timed->context != F_NONE) facts_add(facts, (struct fact){.kind = timed->context, .subject = subject});
     return (struct phrase){.facts = facts,
                            .subject = subject,
@@ -505,8 +508,10 @@ static struct episode episode_of(struct builder *builder, const struct draft *dr
             arena_printf(builder->history->arena, "%s; nothing that was seen shows the cause", episode.cause);
     if (!episode.goes_on && (timed->event == NULL || timed->fact.sign != SIGN_NONE))
         episode.advice = arena_printf(builder->history->arena, "if it happens again: %s", episode.advice);
-    episode.is_calm = true;
-    EACH_IN (span, builder->failures) episode.is_calm &= span_overlap(*span, episode.span) < 0;
+    episode.is_calm =
+        true; /* a failure counts if it is near, because logs repeat it only every few seconds */
+    EACH_IN (span, builder->failures)
+        episode.is_calm &= span_overlap(*span, episode.span) < -NOTICED_LATE / 2;
     for (const struct node *node = builder->nodes; node < builder->nodes + builder->count; node++)
         if (span_overlap(node->timed->span, episode.span) >= 0)
             episode.is_calm &= layer_of(node) != LAYER_FAILS && layer_of(node) != LAYER_WAITS;
