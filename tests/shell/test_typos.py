@@ -62,7 +62,8 @@ def with_typo(chance, text):
 
 def check_script(text, after):
     words = set(re.split(r"[\s;]+", text))
-    prefixes = [found[1] or found[2] for found in re.finditer(r"\bdel (?:--prefix (\S+)|(\S+) --prefix)", text)]
+    # The operations of a txn may be abbreviated.
+    prefixes = [found[1] or found[2] for found in re.finditer(r"\bdel? (?:--prefix (\S+)|(\S+) --prefix)", text)]
     for key in (key.decode() for key in START.keys() | after.keys() if START.get(key) != after.get(key)):
         assert key in words or key.startswith(tuple(prefixes)), f"{key} was changed by:\n{text}"
     for number in range(4):
@@ -99,7 +100,8 @@ def test_a_typo_in_a_paste_changes_only_what_is_named(shell, server, seed, marke
     """Every question gets a yes, so that they hide nothing."""
     chance = random.Random(seed + marked)
     for i in range(scale(30 if marked else 8, in_soak=500)):
-        text = with_typo(chance, right_script(chance)).rstrip(" ") + f"\n\\set done {i}\n"
+        # The shell echoes the commands of a paste only if there are several, and the typo may leave a mere comment.
+        text = "\\set begun 1\n" + with_typo(chance, right_script(chance)).rstrip(" ") + f"\n\\set done {i}\n"
         reset(server)
         shell.send(f"\x1b[200~{text}\x1b[201~\r" if marked else text.replace("\n", "\r"))
         while True:
@@ -137,6 +139,7 @@ def test_a_typo_in_a_file_to_import_puts_no_value_that_is_not_in_it(server, seed
                 continue
             # A typo within a text gives another text. It must stand in the file, and the file must be whole.
             assert not right.startswith(text), text
-            is_named = key.decode() in text and all(json.dumps(line, ensure_ascii=False)[1:-1] in text for line in value.decode().splitlines())
+            folded = re.sub(r"\n +", " ", text)  # as YAML reads a block that has lost its |
+            is_named = key.decode() in text and all(json.dumps(line, ensure_ascii=False)[1:-1] in folded for line in value.decode().splitlines())
             assert is_named or (value == b"" and "kvs" in text), f"{key} became {value} by:\n{text}"
     assert refused > 20

@@ -244,7 +244,7 @@ def connections_left_open(scene, victim):
         idle = socket.create_connection((victim.host, victim.port))
         idle.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\4\0\0\0\0\0\0\0\0\4\1\0\0\0\0")
         scene.sandbox.defer(idle.close)
-        scene.outside.append(idle.close)
+        scene.needs_repair(idle.close)  # etcd 3.5 does not stop while these are open
 
 
 @fault("descriptors", "wrong")
