@@ -396,6 +396,9 @@ static void write_grpc(struct metrics_writer *writer, struct metrics_sources *so
                    "Bytes in gRPC messages from clients, without framing.", (double)received);
     metrics_single(writer, "etcd_network_client_grpc_sent_bytes_total", "counter",
                    "Bytes in gRPC messages to clients, without framing.", (double)sent);
+
+    /* Dashboards subtract handled calls from started ones. Reading in this order keeps that from being negative. */
+    write_handled(writer, sources);
     write_method_counters(writer, sources, "grpc_server_started_total", "Calls started, by method.",
                           offsetof(struct grpc_method_metrics, started));
     write_method_counters(writer, sources, "grpc_server_msg_received_total",
@@ -403,7 +406,6 @@ static void write_grpc(struct metrics_writer *writer, struct metrics_sources *so
                           offsetof(struct grpc_method_metrics, messages_received));
     write_method_counters(writer, sources, "grpc_server_msg_sent_total", "Messages to clients, by method.",
                           offsetof(struct grpc_method_metrics, messages_sent));
-    write_handled(writer, sources);
 }
 
 /* ---- the process ---- */

@@ -1,5 +1,6 @@
 """/metrics: its two formats, the families that etcd has (metric_families.txt), and what they count."""
 import collections
+import concurrent.futures
 import gzip
 import re
 from pathlib import Path
@@ -216,6 +217,18 @@ def test_failures_to_send_to_a_killed_member_are_counted(cluster):
     before = leader.metric("etcd_network_peer_sent_failures_total", default=0)
     cluster.others(leader)[0].kill()
     wait_for("more failures", lambda: leader.metric("etcd_network_peer_sent_failures_total", default=0) > before, pause=0.2)
+
+
+def test_no_scrape_shows_more_calls_handled_than_started(member):
+    def total(page, name):
+        return sum(map(float, re.findall(rf"^grpc_server_{name}_total\S+ (\S+)$", page, re.M)))
+
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        calls = pool.submit(lambda: [member.client.get(b"k") for _ in range(5000)])
+        while not calls.done():
+            page = member.http("/metrics").text
+            assert total(page, "handled") <= total(page, "started")
+    assert total(member.http("/metrics").text, "started") >= len(calls.result())
 
 
 def complaints(member):
