@@ -209,9 +209,9 @@ def _cut_off(world, member, manner):
         yield
         world.start(member)
         return
+    if manner == "refusal":  # first, because peers reconnect at once, and an accepted connection is a sign of life
+        world.network.close_port(member)
     with world.network.under(Partition(_between([member], world.members), is_silent=manner == "silence")):
-        if manner == "refusal":
-            world.network.close_port(member)
         yield
         world.network.open_port(member)
 
