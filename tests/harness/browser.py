@@ -32,8 +32,9 @@ class Browser:
     def __init__(self, folder):
         self.downloads = folder / "downloads"
         self.errors, self.requests, self.count, self.session = [], [], 0, None
-        as_root = ["--no-sandbox"] if os.geteuid() == 0 else []
-        self.process = subprocess.Popen(["sh", "-c", 'exec "$@" 3<&0 4>&1 >/dev/null', "sh", CHROMIUM, *FLAGS, *as_root,
+        # As root, Chromium would raise its priority, and starve the members of the tests beside it.
+        command = ["setpriv", "--bounding-set=-sys_nice", CHROMIUM, "--no-sandbox"] if os.geteuid() == 0 else [CHROMIUM]
+        self.process = subprocess.Popen(["sh", "-c", 'exec "$@" 3<&0 4>&1 >/dev/null', "sh", *command, *FLAGS,
                                          f"--user-data-dir={folder}/profile"],
                                         stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, bufsize=0)
         self.received = b""

@@ -1,5 +1,6 @@
 """The laboratory as a page, in one real Chromium: lessons with the mouse alone, a class, recordings, and the same answers as natively."""
 import json
+import os
 import random
 import re
 
@@ -686,3 +687,7 @@ def test_the_notice_of_a_rule_that_is_off_covers_no_member(browser, size):
     assert browser.value("""[...document.querySelectorAll('.member text')].map(text => text.getBoundingClientRect()).every(a => {
         const b = $('off').getBoundingClientRect();
         return a.right <= b.left || b.right <= a.left || a.bottom <= b.top || b.bottom <= a.top; })""")
+
+
+def test_the_browser_takes_no_priority_over_other_tests(chromium):
+    assert os.getpriority(os.PRIO_PROCESS, chromium.process.pid) >= os.getpriority(os.PRIO_PROCESS, 0)
