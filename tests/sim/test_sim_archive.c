@@ -681,6 +681,15 @@ static void outgrow_volume(struct run *run)
     archive_world_set_capacity(world, world->capacity);
 }
 
+/* The simulated volume frees a removed file only when its directory is synced. A real one does that by itself. */
+static void sync_parent(struct run *run, const char *path, const char *name)
+{
+    char *folder = fs_parent(path);
+    (void)name;
+    archive_must(fs_sync_directory(run->world->fs, folder));
+    free(folder);
+}
+
 /* The volume may have just enough room for a base and a full backup, beside what cannot go. */
 static void calm_down(struct run *run)
 {
@@ -705,6 +714,7 @@ static void calm_down(struct run *run)
     }
     for (int i = 0; !is_healthy(run, since); i++) {
         if (i == CALM_STEPS_MAX) archive_fail("the archive does not become healthy");
+        walk_archive(run, "/dir0", sync_parent);
         step(run);
     }
     check_any_target(run);
