@@ -508,8 +508,9 @@ static struct episode episode_of(struct builder *builder, const struct draft *dr
             arena_printf(builder->history->arena, "%s; nothing that was seen shows the cause", episode.cause);
     if (!episode.goes_on && (timed->event == NULL || timed->fact.sign != SIGN_NONE))
         episode.advice = arena_printf(builder->history->arena, "if it happens again: %s", episode.advice);
-    episode.is_calm =
-        true; /* a failure counts if it is near, because logs repeat it only every few seconds */
+
+    /* A failure counts if it is near, because logs repeat it only every few seconds. */
+    episode.is_calm = true;
     EACH_IN (span, builder->failures)
         episode.is_calm &= span_overlap(*span, episode.span) < -NOTICED_LATE / 2;
     for (const struct node *node = builder->nodes; node < builder->nodes + builder->count; node++)
