@@ -804,6 +804,32 @@ nghttp2_option *connection_option_new(void)
     return option;
 }
 
+/* Sessions allocate through base/memory.h, so no call of nghttp2 fails for lack of memory. */
+
+static void *session_malloc(size_t size, void *context)
+{
+    (void)context;
+    return mem_alloc(size);
+}
+
+static void session_free(void *memory, void *context)
+{
+    (void)context;
+    free(memory);
+}
+
+static void *session_calloc(size_t count, size_t size, void *context)
+{
+    (void)context;
+    return mem_zalloc(count, size);
+}
+
+static void *session_realloc(void *old, size_t size, void *context)
+{
+    (void)context;
+    return mem_realloc(old, size);
+}
+
 static const struct transport_handler connection_transport_handler = {
     .on_read = on_read,
     .on_drain = on_drain,
@@ -827,8 +853,9 @@ void connection_new(struct grpc_server *server, struct transport *transport, str
     TAILQ_INIT(&connection->crowded_out);
     LIST_INSERT_HEAD(&server->connections, connection, link);
     bump_gauge(&server->metrics->connections, 1);
-    int status =
-        nghttp2_session_server_new2(&connection->session, server->callbacks, connection, server->option);
+    nghttp2_mem allocator = {NULL, session_malloc, session_free, session_calloc, session_realloc};
+    int status = nghttp2_session_server_new3(&connection->session, server->callbacks, connection,
+                                             server->option, &allocator);
     assert(status == 0);
 #if HTTP2_HAS_EXTENSIBLE_PRIORITIES
     /* All streams have equal priority, so the session needs no dependency tree. write_settings does not send

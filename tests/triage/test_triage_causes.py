@@ -1,4 +1,5 @@
 """Faults that look like others: the finding must name the cause, and its advice must fit."""
+import contextlib
 import os
 import re
 import resource
@@ -17,6 +18,7 @@ from harness.certificates import Authority, Security
 from harness.client import put_op, refusal
 from harness.member import stopped_thread
 from harness.programs import ETCD35, OPTIMIZED, OURS, need_root, run
+from harness.raw_http2 import PREFACE
 from harness.waiting import wait_for
 
 ROOT = "--user=root:secret"
@@ -127,6 +129,21 @@ def test_a_crash_of_the_allocator_is_lack_of_memory(sandbox):
         refusal(lambda: [victim.connect(timeout=2).put(b"k", bytes(size * size)) for size in range(1000)])
         victim.ended()
     ends_and_is_heard(end, cluster, "NO_MEMORY")
+
+
+@pytest.mark.parametrize("megabytes", range(2, 6))
+def test_no_memory_for_a_connection_fails_no_assertion(sandbox, megabytes):
+    """Connections arrive all at once, so that the allocation that fails is usually nghttp2's."""
+    member = sandbox.cluster([OPTIMIZED], env={"GOMAXPROCS": "1"}).start()[0]
+    resource.prlimit(member.pid, resource.RLIMIT_CORE, (0, 0))
+    resource.prlimit(member.pid, resource.RLIMIT_DATA, (member.memory("VmData") + (megabytes << 20),) * 2)
+    member.freeze()
+    with contextlib.ExitStack() as connections:
+        for _ in range(700):
+            connections.enter_context(socket.create_connection(("127.0.0.1", member.port))).sendall(PREFACE)
+        member.thaw()
+        assert member.ended() in (-signal.SIGABRT, -signal.SIGSEGV)
+    assert "Unexpected error" not in member.log()  # glibc's text for a failed assertion that it has no memory to format
 
 
 @only_ours
