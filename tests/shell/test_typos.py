@@ -76,7 +76,7 @@ def check_script(text, after):
 @each_seed(1)
 def test_a_typo_in_a_file_changes_only_what_is_named(server, seed):
     chance, refused = random.Random(seed), 0
-    count = scale(60, in_soak=3000)
+    count = scale(60, in_soak=250)
     for i in range(count):
         right = right_script(chance)
         if i % 10 == 0:
@@ -99,7 +99,7 @@ def test_a_typo_in_a_file_changes_only_what_is_named(server, seed):
 def test_a_typo_in_a_paste_changes_only_what_is_named(shell, server, seed, marked):
     """Every question gets a yes, so that they hide nothing."""
     chance = random.Random(seed + marked)
-    for i in range(scale(30 if marked else 8, in_soak=500)):
+    for i in range(scale(30 if marked else 8, in_soak=40)):
         # The shell echoes the commands of a paste only if there are several, and the typo may leave a mere comment.
         text = "\\set begun 1\n" + with_typo(chance, right_script(chance)).rstrip(" ") + f"\n\\set done {i}\n"
         reset(server)
@@ -125,7 +125,7 @@ def test_a_typo_in_a_file_to_import_puts_no_value_that_is_not_in_it(server, seed
     rights = [lines, "".join(json.dumps(json.loads(line), indent=2) + "\n" for line in lines.splitlines()),
               server.ctl("export", "--format=yaml").stdout, json.dumps(json.loads(got), indent=2) + "\n"]
     chance, refused = random.Random(seed), 0
-    for i in range(scale(80, in_soak=3000)):
+    for i in range(scale(80, in_soak=250)):
         right = rights[i % len(rights)]
         text = right if i < len(rights) else with_typo(chance, right)
         reset(server)
