@@ -363,6 +363,7 @@ def test_a_new_member_that_is_upgraded_before_its_first_entry_has_lost_nothing(s
         relay.unanswered = b"/raft/stream/msgapp/%x" % listed().ID
     new.spawn(f"--listen-peer-urls=http://127.0.0.1:{sandbox.port()}")  # no entry can be posted to it either
     wait_for("it is published", lambda: listed().clientURLs)
+    new.wait_for_log("now serving peer/client/metrics")  # etcd may log this after it is published
     new.kill()
 
     new.release = OURS
