@@ -125,7 +125,8 @@ def test_while_a_member_is_missing_another_makes_the_backups_and_none_defragment
         wait_until_small(cluster.members)
     check_one_at_a_time(cluster, exempt=1)  # one that applies the writes together with their compaction never grows
     cluster.catch_up()
-    wait_for("old backups are removed", lambda: all(len(backups(member)) <= 3 for member in cluster))  # a stop would cancel that
+    # A member that was killed right after a backup keeps the surplus until it makes its next one.
+    wait_for("old backups are removed", lambda: len(backups(backup_member(cluster))) <= 3)
     cluster.stop()
     for member in cluster:
         names, folder = backups(member), backup_folder(member)
