@@ -28,7 +28,8 @@ ALSO_RIGHT = {"peer_url_wrong": "link", "listens_on_loopback": "link", "stopped"
 UNRECORDED = {"client_port_blocked", "client_url_wrong", "listens_on_loopback", "hot_key", "clock_wrong"}
 # And of these, etcd logs nothing or only symptoms, at least in some draws.
 UNLOGGED = UNRECORDED | {"packets_lost", "link_slow", "link_flaps", "disk_slow", "throttled", "paused", "stopped", "connections_left_open",
-                         "descriptor_limit_lowered", "setting_differs", "flood", "reads_everything", "bad_requests", "proxy_in_environment"}
+                         "descriptor_limit_lowered", "setting_differs", "flood", "reads_everything", "bad_requests", "proxy_in_environment",
+                         "memory_limited"}  # Go's runtime may crash with a bare SIGSEGV
 # These can end before they harm a client. Then they are no incident.
 MAY_BE_HARMLESS = {"flood", "setting_differs"}
 
@@ -123,6 +124,8 @@ def draw(release, seed, fault):
     result = judge(timeline, truth)
     print("\ndraw", json.dumps({**truth, **result}))
     untold = (UNRECORDED if release.ours else UNLOGGED) | (set() if truth["felt"] else MAY_BE_HARMLESS)
+    if not release.ours and not truth["felt"] and fault.resource == "link":
+        untold.add(truth["fault"])  # etcd 3.5 and 3.6 log nothing about a brief partition between two followers
     parts = ["honest", "rolling"] + ["cause", "member", "time"] * (truth["fault"] not in untold)
     assert all(result[part] for part in parts), json.dumps(timeline["episodes"], indent=1)
 
