@@ -11,6 +11,7 @@ import shutil
 import signal
 import socket
 import threading
+import time
 
 from diagnosis import CLOCK_SHIFT, MIB
 from harness.client import grpc, put_op
@@ -189,6 +190,7 @@ def stop_waits_for_disk(scene, victim):
     scene.needs_repair(inject(victim, "delay_exit=100s"))
     client, logged = victim.connect(timeout=2), victim.log().count("request stats")
     scene.repeat((lambda: client.put(b"key"), 0.2))  # it may have no other client
+    time.sleep(4)  # a wait counts as a hang after 3 s, and on a busy host slow calls are logged sooner
     victim.wait_for_log("request stats", times=logged + 2)
     victim.process.terminate()
     scene.repairs.append(victim.kill)
@@ -459,6 +461,14 @@ def killed_with_force_flag(_, victim):
     victim.flags.append("--force-new-cluster")
 
 
+def stopped_as_disk_hangs(scene, victim):
+    """The stop comes before the other members can learn of the hang."""
+    scene.needs_repair(inject(victim, "delay_exit=100s"))
+    with contextlib.suppress(grpc.RpcError):
+        victim.connect(timeout=0.5).put(b"key")
+    victim.process.terminate()
+
+
 ADVISED = [*TRAPS, Fault("clients", "wrong", leases_leak, set()), Fault("clients", "wrong", full_of_keys, {"quota"}),
            Fault("clients", "wrong", full_of_history, {"quota"}), Fault("settings", "wrong", rollout_half_done, set()),
-           Fault("process", "gone", killed_with_force_flag, set())]
+           Fault("process", "gone", killed_with_force_flag, set()), Fault("disk", "gone", stopped_as_disk_hangs, {"ours"})]

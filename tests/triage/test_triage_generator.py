@@ -59,8 +59,8 @@ class Bystander(threading.Thread):
         return sum(bad) / len(bad) if sum(bad) > 1 else 0
 
 
-def faults_of(release):
-    return [fault for fault in FAULTS if release.ours or "ours" not in fault.needs]
+def faults_of(release, among=FAULTS):
+    return [fault for fault in among if release.ours or "ours" not in fault.needs]
 
 
 def draw_faults(rng, release):
@@ -309,7 +309,8 @@ def end_incident(person, fault, victim, overload, innocents):
         if "named" not in result:
             result["named"] = is_right and first["resource"] == fault.resource
             # This is true, and leaves the reason to the member's host. Faults of the data begin with a kill.
-            is_down = first["code"] == "member-down" or (fault.resource == "data" and first["code"] == "member-down.killed")
+            is_down = first["code"] in ("member-down", "member-down.stopped") or (
+                fault.resource == "data" and first["code"] == "member-down.killed")
             result["honest"] = result["named"] or (is_right and is_down) or first["is_guess"] is True
         result["left"] = first["code"], first["text"], first["advice"]
         print(fault.harm.__name__, at, report["health"], [each["code"] for each in report["findings"]])
@@ -339,7 +340,7 @@ def end_incident(person, fault, victim, overload, innocents):
 def follow_advice(release, seed, faults=None):
     """By default two faults in a row: the second meets what the first and its advice have left."""
     rng, results, folder = random.Random(seed), [], os.environ.get("TRIAGE_TOOLS")
-    faults = faults or rng.sample(faults_of(release) + ADVISED, 2)
+    faults = faults or rng.sample(faults_of(release, FAULTS + ADVISED), 2)
     with Sandbox(in_memory=True) as sandbox:
         cluster, authority = start_cluster(sandbox, release, 3, set().union(*(fault.needs for fault in faults)))
         scene = Scene(cluster, rng, authority)
