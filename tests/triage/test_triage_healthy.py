@@ -21,7 +21,7 @@ from harness.load import Writer
 from harness.programs import ETCD35, ETCD36, OURS, installed, need_root, run
 from harness.waiting import wait_for
 
-OF_ABSENCE = "member-down", "member-joining", "member-hangs", "member-unreachable"
+OF_ABSENCE = {"member-down", "member-joining", "member-hangs", "member-unreachable", "unexplained.lapse"}
 OF_OVERLOAD = {"unexplained": 10, "slow-spells": 300}  # true for so many seconds after the machine was overloaded
 NOTES = "fragmented", "learner-ready"  # true, and no reason for alarm
 
@@ -107,6 +107,25 @@ def test_a_pool_that_comes_into_use_is_no_leak(sandbox):
         user.result()
 
 
+@pytest.mark.soak
+@pytest.mark.parametrize("seconds_watched", [1, 2.5, 4.5])
+def test_a_slow_start_is_not_blamed_on_the_network(sandbox, release, seconds_watched):
+    """A member that is frozen as soon as it listens stands in for one that loads a large database."""
+    cluster = sandbox.cluster([release] * 3).start()
+    member = cluster[2]
+    member.stop()
+    cluster.leader()
+    wait_for("the member listens", member.spawn().listens, pause=0)
+    member.freeze()
+    time.sleep(16)  # by its uptime, it no longer counts as just started
+    with concurrent.futures.ThreadPoolExecutor() as threads:
+        diagnosis = threads.submit(run, OURS.etcdctl, "diagnose", "-w", "json", f"--endpoints={cluster.endpoints}", status=None)
+        time.sleep(seconds_watched)
+        member.thaw()
+    findings = json.loads(diagnosis.result().stdout)["findings"]
+    assert all(finding["resource"] != "link" for finding in findings), json.dumps(findings)
+
+
 class Day:
     """Runs diagnose over and over during each job, and keeps the warnings that were not true."""
 
@@ -123,7 +142,7 @@ class Day:
             if finding["severity"] == "note":
                 continue
             print(during, finding)
-            if absent is not None and finding["id"] in OF_ABSENCE and finding["member"] == absent.name:
+            if absent is not None and {finding["id"], finding["code"]} & OF_ABSENCE and finding["member"] == absent.name:
                 self.counts["of a member that was away"] += 1
             elif finding["id"] in BUSY and self.overload.since(since):
                 self.counts["of an overloaded machine"] += 1

@@ -959,6 +959,35 @@ static void a_member_that_falls_silent_during_a_look_is_not_healthy(void **state
     finds(model, "unexplained.lapse", 2);
 }
 
+/* The original etcd accepts connections while it loads its database, but answers neither clients nor peers. */
+static struct model *watch_slow_start(void)
+{
+    struct model *model = new_cluster();
+    told[1].started = -60;
+    told[1].failure = MODEL_HANGS;
+    told[0].active[1] = told[2].active[1] = 0;
+    for (int i = 0; i < 3; i++) {
+        refresh(model);
+        model_time_metrics(model, 2, 2 * SECOND);
+        told[0].unsent[1] += 10;
+    }
+    told[1].failure = MODEL_ANSWERS;
+    told[1].read = MILLISECOND;
+    told[0].active[1] = told[2].active[1] = 1;
+    refresh(model);
+    return model;
+}
+
+static void a_slow_start_is_not_blamed_on_the_network_but_later_losses_are(void **state)
+{
+    (void)state;
+    finds(watch_slow_start(), "unexplained.lapse", 2);
+
+    struct model *model = watch_slow_start();
+    told[0].unsent[1] += 10;
+    finds(model, "link-lossy.untold", 2);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -997,6 +1026,7 @@ int main(void)
         cmocka_unit_test(a_full_disk_does_not_hide_the_error_of_another),
         cmocka_unit_test(endpoints_beyond_the_limit_are_told),
         cmocka_unit_test(a_quota_that_will_soon_be_full_is_predicted),
+        cmocka_unit_test(a_slow_start_is_not_blamed_on_the_network_but_later_losses_are),
         cmocka_unit_test(a_rolling_restart_is_reported_step_by_step),
         cmocka_unit_test(a_symptom_without_a_cause_is_a_finding),
         cmocka_unit_test(a_slow_status_is_a_clue_only_if_it_accounts_for_the_reads),

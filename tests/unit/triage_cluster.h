@@ -31,6 +31,7 @@ static struct told {
     const char *version;
     double active[MEMBERS];   /* active connections to members 1 to 3 */
     double received[MEMBERS]; /* bytes that arrive from them in a second */
+    double unsent[MEMBERS];   /* messages that could not be sent to them so far */
     double fsync;             /* duration of each sync in seconds */
     int64_t size, in_use;     /* of the database in MiB; the quota is 100 */
     double growth;            /* of the size in the metrics; bytes per second */
@@ -137,6 +138,7 @@ static inline void tell_metrics(struct model *model, size_t i)
             scrape.peers[scrape.peer_count++] =
                 (struct scrape_peer){.id = k + 1,
                                      .active = told[i].active[k],
+                                     .sent_failures = told[i].unsent[k],
                                      .received = told[i].received[k] * rounds};
     double wall = (double)(WALL + now) / 1e9;
     scrape.clock_ahead = told[i].clock_ahead;

@@ -176,6 +176,17 @@ bool link_may_be_stalled(const struct model *model, const struct model_member *m
     return is_connected && !(keepalive_rate(member) <= 0);
 }
 
+/* Whether the member has failed to send to a peer since we first saw them connected. Earlier failures are no loss:
+ * the peer may have been starting, which takes long with a large database. */
+static bool sends_fail(const struct model_member *from, const struct scrape_peer *now)
+{
+    for (size_t age = from->scrape_count - 1; age > 0; age--) {
+        const struct scrape_peer *then = scrape_peer(model_scrape(from, age), now->id);
+        if (then != NULL && then->active > 0) return now->sent_failures > then->sent_failures;
+    }
+    return false;
+}
+
 /* Derives a link's state from metrics. It also checks for traffic, since some releases take minutes to drop a dead
  * connection. Traffic is expected between leader and followers, and from a leaderless member that asks for votes. */
 static enum link_state scraped_state(const struct model *model, const struct model_member *from,
@@ -205,8 +216,7 @@ static enum link_state scraped_state(const struct model *model, const struct mod
 
     bool has_restarted =
         !(model_uptime(model, to) > (double)MODEL_WINDOW * (double)model->interval / 1e9 + 5);
-    if (first != NULL && peer->sent_failures > first->sent_failures && !has_restarted) return LINK_LOSSY;
-    return LINK_WHOLE;
+    return sends_fail(from, peer) && !has_restarted ? LINK_LOSSY : LINK_WHOLE;
 }
 
 struct link link_of(const struct model *model, const struct model_member *from, const struct model_member *to)

@@ -542,8 +542,8 @@ void model_time_metrics(struct model *model, uint64_t serial, int64_t took)
 {
     struct model_member *member = model_member_by_serial(model, serial);
     if (member == NULL) return;
-    /* The connection for calls is new at first, too. Later, a member that fails on it has another fault. */
-    bool is_silent = member->status.failures > 0 && (member->status.answered != 0 || !model->is_glance);
+    /* The connection for calls is new at first, too. Once it is open, silence on it is another fault. */
+    bool is_silent = member->status.failures > 0 && (member->has_lapsed || !model->is_glance);
     bool is_late = took >= SECOND || (model->generation == 1 && member->late_pages == 0 &&
                                       ring_at(&member->round_trip_history, 0) >= 1);
     member->late_pages = (uint8_t)(is_silent ? 0 : member->late_pages << 1 | is_late);
