@@ -1,6 +1,7 @@
 """Clients that do harm, and those that only keep a cluster busy."""
 import os
 import threading
+import timeit
 
 import pytest
 from diagnosis import MIB, faults, first_is, goes, look, rules
@@ -99,5 +100,9 @@ def test_expensive_requests(sandbox):
     for first in range(0, 100_000, 100):
         cluster[0].client.txn(success=[put_op(b"%08d" % number, os.urandom(8)) for number in range(first, first + 100)])
     compare = rpc.Compare(key=b"0", range_end=b"9", target=rpc.Compare.VERSION, result=rpc.Compare.GREATER, version=0)
-    fires_only_during("slow-requests", cluster, lambda client: client.txn(compare=[compare] * 120, success=[put_op(b"x")]),
-                      "m1", 5)
+
+    def request(client):
+        client.txn(compare=[compare] * 120, success=[put_op(b"x")])
+    # Load is reported only while it makes calls slow, so a faster machine needs more clients.
+    seconds_each, seconds_queued = min(timeit.repeat(lambda: request(cluster[0].client), number=1)), 0.6
+    fires_only_during("slow-requests", cluster, request, "m1", max(5, round(seconds_queued / seconds_each)))
