@@ -1,7 +1,7 @@
 """A member is killed again and again under a mixed load: no acknowledged write is lost, and there is one history.
 
-Several connections put, delete, run transactions, and grant and revoke leases, until the process is killed. The last third of
-the rounds also compacts. Each restarted member is compared with all that the clients have learned."""
+Several connections put, delete, run transactions, and grant and revoke leases, until the process is killed. Each restarted
+member is compared with all that the clients have learned. Five of every fifteen rounds may also compact, which keeps that short."""
 import contextlib
 import itertools
 import random
@@ -223,5 +223,5 @@ def test_kills_lose_no_acknowledged_write_and_leave_one_history(sandbox):
             member.kill()
             continue
         ledger.check(member.start(*flags).client)
-        kill_under_load(member, ledger, generator, number, compacting=number >= kills * 2 // 3 and generator.random() < 0.7)
+        kill_under_load(member, ledger, generator, number, compacting=number % 15 >= 10 and generator.random() < 0.7)
     ledger.check(member.start().client)
