@@ -317,6 +317,7 @@ def test_a_restored_cluster_has_no_rules(member):
     assert not listed(member.start())
 
 
+@pytest.mark.timed
 def test_a_refusal_of_another_request_does_not_wait_behind_a_loop(member):
     loop = [member.client.later("range", key=b"a", revision=99) for _ in range(250)]
     refusal(member.client.get, b"b", revision=99)

@@ -288,8 +288,12 @@ def test_a_teacher_hands_out_homework_and_grades_it_alike_in_both_faces(browser,
     browser.wait("document.querySelector('dialog').textContent.includes('3 of 6 passed')")
 
 
+# On a busy machine, this single command reaches the limit of 30 s before the limit of events.
+FAR = pytest.param("to 4000000\n", marks=pytest.mark.timed)
+
+
 @live
-@pytest.mark.parametrize("lines", ["run 60s\n" * 500, "find\n" * 30, "to 4000000\n", "to 9000\nseed 1\n" * 500, "reset\n" * 5000],
+@pytest.mark.parametrize("lines", ["run 60s\n" * 500, "find\n" * 30, FAR, "to 9000\nseed 1\n" * 500, "reset\n" * 5000],
                          ids=["time", "searches", "far", "again", "restarts"])
 def test_a_link_that_would_keep_the_page_busy_is_refused(browser, lines):
     browser.open(PAGE.as_uri() + "#lesson=7")
