@@ -31,8 +31,8 @@ def refusals(member, **labels):
                for code in ("PermissionDenied", "InvalidArgument", "Unauthenticated", "Unknown"))
 
 
-def falls_silent(member, tops):
-    """Waits for twenty refreshes in which nothing is refused or proposed."""
+def falls_silent(member, tops, disturb=lambda: None):
+    """Waits until a call of `disturb` and twenty refreshes pass in which nothing is refused or proposed."""
     def counts():
         return refusals(member), member.metric("etcd_server_proposals_committed_total")
 
@@ -42,7 +42,9 @@ def falls_silent(member, tops):
         return member.metric("grpc_server_handled_total", grpc_method="Status")
 
     def is_silent():
-        before, goal = counts(), refreshes() + 20
+        before = counts()
+        disturb()
+        goal = refreshes() + 20
         wait_for("etcdtop refreshes", lambda: refreshes() >= goal, pause=0.2)
         return counts() == before
     wait_for("nothing is repeated", is_silent)
@@ -67,6 +69,18 @@ def test_refusals_are_not_repeated_and_count_against_nobody(etcdtop, guarded):
     guarded.root.must("Auth/UserChangePassword", {1: "alice", 2: "new"})
     tops[0].send("l").wait("the login of alice was refused")
     falls_silent(guarded, tops)
+
+
+def test_a_stall_of_the_member_is_no_reason_to_query_permissions(etcdtop, guarded):
+    """The query goes through the Raft log, so it would add writes to a member that is already struggling."""
+    top = etcdtop(FAST, "--user=alice:pw", on=guarded.address)
+    top.wait("HEALTHY")
+
+    def stall():
+        guarded.freeze()
+        top.wait(like("silent [4-9]s"))  # by then, the request for the metrics has timed out too
+        guarded.thaw()
+    falls_silent(guarded, [top], stall)
 
 
 def test_a_client_that_is_refused_again_and_again_is_still_found(guarded):

@@ -510,7 +510,7 @@ void model_apply_metrics(struct model *model, uint64_t serial, const struct scra
     }
     if (member->metrics.asked)
         model->auth_may_have_changed |=
-            member->scrape_count == 0 ||
+            member->metrics.answered == 0 ||
             islessgreater(scrape->auth_revision, model_scrape(member, 0)->auth_revision) ||
             islessgreater(scrape->started, model_scrape(member, 0)->started);
     answered(&member->metrics, scrape->at);

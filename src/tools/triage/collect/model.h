@@ -339,7 +339,8 @@ void model_add_endpoint(struct model *model, const char *endpoint);
 /* Returns NULL if the row is gone. */
 struct model_member *model_member_by_serial(const struct model *model, uint64_t serial);
 struct model_member *model_member_by_id(const struct model *model, uint64_t id);
-/* A member's metrics `age` scrapes ago, 0 being the newest. Only meaningful for `age` < scrape_count. */
+/* A member's metrics `age` scrapes ago, 0 being the newest. Only meaningful for `age` < scrape_count,
+ * except that the newest is still there after a failed scrape has reset the count. */
 const struct scrape *model_scrape(const struct model_member *member, size_t age);
 /* The member's name, else its id, else its endpoint. */
 struct model_label {
