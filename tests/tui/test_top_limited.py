@@ -31,21 +31,24 @@ def refusals(member, **labels):
                for code in ("PermissionDenied", "InvalidArgument", "Unauthenticated", "Unknown"))
 
 
-def falls_silent(member, tops, disturb=lambda: None):
-    """Waits until a call of `disturb` and twenty refreshes pass in which nothing is refused or proposed."""
-    def counts():
-        return refusals(member), member.metric("etcd_server_proposals_committed_total")
-
+def wait_for_refreshes(member, tops):
     def refreshes():
         for top in tops:
             top.read(0)
         return member.metric("grpc_server_handled_total", grpc_method="Status")
 
+    goal = refreshes() + 20
+    wait_for("etcdtop refreshes", lambda: refreshes() >= goal, pause=0.2)
+
+
+def falls_silent(member, tops):
+    """Waits for twenty refreshes in which nothing is refused or proposed."""
+    def counts():
+        return refusals(member), member.metric("etcd_server_proposals_committed_total")
+
     def is_silent():
         before = counts()
-        disturb()
-        goal = refreshes() + 20
-        wait_for("etcdtop refreshes", lambda: refreshes() >= goal, pause=0.2)
+        wait_for_refreshes(member, tops)
         return counts() == before
     wait_for("nothing is repeated", is_silent)
 
@@ -72,15 +75,23 @@ def test_refusals_are_not_repeated_and_count_against_nobody(etcdtop, guarded):
 
 
 def test_a_stall_of_the_member_is_no_reason_to_query_permissions(etcdtop, guarded):
-    """The query goes through the Raft log, so it would add writes to a member that is already struggling."""
+    """The query goes through the Raft log, so it would add writes to a member that is already struggling.
+    While the metrics are missing, one query in 30 seconds is intended, and a stall may coincide with it."""
     top = etcdtop(FAST, "--user=alice:pw", on=guarded.address)
-    top.wait("HEALTHY")
+    top.wait("leader")
+    falls_silent(guarded, [top])
 
-    def stall():
+    def queries():
+        return guarded.metric("grpc_server_started_total", grpc_method="UserGet")
+
+    def stall_causes_no_query():
+        before = queries()
         guarded.freeze()
-        top.wait(like("silent [4-9]s"))  # by then, the request for the metrics has timed out too
+        top.wait(like(r"silent ([4-9]|\d\d)s"))  # by then, the request for the metrics has timed out too
         guarded.thaw()
-    falls_silent(guarded, [top], stall)
+        wait_for_refreshes(guarded, [top])
+        return queries() == before
+    wait_for("a stall causes no query", stall_causes_no_query)
 
 
 def test_a_client_that_is_refused_again_and_again_is_still_found(guarded):
