@@ -15,6 +15,7 @@ import pytest
 
 from .client import Client, grpc
 from .programs import OURS, check_output, run
+from .threads import threads_named
 from .waiting import LIMIT, wait_for
 
 # The environment of our members in a new cluster that an etcd 3.5 will take over. Other versions only warn about it.
@@ -271,8 +272,7 @@ def stopped_thread(member, name):
     seize, interrupt, detach, wait_all = 0x4206, 0x4207, 17, 0x40000000
     ptrace = ctypes.CDLL(None, use_errno=True).ptrace
     ptrace.argtypes = [ctypes.c_long, ctypes.c_long, ctypes.c_void_p, ctypes.c_void_p]
-    tasks = Path(f"/proc/{member.pid}/task").iterdir()
-    thread = next(int(task.name) for task in tasks if (task / "comm").read_text().strip() == name)
+    thread = threads_named(member.pid, name)[0]
     if ptrace(seize, thread, None, None) != 0:
         pytest.skip(f"no thread can be stopped: {os.strerror(ctypes.get_errno())}")
     try:

@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 from harness.certificates import Certificates
 from harness.programs import OURS, installed, need_root, run
+from harness.threads import thread_files
 from harness.waiting import wait_for
 
 # Stands for code that an attacker has got into the process. The thread that gets SIGUSR2 makes the attempts.
@@ -66,7 +67,7 @@ def test_no_thread_can_write_outside_the_data_directory_or_start_a_program(sandb
     (logs := sandbox.path("logs") / "etcd").mkdir(parents=True)
     member = need_confinement(intruded(sandbox, f"--audit-log-path={logs}/audit", f"--backup-dir={sandbox.path('backups')}").start())
     member.client.put(b"key")
-    statuses = {int(task.name): (task / "status").read_text() for task in Path(f"/proc/{member.pid}/task").iterdir()}
+    statuses = thread_files(member.pid, "status")
     assert all("NoNewPrivs:\t1" in status and "Seccomp:\t2" in status for status in statuses.values())
     threads = [thread for thread, status in statuses.items() if "SigBlk:\t0000000000000000" in status]
     assert len(threads) > 5

@@ -2,11 +2,11 @@
 import concurrent.futures
 import json
 import os
-from pathlib import Path
 
 import pytest
 from harness.client import rpc
 from harness.programs import ETCD35, OURS
+from harness.threads import threads_named
 from harness.users import AUTH_FAILED, BAD_TOKEN, DENIED, OK, READ, User, as_user, enable
 from harness.waiting import holds_for
 from permission_table import CALLS, SECRET, populate
@@ -208,5 +208,5 @@ def test_names_and_passwords_are_any_bytes(sandbox, creator):
 def test_a_login_does_not_give_way_to_other_programs(sandbox):
     member = sandbox.member("--bcrypt-cost=4").start()
     enable(member, "secret")
-    helpers = [int(name.parent.name) for name in Path(f"/proc/{member.pid}/task").glob("*/comm") if name.read_text() == "etcd-helper\n"]
+    helpers = threads_named(member.pid, "etcd-helper")
     assert {os.getpriority(os.PRIO_PROCESS, thread) for thread in helpers} == {os.getpriority(os.PRIO_PROCESS, member.pid)}

@@ -2,12 +2,12 @@
 import json
 import struct
 import time
-from pathlib import Path
 
 import pytest
 from harness.certificates import Security
 from harness.client import put_op, refusal, rpc
 from harness.raw_http2 import ACK, GOAWAY, PING, SETTINGS, Raw, frame
+from harness.threads import threads_named
 from harness.waiting import LIMIT, wait_for
 from http2_calls import begin
 
@@ -49,8 +49,7 @@ def test_an_idle_watch_is_told_the_progress(tuned):
 
 @pytest.mark.quick
 def test_io_threads(tuned):
-    names = [file.read_text() for file in Path(f"/proc/{tuned.pid}/task").glob("*/comm")]
-    assert names.count("etcd-io\n") == 2 + 2  # one more each for the log and the other members
+    assert len(threads_named(tuned.pid, "etcd-io")) == 2 + 2  # one more each for the log and the other members
 
 
 @pytest.mark.quick

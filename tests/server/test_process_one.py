@@ -1,10 +1,10 @@
 """As process 1 of a container, the server gets no default action for signals, and inherits all orphans."""
 import os
 import signal
-from pathlib import Path
 
 import pytest
 from harness.programs import ETCD35, OPTIMIZED, need_root, run
+from harness.threads import children_of
 from harness.waiting import wait_for
 
 CONTAINER = ["unshare", "--pid", "--mount-proc", "--kill-child", "env", "--default-signal"]
@@ -15,12 +15,8 @@ def root():
     need_root("make a namespace")
 
 
-def children(pid):
-    return [int(child) for task in Path(f"/proc/{pid}/task").iterdir() for child in (task / "children").read_text().split()]
-
-
 def status_after(container, number):
-    os.kill(children(container.pid)[0], number)
+    os.kill(children_of(container.pid)[0], number)
     return container.ended()
 
 
@@ -50,7 +46,7 @@ def test_a_proxy_stops(sandbox, member, words):
 
 def test_the_orphans_of_a_health_check_leave_no_zombies(sandbox):
     member = sandbox.member(release=OPTIMIZED, wrapper=CONTAINER).start()
-    server = children(member.pid)[0]
+    server = children_of(member.pid)[0]
     run("nsenter", "--pid", "--target", server, "setsid", "--fork", "true")
-    wait_for("they are reaped", lambda: not children(server))
+    wait_for("they are reaped", lambda: not children_of(server))
     assert status_after(member, signal.SIGTERM) == 0

@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 from harness.programs import ETCD34, OURS, run
+from harness.threads import children_of
 from harness.waiting import wait_for
 from test_archive import ALONE, FAST, now, restore, verify, wait_until_archived, wait_until_followed
 from test_archive_care import archiving, etcdutl, keys_in
@@ -177,10 +178,6 @@ def test_the_remote_copy_is_unproved_until_it_has_been_restored(sandbox):
     member.start("--backup-ship-command=true /run/credentials/etcd.service").wait_for_log("may have lost its placeholder")
     ship(member, directory, b"three")
     assert "is untested" in etcdutl("verify", directory).stderr
-
-
-def children_of(pid):
-    return [int(child) for task in Path(f"/proc/{pid}/task").iterdir() for child in (task / "children").read_text().split()]
 
 
 def spare_of(pid, but=None):

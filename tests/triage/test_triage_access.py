@@ -3,13 +3,13 @@ import os
 import re
 import time
 import types
-from pathlib import Path
 
 import pytest
 from diagnosis import CLOCK_SHIFT, comes, first_is, goes, look, rules
 from harness import users
 from harness.certificates import Authority, Security
 from harness.programs import OPTIMIZED, OURS, installed, run
+from harness.threads import threads_named
 from harness.waiting import wait_for
 
 LONG_AGO = "200101000000Z"
@@ -137,8 +137,8 @@ def test_login_slow(sandbox):
     """The threads that check passwords are held, so the speed of the machine plays no part."""
     member = sandbox.member("--bcrypt-cost=4").start()
     users.enable(member, "secret")
-    helpers = [name.parent.name for name in Path(f"/proc/{member.pid}/task").glob("*/comm") if name.read_text() == "etcd-helper\n"]
-    tracer = sandbox.spawn("strace", "-p", ",".join(helpers), "-o", os.devnull, "-e", "inject=all:delay_exit=600s")
+    helpers = threads_named(member.pid, "etcd-helper")
+    tracer = sandbox.spawn("strace", "-p", ",".join(map(str, helpers)), "-o", os.devnull, "-e", "inject=all:delay_exit=600s")
     tracer.wait_for_log("attached", times=len(helpers))
     first_is("login-slow", [member], "--user=root:secret", "--dial-timeout=1s", health="UNKNOWN")
     tracer.kill()
