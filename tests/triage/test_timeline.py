@@ -332,13 +332,29 @@ def test_when_nothing_fits_the_errors_that_are_new_are_quoted(tmp_path):
     assert "it is Tuesday" in said and "moon is full" in said and "spring" not in said
 
 
+def check_no_head_or_tail_is_an_incident(lines):
+    for cut in range(1, len(lines)):
+        for part in lines[:cut], lines[cut:]:
+            assert [episode for episode in timeline("-", input="".join(part))["episodes"] if episode["severity"] != "note"] == []
+
+
 @pytest.mark.parametrize("release", [OURS, ETCD35], ids=str)
 def test_no_head_or_tail_of_a_healthy_start_is_an_incident(sandbox, release):
     (member,) = sandbox.cluster([release]).start()
     lines = [text for text in member.log().splitlines(keepends=True) if '"took"' not in text]  # this host may be slow
-    for cut in range(1, len(lines)):
-        for part in lines[:cut], lines[cut:]:
-            assert [episode for episode in timeline("-", input="".join(part))["episodes"] if episode["severity"] != "note"] == []
+    check_no_head_or_tail_is_an_incident(lines)
+
+
+@pytest.mark.parametrize("message", [
+    "is starting a new election at term {}",
+    "no leader at term {}; dropping proposal",
+    "cannot campaign at term {} since there are still 1 pending configuration changes to apply",
+    "cannot campaign at term {} since there are still pending configuration changes to apply"])
+def test_to_have_no_leader_is_normal_at_the_first_start_and_an_incident_later(message, tmp_path):
+    lines = logs_of(line("m3", .5, f"{IDS['m3']} {message.format(1)}", "warn"))["m3"]
+    check_no_head_or_tail_is_an_incident(lines[:8])
+    later = lasting("m3", f"{IDS['m3']} {message.format(2)}", every=1, level="warn")
+    assert [episode["code"] for episode in incidents(tmp_path, later, "m1", "m2")] == ["no-leader.past"]
 
 
 def told_from_parts(logs, folder, rng):
