@@ -5,6 +5,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from harness import users
+from harness.options import scale
 from harness.programs import ETCD34, ETCD35, ETCD36, ETCD37, OURS, run
 from harness.terminal import ESCAPE, F5, PAGE_DOWN, like
 from harness.waiting import wait_for
@@ -76,7 +77,7 @@ def test_refusals_are_not_repeated_and_count_against_nobody(etcdtop, guarded):
 
 def test_a_stall_of_the_member_is_no_reason_to_query_permissions(etcdtop, guarded):
     """The query goes through the Raft log, so it would add writes to a member that is already struggling.
-    While the metrics are missing, one query in 30 seconds is intended, and a stall may coincide with it."""
+    In the soak, the stalls outlast the 30 seconds after which a member without metrics is queried."""
     top = etcdtop(FAST, "--user=alice:pw", on=guarded.address)
     top.wait("leader")
     falls_silent(guarded, [top])
@@ -84,14 +85,13 @@ def test_a_stall_of_the_member_is_no_reason_to_query_permissions(etcdtop, guarde
     def queries():
         return guarded.metric("grpc_server_started_total", grpc_method="UserGet")
 
-    def stall_causes_no_query():
-        before = queries()
+    before = queries()
+    for _ in range(scale(1, in_soak=8)):
         guarded.freeze()
         top.wait(like(r"silent ([4-9]|\d\d)s"))  # by then, the request for the metrics has timed out too
         guarded.thaw()
         wait_for_refreshes(guarded, [top])
-        return queries() == before
-    wait_for("a stall causes no query", stall_causes_no_query)
+        assert queries() == before
 
 
 def test_a_client_that_is_refused_again_and_again_is_still_found(guarded):

@@ -71,7 +71,10 @@ void collector_learn_access(struct collector *collector)
 
     int64_t now = clock_monotonic(), age = now - learning->begun;
     bool is_first = learning->begun == 0 || !model->access.is_known;
-    bool sees_changes = member->metrics.good && !isnan(model_scrape(member, 0)->auth_revision);
+    /* After a short gap in the metrics, the next scrape shows a change soon enough. */
+    bool has_metrics = member->metrics.good ||
+                       (member->metrics.answered != 0 && now - member->metrics.answered < ACCESS_PERIOD);
+    bool sees_changes = has_metrics && !isnan(model_scrape(member, 0)->auth_revision);
     bool has_paused = age >= (learning->has_failed ? LEARN_FAILED_PAUSE : LEARN_PAUSE);
     bool may_differ = is_first || learning->is_urgent || (has_paused && model->auth_may_have_changed) ||
                       (!sees_changes && age >= ACCESS_PERIOD);
