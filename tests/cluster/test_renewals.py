@@ -210,10 +210,10 @@ def test_permissions_are_checked_in_order(sandbox):
         check_stream(renew(alice, [*LEASES, 1]), LEASES[:-1], grpc.StatusCode.PERMISSION_DENIED)
 
 
-@pytest.mark.timed
 def test_permissions_are_checked_before_a_deposed_leader_forwards_a_renewal(sandbox):
-    cluster = with_leases(sandbox.cluster(3, "--bcrypt-cost=4"))
-    leader, followers = cluster.leader(), cluster.followers()
+    leader, *followers = cluster = sandbox.cluster(3, "--bcrypt-cost=4")
+    leader.flags.append("--election-timeout=50000")  # its request timeout then outlasts the restart of the others
+    with_leases(cluster)
     users.User(leader).add_user("alice", "secret")
     leader.client.put(b"not hers", lease=LEASES[-1])
     users.enable(leader)

@@ -146,7 +146,8 @@ def replace_by_a_file(folder, member):
 
 def test_backups_fail(sandbox, monkeypatch):
     folder = sandbox.path("backups")
-    member = sandbox.member("--election-timeout=100", "--heartbeat-interval=10", f"--backup-dir={folder}", "--backup-interval=1s")
+    member = sandbox.member("--election-timeout=100", "--heartbeat-interval=10", f"--backup-dir={folder}", "--backup-interval=1s",
+                            "--archive-retention=0")  # an archive would fail too, and either finding may rank first
     member.start()
     wait_for("a backup", lambda: list(folder.glob("*.db")))
     replace_by_a_file(folder, member)
