@@ -239,6 +239,30 @@ def test_a_story_is_told_however_its_logs_come(code, tmp_path):
 
 
 @pytest.mark.parametrize("code", STORIES)
+def test_log_rotation_changes_nothing_but_the_file_names(code, tmp_path):
+    _, lines, *missing = STORIES[code]
+    logs = logs_of(lines, *missing)
+
+    def told(*moments):
+        """Each log is rotated at these seconds."""
+        folder = tmp_path / str(len(list(tmp_path.iterdir())))
+        folder.mkdir()
+        for member, texts in logs.items():
+            for text in texts:
+                age = sum(seconds({"begin": json.loads(text)["ts"]}) < moment for moment in moments)
+                with (folder / (f"{member}.log.{age}" if age else f"{member}.log")).open("a") as file:
+                    file.write(text)
+        episodes = timeline(folder)["episodes"]
+        return [{**episode, "steps": sorted(step["text"] for step in episode["steps"])} for episode in episodes]
+
+    whole = told()
+    for seed in options.seeds(range(4), share=1 / len(STORIES)):
+        rng = random.Random(f"{seed} {code}")
+        moments = [rng.uniform(AT, AT + 35) for _ in range(rng.randint(1, 3))]
+        assert told(*moments) == whole, moments
+
+
+@pytest.mark.parametrize("code", STORIES)
 @pytest.mark.parametrize("loss", ["merged", "warnings only", "clock steps back"])
 def test_logs_that_have_lost_something_blame_nobody_else(code, loss, tmp_path):
     blamed, lines, *missing = STORIES[code]
@@ -458,7 +482,7 @@ def test_a_member_that_deposes_leaders_gets_no_other_link_blamed(tmp_path):
 
 
 def test_no_pair_of_stories_hides_failed_calls(tmp_path):
-    for seed in options.seeds([*range(40), 1798871637]):  # the last one rotates the log between two failures
+    for seed in options.seeds([*range(40), 1798871637, 1798949702]):  # the last two rotate the log between two failures
         rng = random.Random(seed)
         lines = STORIES["certificate-expired.past"][1] + later(rng.choice(list(STORIES.values()))[1], rng.randint(5, 20))
         assert "no slow or failed" not in diagnose("--verbose", save(tmp_path / str(seed), logs_of(lines), rng)).stdout

@@ -109,35 +109,38 @@ static bool are_alike(const struct event *a, const struct event *b)
            (a->kind != EVENT_LEADER || a->value == b->value);
 }
 
-/* Whether a new line, parsed as `event`, repeats `earlier` soon enough to be merged into it.
- * An event lasts at most 30 times `gap`, which keeps searches short. */
-static bool continues(const struct history *history, const struct event *earlier, const struct event *event)
+/* Whether `event` repeats `earlier` soon enough to be merged into it. `is_thinned` means that a flight recorder has
+ * only counted the lines between them. An event stops growing after 30 times `gap`, which keeps searches short. */
+static bool continues(const struct history *history, const struct event *earlier, const struct event *event,
+                      bool is_thinned)
 {
     size_t doublings = history->events[event->kind].count / EVENTS_EXACT;
     int64_t gap = event->kind == EVENT_NO_LEADER ? JOIN_GAP / 4 : JOIN_GAP;
-    if (earlier->writer != event->writer || !are_alike(earlier, event)) return false;
+    if (!are_alike(earlier, event)) return false;
     if (event->kind < EVENT_FIRST_REPEATING) return llabs(event->end - earlier->begin) < SAME_MOMENT;
 
-    gap = (event->count > 1 ? THINNED_GAP : gap) << doublings;
+    gap = (is_thinned ? THINNED_GAP : gap) << doublings;
     return span_overlap(span_of(earlier), span_of(event)) >= -gap &&
            llabs(event->end - earlier->begin) < 30 * gap + span_length(span_of(event));
 }
 
-static void extend(struct event *earlier, const struct event *event, const struct log_line *line)
+/* Merges `event` into `earlier`. Returns true if its line has the longer delay: the caller must then replace the quote. */
+static bool extend(struct event *earlier, const struct event *event)
 {
     if (event->kind == EVENT_PEER_UP) earlier->end = max_int64(earlier->end, event->end);
-    if (event->kind < EVENT_FIRST_REPEATING) return;
+    if (event->kind < EVENT_FIRST_REPEATING) return false;
     int64_t pause = -span_overlap(span_of(earlier), span_of(event));
     if (pause > JOIN_GAP && event->count == 1) earlier->idle += pause;
     earlier->begin = min_int64(earlier->begin, event->begin);
     earlier->end = max_int64(earlier->end, event->end);
     earlier->count += event->count;
-    if (event->value <= earlier->value || event->kind == EVENT_NO_LEADER) return;
+    earlier->idle += event->idle;
+    if (event->value <= earlier->value || event->kind == EVENT_NO_LEADER) return false;
 
-    free(earlier->quote);
-    earlier->quote = event_quote(line);
     earlier->value = event->value;
+    earlier->writer = event->writer;
     earlier->line = event->line;
+    return true;
 }
 
 static void add_event(struct history *history, struct event *event, const struct log_line *line)
@@ -148,9 +151,13 @@ static void add_event(struct history *history, struct event *event, const struct
                    (((uint64_t)event->writer * SIGNS + event->sign) * EVENT_KINDS + event->kind) * 4 +
                    (event->is_state ? 2 : 0) + event->is_mild;
     uint32_t *open = &history->open[(key * UINT64_C(0x9e3779b97f4a7c15) >> 40) % HISTORY_OPEN_EVENTS];
+    struct event *earlier = *open < count ? &events->items[*open] : NULL;
 
-    if (*open < count && continues(history, &events->items[*open], event)) {
-        extend(&events->items[*open], event, line);
+    if (earlier != NULL && earlier->writer == event->writer &&
+        continues(history, earlier, event, event->count > 1)) {
+        if (!extend(earlier, event)) return;
+        free(earlier->quote);
+        earlier->quote = event_quote(line);
     } else if (count == EVENTS_OF_KIND_MAX || (history->event_count >= EVENTS_MAX && count >= EVENTS_EXACT)) {
         history->events_dropped++;
     } else {
@@ -344,6 +351,42 @@ static void close_kind(struct history *history, enum event_kind kind)
     history->events[kind].count = kept;
 }
 
+/* Returns the event that this one continues from an earlier file of the same member, or NULL. */
+static struct event *find_before_rotation(const struct history *history, struct event *kept, size_t count,
+                                          const struct event *event)
+{
+    const struct writer *writers = history->writers.items;
+    if (event->member == FACTS_CLUSTER) return NULL;
+    for (size_t i = count; i-- > 0 && count - i <= MODEL_MEMBERS_MAX;)
+        if (kept[i].member == event->member && writers[kept[i].writer].last <= writers[event->writer].first &&
+            continues(history, &kept[i], event, false))
+            return &kept[i];
+    return NULL;
+}
+
+/* Joins the events that log rotation has split, since a part may be too short to count as an incident. This cannot be
+ * done while reading, because files come in any order, and their members are not known yet. */
+static void join_rotated(struct history *history, enum event_kind kind)
+{
+    struct event_list *events = &history->events[kind];
+    size_t kept = 0;
+    EACH_IN (event, *events) {
+        struct event *earlier = find_before_rotation(history, events->items, kept, event);
+        if (earlier == NULL) {
+            events->items[kept++] = *event;
+            continue;
+        }
+        if (extend(earlier, event)) {
+            free(earlier->quote);
+            earlier->quote = event->quote;
+        } else {
+            free(event->quote);
+        }
+        history->longest[kind] = max_int64(history->longest[kind], span_length(span_of(earlier)));
+    }
+    events->count = kept;
+}
+
 static void note_writers(struct history *history)
 {
     const char *told = "";
@@ -369,6 +412,8 @@ void history_close(struct history *history)
     coverage_find(history);
 
     for (enum event_kind kind = EVENT_NONE + 1; kind < EVENT_KINDS; kind++) close_kind(history, kind);
+    for (enum event_kind kind = EVENT_FIRST_REPEATING; kind < EVENT_KINDS; kind++)
+        join_rotated(history, kind);
     note_writers(history);
     history->seen.begin = min_int64(history->seen.begin, history->seen.end);
 
