@@ -96,19 +96,9 @@ def test_a_leader_keeps_its_place_when_only_the_relay_in_front_of_it_fails(sandb
         member.kill()
 
 
-def behind_relays(sandbox, cluster):
-    """All connections between the members pass one."""
-    relays = [sandbox.relay(member.peer_port, deaf=False) for member in cluster]
-    for member, relay in zip(cluster, relays, strict=True):
-        member.flags.append(f"--initial-advertise-peer-urls={relay.url}")
-        for other in cluster:
-            other.initial_cluster = other.initial_cluster.replace(member.peer_url, relay.url)
-    return relays
-
-
 def test_a_proxy_that_restarts_is_told_from_a_leader_that_dies_behind_it(sandbox):
     cluster = sandbox.cluster(3, "--election-timeout=5000")
-    relays = behind_relays(sandbox, cluster)
+    relays = cluster.behind_relays()
     leader = make_patient(cluster.start())
     followers = cluster.followers()
     for relay in relays:
@@ -142,7 +132,7 @@ def test_without_the_offer_or_the_wish_followers_wait_for_the_election_timeout(s
 def test_a_stream_that_only_the_reader_believes_open_is_replaced_at_once(sandbox):
     """Otherwise this follower would not notice the leader's death until its read timeout."""
     cluster = sandbox.cluster(3, "--election-timeout=5000", "--raft-read-timeout=60s")
-    relays = behind_relays(sandbox, cluster)
+    relays = cluster.behind_relays()
     leader = cluster.start().leader()
     relay = relays[cluster.members.index(leader)]
     relay.abandon_clients()

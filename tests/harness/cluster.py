@@ -36,6 +36,15 @@ class Cluster:
     def initial_cluster(self):
         return ",".join(f"{member.name}={member.peer_url}" for member in self.members)
 
+    def behind_relays(self):
+        """Before the first start: puts a relay in front of each member's peer port, and returns the relays."""
+        relays = [self.sandbox.relay(member.peer_port, deaf=False) for member in self.members]
+        for member, relay in zip(self.members, relays, strict=True):
+            member.flags.append(f"--initial-advertise-peer-urls={relay.url}")
+            for other in self.members:
+                other.initial_cluster = other.initial_cluster.replace(member.peer_url, relay.url)
+        return relays
+
     @property
     def endpoints(self):
         return ",".join(member.endpoint for member in self.members)
