@@ -162,7 +162,10 @@ static bool all_read_v2_requests(const struct node *node)
 
 bool node_logs_v2_requests(const struct node *node)
 {
-    return node_logs_for_3_4(node) && all_read_v2_requests(node);
+    /* Until the cluster version is known, a member beside etcd 3.5 may be 3.4. That is why 3.5 logs this form, too. */
+    struct version cluster;
+    struct version newest = node_settled_version(node, &cluster) ? version_of(3, 4) : version_of(3, 5);
+    return version_compare_minor(node_oldest_reader(node), newest) <= 0 && all_read_v2_requests(node);
 }
 
 /* ---- the gate ---- */

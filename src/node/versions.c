@@ -317,17 +317,21 @@ struct version node_release_of(const struct node *node, uint64_t id)
     return (struct version){0};
 }
 
+/* Whether a member is known to be up, but has not reported its release. A leader's first messages can arrive before
+ * the transport reports a connection to it. */
+static bool hears_unknown_release(const struct node *node)
+{
+    for (size_t i = 0; i < node->peer_count; i++)
+        if (node->peers[i].active_since != 0 && version_is_zero(node->peers[i].version)) return true;
+    return node->soft.lead != RAFT_NONE && version_is_zero(node_release_of(node, node->soft.lead));
+}
+
 bool node_awaits_releases(const struct node *node)
 {
     struct version cluster;
     if (node_settled_version(node, &cluster) && version_compare_minor(cluster, versions.unnamed) > 0)
         return false;
-    for (size_t i = 0; i < node->peer_count; i++) {
-        const struct node_peer *peer = &node->peers[i];
-        if (peer->active_since != 0 && version_is_zero(peer->version))
-            return node->now < node->leader_since + RELEASE_PATIENCE;
-    }
-    return false;
+    return node->now < node->leader_since + RELEASE_PATIENCE && hears_unknown_release(node);
 }
 
 /* The lowest server version among the members; zero if any of them is unknown. */

@@ -20,7 +20,7 @@ void node_note_member_change(struct node *node, uint64_t index);
 void node_cover_entry(struct node *node, uint64_t index);
 /* The cluster version. Returns false until the leader has heard from all members of a new cluster. */
 bool node_settled_version(const struct node *node, struct version *version);
-/* Whether a member that has just connected is about to report a release that may matter to the gate. */
+/* Whether the leader, or a member that has just connected, is about to report a release that matters to the gate. */
 bool node_awaits_releases(const struct node *node);
 /* Returns why the members could not finish a downgrade to this version, or API_OK. */
 enum api_error node_check_downgrade_members(struct node *node, struct version target);

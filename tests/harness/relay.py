@@ -10,7 +10,8 @@ class Relay:
     """Accepts connections for a server even while that is not running, as some load balancers do. Connections accepted in that
     time stay open and silent, or are closed if it is not `deaf`. `halting`, a random.Random, makes it pass on pieces of any size,
     with pauses between some. Each piece is held for `delay` seconds. `rate` limits each connection to so many bytes per second.
-    A client whose request contains the bytes `unanswered` gets nothing more on that connection."""
+    A client whose request contains the bytes `unanswered` gets nothing more on that connection. A request that contains the
+    bytes `late` is held for a second."""
 
     def __init__(self, port, halting=None, delay=0, deaf=True):
         self.to = port
@@ -18,7 +19,7 @@ class Relay:
         self.delay = delay
         self.deaf = deaf
         self.rate = None
-        self.unanswered = None
+        self.unanswered = self.late = None
         self.muted = set()
         self.open = set()
         self.listener = socket.create_server(("127.0.0.1", 0))
@@ -58,6 +59,8 @@ class Relay:
                     self.muted.add(source)
                 if sink in self.muted:
                     continue
+                if self.late and self.late in data:
+                    time.sleep(1)
                 if pause := self.delay + len(data) / (self.rate or math.inf):
                     time.sleep(pause)
                 sink.sendall(data)

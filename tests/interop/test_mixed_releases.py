@@ -111,6 +111,24 @@ def test_etcd_3_4_can_be_one_of_the_founders(sandbox, late):
     assert_all_apply(cluster)
 
 
+@pytest.mark.parametrize(("first", "last"), [(OURS, ETCD34), (ETCD35, ETCD34), (ETCD34, ETCD35)])
+def test_a_member_that_knows_no_cluster_version_starts_without_harming_etcd_3_4(sandbox, first, last):
+    """There is none until the last member starts. A restarted member may also hear the leader before it knows its release."""
+    leader, follower, late = cluster = sandbox.cluster([first, OURS, last], *STEADY)
+    follower.flags.append("--election-timeout=20000")
+    to_leader, to_follower, _ = cluster.behind_relays()
+    leader.spawn()
+    follower.start().wait_for_log('"cluster-version":"3.0"')
+
+    follower.kill()
+    to_leader.late, to_follower.late = b" HTTP/1.1", b"GET "  # only the leader's POSTs pass at once
+    follower.start()
+
+    late.start()
+    wait_for_version(cluster, 4)
+    assert_all_apply(cluster)
+
+
 def test_users_and_tokens_are_the_same_beside_etcd_3_4(sandbox):
     ours, old, _ = cluster = taken_over(sandbox, OURS, ETCD34, ETCD34)
     User(ours).add_user("ann", "first")
