@@ -109,13 +109,24 @@ static void note_failure(const struct attempt *attempt, enum error_kind kind, co
     free(text);
 }
 
+static enum error_kind kind_of_failure(int system)
+{
+    switch (system) {
+    case ECONNREFUSED:
+    case ENOENT: /* a missing Unix socket */
+        return ERROR_REFUSED;
+    case ECONNRESET: /* the host did answer, and a moment later this would have been the error of a read */
+        return ERROR_UNAVAILABLE;
+    default:
+        return ERROR_UNREACHABLE;
+    }
+}
+
 static void note_system_failure(const struct attempt *attempt, int system)
 {
     char text[128], reason[160];
     snprintf(reason, sizeof(reason), "connect: %s", address_error_text(system, text, sizeof(text)));
-    /* A missing Unix socket counts as a refused connection. */
-    bool is_refused = system == ECONNREFUSED || system == ENOENT;
-    note_failure(attempt, is_refused ? ERROR_REFUSED : ERROR_UNREACHABLE, reason);
+    note_failure(attempt, kind_of_failure(system), reason);
 }
 
 static void on_poll_closed(uv_handle_t *handle)

@@ -5,6 +5,7 @@
 #include "net/loop.h"
 #include "net/transport.h"
 
+#include "base/container.h"
 #include "base/memory.h"
 #include "base/rng.h"
 
@@ -13,6 +14,7 @@
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
 #include <cmocka.h>
@@ -481,16 +483,23 @@ static void note_freed(void *is_freed)
     *(bool *)is_freed = true;
 }
 
+static int listen_on_loopback(struct sockaddr_in *address)
+{
+    *address = (struct sockaddr_in){.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+    socklen_t size = sizeof(*address);
+    int server = socket(AF_INET, SOCK_STREAM, 0);
+    assert_int_equal(bind(server, (struct sockaddr *)address, size), 0);
+    assert_int_equal(listen(server, 1), 0);
+    assert_int_equal(getsockname(server, (struct sockaddr *)address, &size), 0);
+    return server;
+}
+
 static void a_connection_that_was_reset_keeps_its_remote_address(void **state)
 {
     (void)state;
-    struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-    socklen_t size = sizeof(address);
-    int server = socket(AF_INET, SOCK_STREAM, 0), caller = socket(AF_INET, SOCK_STREAM, 0);
-    assert_int_equal(bind(server, (struct sockaddr *)&address, size), 0);
-    assert_int_equal(listen(server, 1), 0);
-    assert_int_equal(getsockname(server, (struct sockaddr *)&address, &size), 0);
-    assert_int_equal(connect(caller, (struct sockaddr *)&address, size), 0);
+    struct sockaddr_in address;
+    int server = listen_on_loopback(&address), caller = socket(AF_INET, SOCK_STREAM, 0);
+    assert_int_equal(connect(caller, (struct sockaddr *)&address, sizeof(address)), 0);
     struct pollfd accepted = {.fd = accept4(server, NULL, NULL, SOCK_NONBLOCK)};
     const struct linger reset = {.l_onoff = 1};
     assert_int_equal(setsockopt(caller, SOL_SOCKET, SO_LINGER, &reset, sizeof(reset)), 0);
@@ -506,6 +515,46 @@ static void a_connection_that_was_reset_keeps_its_remote_address(void **state)
     while (!is_freed) loop_run_once(loop, 0);
     loop_free(loop);
     close(server);
+}
+
+struct dying_server {
+    struct loop_deferred death;
+    struct pollfd listener;
+};
+
+static void close_once_called(struct loop *loop, struct loop_deferred *death)
+{
+    (void)loop;
+    struct dying_server *server = CONTAINER(death, struct dying_server, death);
+    assert_int_equal(poll(&server->listener, 1, -1), 1);
+    close(server->listener.fd);
+}
+
+static void keep_error(void *kept, struct transport *transport, struct error *error)
+{
+    assert_null(transport);
+    *(struct error **)kept = error;
+}
+
+/* A leader's process ends while a follower's connection waits in its queue. The fast election must not take that
+ * for a silent host. */
+static void a_host_that_resets_a_new_connection_was_reached(void **state)
+{
+    (void)state;
+    struct sockaddr_in address;
+    struct dying_server server = {.death.run = close_once_called,
+                                  .listener = {.fd = listen_on_loopback(&address), .events = POLLIN}};
+    char *text = mem_printf("127.0.0.1:%d", ntohs(address.sin_port));
+    struct loop *loop = loop_new();
+    struct error *error = NULL;
+    transport_connect(loop, text, 0, keep_error, &error);
+    loop_defer(loop, &server.death); /* runs after connect(), and before the loop looks at the result */
+    while (error == NULL) loop_run_once(loop, SECOND);
+    assert_non_null(strstr(error->text, "connect: connection reset by peer"));
+    assert_int_equal(error->kind, ERROR_UNAVAILABLE);
+    error_free(error);
+    free(text);
+    loop_free(loop);
 }
 
 int main(void)
@@ -527,6 +576,7 @@ int main(void)
         cmocka_unit_test(timeouts_parse_as_in_grpc_go),
         cmocka_unit_test(status_text_is_percent_encoded_and_reads_back),
         cmocka_unit_test(a_connection_that_was_reset_keeps_its_remote_address),
+        cmocka_unit_test(a_host_that_resets_a_new_connection_was_reached),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
