@@ -5,6 +5,9 @@ import time
 from .client import Client, grpc, is_retried, put_op, rpc
 from .waiting import wait_for
 
+# What etcd itself answers while it is being removed, while it gives up its leadership, and if a deadline ends a read.
+PASSING_IN_ETCD = "raft: stopped", "raft proposal dropped", "rangeKeys: context cancelled: context deadline exceeded"
+
 
 class Worker(threading.Thread):
     """A client that calls act(client) over and over until finish(), each time on another member. A loyal one
@@ -47,9 +50,7 @@ class Worker(threading.Thread):
             except grpc.RpcError as error:
                 self.unknown += 1
                 index += self.loyal
-                # A real member that is being removed, or is giving up its leadership, has its own error texts
-                # for that.
-                passing = not member.release.ours and error.details() in ("raft: stopped", "raft proposal dropped")
+                passing = not member.release.ours and error.details() in PASSING_IN_ETCD
                 if not is_retried(error) and not passing:
                     self.errors.append(f"{member.name}: {error.code()}: {error.details()}")
                 time.sleep(0.01)
