@@ -441,6 +441,17 @@ def test_no_cut_hides_a_kill_that_the_logs_still_show(victim, tmp_path):
         assert (episode["members"], episode["goes_on"]) == ([victim], end < down), f"seed {seed}"
 
 
+@pytest.mark.parametrize("victim", THREE)
+def test_a_member_that_its_log_does_not_identify_is_not_reported_as_still_down(victim, tmp_path):
+    """The other logs show its return, but only under its ID."""
+    logs = logs_of(restarts(victim, AT))
+    logs[victim] = [text for text in until(logs[victim], AT + 1) if IDS[victim] not in text and "starting" not in text]
+    for member, texts in logs.items():
+        (tmp_path / member).write_text("".join(texts))
+    episodes = timeline(*THREE, cwd=tmp_path)["episodes"]
+    assert episodes and not any(episode["goes_on"] for episode in episodes)
+
+
 def test_the_end_of_a_sole_member_is_an_incident():
     lines = logs_of(line("m1", AT, "received signal; shutting down"))["m1"]
     diagnose("-", input="".join(text for text in until(lines, AT + 1) if "peer" not in text), status=1)

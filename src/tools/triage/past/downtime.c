@@ -107,8 +107,10 @@ static void end_run(const struct run *run, const struct event *next)
     struct history *history = run->history;
     int64_t alive = next != NULL ? last_alive(run, next) : 0;
     const struct event *end = ending_cause(&run->end, alive != 0 && run->start != NULL ? alive : INT64_MAX);
-    /* Without another start, the member is known to be down only while some log could have shown its return. */
-    int64_t until = next != NULL ? next->end : coverage_reach(history, ANY_MEMBER, run->ended);
+    /* Without another start, the member is known to be down only while some log could have shown its return.
+     * The logs of its peers refer to it only by its ID. */
+    size_t observer = history->writers.members[run->member].id != 0 ? ANY_MEMBER : run->member;
+    int64_t until = next != NULL ? next->end : coverage_reach(history, observer, run->ended);
     if (next == NULL && until > history->seen.end - START_BURST) until = max_int64(until, history->collected);
     struct absence absence = {
         {run->ended, until}, run->member, F_HAS_FAILED, .has_ended = next != NULL, .event = end};
