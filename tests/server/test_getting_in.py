@@ -1,7 +1,6 @@
 """The operator gets in, whatever one client has used up."""
 import contextlib
 import json
-import os
 import select
 import socket
 import ssl
@@ -14,7 +13,7 @@ from harness.waiting import LIMIT, wait_for
 
 OWN, OTHER = "127.0.0.1", "127.0.0.77"
 FEW_DESCRIPTORS, SEATS = ["prlimit", "--nofile=250"], 100
-ONE_PROCESSOR = ["taskset", "-c", str(min(os.sched_getaffinity(0)))]  # so one loop, and one helper thread
+ONE_PROCESSOR = {"GOMAXPROCS": "1"}  # so one loop, and one helper thread
 
 
 def post(path, **fields):
@@ -139,7 +138,7 @@ def client_hello(context):
 
 def test_a_handshake_passes_those_of_a_flood(sandbox, certificates):
     """All handshakes fail at their first step, so the log has their order."""
-    member = sandbox.member(security=certificates.security(), wrapper=ONE_PROCESSOR).start()
+    member = sandbox.member(security=certificates.security(), env=ONE_PROCESSOR).start()
     links = connect(member, OTHER, 300) + connect(member, "127.0.0.2", 1)
     member.ctl("get", "accepted")
     member.freeze()
@@ -149,12 +148,12 @@ def test_a_handshake_passes_those_of_a_flood(sandbox, certificates):
 
     member.wait_for_log("127.0.0.2:")
     hosts = [line["remote-addr"].split(":")[0] for line in member.records("rejected connection")]
-    assert hosts.index("127.0.0.2") < 50
+    assert hosts.index("127.0.0.2") < 4, "it was not among the steps of the first turn"
 
 
 @pytest.mark.parametrize("host", [OTHER, OWN])
 def test_a_slow_handshake_outlasts_a_flood_of_silent_ones(sandbox, certificates, host):
-    member = sandbox.member(security=certificates.security(), wrapper=ONE_PROCESSOR).start()
+    member = sandbox.member(security=certificates.security(), env=ONE_PROCESSOR).start()
     slow = connect(member, OWN, 1, client_hello(member.security.context()))
     wait_for("its hello is answered", lambda: answered(slow))
     flood = connect(member, host, 1100)
@@ -165,7 +164,7 @@ def test_a_slow_handshake_outlasts_a_flood_of_silent_ones(sandbox, certificates,
 
 @pytest.mark.parametrize("host", [OTHER, OWN])
 def test_root_logs_in_while_the_queue_of_logins_is_full(sandbox, host):
-    member = sandbox.member(wrapper=ONE_PROCESSOR).start()
+    member = sandbox.member(env=ONE_PROCESSOR).start()
     users.enable(member, "secret")
     login = post("auth/authenticate", name="root", password="wrong")
     flood = connect(member, host, 1200, login)
