@@ -26,7 +26,8 @@ SETUPS = {
 @pytest.fixture(scope="module")
 def docker_host(container_host):
     container_host.run("systemctl start docker && dd if=/share/images.tar bs=4M | docker load")
-    container_host.evidence = ["docker ps -a", "docker ps -aq | xargs -rn1 docker logs --tail=15"]
+    logs = "docker ps -aq | xargs -rn1 docker logs"
+    container_host.evidence = ["docker ps -a", f"{logs} 2>&1 | grep -w fatal", f"{logs} --tail=15"]
     return container_host
 
 
@@ -104,6 +105,10 @@ def test_the_compose_file_survives_the_loss_of_a_member_and_of_its_volume_and_ca
     assert docker.attempt("curl -sf --cacert certificates/ca.crt https://127.0.0.1:23791/version").returncode in (55, 56)
     docker.until("find /var/lib/docker/volumes/etcd_backups -name '*.db' | grep .")
 
+    # As deploy.md advises. This restarts all members, so it must not wait until a volume is lost: a member without data
+    # exits if no other one is listening yet, as in etcd, and that fails `up --wait`.
+    docker.run(f"sed -i 's/CLUSTER_STATE: new/CLUSTER_STATE: existing/' compose.yaml\n{start}")
+
     # Docker restarts a member that crashes.
     docker.run("kill -9 $(docker inspect -f '{{.State.Pid}}' etcd-etcd-1-1)")
     docker.until(f"{client_of(2, 3)} put key second")
@@ -111,7 +116,7 @@ def test_the_compose_file_survives_the_loss_of_a_member_and_of_its_volume_and_ca
 
     docker.run("docker compose rm --stop --force etcd-2 && docker volume rm etcd_data-2")
     docker.until(f"{client_of(1, 3)} put key third")
-    docker.run(f"sed -i 's/CLUSTER_STATE: new/CLUSTER_STATE: existing/' compose.yaml\n{start}")
+    docker.run(start)
     assert docker.until(f"{client_of(2)} get key") == "key\nthird"
 
     # The member that has rejoined counts for the quorum again.
