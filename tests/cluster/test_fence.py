@@ -135,15 +135,29 @@ def test_two_emptied_members_heal_although_a_restart_has_taken_the_addresses(clu
     check_healed(cluster, *[victim.spawn() for victim in victims])
 
 
-def test_the_directory_of_an_earlier_cluster_with_the_same_flags_is_refused(sandbox, cluster):
-    put(cluster, b"earlier")
-    cluster.stop()
+def elect_beyond(cluster, term):
+    while cluster.leader().status().raftTerm <= term:
+        cluster.move_leader(cluster.followers()[0])
+
+
+def bootstrap_again(cluster):
+    """Writes to the cluster, moves its directories to *.earlier, and starts a new one. Returns the earlier one's term."""
+    for _ in range(30):
+        put(cluster, b"earlier")
+    term = cluster.leader().status().raftTerm
+    kill_all(cluster)
     for member in cluster:
         member.data.rename(f"{member.data}.earlier")
-    leader = cluster.start().leader()
-    victim = cluster.others(leader)[0]
-    for _ in range(10):
+    cluster.start()
+    return term
+
+
+@pytest.mark.parametrize("role", ["follower", "leader"])
+def test_the_directory_of_an_earlier_cluster_with_the_same_flags_is_refused(cluster, role):
+    elect_beyond(cluster, bootstrap_again(cluster))  # or that directory could win an election, as in the next test
+    for _ in range(40):
         put(cluster, b"newest")
+    victim = cluster.leader() if role == "leader" else cluster.followers()[0]
     victim.kill()
     victim.data = victim.data.with_suffix(".earlier")
     flag = check_refused(victim.spawn(), "it has committed different entries")
@@ -151,6 +165,25 @@ def test_the_directory_of_an_earlier_cluster_with_the_same_flags_is_refused(sand
     assert "loses nothing" not in said
     assert "earlier" in run(OURS.etcdctl, *re.search(r"etcdctl (export .*)", said)[1].split()).stdout
     check_healed(cluster, start_anew(cluster, victim, flag))
+
+
+def test_if_an_earlier_clusters_directory_wins_the_election_the_others_stop_and_can_be_rescued(sandbox, cluster):
+    elect_beyond(cluster, 10)
+    bootstrap_again(cluster)
+    for _ in range(20):  # a member that is killed may forget that its last entry was committed
+        put(cluster, b"newest")
+    kill_all(cluster)
+    earlier, follower, _ = cluster
+    earlier.data = earlier.data.with_suffix(".earlier")
+    earlier.spawn()
+    check_refused(follower.spawn(), "it has committed different entries")
+    earlier.kill()
+    said = run(OURS.etcdutl, "doctor", follower.data, status=2).stdout
+    *rescue, rescued = re.search(r"etcdutl (rescue .*)", said)[1].split()
+    run(OURS.etcdutl, *rescue, rescued)
+    follower.data = sandbox.path(rescued)
+    follower.start()
+    assert [follower.client.get(key).count for key in (b"earlier", b"newest")] == [0, 1]
 
 
 @pytest.mark.parametrize("absent", ["returns", "is gone"])
