@@ -33,7 +33,7 @@ def read_table(name):
 
 def deviate(case, entry):
     """Changes a case as an entry of a table says."""
-    case.update({field: entry[field] for field in ("exit", "stdout", "stderr", "stdin", "min_seconds") if field in entry})
+    case.update({field: entry[field] for field in ("exit", "stdout", "stderr", "stdin", "min_seconds", "omit") if field in entry})
     case["volatile"] = entry.get("volatile_instead", case["volatile"] + entry.get("volatile", []))
     for field in "stdout", "stderr":
         for old, new in entry.get(f"edit_{field}", []):
@@ -82,7 +82,8 @@ class Player:
             for entry in (entry for table in tables for entry in table.get(f"{transcript}/{case['name']}", [])):
                 if self.server_version.startswith(entry.get("server", "")) and entry.get("client", kind) == kind:
                     deviate(case, entry)
-            yield case
+            if not case.get("omit"):
+                yield case
 
     # ---- variables ----
 
