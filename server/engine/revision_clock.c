@@ -97,6 +97,9 @@ static struct revision_period stamp(struct revision_clock *clock, int64_t revisi
     if (revision < revision_times_newest(times)) return revision_times_find(times, revision);
     struct revision_period period = {revision, times->known_until < now ? times->known_until : now, now};
     revision_times_add(times, period);
+    /* If the clock was set back meanwhile, it cannot tell how long the member has been behind. The map does not
+     * take this period, because it would merge all earlier ones into it. */
+    if (times->known_until > now) period.earliest = 0;
     return period;
 }
 

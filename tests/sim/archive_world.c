@@ -99,12 +99,13 @@ void archive_writer_apply(struct archive_writer *writer)
         int64_t *times = writer->times[writer->applied];
         struct bytes rest = bytes_of(model->operations.data + state->operations, state->size);
         times[0] = is_prompt || writer->current_until > now ? now : writer->current_until;
+        bool is_dated = is_prompt || writer->current_until <= now; /* as in revision_clock.c */
         times[1] = now;
         for (struct changes_operation operation; changes_next_operation(&rest, &operation);)
             backlog_add_operation(&writer->fresh, &operation);
         backlog_end_entry(&writer->fresh,
                           &(const struct changes_entry){{state->content.revision, state->index},
-                                                        times[0],
+                                                        is_dated ? times[0] : 0,
                                                         .time = now});
     }
     writer->current_until = now;

@@ -6,6 +6,7 @@ import random
 import shlex
 import shutil
 import signal
+import struct
 import time
 
 import pytest
@@ -15,6 +16,7 @@ from harness.load import Writer
 from harness.options import first_seed, scale
 from harness.programs import ETCD34, ETCD35, OURS, run
 from harness.waiting import wait_for
+from history import crc32c
 from stored_state import lease_on
 
 FAST = "--election-timeout=500", "--heartbeat-interval=50"
@@ -252,6 +254,24 @@ def test_a_killed_member_fills_in_what_it_had_not_written_and_a_restored_one_beg
     assert "two histories" in restore(spare, directory, "--rev=110", status=1).stderr
     folder = verify(directory)["spans"][0]["folder"]
     assert restored_state(spare, folder, "--rev=110").keys[-1].key.startswith(b"unseen/")
+
+
+def test_a_member_whose_clock_was_set_back_while_it_was_down_does_not_date_what_it_missed(sandbox):
+    directory, spare = sandbox.path("backups"), sandbox.member(*ALONE)
+    cluster = sandbox.cluster(3, *FAST)
+    absent = cluster[2]
+    absent.flags.append(f"--backup-dir={directory}")
+    cluster.start().change(lambda client: client.put(b"k", b"before"))
+    wait_until_archived(absent)
+    absent.stop()
+    with open(absent.data / "member/times", "r+b") as times:  # as if its clock had been an hour ahead
+        header = times.read(16) + struct.pack("<q", time.time_ns() + 3600 * 10**9)
+        times.seek(0)
+        times.write(header + struct.pack("<I", crc32c(header)))
+    cluster.change(lambda client: client.put(b"k", b"missed"))
+    then = now()
+    wait_until_archived(absent.start())
+    assert "was not following the cluster" in restore(spare, directory, f"--at={then}", status=1).stderr
 
 
 def test_a_revision_that_is_the_base_of_a_second_history_is_not_chosen_silently(sandbox):
