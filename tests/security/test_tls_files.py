@@ -110,6 +110,7 @@ def test_new_authorities_count_without_a_restart(sandbox, pki, side):
     trusted = sandbox.path("trusted.pem")
     first, second = (Path(authority.certificate).read_text() for authority in (pki.authority, pki.other))
     trust(first)
+    time.sleep(1 - time.time() % 1)  # in a certificate's first second, that day still counts as a whole one
     member = sandbox.member(security=pki.security(peers=True))
     member.start(f"--trusted-ca-file={trusted}", f"--peer-trusted-ca-file={trusted}")
     assert served() == [pki.alice]
@@ -117,7 +118,7 @@ def test_new_authorities_count_without_a_restart(sandbox, pki, side):
         trust(first + second)
         assert served() == [pki.alice, pki.mallory]
     assert line["path"] == str(trusted)
-    assert 0 <= line["days-left"] - days_left(pki.authority) <= 1  # in its first second, that day still counts as a whole one
+    assert line["days-left"] == days_left(pki.authority)
     trust(second)
     assert served() == [pki.alice, pki.mallory], "the first has signed the member's own certificate"
     with logged(member, "PEM", "cannot use the new trusted authorities; keeping the previous ones"):
