@@ -110,7 +110,8 @@ def test_new_authorities_count_without_a_restart(sandbox, pki, side):
     trusted = sandbox.path("trusted.pem")
     first, second = (Path(authority.certificate).read_text() for authority in (pki.authority, pki.other))
     trust(first)
-    time.sleep(1 - time.time() % 1)  # in a certificate's first second, that day still counts as a whole one
+    issued = date_of(pki.authority.certificate, "-startdate")
+    wait_for("the CA's first second, in which that day counts as a whole one, is over", lambda: time.time() > issued + 1)
     member = sandbox.member(security=pki.security(peers=True))
     member.start(f"--trusted-ca-file={trusted}", f"--peer-trusted-ca-file={trusted}")
     assert served() == [pki.alice]
