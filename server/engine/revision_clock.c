@@ -4,6 +4,7 @@
 #include "backend/observer.h"
 #include "base/container.h"
 #include "base/memory.h"
+#include "base/number.h"
 #include "mvcc/revision.h"
 #include "server/engine/rpc.h"
 
@@ -95,11 +96,14 @@ static struct revision_period stamp(struct revision_clock *clock, int64_t revisi
     update_state(clock, now);
     clock->stamped = revision;
     if (revision < revision_times_newest(times)) return revision_times_find(times, revision);
-    struct revision_period period = {revision, times->known_until < now ? times->known_until : now, now};
+    /* A clock that was set back meanwhile cannot tell how long the member has been behind. In the map, the
+     * period then extends the last one, because an unknown start would merge all earlier ones into it. */
+    bool was_set_back = times->known_until > now;
+    int64_t since =
+        was_set_back ? revision_times_find(times, revision_times_newest(times)).earliest : times->known_until;
+    struct revision_period period = {revision, min_int64(since, now), now};
     revision_times_add(times, period);
-    /* If the clock was set back meanwhile, it cannot tell how long the member has been behind. The map does not
-     * take this period, because it would merge all earlier ones into it. */
-    if (times->known_until > now) period.earliest = 0;
+    if (was_set_back) period.earliest = 0;
     return period;
 }
 

@@ -4,7 +4,8 @@
  * A revision is applied at about the time of its write only while the member is *current*: it runs, has a leader and
  * has caught up. After a start, a pause or an election, the member is current again once it has published itself or
  * completed a linearizable read. A revision applied before then gets a period that begins when the member last was
- * current. If the clock was set back to before that, the listener gets a period with an unknown start. */
+ * current. If the clock was set back to before that, the period begins with the previous revision's, and the listener
+ * gets one with an unknown start. */
 #ifndef SERVER_ENGINE_REVISION_CLOCK_H
 #define SERVER_ENGINE_REVISION_CLOCK_H
 

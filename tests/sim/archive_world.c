@@ -98,8 +98,9 @@ void archive_writer_apply(struct archive_writer *writer)
         const struct model_state *state = &model->states[writer->applied];
         int64_t *times = writer->times[writer->applied];
         struct bytes rest = bytes_of(model->operations.data + state->operations, state->size);
-        times[0] = is_prompt || writer->current_until > now ? now : writer->current_until;
         bool is_dated = is_prompt || writer->current_until <= now; /* as in revision_clock.c */
+        int64_t since = is_dated ? writer->current_until : writer->times[writer->applied - 1][0];
+        times[0] = is_prompt || since > now ? now : since;
         times[1] = now;
         for (struct changes_operation operation; changes_next_operation(&rest, &operation);)
             backlog_add_operation(&writer->fresh, &operation);

@@ -256,7 +256,8 @@ def test_a_killed_member_fills_in_what_it_had_not_written_and_a_restored_one_beg
     assert restored_state(spare, folder, "--rev=110").keys[-1].key.startswith(b"unseen/")
 
 
-def test_a_member_whose_clock_was_set_back_while_it_was_down_does_not_date_what_it_missed(sandbox):
+@pytest.mark.parametrize("archives_at_once", [True, False])
+def test_a_member_whose_clock_was_set_back_while_it_was_down_does_not_date_what_it_missed(sandbox, archives_at_once):
     directory, spare = sandbox.path("backups"), sandbox.member(*ALONE)
     cluster = sandbox.cluster(3, *FAST)
     absent = cluster[2]
@@ -270,8 +271,15 @@ def test_a_member_whose_clock_was_set_back_while_it_was_down_does_not_date_what_
         times.write(header + struct.pack("<I", crc32c(header)))
     cluster.change(lambda client: client.put(b"k", b"missed"))
     then = now()
+    time.sleep(2.5)  # shorter absences count as precise
+    if not archives_at_once:  # the archive will read the write from the database, and its time from member/times
+        archiving = absent.flags.pop()
+        assert absent.start().ctl("get", "k", "--at", then).stdout == "k\nmissed\n"
+        absent.stop()
+        absent.flags.append(archiving)
     wait_until_archived(absent.start())
-    assert "was not following the cluster" in restore(spare, directory, f"--at={then}", status=1).stderr
+    refusal = restore(spare, directory, f"--at={then}", status=1).stderr
+    assert "was not following the cluster" in refusal or "--point" in refusal  # a doubt of under 10 s offers a point
 
 
 def test_a_revision_that_is_the_base_of_a_second_history_is_not_chosen_silently(sandbox):
