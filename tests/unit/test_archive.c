@@ -64,6 +64,28 @@ static void a_shared_directory_gets_each_change_once_and_no_gap_when_its_writer_
     archive_world_free(world);
 }
 
+static void members_begin_one_series_when_their_full_volume_is_enlarged(void **unused)
+{
+    (void)unused;
+    for (size_t leader = 0; leader < 3; leader++) {
+        struct archive_world *world = world_of(1, 3, DAY, UINT64_MAX);
+        struct arena *arena = arena_new();
+        world->leader = leader;
+        archive_world_set_capacity(world, 1);
+        for (int step = 0; step < 20; step++) {
+            archive_world_commit(world, 3);
+            world->now += MEMBER_ARCHIVE_INTERVAL;
+            for (size_t i = 0; i < 3; i++) error_free(archive_writer_step(&world->writers[i]));
+        }
+        archive_world_set_capacity(world, 0);
+        archive_world_pass(world, 20, 3);
+        only_series(world, arena);
+        must(restore_state(world, world->model.count - 10));
+        arena_free(arena);
+        archive_world_free(world);
+    }
+}
+
 static void changes_that_were_compacted_unseen_leave_a_gap(void **unused)
 {
     struct archive_world *world = world_of(2, 1, DAY, UINT64_MAX);
@@ -337,6 +359,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_shared_directory_gets_each_change_once_and_no_gap_when_its_writer_dies),
+        cmocka_unit_test(members_begin_one_series_when_their_full_volume_is_enlarged),
         cmocka_unit_test(changes_that_were_compacted_unseen_leave_a_gap),
         cmocka_unit_test(a_member_that_remembers_a_series_of_another_history_does_not_continue_it),
         cmocka_unit_test(retention_keeps_its_promise_and_a_base_for_every_change),

@@ -37,6 +37,7 @@ struct member_archive {
     int64_t moved_at;   /* when the tail's position last moved, or had no need to */
     int64_t marked_at;  /* when the tail last got a new mark */
     int64_t current_at; /* when the member caught up with its cluster; 0: it is behind */
+    int64_t found_at;   /* when the candidate appeared; 0: it was there at the start */
     int64_t listed_at, checksummed_at;
     uint64_t divergences; /* those after which a new series was begun */
 };
@@ -128,7 +129,9 @@ static struct error *open_series(struct member_archive *archive, const struct ar
         drop_candidate(archive);
     if (newest == NULL || archive->candidate != NULL) return NULL;
     error_free(writer_open(config, newest, archive->view.clock, &archive->candidate));
-    if (archive->candidate != NULL) archive->candidate_tail = archive->candidate->tail;
+    if (archive->candidate == NULL) return NULL;
+    archive->candidate_tail = archive->candidate->tail;
+    archive->found_at = archive->listed_at == 0 ? 0 : archive->view.clock;
     return NULL;
 }
 
@@ -431,6 +434,15 @@ static void end_base(struct member_archive *archive, struct error *error)
     series_manager_end_base(archive->manager, &view, end_reading(archive, error));
 }
 
+/* The leader goes first. If another member has just begun a series, all wait to see whether they can join it. */
+static bool may_begin_series(const struct member_archive *archive)
+{
+    if (archive->current_at == 0 || archive->view.is_stopping) return false;
+    if (archive->found_at != 0 && !has_waited(archive, archive->found_at, WAIT_FOR_OTHERS)) return false;
+    return archive->view.is_leader || (has_waited(archive, archive->current_at, WAIT_FOR_OTHERS) &&
+                                       has_waited(archive, archive->moved_at, WAIT_FOR_OTHERS));
+}
+
 static struct error *begin_series(struct member_archive *archive)
 {
     assert(archive->writer == NULL && archive->view.is_current);
@@ -484,9 +496,7 @@ struct error *member_archive_step(struct member_archive *archive)
     if (view->divergences != archive->divergences) return begin_after_divergence(archive);
     try_candidate(archive);
     struct error *error = archive->writer == NULL ? NULL : continue_series(archive);
-    if (archive->writer == NULL && error == NULL && archive->current_at != 0 && !view->is_stopping &&
-        (view->is_leader || (has_waited(archive, archive->current_at, WAIT_FOR_OTHERS) &&
-                             has_waited(archive, archive->moved_at, WAIT_FOR_OTHERS))))
+    if (archive->writer == NULL && error == NULL && may_begin_series(archive))
         error = end_reading(archive, begin_series(archive));
     if (archive->writer == NULL) return error;
     /* Retention also runs after an error, because old files may be what fills the disk. */
