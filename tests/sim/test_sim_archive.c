@@ -398,6 +398,9 @@ static void replace_cluster(struct run *run, bool is_restore)
             last.restored.point.series == chosen.restored.point.series &&
             chosen.restored.point.position.index > 20 && (run->faults & (POWER | COPIES)) == 0)
             run->source = chosen.restored.point;
+        /* To a client, a restore of the last revision is no new history, so the usual retention applies. */
+        if (world->setup.follows && !bumps && chosen.content.revision == world->model.content.revision)
+            run->source.position.revision = 0;
         archive_world_tell(world, "the cluster is restored%s", bumps ? " and bumped" : "");
         archive_model_restore(&world->model, buf_bytes(&database), bumps, world->now);
         world->cluster += rng_chance(&run->rng, 1, 3);
