@@ -256,6 +256,19 @@ def test_a_killed_member_fills_in_what_it_had_not_written_and_a_restored_one_beg
     assert restored_state(spare, folder, "--rev=110").keys[-1].key.startswith(b"unseen/")
 
 
+def test_a_restore_says_that_it_cannot_date_a_user_whom_the_archive_missed(sandbox):
+    directory = sandbox.path("backups")
+    member, spare = sandbox.member(*ALONE, f"--backup-dir={directory}").start(), sandbox.member(*ALONE)
+    wait_until_archived(member)
+    member.stop()
+    member.start("--archive-retention=0").client.put(b"k", b"v")
+    then = now()
+    member.ctl("user", "add", "later", "--no-password")
+    member.stop()
+    wait_until_archived(member.start())
+    assert "users and the compaction may be from a later time" in restore(spare, directory, f"--at={then}").stderr
+
+
 @pytest.mark.parametrize("archives_at_once", [True, False])
 def test_a_member_whose_clock_was_set_back_while_it_was_down_does_not_date_what_it_missed(sandbox, archives_at_once):
     directory, spare = sandbox.path("backups"), sandbox.member(*ALONE)

@@ -86,6 +86,26 @@ static void members_begin_one_series_when_their_full_volume_is_enlarged(void **u
     }
 }
 
+static void a_time_that_the_writer_missed_stays_in_doubt_as_the_archive_ages(void **unused)
+{
+    struct archive_world *world = world_of(1, 1, 30 * DAY, UINT64_MAX);
+    struct archive_result result;
+    (void)unused;
+    archive_world_pass(world, 4, 3);
+    world->writers[0].is_stalled = true;
+    archive_world_commit(world, 20);
+    const struct archive_target missed = {.time = world->now + 30 * SECOND};
+    world->now += MINUTE;
+    world->writers[0].is_stalled = false;
+    for (int day = 0; day < 3; day++, world->now += DAY) {
+        archive_world_pass(world, 4, 3);
+        struct error *error = archive_world_restore(world, directory, missed, &result, NULL);
+        assert_true(error_is(error, ERROR_NOT_FOUND));
+        error_free(error);
+    }
+    archive_world_free(world);
+}
+
 static void changes_that_were_compacted_unseen_leave_a_gap(void **unused)
 {
     struct archive_world *world = world_of(2, 1, DAY, UINT64_MAX);
@@ -360,6 +380,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_shared_directory_gets_each_change_once_and_no_gap_when_its_writer_dies),
         cmocka_unit_test(members_begin_one_series_when_their_full_volume_is_enlarged),
+        cmocka_unit_test(a_time_that_the_writer_missed_stays_in_doubt_as_the_archive_ages),
         cmocka_unit_test(changes_that_were_compacted_unseen_leave_a_gap),
         cmocka_unit_test(a_member_that_remembers_a_series_of_another_history_does_not_continue_it),
         cmocka_unit_test(retention_keeps_its_promise_and_a_base_for_every_change),

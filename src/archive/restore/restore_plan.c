@@ -195,6 +195,9 @@ struct scan {
     struct timeline timeline;
     struct error *damage;             /* the last damage that begins before the wanted time */
     struct changes_position readable; /* the position just before that damage */
+    /* The last entry before the wanted time that was rebuilt from the database. Only revisions have known times
+     * there, so it has the leases and users of the end of the writer's interruption. */
+    struct changes_position filled_in;
 };
 
 static bool scan_entry(void *context, const struct changes_entry *entry)
@@ -202,6 +205,7 @@ static bool scan_entry(void *context, const struct changes_entry *entry)
     struct scan *scan = context;
     if (changes_compare(entry->position, scan->replay.at.position) > 0)
         timeline_take_entry(&scan->timeline, scan->replay.at.position, entry);
+    if (changes_fills_in(entry) && entry->time <= scan->timeline.time) scan->filled_in = entry->position;
     return true;
 }
 
@@ -268,6 +272,11 @@ static void note_clocks(const struct inventory *inventory, const struct scan *sc
         DOUBT(inventory, plan, CLOCK,
               "a clock was set back past that time, so it may refer to another point%s", buf_string(&others));
     buf_deinit(&others);
+    if (changes_compare(crossing->position, scan->filled_in) == 0 && !changes_is_partial(scan->filled_in) &&
+        !scan->replay.series->is_from_api)
+        NOTE(inventory, plan, REST,
+             "the keys are exact, but leases, users and the compaction may be from a later time: the archive "
+             "writer was interrupted at that point");
     if (plan->is_beyond_end)
         NOTE(inventory, plan, MOMENT, "the archive ends just before that time, at %s",
              moment_text(crossing->before).text);
@@ -301,9 +310,9 @@ static struct error *try_crossing(const struct inventory *inventory, struct scan
         return damage;
     }
 
-    plan->is_in_doubt =
-        crossing->latest != 0 && crossing->earliest < time &&
-        !moment_is_precise(crossing->earliest, crossing->latest, inventory_end(inventory, series)->time);
+    /* A restore tolerates no more doubt about an old time than about a recent one. */
+    plan->is_in_doubt = crossing->latest != 0 && crossing->earliest < time &&
+                        !moment_is_precise(crossing->earliest, crossing->latest, crossing->latest);
     if (plan->is_in_doubt && crossing->latest - crossing->earliest > DOUBT_MAX)
         return error_new(
             ERROR_NOT_FOUND,
