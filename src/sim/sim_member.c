@@ -928,8 +928,12 @@ void sim_member_begin_stop(struct sim_member *member)
 
 bool sim_member_is_settled(struct sim_member *member)
 {
-    return member->busy_until == 0 && member->writing == NULL && member->writes.oldest == NULL &&
-           member->batch == NULL && backend_pending_operations(member->member.backend) == 0;
+    if (member->busy_until != 0 || member->writing != NULL || member->writes.oldest != NULL ||
+        member->batch != NULL)
+        return false;
+    /* As in the server, nothing more is committed to a database that needs repair. */
+    return !fitness_allows(node_fitness(member->node), MAY_APPLY) ||
+           backend_pending_operations(member->member.backend) == 0;
 }
 
 struct error *sim_member_stop(struct sim_member *member, int64_t now)

@@ -25,6 +25,9 @@
 
 enum { DEFAULT_SEEDS = 16, JOBS_MAX = 64, AT_ONCE = 512 };
 
+/* This seed stops a member whose database needs repair and has uncommitted changes. */
+#define SEED_STOP_DURING_REPAIR UINT64_C(21799069393)
+
 static uint64_t run_seed(uint64_t seed, struct totals *totals)
 {
     struct plan plan = {.seed = seed};
@@ -166,6 +169,7 @@ int main(int argc, char **argv)
     if (argc == 1 && status == 0) status = run_many(PLAN_SEED_OLD_ROWS, DEFAULT_SEEDS, jobs);
     if (argc == 1 && status == 0) status = run_many(PLAN_SEED_MISTAKES, DEFAULT_SEEDS, jobs);
     if (argc == 1 && status == 0) status = run_many(PLAN_SEED_DAMAGE, 4 * DEFAULT_SEEDS, jobs);
+    if (argc == 1 && status == 0) status = run_many(SEED_STOP_DURING_REPAIR, 1, 1);
     if (argc == 1 && status == 0) status = run_many(PLAN_SEED_TURNS, DEFAULT_SEEDS, jobs);
     if (argc == 1 && status == 0) status = check_repeatable(first) ? 0 : 1;
     return status;
