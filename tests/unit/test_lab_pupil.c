@@ -85,7 +85,8 @@ static void check_premises(struct pupil *pupil, const struct lab_phrase *phrase,
     assert_true(strstr(text, "{leader}") == NULL || condition_leader(frame) != LAB_NOBODY);
 }
 
-/* If nothing more is said to happen, another session lets two minutes pass from the same moment. */
+/* If nothing more is said to happen by itself, another session lets two minutes pass from the same moment. It lacks
+ * the later actions of a pupil who has gone back in time. */
 static void check_standstill(const struct pupil *pupil)
 {
     const char *said = controller_error(pupil->controller);
@@ -93,8 +94,8 @@ static void check_standstill(const struct pupil *pupil)
     const struct lab_frame *now = session_frame(pupil->session);
     struct session *oracle = BEGIN("seed 1");
     struct buf text = {0};
-    history_write(session_history(pupil->session), session_journal(pupil->session)->end, &text);
-    buf_printf(&text, "to %s\nrun 60s\nrun 60s\n", LAB_NUMBER(now->event));
+    history_write(session_history(pupil->session), now->event, &text);
+    buf_append_string(&text, "run 60s\nrun 60s\n");
     must(session_read(oracle, buf_string(&text)));
     const struct lab_frame *later = session_frame(oracle);
     for (size_t i = 0; i < now->members; i++) {
