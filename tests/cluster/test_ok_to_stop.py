@@ -6,7 +6,7 @@ import pytest
 from harness.certificates import Authority, Security
 from harness.client import rpc
 from harness.guides import Reader, blocks_of
-from harness.programs import ETCD35, FIFTH_RELEASE, OURS
+from harness.programs import ETCD35, OURS, RELEASES
 from harness.waiting import wait_for
 
 
@@ -88,7 +88,7 @@ def test_going_back_to_the_last_release(sandbox):
             member.client.put(f"{member}/{number}".encode(), b"value")
         Reader(sandbox, ETCDCTL_ENDPOINTS=cluster.endpoints, NAME=member.name).follow([each])
         member.stop()
-        member.release = FIFTH_RELEASE
+        member.release = RELEASES["0.5.0"]
         member.start()
     assert cluster.catch_up() == 91
 

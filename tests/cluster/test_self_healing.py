@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 from harness.client import grpc, put_op, refusal, rpc
-from harness.programs import ETCD34, ETCD35, FIFTH_RELEASE, OURS, SIXTH_RELEASE, built, installed, run
+from harness.programs import ETCD34, ETCD35, OURS, RELEASES, built, installed, run
 from harness.waiting import holds_for, wait_for
 from restoring import restore, save
 
@@ -325,7 +325,7 @@ def test_the_longest_log_of_an_unfit_member_reaches_the_only_sound_one(sandbox):
     assert victim.records(REPLACED) and victim.client.get(b"acknowledged").count == 1
 
 
-@pytest.mark.parametrize("release", [ETCD34, ETCD35, FIFTH_RELEASE])
+@pytest.mark.parametrize("release", [ETCD34, ETCD35, RELEASES["0.5.0"]])
 @pytest.mark.parametrize("has_first_entry", [True, False])
 def test_a_member_heals_from_another_release_which_then_opens_its_directory(sandbox, release, has_first_entry):
     cluster = filled(sandbox.cluster([release, release, OURS]))
@@ -428,7 +428,7 @@ def test_the_archive_of_a_member_that_had_diverged_is_right_after_its_repair(san
     wait_for("the right value in the archive", lambda: archived() == right, pause=0.5)
 
 
-@pytest.mark.parametrize("past", [[ETCD35], [FIFTH_RELEASE], [OURS, ETCD35]], ids=str)
+@pytest.mark.parametrize("past", [[ETCD35], [RELEASES["0.5.0"]], [OURS, ETCD35]], ids=str)
 def test_two_members_that_have_inherited_a_wrong_value_do_not_outvote_the_third(sandbox, past):
     cluster = filled(sandbox.cluster([past[0]] * 3, env={"ETCD_MAX_CLUSTER_VERSION": "3.5"}))
     if past[0] is OURS:
@@ -644,7 +644,7 @@ def test_a_log_that_is_very_slow_but_makes_progress_is_no_reason_to_withdraw(san
     holds_for("it serves", lambda: writes.append(victim.client.later("put_", key=b"key")) or not victim.records(UNFIT), 11)
 
 
-@pytest.mark.parametrize("finder, healer", [(OURS, SIXTH_RELEASE), (SIXTH_RELEASE, OURS)])
+@pytest.mark.parametrize("finder, healer", [(OURS, RELEASES["0.6.0"]), (RELEASES["0.6.0"], OURS)])
 def test_a_repair_that_one_release_has_begun_is_finished_by_the_other(sandbox, finder, healer):
     cluster = filled(sandbox.cluster(3)).confirm_data()
     victim = cluster[0]

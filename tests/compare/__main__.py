@@ -9,11 +9,12 @@ import time
 from pathlib import Path
 
 import pytest
-from harness.programs import ETCD35, ETCD36, ETCD37, FIFTH_RELEASE, OURS, Release
+from harness.programs import ETCD35, ETCD36, ETCD37, OURS, RELEASES, Release
 
 from . import scenario, trial
 from .verdict import figures_of, judge, pair_up
 
+OUR_CONTROLS = list(RELEASES.values())[-2:]  # the one before the newest shows what the newest has lost
 REPEATS = 2  # of a loss, before it is reported; client libraries choose their delays and windows at random
 Figure = tuple[Release, str, str]  # the control, the stream and the figure's name
 Results = dict[Figure, tuple[float, float]]  # our value and the control's
@@ -33,7 +34,7 @@ def newest_etcd() -> Release:
 
 def measure(chosen: scenario.Scenario, ours: Release, controls: list[Release]) -> Results:
     own, *others = trial.run(chosen, ours, controls)
-    silence = figures_of([], 0, scenario.SECONDS)
+    silence = figures_of([], 0, chosen.seconds)
     return {(control, stream, name): values for control, theirs in zip(controls, others, strict=True) for stream in sorted({*own, *theirs})
             for name, values in pair_up(own.get(stream, silence), theirs.get(stream, silence)).items()}
 
@@ -63,13 +64,13 @@ def main() -> int:
     parser.add_argument("--seeds", type=int, default=1, help="how many")
     parser.add_argument("--ours", type=release_in, default=OURS, metavar="FOLDER", help="judge the etcd in this folder instead")
     parser.add_argument("--control", type=release_in, action="append", metavar="FOLDER",
-                        help=f"may be repeated; by default our release {FIFTH_RELEASE} and the newest etcd at hand")
+                        help="may be repeated; by default our two newest releases and the newest etcd at hand")
     parser.add_argument("--kubernetes", action="store_true", help="add a real API server as a client; it cannot log in, so no seed has users")
     parser.add_argument("--verbose", action="store_true", help="print all figures, not only the losses")
     options = parser.parse_args()
     signal.signal(signal.SIGTERM, signal.default_int_handler)
 
-    counts = {control: collections.Counter[str]() for control in options.control or (FIFTH_RELEASE, newest_etcd())}
+    counts = {control: collections.Counter[str]() for control in options.control or (*OUR_CONTROLS, newest_etcd())}
     broken = 0
     for seed in range(options.seed, options.seed + options.seeds):
         chosen = scenario.choose(seed)

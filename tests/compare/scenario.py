@@ -2,7 +2,8 @@
 import random
 from typing import NamedTuple
 
-SECONDS = 30
+SECONDS = 30     # of a run, at least
+AFTERMATH = 10   # seconds that a run goes on after its faults have ended
 MEMBERS = 3
 # What may change during a run.
 CONDITIONS = {"round_trip_ms": (0, 2, 20, 70, 140, 200), "log_sync_ms": (1, 1, 10, 30, 100), "database_sync_ms": (1, 1, 10, 30, 100),
@@ -11,6 +12,9 @@ FOREVER = 1000000
 # The milliseconds that a sync of the log and one of the database then take at least.
 DISK_FAULTS = {"slow_log": (1000, 0), "slow_database": (0, 3000), "frozen_database": (0, FOREVER), "frozen_disk": (FOREVER, FOREVER),
                "sound_disk": (0, 0)}
+# Other faults are methods of Trial. Each has the action that ends it.
+FAULTS = {**{name: "sound_disk" for name, delays in DISK_FAULTS.items() if any(delays)},
+          "damage": "sound_disk", "lasting_damage": "sound_disk", "go_down": "come_up"}
 ALL, BALANCER, SLOW_LINK = "all", "balancer", "slow link"
 
 
@@ -40,6 +44,14 @@ class Scenario(NamedTuple):
     events: tuple[Event, ...]
     has_api_server: bool = False
 
+    @property
+    def faults_end(self) -> int | None:
+        return max((event.at for event in self.events if event.action in FAULTS.values()), default=None)
+
+    @property
+    def seconds(self) -> int:
+        return max(SECONDS, (self.faults_end or 0) + AFTERMATH)
+
     def __str__(self) -> str:
         settings = self.conditions | {name: value for name, value in self._asdict().items() if isinstance(value, int)}
         return (" ".join(f"{name}={value}" for name, value in settings.items()) + "\n  " +
@@ -51,14 +63,20 @@ def _choose_event(rng: random.Random, at: int, busy: int) -> Event:
     return Event(at, action, rng.choice(CONDITIONS.get(action, (busy, busy, *range(MEMBERS)))))
 
 
-def _choose_events(rng: random.Random, busy: int) -> tuple[Event, ...]:
-    if rng.random() < 0.6:
-        return tuple(_choose_event(rng, at, busy) for at in (2, 6, 15))
+def _choose_faults(rng: random.Random) -> tuple[Event, ...]:
+    """One fault at some members, and often another one that joins it at a further member."""
+    order = rng.sample(range(MEMBERS), MEMBERS)
+    first = rng.choice(("damage", "lasting_damage", "frozen_database", "frozen_disk", *(name for name in FAULTS if name != "go_down")))
+    faults = [Event(5, first, member) for member in order[:rng.choice((1, 1, 1, 1, 2, 3))]]
+    if len(faults) < MEMBERS and rng.random() < 0.4:
+        faults.append(Event(8, rng.choice(("go_down", rng.choice(list(FAULTS)))), order[-1]))
 
-    fault = rng.choice(("damage", "damage", *(name for name, delays in DISK_FAULTS.items() if any(delays))))
-    members, end = rng.sample(range(MEMBERS), rng.choice((1, 1, 2, 3))), rng.choice((10, 15, 23))
-    return (*(Event(5, fault, member) for member in members),
-            *(Event(end, "sound_disk", member) for member in members))
+    end = rng.choice((10, 15, 23, 23, 45, 65))
+    return (*faults, *(Event(end, FAULTS[fault.action], fault.value) for fault in faults))
+
+
+def _choose_events(rng: random.Random, busy: int) -> tuple[Event, ...]:
+    return tuple(_choose_event(rng, at, busy) for at in (2, 6, 15)) if rng.random() < 0.4 else _choose_faults(rng)
 
 
 def choose(seed: int) -> Scenario:
@@ -66,6 +84,7 @@ def choose(seed: int) -> Scenario:
     busy = rng.randrange(MEMBERS)  # it has the most clients, and the most events
     load = rng.choice(((2, 100), (1000, 100), (400, 100), (100, 2000), (3, 50000)))
     applications = (*(Application("writer", member, *(load if member == busy else (2, 100))) for member in range(MEMBERS)),
+                    Application("writer", ALL, size=rng.choice((100, 300000))),
                     Application("locker", rng.choice((ALL, busy))),
                     Application("watcher", busy, count=rng.choice((10, 3000))),
                     Application("lister", SLOW_LINK),

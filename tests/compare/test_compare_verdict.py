@@ -7,7 +7,14 @@ from .verdict import Call, figures_of, judge, pair_up, read_streams
 def test_only_the_measured_time_counts_and_a_silence_at_its_end_is_a_failure():
     lines = "put failed 0 9", "put ok 10 11", "put failed 11 14", "put ok 14 15", "put lost-lease 15 15", "get ok 20 21", "put ok 15 31"
     assert figures_of(read_streams(lines)["put"], 10, 30) == {"failed %": 18000 / 201, "outage s": 15, "p99 s": 15, "calls/s": 0.1,
-                                                              "lost leases": 1, "ended watches": 0, "wrong answers": 0, "unanswered s": 15}
+                                                              "recovery s": 0, "lost leases": 1, "ended watches": 0, "wrong answers": 0,
+                                                              "unanswered s": 15}
+
+
+def test_a_late_return_is_a_loss_however_long_the_fault_was():
+    prompt, late = (figures_of([Call("ok", 4, 5), Call("ok", at, at)], 0, 75, faults_end=65) for at in (65.5, 68))
+    assert judge("outage s", *pair_up(late, prompt)["outage s"]) == "equal"
+    assert judge("recovery s", *pair_up(late, prompt)["recovery s"]) == "worse"
 
 
 @pytest.mark.parametrize("name, ours, control, verdict", [

@@ -16,12 +16,13 @@ from harness.client import Client, grpc
 from harness.control_plane import start_api_server
 from harness.member import Member, Process
 from harness.programs import OURS, Release, built
+from harness.programs import run as run_program
 from harness.sandbox import Sandbox
 from harness.waiting import wait_for
 from torture.relays import HOST, Network
 
 from .application import CONFIG
-from .scenario import ALL, BALANCER, CONDITIONS, DISK_FAULTS, MEMBERS, SECONDS, SLOW_LINK, Application, Scenario
+from .scenario import ALL, BALANCER, CONDITIONS, DISK_FAULTS, MEMBERS, SLOW_LINK, Application, Scenario
 from .verdict import PERIOD, Call, Figures, figures_of, read_streams
 
 PASSWORD, WARM_UP, DOWNTIME = "rootpw", 5, 1
@@ -46,6 +47,8 @@ class Trial:
         self.cluster = sandbox.cluster([release] * MEMBERS, env=env, security=self.security)
         self.disks = dict.fromkeys(self.cluster, "sound_disk")
         self.damaged: list[Member] = []
+        self.readers: dict[Member, Client] = {}  # they log in while the cluster is still sound
+        self.notices_damage = "--self-heal" in run_program(release.etcd, "--help", status=None).stdout
         self.slow_link = sandbox.relay(self.cluster[0].port, deaf=False)
         self.balancer = f"{HOST}:{sandbox.port()}"
         self.conditions = dict.fromkeys(CONDITIONS, 0)
@@ -69,6 +72,10 @@ class Trial:
         count = 0 if self.is_control else self.conditions["busy_processors"]  # the builds share the processors
         self.spinners = [self.sandbox.spawn("sh", "-c", "while :; do :; done") for _ in range(count)]
 
+    def set_disk(self, member: Member, fault: str) -> None:
+        self.disks[member] = fault
+        self._write_delays(member)
+
     def restart(self, member: Member) -> None:
         member.process.terminate()
         with contextlib.suppress(subprocess.TimeoutExpired):
@@ -76,22 +83,35 @@ class Trial:
         self.crash(member)
 
     def crash(self, member: Member) -> None:
+        self.go_down(member)
+        time.sleep(DOWNTIME)
+        self.come_up(member)
+        member.wait_until_ready()
+
+    def go_down(self, member: Member) -> None:
         member.kill()
         self.network.close_port(member)
-        time.sleep(DOWNTIME)
+
+    def come_up(self, member: Member) -> None:
         self.network.open_port(member)
-        member.start()
+        member.spawn()
 
     def damage(self, member: Member) -> None:
-        """Flips a bit of a value that clients read. A control would serve it, so its member is killed instead."""
+        """Flips a bit of a value that clients read. If the member would serve that, it is killed instead."""
         self.damaged.append(member)
-        if self.is_control:
-            member.kill()
-            self.network.close_port(member)
+        if not self.notices_damage:
+            self.go_down(member)
             return
         with member.db.open("r+b") as file, mmap.mmap(file.fileno(), 0) as data:
             for place in [found.start() for found in re.finditer(CONFIG, data)]:
                 data[place] ^= 1
+
+    def lasting_damage(self, member: Member) -> None:
+        """The member finds the damage at once, but cannot store a sound copy until its disk is sound again."""
+        self.set_disk(member, "frozen_database")
+        self.damage(member)
+        with contextlib.suppress(grpc.RpcError):
+            self.readers[member].get(b"/config", serializable=True)
 
     def _as_root(self, member: Member) -> Client:
         return member.connect(metadata=users.as_user(member, "root", PASSWORD).metadata if self.security else ())
@@ -126,6 +146,7 @@ class Trial:
             first.client.put(b"/list/%d" % number, bytes(1000000))
         if self.security:
             users.enable(first, PASSWORD)
+        self.readers = {member: self._as_root(member) for member in self.cluster}
         self.sandbox.spawn(OURS.etcd, "gateway", "start", f"--listen-addr={self.balancer}", "--retry-delay=1s",
                            f"--endpoints={','.join(member.address for member in self.cluster)}")
 
@@ -154,27 +175,27 @@ class Trial:
         self.set_conditions(self.scenario.conditions)
         processes |= {application: self._start(application) for application in self.scenario.applications if application != watcher}
         start = time.time() + WARM_UP
+        end, faults_end = start + self.scenario.seconds, self.scenario.faults_end and start + self.scenario.faults_end
         creations: list[Call] = []
         if ask:
-            threading.Thread(target=_create_objects, args=(ask, start + SECONDS, creations), daemon=True).start()
+            threading.Thread(target=_create_objects, args=(ask, end, creations), daemon=True).start()
         for event in self.scenario.events:
             time.sleep(max(0, start + event.at - time.time()))
             if event.action in CONDITIONS:
                 self.set_conditions({event.action: event.value})
             elif event.action in DISK_FAULTS:
-                self.disks[self.cluster[event.value]] = event.action
-                self._write_delays(self.cluster[event.value])
+                self.set_disk(self.cluster[event.value], event.action)
             else:
                 getattr(self, event.action)(self.cluster[event.value])
-        time.sleep(max(0, start + SECONDS - time.time()))
+        time.sleep(max(0, end - time.time()))
 
         for process in *processes.values(), *self.cluster.others(*self.damaged):
             process.check_alive()
             process.kill()
-        figures = {"kube-apiserver: creations": figures_of(creations, start, start + SECONDS)} if ask else {}
+        figures = {"kube-apiserver: creations": figures_of(creations, start, end, faults_end)} if ask else {}
         for application in processes:
             for stream, calls in read_streams(self.sandbox.path(str(application)).read_text().split("\n")[:-1]).items():
-                figures[f"{application}: {stream}"] = figures_of(calls, start, start + SECONDS)
+                figures[f"{application}: {stream}"] = figures_of(calls, start, end, faults_end)
         return figures
 
 

@@ -18,9 +18,9 @@ class Tolerance(NamedTuple):
 
 
 # To check these, compare a build with itself: it must show no loss.
-TOLERANCES = {"failed %": Tolerance(1.5, 3), "outage s": Tolerance(1.5, 1.5), "p99 s": Tolerance(1.5, 0.5),
-              "calls/s": Tolerance(1.2, 0.2, more_is_better=True), "lost leases": Tolerance(1, 0), "ended watches": Tolerance(1, 0),
-              "wrong answers": Tolerance(1, 0)}
+TOLERANCES = {"failed %": Tolerance(1.5, 3), "outage s": Tolerance(1.5, 1.5), "recovery s": Tolerance(1, 2),
+              "p99 s": Tolerance(1.5, 0.5), "calls/s": Tolerance(1.2, 0.2, more_is_better=True), "lost leases": Tolerance(1, 0),
+              "ended watches": Tolerance(1, 0), "wrong answers": Tolerance(1, 0)}
 
 
 class Call(NamedTuple):
@@ -34,7 +34,7 @@ def _calls_due(calls: Iterable[Call]) -> float:
     return sum(max(1, (call.ended - call.began) / PERIOD) for call in calls)
 
 
-def figures_of(calls: list[Call], start: float, end: float) -> Figures:
+def figures_of(calls: list[Call], start: float, end: float, faults_end: float | None = None) -> Figures:
     calls = [call for call in calls if start <= call.ended <= end]
     silent_since = max((call.ended for call in calls), default=start)
     unanswered = end - silent_since if end - silent_since >= UNANSWERED else 0
@@ -44,9 +44,10 @@ def figures_of(calls: list[Call], start: float, end: float) -> Figures:
     successes = sorted(call.ended for call in calls if call.outcome == "ok")
     durations = sorted(call.ended - call.began for call in calls)
     rank = max(0, min(len(calls) * 99 // 100, len(calls) - 1 - SLOWEST))
+    recovery = 0 if faults_end is None else next((at for at in successes if at >= faults_end), end) - faults_end
     return {"failed %": 100 * _calls_due(call for call in calls if call.outcome == "failed") / max(_calls_due(calls), 1),
             "outage s": max(later - earlier for earlier, later in itertools.pairwise([start, *successes, end])),
-            "p99 s": max(durations[rank], unanswered), "calls/s": counts["ok"] / (end - start),
+            "recovery s": recovery, "p99 s": max(durations[rank], unanswered), "calls/s": counts["ok"] / (end - start),
             "lost leases": counts["lost-lease"], "ended watches": counts["ended-watch"], "wrong answers": counts["wrong"],
             "unanswered s": unanswered}
 

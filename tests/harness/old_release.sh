@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
-# old_release.sh [RELEASE]: builds the server of one of our releases in ./old-release/RELEASE, unless that was done before, and prints
-# the folder. The releases are a36cc9e, 58d8b03, ea46e15d, 095f0506, a4af88dc (the default) and 19f2f0ff.
+# old_release.sh COMMIT: builds the server of one of our releases in ./old-release/COMMIT, unless that was done before, and prints
+# the folder. programs.py lists the releases.
 # Prints nothing if the sources are not in a git checkout that contains the release.
 # For tests that take over data directories of earlier releases, or compare with them.
 set -euo pipefail
-RELEASE=${1:-a4af88dc}
+RELEASE=${1:?the commit of a release}
 source=$(cd "$(dirname "$0")/../.." && pwd)
 folder=$PWD/old-release/$RELEASE
 if [ ! -x "$folder/etcd" ]; then

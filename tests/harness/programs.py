@@ -129,11 +129,25 @@ def _earlier(commit):
     return Release(commit, find, ours=True, in_check=False)
 
 
+def releases_since(version):
+    return list(RELEASES.values())[list(RELEASES).index(version):]
+
+
 OURS = Release("ours", lambda: built("etcd").parent, ours=True)
 OPTIMIZED = Release("optimized", _optimized, ours=True)
 PORTABLE = Release("portable", _portable, ours=True)
-FIRST_RELEASE, SECOND_RELEASE, THIRD_RELEASE, FOURTH_RELEASE = map(_earlier, ("a36cc9e", "58d8b03", "ea46e15d", "095f0506"))
-FIFTH_RELEASE, SIXTH_RELEASE = map(_earlier, ("a4af88dc", "19f2f0ff"))
+# Our releases, oldest first, each named by its commit. What worked with one must keep working, and the tests of that promise take
+# them from here. Add a release when the next one begins.
+RELEASES = {version: _earlier(commit) for version, commit in {
+    "0.1.0": "a36cc9e",
+    "0.2.0": "58d8b03",
+    "0.3.0": "ea46e15d",
+    "0.4.0": "095f0506",
+    "0.5.0": "a4af88dc",
+    "0.6.0": "19f2f0ff",
+    "0.7.0": "62b885b2",
+}.items()}
+LAST_RELEASE = list(RELEASES.values())[-1]
 ETCD34 = _real("3.4")
 ETCD35 = _real("3.5")
 ETCD36, ETCD37 = _real("3.6", in_check=False), _real("3.7", in_check=False)

@@ -64,13 +64,6 @@ def _(request, generator):
     return request.method != "Authenticate" and b"\0" in request.fields.get("password", b"")
 
 
-@tolerated("last")
-def _(request, mine, other):
-    """Our last release leaves the leases out of a keys_only range."""
-    if _has(request, "keys_only"):
-        _drop([kv for answer in (mine, other) for part in parts(answer.fields) for kv in part.get("kvs", ()) if "value" not in kv], "lease")
-
-
 @tolerated(*ETCD)
 def _(request, mine, other):
     """The two servers have different member ids, so a request that names one gets different damage."""
@@ -85,12 +78,6 @@ def _(request, mine):
 
 
 # ---- faults of etcd ----
-
-@never_sent("last")
-def _(request, generator):
-    """Our last release does not order more than twelve permissions of a role as etcd does."""
-    return request.method == "RoleGrantPermission" and len(generator.permissions[request.fields["name"]]) >= 12
-
 
 @withheld(*ETCD)
 def _(request, mine):

@@ -2,7 +2,7 @@
 import pytest
 from harness.client import refusal
 from harness.options import each_seed, scale
-from harness.programs import ETCD34, ETCD35, FOURTH_RELEASE, OURS, run
+from harness.programs import ETCD34, ETCD35, LAST_RELEASE, OURS, RELEASES, run
 from harness.users import OK, USER_EMPTY, User, as_user, enable
 from harness.waiting import wait_for
 from version_walk import ETCD, FLAGS, Walk, check_passwords, downgrade, look_with_every_tool, swap, wait_for_version
@@ -29,7 +29,7 @@ def assert_all_apply(cluster):
 @pytest.mark.timeout(900)
 @each_seed(1, 2)
 def test_an_operator_walks_between_releases(sandbox, seed):
-    Walk(sandbox, seed, scale([ETCD34, ETCD35], in_soak=[*ETCD.values(), FOURTH_RELEASE])).run(scale(8, in_soak=16))
+    Walk(sandbox, seed, scale([ETCD34, ETCD35], in_soak=[*ETCD.values(), RELEASES["0.4.0"], LAST_RELEASE])).run(scale(8, in_soak=16))
 
 
 # ---- the way back ----
@@ -48,7 +48,7 @@ def test_etcd_3_4_takes_back_a_member_that_was_killed_after_snapshots(sandbox):
     check_passwords(cluster, {"ann": "annpw"})
 
 
-@pytest.mark.parametrize("raiser", [OURS, ETCD35, FOURTH_RELEASE])
+@pytest.mark.parametrize("raiser", [OURS, ETCD35, RELEASES["0.4.0"]])
 def test_a_cluster_that_was_raised_goes_back_to_3_4_and_can_be_upgraded_again(sandbox, raiser):
     member, = cluster = taken_over(sandbox, ETCD34)
     swap(member, raiser, "--snapshot-count=1", *["--max-cluster-version=3.6"] * (raiser is OURS))

@@ -24,12 +24,12 @@ from harness.member import Process
 from harness.network import isolated
 from harness.options import seeds
 from harness.ports import listening
-from harness.programs import ETCD35, ETCD36, FIFTH_RELEASE, OURS, run
+from harness.programs import ETCD35, ETCD36, LAST_RELEASE, OURS, run
 from harness.sandbox import Sandbox
 from harness.waiting import LIMIT, wait_for
 from option_forms import Invocation, draw, read_rows, variable_of
 
-REFERENCES = {ETCD35: "etcd 3.5", ETCD36: "etcd 3.6", FIFTH_RELEASE: "the last release"}
+REFERENCES = {ETCD35: "etcd 3.5", ETCD36: "etcd 3.6", LAST_RELEASE: "the last release"}
 USUAL_SEEDS = range(250, 282)  # they have every option, unix://localhost, and members with only the cipher suites of TLS 1.3
 AT_ONCE = 4  # seeds; most of a start is waiting
 # Without these, a reduced configuration would wait longer for its election, or look for other members.

@@ -10,7 +10,7 @@ import pytest
 import request_differences as differences
 from harness.client import grpc
 from harness.options import scale, seeds
-from harness.programs import ETCD35, ETCD36, FIFTH_RELEASE, OURS, built, run
+from harness.programs import ETCD35, ETCD36, LAST_RELEASE, OURS, built, run
 from harness.sandbox import Sandbox
 from harness.users import BAD_TOKEN, DENIED, OK, USER_EMPTY
 from harness.waiting import LIMIT, wait_for
@@ -19,7 +19,7 @@ from request_generator import LEARNER, LONG_TTL, NEW_URL, PEER_URL, ROOT_PASSWOR
 
 STEPS = scale(500, in_soak=1000)
 STEPS_PER_LOOK = 50  # at the whole state; 1 finds the request that has changed it
-REFERENCES = {ETCD35: "3.5", ETCD36: "3.6", FIFTH_RELEASE: "last"}  # as request_differences.py calls them
+REFERENCES = {ETCD35: "3.5", ETCD36: "3.6", LAST_RELEASE: "last"}  # as request_differences.py calls them
 FLAGS = ["--bcrypt-cost=4", "--unsafe-no-fsync", "--log-level=error"]
 PASSING = [grpc.StatusCode[name].value[0] for name in ("UNAVAILABLE", "DEADLINE_EXCEEDED", "CANCELLED")]
 NOT_PERMITTED = (USER_EMPTY, DENIED, BAD_TOKEN)  # then another login is likely

@@ -1,6 +1,6 @@
 """The commands in the manuals of our earlier releases still work: each release's own tests of its guides run on today's programs."""
 import pytest
-from harness.programs import BUILD, SOURCE, run
+from harness.programs import BUILD, SOURCE, releases_since, run
 
 pytestmark = pytest.mark.soak
 
@@ -8,7 +8,7 @@ pytestmark = pytest.mark.soak
 OUTDATED = "reference or does_not_split"
 
 
-@pytest.mark.parametrize("commit", ["095f0506", "a4af88dc"])
+@pytest.mark.parametrize("commit", [release.name for release in releases_since("0.4.0")])  # the first to test its guides
 def test_the_guides_of_an_earlier_release_work(sandbox, commit):
     if run("git", "-C", SOURCE, "cat-file", "-e", commit, status=None).returncode != 0:
         pytest.skip("this checkout lacks the history")

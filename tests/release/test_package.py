@@ -4,7 +4,7 @@ import re
 import shutil
 
 import pytest
-from harness.programs import BUILD, SOURCE, built, run
+from harness.programs import BUILD, RELEASES, SOURCE, built, run
 from installation import NAME, OWN_MAKE, PROGRAMS, VERSION, make, noticed_libraries, shared_libraries, take_first_steps
 
 # What a build with the system's libraries may lack, compile in, or reach only through another library.
@@ -29,6 +29,12 @@ def test_version_command_prints_only_the_lines_of_etcd(program):
 def test_readme_and_news_begin_with_this_release():
     assert (SOURCE / "README").read_text().startswith(f"{NAME} {VERSION}:")
     assert re.search(r"^(\S+).*\n=+$", (SOURCE / "NEWS").read_text(), re.M)[1] == VERSION
+
+
+@pytest.mark.quick
+def test_the_tests_know_every_earlier_release():
+    _this, *earlier = re.findall(r"^(\S+).*\n=+$", (SOURCE / "NEWS").read_text(), re.M)
+    assert earlier == list(reversed(RELEASES))
 
 
 @pytest.mark.quick

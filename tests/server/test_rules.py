@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 from harness import users
 from harness.client import grpc, put_op, range_op, refusal, rpc
-from harness.programs import ETCD35, OURS, SIXTH_RELEASE, run
+from harness.programs import ETCD35, OURS, RELEASES, run
 from harness.waiting import wait_for
 from harness.wire import message
 from json_calls import WebSocket, b64
@@ -345,7 +345,7 @@ def test_a_loop_of_refused_calls_is_paced_and_does_not_hold_up_a_stop(member):
 
 @pytest.mark.soak
 def test_a_narrow_rule_that_could_not_act_is_refused(sandbox):
-    ours, _ = sandbox.cluster([OURS, SIXTH_RELEASE]).start()
+    ours, _ = sandbox.cluster([OURS, RELEASES["0.6.0"]]).start()
     assert "m2 runs 0.6.0" in rule(ours, "cap prefix:/a --bytes=1kB --larger-than=2kB", status=1).stderr
     assert "Put or Txn" in rule(ours, "cap prefix:/a --keys=1 --method=Range", status=128).stderr
 

@@ -1,7 +1,7 @@
 """What a cluster cannot be held to because one of its members is not today's server. Everything else holds for every mix."""
 import enum
 
-from harness.programs import ETCD35, ETCD36, ETCD37, FIRST_RELEASE, FOURTH_RELEASE, SECOND_RELEASE, THIRD_RELEASE
+from harness.programs import ETCD35, ETCD36, ETCD37, RELEASES
 
 
 class Limit(enum.Flag):
@@ -18,7 +18,7 @@ class Limit(enum.Flag):
 
 FULL_BATCH = 1000
 ETCD = ETCD35, ETCD36, ETCD37
-FIRST_THREE = FIRST_RELEASE, SECOND_RELEASE, THIRD_RELEASE
+FIRST_THREE = RELEASES["0.1.0"], RELEASES["0.2.0"], RELEASES["0.3.0"]
 
 KNOWN = (
     (ETCD, Limit.NO_ROLLBACKS, "it panics if the leader remembers more of its log than it has"),
@@ -26,7 +26,7 @@ KNOWN = (
     (ETCD, Limit.NO_POWER_LOSS, "it renames a received database without a sync; 3.5 then goes on with the old one, and its data differs"),
     (ETCD, Limit.MAY_EXIT, "its crashes are not our subject"),
     (ETCD, Limit.FULL_BATCHES_AHEAD, "it cuts a backlog after 1000 revisions, and puts the store's revision on each piece"),
-    ((*FIRST_THREE, FOURTH_RELEASE), Limit.HEADERS_AHEAD, "it cuts a backlog anywhere, and puts the store's revision on each piece"),
+    ((*FIRST_THREE, RELEASES["0.4.0"]), Limit.HEADERS_AHEAD, "it cuts a backlog anywhere, and puts the store's revision on each piece"),
     (FIRST_THREE, Limit.NO_ROLLBACKS, "it fences itself"),
     (FIRST_THREE, Limit.REPEATS_WRITES,
      "it sends a proposal again, its own or one that it passes on, if a reused connection closes without an answer"),

@@ -1,6 +1,6 @@
 """Each check fails on a small history that breaks its promise, and passes on the nearest one that keeps it."""
 import pytest
-from harness.programs import ETCD35, FOURTH_RELEASE, OURS
+from harness.programs import ETCD35, OURS, RELEASES
 
 from . import history, schedule
 from .checker import check
@@ -118,8 +118,8 @@ def test_a_header_that_is_behind_its_events_is_found():
 def test_only_other_releases_may_send_a_header_ahead():
     def held_to_header(revisions):
         events = [Event(revision, key, None) for revision in range(revisions) for key in "ab"]
-        return {release for release in (OURS, ETCD35, FOURTH_RELEASE) if is_resumable(events, limits_of(release))}
-    assert held_to_header(0) == {OURS, ETCD35, FOURTH_RELEASE}
+        return {release for release in (OURS, ETCD35, RELEASES["0.4.0"]) if is_resumable(events, limits_of(release))}
+    assert held_to_header(0) == {OURS, ETCD35, RELEASES["0.4.0"]}
     assert held_to_header(999) == {OURS, ETCD35}
     assert held_to_header(1000) == {OURS}
 

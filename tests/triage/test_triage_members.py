@@ -7,7 +7,7 @@ import tarfile
 import pytest
 from diagnosis import MIB, comes, faults, first_is, goes, run_next
 from harness.client import rpc
-from harness.programs import ETCD35, FIFTH_RELEASE, OURS, built, installed, run
+from harness.programs import ETCD35, OURS, RELEASES, built, installed, run
 from harness.waiting import wait_for
 
 
@@ -133,7 +133,7 @@ def test_mixed_versions(sandbox):
 
 @pytest.mark.soak
 def test_a_half_done_upgrade_from_our_last_release(sandbox):
-    first_is("versions-mixed", sandbox.cluster([OURS, FIFTH_RELEASE, FIFTH_RELEASE]).start(), says="1 of 3 done")
+    first_is("versions-mixed", sandbox.cluster([OURS, RELEASES["0.5.0"], RELEASES["0.5.0"]]).start(), says="1 of 3 done")
 
 
 @pytest.mark.soak
