@@ -303,7 +303,6 @@ static void status_fields_of(struct print_target *target, const char *endpoint,
     print_field_id(target, "Leader", status->leader);
     print_field_bool(target, "IsLearner", status->islearner);
     print_field_uint(target, "RaftIndex", status->raftindex);
-    print_field_uint(target, "RaftTerm", status->raftterm);
     print_field_uint(target, "RaftAppliedIndex", status->raftappliedindex);
     buf_append_string(target->out, "\"Errors\" : [");
     for (size_t i = 0; i < status->n_errors; i++)
