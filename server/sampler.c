@@ -228,53 +228,34 @@ static void add_numbers(const struct sampler *sampler, Cetcdpb__FlightSample *sa
         sample->waits[sample->n_waits] = node->waited[sample->n_waits] / MICROSECOND;
 }
 
-/* The methods that are recorded separately, in the stored order of FlightSample.methods. The first five and
- * LeaseGrant also count toward FlightSample.calls. */
-static const enum api_method_id counted_methods[] = {API_METHOD_RANGE,        API_METHOD_PUT,
-                                                     API_METHOD_DELETE_RANGE, API_METHOD_TXN,
-                                                     API_METHOD_AUTHENTICATE, API_METHOD_COMPACT,
-                                                     API_METHOD_SNAPSHOT,     API_METHOD_LOCK};
-enum { COUNTED_METHODS = sizeof(counted_methods) / sizeof(counted_methods[0]), METHODS_OF_CLIENTS = 5 };
-
-static void add_method(Cetcdpb__FlightSample *sample, enum api_method_id id,
+static void add_method(Cetcdpb__FlightSample *sample, struct call_counts *counts, enum api_method_id id,
                        struct grpc_method_metrics *metrics)
 {
-    size_t row = 0;
-    while (row < COUNTED_METHODS && counted_methods[row] != id) row++;
-
-    uint64_t succeeded = metrics->handled[GRPC_OK], ended = 0;
-    for (size_t code = 0; code < GRPC_CODES; code++) {
-        uint64_t count = code == GRPC_OK ? succeeded : metrics->handled[code];
-        if (row < METHODS_OF_CLIENTS || id == API_METHOD_LEASE_GRANT) sample->calls[code] += count;
-        ended += count;
+    for (enum grpc_code code = 0; code < GRPC_CODES; code++) {
+        uint64_t ended = metric_read(&metrics->handled[code]);
+        call_counts_end(counts, api_method(id), code, (double)ended);
+        if (code != GRPC_OK)
+            sample->numbers[SAMPLE_RPC_FAILURES] += (int64_t)ended;
+        else if (id == API_METHOD_MOVE_LEADER)
+            sample->numbers[SAMPLE_LEADER_MOVES] += (int64_t)ended;
     }
-    sample->numbers[SAMPLE_RPC_FAILURES] += (int64_t)(ended - succeeded);
-    if (id == API_METHOD_MOVE_LEADER) sample->numbers[SAMPLE_LEADER_MOVES] += (int64_t)succeeded;
-    if (row == COUNTED_METHODS) return;
-
-    uint64_t *counts = &sample->methods[row * SAMPLE_METHOD_COUNTS];
-    counts[SAMPLE_BEGUN] += metrics->started;
-    counts[SAMPLE_ENDED] += ended;
-    counts[SAMPLE_SUCCEEDED] += succeeded;
+    call_counts_begin(counts, api_method(id), (double)metric_read(&metrics->started));
 }
 
 static void add_calls(const struct metrics_sources *sources, Cetcdpb__FlightSample *sample,
                       struct arena *arena)
 {
-    sample->n_calls = GRPC_CODES;
-    sample->calls = arena_zalloc(arena, sample->n_calls * sizeof(uint64_t));
-    sample->n_methods = (size_t)COUNTED_METHODS * SAMPLE_METHOD_COUNTS;
-    sample->methods = arena_zalloc(arena, sample->n_methods * sizeof(uint64_t));
-
+    struct call_counts counts = {0};
     for (size_t loop = 0; loop < sources->grpc_count; loop++) {
         struct grpc_server_metrics *metrics = sources->grpc[loop];
         sample->numbers[SAMPLE_SENT] += (int64_t)metrics->bytes_sent;
         sample->numbers[SAMPLE_RECEIVED] += (int64_t)metrics->bytes_received;
         for (size_t i = 0; i < sources->method_count; i++)
             if (metric_read(&metrics->methods[i].started) != 0)
-                add_method(sample, ((const struct service_method *)sources->methods[i]->extra)->id,
+                add_method(sample, &counts, ((const struct service_method *)sources->methods[i]->extra)->id,
                            &metrics->methods[i]);
     }
+    sample_put_calls(sample, &counts, arena);
 }
 
 /* Adds a histogram to *sum, which is created if it is NULL. Both must have the same buckets. */

@@ -46,10 +46,11 @@ groups:
           summary: "The leader of {{ $labels.job }} changed more than four times in 15 minutes."
           manual: triage.md#log-messages-and-metrics
 
+      # Streams that last long end with an error as a matter of course. Streamed lists count.
       - alert: EtcdCallsFailing
         expr: |
-          sum by (job, instance) (rate(grpc_server_handled_total{job=~".*etcd.*", grpc_type="unary", grpc_code=~"Unknown|Internal|Unavailable|DataLoss|DeadlineExceeded"}[5m]))
-          / sum by (job, instance) (rate(grpc_server_handled_total{job=~".*etcd.*", grpc_type="unary"}[5m])) > 0.05
+          sum by (job, instance) (rate(grpc_server_handled_total{job=~".*etcd.*", grpc_type!="bidi_stream", grpc_method!~"Watch|Observe|Snapshot", grpc_code=~"Unknown|Internal|Unavailable|DataLoss|DeadlineExceeded"}[5m]))
+          / sum by (job, instance) (rate(grpc_server_handled_total{job=~".*etcd.*", grpc_type!="bidi_stream", grpc_method!~"Watch|Observe|Snapshot"}[5m])) > 0.05
         for: 10m
         labels: {severity: warning}
         annotations:

@@ -83,10 +83,17 @@ tests:
       - {series: 'grpc_server_handled_total{job="etcd-good", instance="m1", grpc_type="unary", grpc_code="Unavailable"}', values: 0+4x60}
       - {series: 'grpc_server_handled_total{job="etcd-bad", instance="m1", grpc_type="unary", grpc_code="NotFound"}', values: 0+100x60}
       - {series: 'grpc_server_handled_total{job="etcd-bad", instance="m1", grpc_type="unary", grpc_code="Unavailable"}', values: 0+7x60}
+      - {series: 'grpc_server_handled_total{job="etcd-good", instance="m1", grpc_type="bidi_stream", grpc_method="Watch", grpc_code="Unavailable"}', values: 0+50x60}
+      - {series: 'grpc_server_handled_total{job="etcd-good", instance="m1", grpc_type="server_stream", grpc_method="Observe", grpc_code="Unavailable"}', values: 0+50x60}
+      - {series: 'grpc_server_handled_total{job="etcd-bad", instance="m2", grpc_type="server_stream", grpc_method="RangeStream", grpc_code="Unavailable"}', values: 0+7x60}
     alert_rule_test:
       - alertname: EtcdCallsFailing
         eval_time: 30m
         exp_alerts:
+          - exp_labels: {severity: warning, job: etcd-bad, instance: m2}
+            exp_annotations:
+              summary: More than 5% of the calls to m2 fail.
+              manual: triage.md#the-verdict
           - exp_labels: {severity: warning, job: etcd-bad, instance: m1}
             exp_annotations:
               summary: More than 5% of the calls to m1 fail.

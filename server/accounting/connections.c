@@ -5,7 +5,6 @@
 #include "base/container.h"
 #include "net/inflight.h"
 #include "net/seats.h"
-#include "rules/footprint.h"
 #include "server/accounting/connections.h"
 #include "server/conditions/conditions.h"
 #include "server/engine/engine.h"
@@ -220,7 +219,7 @@ static bool is_dismissed(struct connection *connection, int64_t now)
     if (!atomic_exchange(&connection->is_surplus, false) || now - connection->opened_at < GRACE_TIME)
         return false;
     bool is_in_use = connection->shared.references > 1 || now - connection->called_at < GRACE_TIME;
-    return !is_in_use || !footprint_is_maintenance(connection->method);
+    return !is_in_use || api_method_has(api_method(connection->method), API_OF_APPLICATIONS);
 }
 
 static void list_placeholder(struct loop *event_loop, struct loop_timer *timer)

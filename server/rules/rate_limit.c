@@ -87,8 +87,13 @@ static int64_t price_of(const struct active_rule *throttle, enum rule_measure me
     return bucket_price(amount, rule_limit(throttle->rule, measure));
 }
 
+static bool is_exempt(const struct active_rule *throttle, uint64_t answer)
+{
+    return throttle->rule->larger_than > 0 && answer <= throttle->rule->larger_than;
+}
+
 /* Charges `work` to the built-in throttle, and `bytes` to the others that the call is tied to: all, or none.
- * `answer` is the size of the answer so far. */
+ * `answer` is the size of the answer so far, without the parts that have been settled. */
 static int64_t settle(struct rate_limit *rate_limit, uint64_t work, uint64_t bytes, uint64_t answer,
                       enum charge_terms terms)
 {
@@ -107,8 +112,9 @@ static int64_t settle(struct rate_limit *rate_limit, uint64_t work, uint64_t byt
                                   rate_limit->prepaid};
     for (size_t i = 0; i < RATE_LIMIT_THROTTLES_MAX && rate_limit->throttles[i] != 0; i++) {
         struct active_rule *throttle = rules_find(rules, rate_limit->throttles[i]);
-        if (throttle != NULL && (throttle->rule->larger_than == 0 || answer > throttle->rule->larger_than))
-            *end++ = (struct account){throttle, &throttle->bytes, bytes, rate_limit->request_size};
+        if (throttle == NULL || is_exempt(throttle, rate_limit->answered + answer)) continue;
+        uint64_t arrears = is_exempt(throttle, rate_limit->answered) ? rate_limit->answered : 0;
+        *end++ = (struct account){throttle, &throttle->bytes, arrears + bytes, rate_limit->request_size};
     }
 
     for (const struct account *account = accounts; account < end && terms != CHARGE_ALWAYS; account++) {
@@ -136,8 +142,11 @@ static int64_t charge(struct rate_limit *rate_limit, uint64_t work, uint64_t byt
 {
     int64_t delay = settle(rate_limit, work_of(work + rate_limit->request_size) - rate_limit->prepaid, bytes,
                            bytes, terms);
-    if (delay == 0) rate_limit->prepaid = rate_limit->request_size = 0;
-    return delay;
+    if (delay > 0) return delay;
+
+    rate_limit->prepaid = rate_limit->request_size = 0;
+    if (rate_limit->call == NULL) rate_limit->answered += bytes;
+    return 0;
 }
 
 int64_t rate_limit_charge(struct rate_limit *rate_limit, uint64_t bytes, enum charge_terms terms)
@@ -245,7 +254,7 @@ static int64_t pay_spared(struct active_rule *active, const struct attempt *atte
 
 static struct node_verdict throttle(struct rules *rules, const struct attempt *attempt, int64_t now)
 {
-    bool is_spared = attempt->is_spared || attempt->origin->method == API_METHOD_LEASE_KEEP_ALIVE;
+    bool is_spared = attempt->is_spared || api_method(attempt->origin->method)->class_id == API_CLASS_RENEWAL;
     for (size_t i = rules->built_in_count; i < rules->count && !is_spared; i++) {
         struct active_rule *active = rules->active[i];
         if (debt_of(active, attempt, now) <= DEEP_DEBT || !is_due(active, attempt)) continue;

@@ -9,6 +9,9 @@
  *     deep in debt   (by more than a second) new requests are refused; the large answers of requests that were
  *                    admitted together wait or are refused, too
  *
+ * An answer that comes in parts is as large as their sum. Once that exceeds the size from which a throttle applies, the
+ * earlier parts are charged, too. On a stream of requests, such as a watch, each answer stands alone.
+ *
  * Bytes are not counted for calls with small answers that do not touch keys (api/response_size.h), so that clients can
  * log in and keep their leases. All functions are for the call's loop.
  */
@@ -31,7 +34,8 @@ struct rate_limit {
 
     /* The rest is private. Used by the thread that has the request: */
     size_t request_size;
-    uint64_t prepaid; /* charged to the built-in throttle at admission, and deducted from the first charge */
+    uint64_t prepaid;  /* charged to the built-in throttle at admission, and deducted from the first charge */
+    uint64_t answered; /* the bytes of the earlier parts of an answer that is streamed */
     bool is_admitted, is_named, is_dashboard;
     uint64_t slowed_by; /* the serial of the rule that has caused the last delay */
 

@@ -12,8 +12,7 @@ static const Cetcdpb__Rule everything = CETCDPB__RULE__INIT;
 bool verdict_applies(const Cetcdpb__Rule *rule, const struct attempt *attempt)
 {
     if (!rule_matches_client(rule, &attempt->client)) return false;
-    if (*rule->method != '\0' && !rule_matches_method(rule, api_method(attempt->origin->method)->name))
-        return false;
+    if (!rule_matches_method(rule, api_method(attempt->origin->method))) return false;
     if (rule->prefix.len == 0 && !rule->writes) return true;
     if (rule->prefix.len > 0 && attempt->is_nobody) return false; /* it must not use up what others need */
     unsigned access = footprint_access(rule, attempt->message);
@@ -71,8 +70,8 @@ static bool identify(struct attempt *attempt, const struct node_identity *identi
         return logs_in || !attempt->is_nobody || identity->kind == NODE_IDENTITY_NONE;
     }
 
-    attempt->is_spared =
-        footprint_is_maintenance(origin->method) || footprint_is_health_check(attempt->message);
+    bool is_maintenance = !api_method_has(api_method(origin->method), API_OF_APPLICATIONS);
+    attempt->is_spared = is_maintenance || footprint_is_health_check(attempt->message);
     if (caller_is_dashboard(origin->agent))
         return !attempt->is_spared && footprint_access(&everything, attempt->message) != FOOTPRINT_READS;
     return !attempt->is_spared || !bytes_starts_with(origin->agent, BYTES_LITERAL("etcdctl/"));
@@ -188,8 +187,7 @@ void verdict_review_streams(struct rules *rules, struct active_rule *active)
 {
     const Cetcdpb__Rule *rule = active->rule;
     struct rate_limit *stream;
-    if (rule->action == RULE_CAP || rule->writes ||
-        !rule_matches_method(rule, api_method(API_METHOD_WATCH)->name))
+    if (rule->action == RULE_CAP || rule->writes || !rule_matches_method(rule, api_method(API_METHOD_WATCH)))
         return;
 
     /* After Unavailable, clients create their watchers again, and so keep those outside the prefix. */

@@ -189,12 +189,10 @@ static void count_duration(struct durations *durations, int64_t took)
 static bool should_be_quick(struct grpc_call *call)
 {
     enum { ANSWER_LARGE = 2 * 1024 * 1024 };
-    enum api_method_id method = service_method_of(call)->id;
+    const struct api_method *method = api_method(service_method_of(call)->id);
     uint64_t received, sent;
     grpc_call_traffic(call, &received, &sent);
-    return sent < ANSWER_LARGE &&
-           (method == API_METHOD_RANGE || method == API_METHOD_PUT || method == API_METHOD_DELETE_RANGE ||
-            method == API_METHOD_TXN || method == API_METHOD_LEASE_GRANT);
+    return sent < ANSWER_LARGE && api_method_has(method, API_IS_QUICK);
 }
 
 static bool may_log(struct loop *loop)

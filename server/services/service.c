@@ -41,11 +41,9 @@ const struct grpc_method *const *service_methods(size_t *count)
         rows[id].service = method->service;
         rows[id].name = method->name;
         rows[id].kind = method->kind;
-        rows[id].is_endless =
-            rows[id].kind == GRPC_BIDI || id == API_METHOD_OBSERVE || id == API_METHOD_HEALTH_WATCH;
-        rows[id].needs_no_disk = id == API_METHOD_LEASE_KEEP_ALIVE;
-        rows[id].waits_for_others =
-            id == API_METHOD_LOCK || id == API_METHOD_CAMPAIGN || method->kind != GRPC_UNARY;
+        rows[id].is_endless = api_method_has(method, API_IS_ENDLESS);
+        rows[id].needs_no_disk = method->class_id == API_CLASS_RENEWAL;
+        rows[id].waits_for_others = api_method_has(method, API_QUEUES) || method->kind != GRPC_UNARY;
         rows[id].extra = service;
         served[(*count)++] = &rows[id];
     }
@@ -98,8 +96,7 @@ static bool requires_leader(const struct grpc_call *call)
 /* Streams that would fall silent without a leader. The others, such as a snapshot, can run to their end. */
 static bool follows_cluster(const struct grpc_call *call)
 {
-    enum api_method_id id = service_method_of(call)->id;
-    return id == API_METHOD_WATCH || id == API_METHOD_LEASE_KEEP_ALIVE || id == API_METHOD_OBSERVE;
+    return api_method_has(api_method(service_method_of(call)->id), API_FOLLOWS_CLUSTER);
 }
 
 /* All calls do, except those that tell what ails the member. */

@@ -265,7 +265,12 @@ static int run_list(struct shell *shell, const struct invocation *line)
 #define TARGETS "A target is user:NAME, cert:NAME, address:IP[/BITS] or prefix:KEY. All targets must match.\n"
 
 #define SCOPE_FLAGS                                                                                          \
-    {"method", 0, FLAG_STRING, "", "only calls of this method", "Range Put Txn DeleteRange Watch"},          \
+    {"method",                                                                                               \
+     0,                                                                                                      \
+     FLAG_STRING,                                                                                            \
+     "",                                                                                                     \
+     "only calls of this method; Range includes RangeStream",                                                \
+     "Range Put Txn DeleteRange Watch"},                                                                     \
     {                                                                                                        \
         "larger-than", 0, FLAG_STRING, "0", "exempt calls up to this size; a cap counts only the request",   \
             NULL                                                                                             \

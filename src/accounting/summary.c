@@ -239,8 +239,8 @@ void summary_write_kind(struct buf *out, const Cetcdpb__RequestKind *kind, const
 {
     /* Omit "single keys" for Put, where it is always true, and for Txn, where only the first operation is
      * known. */
-    bool tells_single =
-        kind->single_keys && strcmp(kind->method, "Put") != 0 && strcmp(kind->method, "Txn") != 0;
+    const struct api_method *method = api_method_named(bytes_from_string(kind->method));
+    bool tells_single = kind->single_keys && !api_method_has(method, API_ADDS_KEYS);
     buf_append_string(out, kind->method);
     if (!kind->has_keys) return;
     if (*kind->prefix == '\0')

@@ -40,42 +40,27 @@ static_assert((int)NUMBERS <= (int)WAIT_SAMPLE_NUMBERS, "a sample has room for a
 
 /* The metrics that feed each number. If several lines of /metrics match, their values are added with `sign`. */
 static const struct source {
-    const char *name, *label;
+    const char *name;
     int number, sign;
 } sources[] = {
-#define METHOD(method, begun, ended, sign)                                                                   \
-    {"grpc_server_started_total", "grpc_method=\"" method "\"", begun, 1},                                   \
-    {                                                                                                        \
-        "grpc_server_handled_total", "grpc_method=\"" method "\"", ended, sign                               \
-    }
-    METHOD("Range", READS_BEGUN, READS_ENDED, 1),
-    METHOD("Put", WRITES_BEGUN, WRITES_ENDED, 1),
-    METHOD("Txn", WRITES_BEGUN, WRITES_ENDED, 1),
-    METHOD("DeleteRange", WRITES_BEGUN, WRITES_ENDED, 1),
-    METHOD("LeaseGrant", WRITES_BEGUN, WRITES_ENDED, 1),
-    METHOD("LeaseRevoke", WRITES_BEGUN, WRITES_ENDED, 1),
-    METHOD("Authenticate", OPEN_LOGINS, OPEN_LOGINS, -1),
-    METHOD("Lock", OPEN_LOCKS, OPEN_LOCKS, -1),
-    METHOD("Snapshot", OPEN_SNAPSHOTS, OPEN_SNAPSHOTS, -1),
-#undef METHOD
-    {WAIT_CALLS_METRIC, NULL, CALLS, 1},
-    {WAIT_CONNECTIONS_METRIC, NULL, CONNECTIONS, 1},
-    {"process_start_time_seconds", NULL, STARTED_AT, 1},
-    {"process_cpu_seconds_total", NULL, CPU_TIME, 1},
-    {"go_sched_gomaxprocs_threads", NULL, PROCESSORS, 1},
-    {"etcd_debugging_mvcc_slow_watcher_total", NULL, SLOW_WATCHERS, 1},
-    {"etcd_disk_wal_fsync_duration_seconds_sum", NULL, SYNC_TIME, 1},
-    {"etcd_disk_wal_fsync_duration_seconds_count", NULL, SYNCS, 1},
-    {"etcd_server_apply_duration_seconds_sum", NULL, APPLY_TIME, 1},
-    {"etcd_server_apply_duration_seconds_count", NULL, APPLIES, 1},
-    {"etcd_network_peer_round_trip_time_seconds_sum", NULL, TRIP_TIME, 1},
-    {"etcd_network_peer_round_trip_time_seconds_count", NULL, TRIPS, 1},
-    {"etcd_server_range_duration_seconds_sum", NULL, RANGE_TIME, 1},
-    {"etcd_server_has_leader", NULL, HAS_LEADER, 1},
-    {"etcd_server_proposals_pending", NULL, PROPOSALS, 1},
-    {"etcd_server_proposals_committed_total", NULL, UNAPPLIED, 1},
-    {"etcd_server_proposals_applied_total", NULL, UNAPPLIED, -1},
-    {"etcd_disk_defrag_inflight", NULL, DEFRAGMENTING, 1},
+    {WAIT_CALLS_METRIC, CALLS, 1},
+    {WAIT_CONNECTIONS_METRIC, CONNECTIONS, 1},
+    {"process_start_time_seconds", STARTED_AT, 1},
+    {"process_cpu_seconds_total", CPU_TIME, 1},
+    {"go_sched_gomaxprocs_threads", PROCESSORS, 1},
+    {"etcd_debugging_mvcc_slow_watcher_total", SLOW_WATCHERS, 1},
+    {"etcd_disk_wal_fsync_duration_seconds_sum", SYNC_TIME, 1},
+    {"etcd_disk_wal_fsync_duration_seconds_count", SYNCS, 1},
+    {"etcd_server_apply_duration_seconds_sum", APPLY_TIME, 1},
+    {"etcd_server_apply_duration_seconds_count", APPLIES, 1},
+    {"etcd_network_peer_round_trip_time_seconds_sum", TRIP_TIME, 1},
+    {"etcd_network_peer_round_trip_time_seconds_count", TRIPS, 1},
+    {"etcd_server_range_duration_seconds_sum", RANGE_TIME, 1},
+    {"etcd_server_has_leader", HAS_LEADER, 1},
+    {"etcd_server_proposals_pending", PROPOSALS, 1},
+    {"etcd_server_proposals_committed_total", UNAPPLIED, 1},
+    {"etcd_server_proposals_applied_total", UNAPPLIED, -1},
+    {"etcd_disk_defrag_inflight", DEFRAGMENTING, 1},
 };
 
 static void add(struct wait_sample *sample, int number, double value)
@@ -91,13 +76,24 @@ void wait_sample_take(struct wait_sample *sample, struct bytes line, double valu
     if (!(value > -largest && value < largest)) return;
     while (name.size < line.size && line.data[name.size] != '{' && line.data[name.size] > ' ') name.size++;
     for (size_t i = 0; i < sizeof(sources) / sizeof(sources[0]); i++)
-        if (bytes_equal(name, bytes_from_string(sources[i].name)) &&
-            (sources[i].label == NULL || bytes_contains(line, sources[i].label)))
+        if (bytes_equal(name, bytes_from_string(sources[i].name)))
             add(sample, sources[i].number, sources[i].sign * value);
     if (!bytes_equal(name, BYTES_LITERAL(WAIT_METRIC))) return;
     struct bytes labels = bytes_skip(line, name.size);
     for (enum wait wait = 0; wait < WAIT_OTHER; wait++)
         if (bytes_contains(labels, wait_name(wait))) add(sample, (int)wait, value);
+}
+
+void wait_sample_take_calls(struct wait_sample *sample, const struct call_counts *counts)
+{
+    const struct call_count writes = call_counts_with(counts, API_IS_WRITE);
+    add(sample, READS_BEGUN, counts->of[API_CLASS_READ].begun);
+    add(sample, READS_ENDED, counts->of[API_CLASS_READ].ended);
+    add(sample, WRITES_BEGUN, writes.begun);
+    add(sample, WRITES_ENDED, writes.ended);
+    add(sample, OPEN_LOGINS, call_count_open(counts->of[API_CLASS_LOGIN]));
+    add(sample, OPEN_LOCKS, call_count_open(counts->of[API_CLASS_LOCK]));
+    add(sample, OPEN_SNAPSHOTS, call_count_open(counts->of[API_CLASS_SNAPSHOT]));
 }
 
 struct wait_sample wait_sample_of(const struct waits *totals, double started)

@@ -10,6 +10,7 @@
 #define ACCOUNTING_WAITS_H
 
 #include "accounting/measure.h"
+#include "api/call_counts.h"
 #include "api/wait.h"
 #include "base/bytes.h"
 
@@ -23,6 +24,8 @@ struct wait_sample {
 
 /* Takes one line of /metrics. `line` begins with the metric's name, and includes its labels. */
 void wait_sample_take(struct wait_sample *sample, struct bytes line, double value);
+/* Takes the calls that the same scrape has counted. */
+void wait_sample_take_calls(struct wait_sample *sample, const struct call_counts *counts);
 
 struct waits {
     double of[WAITS];   /* seconds per second; 0 where unknown, as for etcd's handshakes and page reads */

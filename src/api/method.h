@@ -2,6 +2,8 @@
  *
  * methods.def has a row for each method. A new method needs a row there and a handler in server/services/;
  * doc/CONTRIBUTING.md shows a complete example.
+ *
+ * Code that treats several methods alike asks for their class or for a trait of it, and keeps no list of its own.
  */
 #ifndef API_METHOD_H
 #define API_METHOD_H
@@ -16,6 +18,28 @@ enum api_method_id {
 #include "api/methods.def"
 #undef METHOD
     API_METHOD_COUNT,
+};
+
+/* What a method does. Methods of one class are counted together. */
+enum api_class {
+#define CLASS(id, ...) API_CLASS_##id,
+#include "api/classes.def"
+#undef CLASS
+    API_CLASSES,
+};
+
+/* What several classes have in common, as bits. */
+enum api_trait {
+    API_OF_APPLICATIONS = 1 << 0, /* applications store or read data with it; the rest is maintenance */
+    API_READS_KEYS = 1 << 1,      /* it may read ranges of keys */
+    API_WRITES_KEYS = 1 << 2,     /* it may put or delete the keys that it names */
+    API_ADDS_KEYS = 1 << 3,       /* it may put them */
+    API_IS_WRITE = 1 << 4,        /* an everyday change of keys or leases, which goes through the log */
+    API_IS_QUICK = 1 << 5,        /* a healthy member answers at once, unless the answer is large */
+    API_MAY_TAKE_LONG = 1 << 6,   /* a long call is no sign of trouble */
+    API_QUEUES = 1 << 7,          /* it waits until other clients have had their turn */
+    API_IS_ENDLESS = 1 << 8,      /* a stream that lasts until its client ends it */
+    API_FOLLOWS_CLUSTER = 1 << 9, /* a stream that would fall silent without a leader */
 };
 
 /* When the client library may retry a request whose outcome is unknown. */
@@ -63,6 +87,7 @@ struct api_method {
     const char *name;    /* such as "Range" */
     const char *path;    /* such as "/etcdserverpb.KV/Range" */
     enum grpc_kind kind;
+    enum api_class class_id;
     const ProtobufCMessageDescriptor *request, *response;
     enum api_repeat repeat;
     enum api_learner learner;
@@ -76,5 +101,19 @@ struct api_method {
 const struct api_method *api_method(enum api_method_id id) __attribute__((returns_nonnull));
 /* Finds a method by its path in the JSON gateway, such as "kv/range". Returns NULL if there is none. */
 const struct api_method *api_method_of_json_path(struct bytes path);
+/* Finds a method by the name that metrics, rules and lists of clients have for it. "Watch" is etcd's, not that of the
+ * health service. Returns NULL for a name that this release does not know. */
+const struct api_method *api_method_named(struct bytes name);
+/* Finds the method whose path occurs in the text, such as a line of a log. Returns NULL if there is none. */
+const struct api_method *api_method_in_text(const char *text);
+/* For a method that streams the answer of another one, returns that one: Range for RangeStream. It has the same class and
+ * the same request. For any other method, returns the method itself. */
+const struct api_method *api_method_unstreamed(const struct api_method *method)
+    __attribute__((returns_nonnull));
+
+/* Whether the class has any of the traits. */
+bool api_class_has(enum api_class class_id, unsigned traits);
+/* The same for a method's class. NULL, an unknown method, has no traits. */
+bool api_method_has(const struct api_method *method, unsigned traits);
 
 #endif

@@ -140,3 +140,38 @@ struct sample_trouble sample_trouble(const Cetcdpb__FlightSample *before, const 
     for (size_t i = 0; i < sizeof(signs) / sizeof(signs[0]); i++) trouble.signs |= (uint32_t)signs[i] << i;
     return trouble;
 }
+
+/* ---- Calls ---- */
+
+/* FlightSample.methods has a row for each stored class, with these columns. */
+enum { BEGUN, ENDED, SUCCEEDED, COLUMNS };
+enum { STORED_CLASSES = API_CLASS_LOCK + 1 };
+
+void sample_put_calls(Cetcdpb__FlightSample *sample, const struct call_counts *counts, struct arena *arena)
+{
+    sample->n_calls = GRPC_CODES;
+    sample->calls = arena_alloc(arena, sample->n_calls * sizeof(uint64_t));
+    for (size_t code = 0; code < GRPC_CODES; code++) sample->calls[code] = (uint64_t)counts->by_code[code];
+
+    sample->n_methods = (size_t)STORED_CLASSES * COLUMNS;
+    sample->methods = arena_alloc(arena, sample->n_methods * sizeof(uint64_t));
+    for (size_t id = 0; id < STORED_CLASSES; id++) {
+        uint64_t *row = &sample->methods[id * COLUMNS];
+        row[BEGUN] = (uint64_t)counts->of[id].begun;
+        row[ENDED] = (uint64_t)counts->of[id].ended;
+        row[SUCCEEDED] = (uint64_t)counts->of[id].succeeded;
+    }
+}
+
+struct call_counts sample_calls(const Cetcdpb__FlightSample *sample)
+{
+    struct call_counts counts = {0};
+    for (size_t code = 0; code < GRPC_CODES && code < sample->n_calls; code++)
+        counts.by_code[code] = (double)sample->calls[code];
+
+    for (size_t id = 0; id < STORED_CLASSES && id < sample->n_methods / COLUMNS; id++) {
+        const uint64_t *row = &sample->methods[id * COLUMNS];
+        counts.of[id] = (struct call_count){(double)row[BEGUN], (double)row[ENDED], (double)row[SUCCEEDED]};
+    }
+    return counts;
+}

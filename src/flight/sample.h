@@ -3,6 +3,9 @@
 #ifndef FLIGHT_SAMPLE_H
 #define FLIGHT_SAMPLE_H
 
+#include "api/call_counts.h"
+#include "base/arena.h"
+
 #include "flight.pb-c.h"
 
 enum sample_number {
@@ -13,14 +16,15 @@ enum sample_number {
     SAMPLE_NUMBERS
 };
 
-/* The counters that a sample has for each gRPC method. */
-enum { SAMPLE_BEGUN, SAMPLE_ENDED, SAMPLE_SUCCEEDED, SAMPLE_METHOD_COUNTS };
-
 /* Returns one of a sample's numbers; 0 if the release that wrote the sample did not have it. */
 static inline int64_t sample_number(const Cetcdpb__FlightSample *sample, enum sample_number number)
 {
     return (size_t)number < sample->n_numbers ? sample->numbers[number] : 0;
 }
+
+/* Write and read a sample's counters of calls. Only the classes up to API_CLASS_LOCK are stored. */
+void sample_put_calls(Cetcdpb__FlightSample *sample, const struct call_counts *counts, struct arena *arena);
+struct call_counts sample_calls(const Cetcdpb__FlightSample *sample);
 
 /* Turns the ages in a report into uptimes, or back. The results are rounded down to a multiple of `grain`. */
 void sample_flip_ages(Cetcdpb__Report *report, uint32_t grain);

@@ -11,13 +11,6 @@
 #define MATCHES(rule, range)                                                                                 \
     rule_matches_range(rule, message_bytes((range)->key), message_bytes((range)->range_end))
 
-bool footprint_is_maintenance(enum api_method_id method)
-{
-    bool is_contest = method >= API_METHOD_LOCK && method <= API_METHOD_RESIGN;
-    bool holds_lease = method == API_METHOD_LEASE_GRANT || method == API_METHOD_LEASE_KEEP_ALIVE;
-    return api_method(method)->audit != API_AUDIT_KEYS && !is_contest && !holds_lease;
-}
-
 bool footprint_is_health_check(const void *request)
 {
     const Etcdserverpb__RangeRequest *range = request;

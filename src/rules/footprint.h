@@ -5,11 +5,8 @@
 #ifndef RULES_FOOTPRINT_H
 #define RULES_FOOTPRINT_H
 
-#include "api/method.h"
 #include "rules/rule.h"
 
-/* Whether operators need the method to look after a cluster. All do that applications do not store or read data with. */
-bool footprint_is_maintenance(enum api_method_id method);
 /* Whether it is the read with which `endpoint health` tries a member. */
 bool footprint_is_health_check(const void *request);
 

@@ -2,7 +2,6 @@
 
 #include "api/keys.h"
 #include "api/message.h"
-#include "api/method.h"
 #include "base/arena_text.h"
 #include "base/array.h"
 #include "base/crc32c.h"
@@ -221,19 +220,16 @@ static struct error *check_limits(const Cetcdpb__Rule *rule)
 
 static struct error *check_scope(const Cetcdpb__Rule *rule)
 {
-    bool is_method = *rule->method == '\0';
-    for (enum api_method_id id = 0; id < API_METHOD_COUNT; id++)
-        is_method |= strcmp(api_method(id)->name, rule->method) == 0;
-    if (!is_method)
+    const struct api_method *method = api_method_named(bytes_from_string(rule->method));
+    if (*rule->method != '\0' && method == NULL)
         return error_new(ERROR_INVALID,
                          "--method takes a name as `client get` shows it, such as Range, Put, Txn or Watch");
     if (rule->larger_than > 0 && (rule->n_limits != 1 || !rule_limits(rule, RULE_BYTES)))
         return error_new(ERROR_INVALID, "--larger-than needs --bytes, and no other limit");
 
     bool caps_writes = rule->action == RULE_CAP && !rule_limits(rule, RULE_CONNECTIONS) &&
-                       !rule_limits(rule, RULE_LEASES) &&
-                       (rule_matches_method(rule, "Put") || rule_matches_method(rule, "Txn"));
-    if (*rule->method != '\0' && rule->action != RULE_THROTTLE && !caps_writes)
+                       !rule_limits(rule, RULE_LEASES) && api_method_has(method, API_ADDS_KEYS);
+    if (method != NULL && rule->action != RULE_THROTTLE && !caps_writes)
         return error_new(ERROR_INVALID,
                          "--method is for a throttle, or with Put or Txn for a cap of keys or bytes");
     return NULL;
@@ -330,9 +326,12 @@ bool rule_is_narrow(const Cetcdpb__Rule *rule)
     return *rule->method != '\0' || rule->larger_than > 0;
 }
 
-bool rule_matches_method(const Cetcdpb__Rule *rule, const char *method)
+bool rule_matches_method(const Cetcdpb__Rule *rule, const struct api_method *method)
 {
-    return matches_name(rule->method, bytes_from_string(method));
+    if (*rule->method == '\0') return true;
+    if (method == NULL) return false;
+    return strcmp(rule->method, method->name) == 0 ||
+           strcmp(rule->method, api_method_unstreamed(method)->name) == 0;
 }
 
 bool rule_matches_range(const Cetcdpb__Rule *rule, struct bytes key, struct bytes range_end)

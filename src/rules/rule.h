@@ -6,6 +6,7 @@
 #ifndef RULES_RULE_H
 #define RULES_RULE_H
 
+#include "api/method.h"
 #include "base/arena.h"
 #include "base/error.h"
 
@@ -73,7 +74,9 @@ bool rule_names_client(const Cetcdpb__Rule *rule);
 /* Whether it has a method or a size. */
 bool rule_is_narrow(const Cetcdpb__Rule *rule);
 bool rule_matches_client(const Cetcdpb__Rule *rule, const struct rule_client *client);
-bool rule_matches_method(const Cetcdpb__Rule *rule, const char *method);
+/* A rule for a method also covers its streamed form, as Range does RangeStream. NULL, an unknown method, matches only
+ * rules without a method. */
+bool rule_matches_method(const Cetcdpb__Rule *rule, const struct api_method *method);
 /* Whether any key of the range (api/keys.h) has the rule's prefix. */
 bool rule_matches_range(const Cetcdpb__Rule *rule, struct bytes key, struct bytes range_end);
 

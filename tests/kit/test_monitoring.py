@@ -35,6 +35,18 @@ def test_every_alert_names_a_section_of_the_manual():
         assert anchor in {re.sub(r"[^\w -]", "", heading).lower().replace(" ", "-") for heading in headings}, rule["alert"]
 
 
+@pytest.mark.quick
+def test_the_queries_leave_out_the_streams_that_last_long_and_no_other_calls():
+    """PromQL cannot ask for the class of a method, so its selectors are compared with the table."""
+    rows = re.findall(r'^METHOD\(\w+, +"[\w.]+", +"(\w+)", +(\w+), +(\w+),', (SOURCE / "src/api/methods.def").read_text(), re.M)
+    lasting = {name for name, kind, its_class in rows if kind == "SERVER_STREAM" and its_class != "READ"}
+    selectors = re.findall(r"grpc_server_\w+\{(.*?)\}", " ".join([*QUERIES, *(rule["expr"] for rule in ALERTS)]))
+    assert selectors
+    for selector in selectors:
+        assert re.findall(r"grpc_type[^,]*", selector) == ['grpc_type!="bidi_stream"']
+        assert set(re.search(r'grpc_method!~"(.*?)"', selector)[1].split("|")) == lasting
+
+
 class Monitored:
     """A cluster with TLS and shipped backups, scraped with our configuration, but more often."""
 

@@ -1,4 +1,5 @@
 """An operator blocks, throttles and caps clients with `etcdctl rule`."""
+import contextlib
 import http.client
 import json
 import queue
@@ -356,3 +357,31 @@ def test_a_watch_that_waits_for_a_throttle_counts_as_delayed(member):
     member.client.put(b"/w/large", bytes(100_000))
     member.sandbox.spawn(*member.ctl_command("watch", "/w/old", "--rev=1"))
     member.wait_for_log("a rule delays calls")
+
+
+@pytest.mark.parametrize("method, larger_than", [("Range", "0"), ("Range", "50kB"), ("Range", "3MB"), ("RangeStream", "3MB")])
+def test_a_streamed_list_is_throttled_by_the_sum_of_its_parts(member, method, larger_than):
+    """No part has 3 MB."""
+    for number in range(60):
+        member.client.put(b"/pods/%02d" % number, bytes(100_000))
+    rule(member, f"throttle prefix:/pods/ --bytes=1kB --method={method} --larger-than={larger_than} --name=lists")
+    if larger_than != "0":
+        member.ctl("get", "--prefix", "/pods/", "--stream", "--keys-only")
+        assert "delayed" not in listed(member)["lists"]
+
+    member.sandbox.spawn(*member.ctl_command("get", "--prefix", "/pods/", "--stream"))
+    wait_for("the list to wait", lambda: "delayed" in listed(member)["lists"])
+    member.client.put(b"/pods/new", bytes(100_000))
+    if method == "Range":
+        refused_by("lists", member.client.get, b"/pods/", range_end=b"/pods/4")
+
+
+def test_streamed_lists_and_reads_share_a_rate_of_requests(member):
+    member.client.fill((b"/pods/%03d" % number, b"") for number in range(500))
+    rule(member, "throttle prefix:/pods/ --requests=1 --method=Range --name=lists")
+    whole = message({1: "/pods/", 2: "/pods0"})
+    streams = [member.client.channel.unary_stream("/etcdserverpb.KV/RangeStream")(whole, 60) for _ in range(100)]
+    for stream in streams:
+        with contextlib.suppress(grpc.RpcError):
+            list(stream)
+    assert 1 <= [stream.code() for stream in streams].count(grpc.StatusCode.OK) < 50

@@ -48,7 +48,9 @@ static const struct {
      {{"a\n", "10.0.0.1", "", "/' ; del a ; /k", 5000}}},
 };
 
-static Cetcdpb__ClientListResponse *list_of(const struct writer *writers, struct arena *arena)
+/* `methods` has one for each writer. NULL: they all put. */
+static Cetcdpb__ClientListResponse *list_of(const struct writer *writers, const enum api_method_id *methods,
+                                            struct arena *arena)
 {
     struct ledger *ledger = ledger_new(1);
     struct ledger_connection *connections[WRITERS_MAX];
@@ -58,7 +60,8 @@ static Cetcdpb__ClientListResponse *list_of(const struct writer *writers, struct
         const struct caller_names names = {.user = bytes_from_string(writer->user),
                                            .agent = bytes_from_string(writer->agent),
                                            .host = bytes_from_string(writer->host)};
-        const struct kind kind = kind_of_keys(API_METHOD_PUT, bytes_from_string(writer->key), BYTES_EMPTY);
+        enum api_method_id method = methods != NULL ? methods[count] : API_METHOD_PUT;
+        const struct kind kind = kind_of_keys(method, bytes_from_string(writer->key), BYTES_EMPTY);
         uint64_t calls = writer->rate * (METER_SECONDS - 1);
         connections[count] = ledger_connect(ledger, &names, NULL);
         ledger_count(ledger, connections[count], &kind,
@@ -78,7 +81,7 @@ static void a_flood_gets_the_narrowest_rule_or_none(void **state)
     struct arena *arena = arena_new();
     (void)state;
     for (size_t i = 0; i < ARRAY_COUNT(floods); i++) {
-        const Cetcdpb__ClientListResponse *list = list_of(floods[i].writers, arena);
+        const Cetcdpb__ClientListResponse *list = list_of(floods[i].writers, NULL, arena);
         const struct suspect suspect = suspect_find(list, MEASURE_CALLS, 0, arena);
         const struct remedy remedy =
             suspect.client == NULL ? (struct remedy){0} : remedy_for(list, suspect, MEASURE_CALLS, 0, arena);
@@ -88,8 +91,29 @@ static void a_flood_gets_the_narrowest_rule_or_none(void **state)
     arena_free(arena);
 }
 
+static void reads_and_streamed_lists_get_one_rule(void **state)
+{
+    static const struct {
+        uint64_t reads, streams;
+        const char *method;
+    } mixes[] = {{5000, 1, "Range"}, {1, 5000, "RangeStream"}, {3000, 2000, "Range"}, {2000, 3000, "Range"}};
+    struct arena *arena = arena_new();
+    (void)state;
+    for (size_t i = 0; i < ARRAY_COUNT(mixes); i++) {
+        const struct writer reader[] = {{"ann", "10.0.0.1", "", "/a/k", mixes[i].reads},
+                                        {"ann", "10.0.0.1", "", "/a/k", mixes[i].streams},
+                                        {0}};
+        const enum api_method_id methods[] = {API_METHOD_RANGE, API_METHOD_RANGE_STREAM};
+        const Cetcdpb__ClientListResponse *list = list_of(reader, methods, arena);
+        const struct suspect suspect = suspect_find(list, MEASURE_CALLS, 0, arena);
+        assert_string_equal(remedy_for(list, suspect, MEASURE_CALLS, 0, arena).rule->method, mixes[i].method);
+    }
+    arena_free(arena);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(a_flood_gets_the_narrowest_rule_or_none)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(a_flood_gets_the_narrowest_rule_or_none),
+                                       cmocka_unit_test(reads_and_streamed_lists_get_one_rule)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

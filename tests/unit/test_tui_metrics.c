@@ -91,8 +91,8 @@ static void a_page_becomes_numbers(void **state)
     scrape_read(&scrape, page, 42);
     assert_true(scrape.at == 42);
     assert_true(scrape.puts == 13); /* keys, not calls: Kubernetes writes only in transactions */
-    assert_true(scrape.ranges == 5);
-    assert_true(isnan(scrape.txns)); /* a missing value is unknown, not zero */
+    assert_true(scrape_ended(&scrape, API_CLASS_READ) == 5);
+    assert_true(isnan(scrape.removals)); /* a missing value is unknown, not zero */
     assert_true(scrape.rpc_failures == 2);
     assert_true(scrape.quota == 2147483648.0);
     assert_int_equal(scrape.fsync.size, 3);
@@ -152,7 +152,7 @@ static bool calls_fail(const double denied[3])
     const struct scrape *const newest_first[] = {&scrapes[2], &scrapes[1], &scrapes[0]};
     for (int i = 0; i < 3; i++) {
         scrape_read(&scrapes[i], BYTES_LITERAL(""), (i + 1) * SECOND);
-        scrapes[i].calls[GRPC_PERMISSION_DENIED] = denied[i];
+        scrapes[i].calls.by_code[GRPC_PERMISSION_DENIED] = denied[i];
     }
 
     struct experience experience = {0};

@@ -7,6 +7,7 @@
 #include "base/duration.h"
 #include "base/rng.h"
 #include "expect.h"
+#include "tools/triage/collect/scrape.h"
 
 #include <math.h>
 #include <stdio.h>
@@ -22,10 +23,9 @@
 
 static struct wait_sample sample_of(const char *page)
 {
-    struct wait_sample sample = {0};
-    for (const char *end; (end = strchr(page, '\n')) != NULL; page = end + 1)
-        wait_sample_take(&sample, bytes_of(page, (size_t)(end - page)), strtod(strchr(page, ' '), NULL));
-    return sample;
+    struct scrape scrape;
+    scrape_read(&scrape, bytes_from_string(page), 0);
+    return scrape.waits;
 }
 
 static struct waits between(const char *before, const char *after, double own_reads)

@@ -132,7 +132,7 @@ static inline void tell_metrics(struct model *model, size_t i)
         wait_sample_take(&scrape.waits, BYTES_LITERAL(WAIT_CONNECTIONS_METRIC " 0"), told[i].opened * rounds);
         scrape.open_files = told[i].kept * rounds;
     }
-    scrape.methods[SCRAPE_SNAPSHOT].started = told[i].snapshots;
+    scrape.calls.of[API_CLASS_SNAPSHOT].begun = told[i].snapshots;
     for (size_t k = 0; k < MEMBERS; k++)
         if (k != i)
             scrape.peers[scrape.peer_count++] =
@@ -147,7 +147,8 @@ static inline void tell_metrics(struct model *model, size_t i)
     scrape.leader_changes = told[i].leader_changes;
     scrape.leader_moves = told[i].leader_moves;
     scrape.sent = told[i].sent * rounds;
-    scrape.ranges = told[i].ranges * rounds;
+    scrape.has_calls = true;
+    scrape.calls.of[API_CLASS_READ].ended = told[i].ranges * rounds;
     scrape.slow_watchers = scrape.watchers = told[i].slow_watchers;
     scrape.disk_space = told[i].disk_space;
     scrape.log_wait = told[i].log_wait;
@@ -155,12 +156,12 @@ static inline void tell_metrics(struct model *model, size_t i)
     scrape.puts = told[i].puts > 0 ? told[i].puts * rounds : NAN;
     scrape.leases_granted = told[i].grants > 0 ? told[i].grants * rounds : NAN;
     scrape.keys = told[i].keys;
-    scrape.methods[SCRAPE_LOGIN] = (struct scrape_calls){told[i].logins * (rounds + 1),
-                                                         told[i].logins * rounds, told[i].logins * rounds};
-    scrape.methods[SCRAPE_LOCK].started = told[i].locked;
-    scrape.methods[SCRAPE_COMPACT].succeeded = told[i].compactions * rounds;
+    scrape.calls.of[API_CLASS_LOGIN] =
+        (struct call_count){told[i].logins * (rounds + 1), told[i].logins * rounds, told[i].logins * rounds};
+    scrape.calls.of[API_CLASS_LOCK].begun = told[i].locked;
+    scrape.calls.of[API_CLASS_COMPACT].succeeded = told[i].compactions * rounds;
     scrape.has_leader = told[i].leader != 0;
-    scrape.calls[GRPC_OK] = scrape.calls[GRPC_INVALID_ARGUMENT] = told[i].refused * rounds;
+    scrape.calls.by_code[GRPC_OK] = scrape.calls.by_code[GRPC_INVALID_ARGUMENT] = told[i].refused * rounds;
     if (told[i].growth > 0) {
         scrape.db_size = (double)(told[i].size << 20) + told[i].growth * rounds;
         scrape.quota = 100 << 20;

@@ -102,18 +102,8 @@ static void read_numbers(struct scrape *scrape, const Cetcdpb__FlightSample *sam
 
 static void read_calls(struct scrape *scrape, const Cetcdpb__FlightSample *sample)
 {
-    for (size_t code = 0; code < GRPC_CODES; code++)
-        scrape->calls[code] = element(sample->calls, sample->n_calls, code);
-    for (size_t i = 0; i < SCRAPE_METHODS; i++) {
-        size_t row = i * SAMPLE_METHOD_COUNTS;
-        scrape->methods[i] =
-            (struct scrape_calls){element(sample->methods, sample->n_methods, row + SAMPLE_BEGUN),
-                                  element(sample->methods, sample->n_methods, row + SAMPLE_ENDED),
-                                  element(sample->methods, sample->n_methods, row + SAMPLE_SUCCEEDED)};
-    }
-    scrape->ranges = scrape->methods[SCRAPE_RANGE].handled;
-    scrape->deletes = scrape->methods[SCRAPE_DELETE].handled;
-    scrape->txns = scrape->methods[SCRAPE_TXN].handled;
+    scrape->calls = sample_calls(sample);
+    scrape->has_calls = true;
 
     struct waits totals = {.calls = (double)sample_number(sample, SAMPLE_ACCOUNTED_CALLS),
                            .connections = (double)sample_number(sample, SAMPLE_ACCOUNTED_CONNECTIONS)};

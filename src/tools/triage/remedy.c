@@ -110,12 +110,33 @@ static double size_of(const Cetcdpb__Load *load)
     return fmax(written, (double)cost->bytes_out / fmax(1, (double)cost->calls));
 }
 
+static bool covers(const Cetcdpb__Rule *rule, const Cetcdpb__RequestKind *kind)
+{
+    return touches(rule, kind) &&
+           rule_matches_method(rule, api_method_named(bytes_from_string(kind->method)));
+}
+
+/* Narrows the rule to the method, if it then still covers nearly all of `load`. Returns whether it does. */
+static bool aim_at_method(Cetcdpb__Rule *rule, const struct api_method *method, const Cetcdpb__Client *client,
+                          enum measure_id id, double load)
+{
+    Cetcdpb__Rule narrow = *rule;
+    narrow.method = (char *)(uintptr_t)method->name;
+    double covered = 0;
+    for (size_t i = 0; i < client->n_requests; i++)
+        if (covers(&narrow, client->requests[i])) covered += measure_of(client->requests[i]->load, id);
+    if (covered <= SUMMARY_NEARLY_ALL * load) return false;
+
+    *rule = narrow;
+    return true;
+}
+
 /* Narrows the rule to the method that has nearly all of this measure, and a limit on bytes to large calls. */
 static void aim_at_requests(Cetcdpb__Rule *rule, const Cetcdpb__Client *client, enum measure_id id,
                             bool limits_bytes)
 {
     const Cetcdpb__RequestKind *heaviest = NULL;
-    double all = 0, alike = 0, most = 0;
+    double all = 0, most = 0;
     for (size_t i = 0; i < client->n_requests; i++) {
         double load = touches(rule, client->requests[i]) ? measure_of(client->requests[i]->load, id) : 0;
         if (load > most) heaviest = client->requests[i];
@@ -124,10 +145,10 @@ static void aim_at_requests(Cetcdpb__Rule *rule, const Cetcdpb__Client *client, 
     }
     if (heaviest == NULL) return;
 
-    for (size_t i = 0; i < client->n_requests; i++)
-        if (touches(rule, client->requests[i]) && strcmp(client->requests[i]->method, heaviest->method) == 0)
-            alike += measure_of(client->requests[i]->load, id);
-    if (alike > SUMMARY_NEARLY_ALL * all) rule->method = heaviest->method;
+    /* Prefer a stream's own name, since members of 0.7.0 do not apply a rule for Range to RangeStream. */
+    const struct api_method *method = api_method_named(bytes_from_string(heaviest->method));
+    if (method != NULL && !aim_at_method(rule, method, client, id, all))
+        aim_at_method(rule, api_method_unstreamed(method), client, id, all);
     if (limits_bytes && size_of(heaviest->load) >= 2 * CALL_SMALL)
         rule->larger_than = (uint64_t)rounded_down(size_of(heaviest->load) / 2);
 }
@@ -150,8 +171,7 @@ static bool hits(const Cetcdpb__Rule *rule, const Cetcdpb__Client *client)
     uint64_t listed = 0;
     for (size_t i = 0; i < client->n_requests; i++) {
         const Cetcdpb__RequestKind *kind = client->requests[i];
-        if (touches(rule, kind) && rule_matches_method(rule, kind->method) && may_be_large(rule, kind->load))
-            return true;
+        if (covers(rule, kind) && may_be_large(rule, kind->load)) return true;
         listed += kind->load->total->calls;
     }
     return listed < client->load->total->calls &&

@@ -116,7 +116,7 @@ int64_t model_quota_full_in(const struct model_member *member)
 
 static double others_read_rate(const struct scrape *before, const struct scrape *now, int64_t span)
 {
-    return scrape_rate(before->ranges, now->ranges, span) -
+    return scrape_rate(scrape_ended(before, API_CLASS_READ), scrape_ended(now, API_CLASS_READ), span) -
            scrape_rate(before->own_reads, now->own_reads, span);
 }
 
@@ -138,12 +138,14 @@ static void derive_metrics(struct model *model, struct model_member *member)
     /* A read of our own can be counted here one scrape earlier than by the member. Over two intervals, that evens out. */
     const struct scrape *before_last = model_scrape(member, member->scrape_count > 2 ? 2 : 1);
     member->range_rate = others_read_rate(last, now, span);
-    if (before_last->ranges <= last->ranges && others_read_rate(before_last, now, span) < member->range_rate)
+    if (scrape_ended(before_last, API_CLASS_READ) <= scrape_ended(last, API_CLASS_READ) &&
+        others_read_rate(before_last, now, span) < member->range_rate)
         member->range_rate = others_read_rate(before_last, now, span);
     if (member->range_rate < 0) member->range_rate = 0;
 
-    member->delete_rate = scrape_rate(last->deletes, now->deletes, span);
-    member->txn_rate = scrape_rate(last->txns, now->txns, span);
+    member->delete_rate =
+        scrape_rate(scrape_ended(last, API_CLASS_DELETE), scrape_ended(now, API_CLASS_DELETE), span);
+    member->txn_rate = scrape_rate(scrape_ended(last, API_CLASS_TXN), scrape_ended(now, API_CLASS_TXN), span);
     member->failure_rate = scrape_rate(last->rpc_failures, now->rpc_failures, span);
     member->event_rate = scrape_rate(last->watch_events, now->watch_events, span) -
                          scrape_rate(last->own_events, now->own_events, span);

@@ -155,7 +155,7 @@ static struct calls count_calls(const struct experience *experience, const struc
     double most = 0;
     for (int code = 0; code < GRPC_CODES; code++) {
         if ((experience->ruled_codes >> code & 1) != 0) continue;
-        double more = increase(first->calls[code], now->calls[code]);
+        double more = increase(first->calls.by_code[code], now->calls.by_code[code]);
         calls.all += more;
         if (code == GRPC_OK) continue;
         calls.failed += more;

@@ -16,80 +16,66 @@
 #define FIELD(field)      offsetof(struct scrape, field)
 #define PEER_FIELD(field) offsetof(struct scrape_peer, field)
 
-/* Each row sums up all samples of the metric that have the given label value. */
-static const struct source {
-    const char *name, *label, *value;
+/* Each row sums up all samples of the metric. */
+static const struct {
+    const char *name;
     size_t at;
 } numbers[] = {
-    {"etcd_mvcc_put_total", NULL, NULL, FIELD(puts)},
-    {"etcd_mvcc_delete_total", NULL, NULL, FIELD(removals)},
-    {"grpc_server_handled_total", "grpc_method", "Range", FIELD(ranges)},
-    {"grpc_server_handled_total", "grpc_method", "DeleteRange", FIELD(deletes)},
-    {"grpc_server_handled_total", "grpc_method", "Txn", FIELD(txns)},
-    {"etcd_server_proposals_committed_total", NULL, NULL, FIELD(proposals_committed)},
-    {"etcd_server_proposals_applied_total", NULL, NULL, FIELD(proposals_applied)},
-    {"etcd_server_proposals_failed_total", NULL, NULL, FIELD(proposals_failed)},
-    {"etcd_server_proposals_pending", NULL, NULL, FIELD(proposals_pending)},
-    {"etcd_server_has_leader", NULL, NULL, FIELD(has_leader)},
-    {"etcd_server_leader_changes_seen_total", NULL, NULL, FIELD(leader_changes)},
-    {"etcd_disk_defrag_inflight", NULL, NULL, FIELD(defragmenting)},
-    {"etcd_disk_backend_defrag_duration_seconds_sum", NULL, NULL, FIELD(defragmented)},
-    {"etcd_server_apply_duration_seconds_sum", NULL, NULL, FIELD(apply_seconds)},
-    {"etcd_server_slow_apply_total", NULL, NULL, FIELD(slow_applies)},
-    {"etcd_server_slow_read_indexes_total", NULL, NULL, FIELD(slow_read_indexes)},
-    {"etcd_debugging_mvcc_watcher_total", NULL, NULL, FIELD(watchers)},
-    {"etcd_debugging_mvcc_watch_stream_total", NULL, NULL, FIELD(watch_streams)},
-    {"etcd_debugging_mvcc_slow_watcher_total", NULL, NULL, FIELD(slow_watchers)},
-    {"etcd_debugging_mvcc_pending_events_total", NULL, NULL, FIELD(pending_events)},
-    {"etcd_debugging_mvcc_events_total", NULL, NULL, FIELD(watch_events)},
-    {"etcd_server_heartbeat_send_failures_total", NULL, NULL, FIELD(heartbeat_failures)},
-    {"etcd_debugging_mvcc_keys_total", NULL, NULL, FIELD(keys)},
-    {"etcd_server_quota_backend_bytes", NULL, NULL, FIELD(quota)},
-    {"etcd_mvcc_db_total_size_in_bytes", NULL, NULL, FIELD(db_size)},
-    {"etcd_mvcc_db_total_size_in_use_in_bytes", NULL, NULL, FIELD(db_in_use)},
-    {"process_resident_memory_bytes", NULL, NULL, FIELD(resident)},
-    {"process_cpu_seconds_total", NULL, NULL, FIELD(cpu)},
-    {"process_open_fds", NULL, NULL, FIELD(open_files)},
-    {"process_max_fds", NULL, NULL, FIELD(open_files_limit)},
-    {"process_start_time_seconds", NULL, NULL, FIELD(started)},
-    {"etcd_server_disk_available_bytes", NULL, NULL, FIELD(disk_space)},
-    {"etcd_server_log_write_wait_seconds", NULL, NULL, FIELD(log_wait)},
-    {"etcd_network_client_grpc_sent_bytes_total", NULL, NULL, FIELD(sent)},
-    {"etcd_network_client_grpc_received_bytes_total", NULL, NULL, FIELD(received)},
-    {SCRAPE_CLOCK_AHEAD, NULL, NULL, FIELD(clock_ahead)},
-    {SCRAPE_CERTIFICATE_BEGINS, NULL, NULL, FIELD(certificate_begins)},
-    {SCRAPE_CERTIFICATE_ENDS, NULL, NULL, FIELD(certificate_ends)},
-    {"etcd_server_backup_interval_seconds", NULL, NULL, FIELD(backup_interval)},
-    {"etcd_server_backup_last_success_timestamp_seconds", NULL, NULL, FIELD(backup_at)},
-    {"etcd_server_backup_last_failed", NULL, NULL, FIELD(backup_failed)},
-    {"etcd_server_backup_restorable_age_seconds", NULL, NULL, FIELD(restorable_age)},
-    {"etcd_server_backup_ship_failing", NULL, NULL, FIELD(ship_failing)},
-    {"etcd_server_backup_ship_waiting_seconds", NULL, NULL, FIELD(ship_waiting)},
-    {"etcd_server_backup_unshipped_removed_total", NULL, NULL, FIELD(unshipped_removed)},
-    {"etcd_server_backup_ship_trial_timestamp_seconds", NULL, NULL, FIELD(ship_proved_at)},
-    {"etcd_server_backup_ship_trial_failed", NULL, NULL, FIELD(ship_trial_failed)},
-    {"etcd_server_archive_trial_failed", NULL, NULL, FIELD(archive_trial_failed)},
-    {"etcd_server_archive_lag_seconds", NULL, NULL, FIELD(archive_lag)},
-    {"etcd_server_archive_first_timestamp_seconds", NULL, NULL, FIELD(archive_since)},
-    {"etcd_server_archive_size_bytes", NULL, NULL, FIELD(archive_size)},
-    {"etcd_server_archive_failing", NULL, NULL, FIELD(archive_failing)},
-    {"etcd_server_archive_gaps_total", NULL, NULL, FIELD(archive_gaps)},
-    {"etcd_debugging_lease_granted_total", NULL, NULL, FIELD(leases_granted)},
-    {"etcd_debugging_lease_revoked_total", NULL, NULL, FIELD(leases_revoked)},
-    {"etcd_debugging_server_lease_expired_total", NULL, NULL, FIELD(leases_expired)},
-    {"etcd_debugging_mvcc_compact_revision", NULL, NULL, FIELD(compact_revision)},
-    {"etcd_debugging_auth_revision", NULL, NULL, FIELD(auth_revision)},
-};
-
-static const struct source histograms[] = {
-    {"etcd_disk_wal_fsync_duration_seconds_bucket", NULL, NULL, FIELD(fsync)},
-    {"etcd_disk_backend_commit_duration_seconds_bucket", NULL, NULL, FIELD(commit)},
-    {"grpc_server_handling_seconds_bucket", "grpc_method", "Range", FIELD(range)},
-    {"etcd_server_request_duration_seconds_bucket", "type", "Put", FIELD(write)},
-    {"etcd_server_request_duration_seconds_bucket", "type", "Txn", FIELD(write)},
-    {"etcd_server_request_duration_seconds_bucket", "type", "DeleteRange", FIELD(write)},
-    {"grpc_server_handling_seconds_bucket", "grpc_method", "Put", FIELD(write)},
-    {"grpc_server_handling_seconds_bucket", "grpc_method", "Txn", FIELD(write)},
+    {"etcd_mvcc_put_total", FIELD(puts)},
+    {"etcd_mvcc_delete_total", FIELD(removals)},
+    {"etcd_server_proposals_committed_total", FIELD(proposals_committed)},
+    {"etcd_server_proposals_applied_total", FIELD(proposals_applied)},
+    {"etcd_server_proposals_failed_total", FIELD(proposals_failed)},
+    {"etcd_server_proposals_pending", FIELD(proposals_pending)},
+    {"etcd_server_has_leader", FIELD(has_leader)},
+    {"etcd_server_leader_changes_seen_total", FIELD(leader_changes)},
+    {"etcd_disk_defrag_inflight", FIELD(defragmenting)},
+    {"etcd_disk_backend_defrag_duration_seconds_sum", FIELD(defragmented)},
+    {"etcd_server_apply_duration_seconds_sum", FIELD(apply_seconds)},
+    {"etcd_server_slow_apply_total", FIELD(slow_applies)},
+    {"etcd_server_slow_read_indexes_total", FIELD(slow_read_indexes)},
+    {"etcd_debugging_mvcc_watcher_total", FIELD(watchers)},
+    {"etcd_debugging_mvcc_watch_stream_total", FIELD(watch_streams)},
+    {"etcd_debugging_mvcc_slow_watcher_total", FIELD(slow_watchers)},
+    {"etcd_debugging_mvcc_pending_events_total", FIELD(pending_events)},
+    {"etcd_debugging_mvcc_events_total", FIELD(watch_events)},
+    {"etcd_server_heartbeat_send_failures_total", FIELD(heartbeat_failures)},
+    {"etcd_debugging_mvcc_keys_total", FIELD(keys)},
+    {"etcd_server_quota_backend_bytes", FIELD(quota)},
+    {"etcd_mvcc_db_total_size_in_bytes", FIELD(db_size)},
+    {"etcd_mvcc_db_total_size_in_use_in_bytes", FIELD(db_in_use)},
+    {"process_resident_memory_bytes", FIELD(resident)},
+    {"process_cpu_seconds_total", FIELD(cpu)},
+    {"process_open_fds", FIELD(open_files)},
+    {"process_max_fds", FIELD(open_files_limit)},
+    {"process_start_time_seconds", FIELD(started)},
+    {"etcd_server_disk_available_bytes", FIELD(disk_space)},
+    {"etcd_server_log_write_wait_seconds", FIELD(log_wait)},
+    {"etcd_network_client_grpc_sent_bytes_total", FIELD(sent)},
+    {"etcd_network_client_grpc_received_bytes_total", FIELD(received)},
+    {SCRAPE_CLOCK_AHEAD, FIELD(clock_ahead)},
+    {SCRAPE_CERTIFICATE_BEGINS, FIELD(certificate_begins)},
+    {SCRAPE_CERTIFICATE_ENDS, FIELD(certificate_ends)},
+    {"etcd_server_backup_interval_seconds", FIELD(backup_interval)},
+    {"etcd_server_backup_last_success_timestamp_seconds", FIELD(backup_at)},
+    {"etcd_server_backup_last_failed", FIELD(backup_failed)},
+    {"etcd_server_backup_restorable_age_seconds", FIELD(restorable_age)},
+    {"etcd_server_backup_ship_failing", FIELD(ship_failing)},
+    {"etcd_server_backup_ship_waiting_seconds", FIELD(ship_waiting)},
+    {"etcd_server_backup_unshipped_removed_total", FIELD(unshipped_removed)},
+    {"etcd_server_backup_ship_trial_timestamp_seconds", FIELD(ship_proved_at)},
+    {"etcd_server_backup_ship_trial_failed", FIELD(ship_trial_failed)},
+    {"etcd_server_archive_trial_failed", FIELD(archive_trial_failed)},
+    {"etcd_server_archive_lag_seconds", FIELD(archive_lag)},
+    {"etcd_server_archive_first_timestamp_seconds", FIELD(archive_since)},
+    {"etcd_server_archive_size_bytes", FIELD(archive_size)},
+    {"etcd_server_archive_failing", FIELD(archive_failing)},
+    {"etcd_server_archive_gaps_total", FIELD(archive_gaps)},
+    {"etcd_debugging_lease_granted_total", FIELD(leases_granted)},
+    {"etcd_debugging_lease_revoked_total", FIELD(leases_revoked)},
+    {"etcd_debugging_server_lease_expired_total", FIELD(leases_expired)},
+    {"etcd_debugging_mvcc_compact_revision", FIELD(compact_revision)},
+    {"etcd_debugging_auth_revision", FIELD(auth_revision)},
 };
 
 static bool fits(const struct metrics_line *line, const char *name, const char *label, const char *value)
@@ -125,13 +111,16 @@ static struct scrape_peer *take_peer(struct scrape *scrape, struct bytes text)
 
 static void take_peer_line(struct scrape *scrape, const struct metrics_line *line)
 {
-    static const struct source sources[] = {
-        {"etcd_network_active_peers", "Remote", NULL, PEER_FIELD(active)},
-        {"etcd_network_peer_sent_failures_total", "To", NULL, PEER_FIELD(sent_failures)},
-        {"etcd_network_peer_received_bytes_total", "From", NULL, PEER_FIELD(received)},
-        {"etcd_network_peer_sent_bytes_total", "To", NULL, PEER_FIELD(sent)},
-        {"etcd_network_peer_round_trip_time_seconds_count", "To", NULL, PEER_FIELD(probes)},
-        {"etcd_network_snapshot_send_inflights_total", "To", NULL, PEER_FIELD(snapshots)},
+    static const struct {
+        const char *name, *label;
+        size_t at;
+    } sources[] = {
+        {"etcd_network_active_peers", "Remote", PEER_FIELD(active)},
+        {"etcd_network_peer_sent_failures_total", "To", PEER_FIELD(sent_failures)},
+        {"etcd_network_peer_received_bytes_total", "From", PEER_FIELD(received)},
+        {"etcd_network_peer_sent_bytes_total", "To", PEER_FIELD(sent)},
+        {"etcd_network_peer_round_trip_time_seconds_count", "To", PEER_FIELD(probes)},
+        {"etcd_network_snapshot_send_inflights_total", "To", PEER_FIELD(snapshots)},
     };
     for (size_t i = 0; i < ARRAY_COUNT(sources); i++) {
         if (!fits(line, sources[i].name, NULL, NULL)) continue;
@@ -144,46 +133,80 @@ static void take_peer_line(struct scrape *scrape, const struct metrics_line *lin
         scrape->server_id = id;
 }
 
-/* Streams end with an error as a matter of course, and the collector itself makes most other calls. */
-static bool is_call_of_clients(struct bytes method)
+/* ---- calls ---- */
+
+static void take_ended_calls(struct scrape *scrape, const struct metrics_line *line)
 {
-    static const char *const methods[] = {"Range", "Put", "DeleteRange", "Txn", "LeaseGrant", "Authenticate"};
-    for (size_t i = 0; i < ARRAY_COUNT(methods); i++)
-        if (bytes_equal(method, bytes_from_string(methods[i]))) return true;
-    return false;
+    const struct api_method *method = api_method_named(metrics_label(line, "grpc_method"));
+    struct bytes name = metrics_label(line, "grpc_code");
+    enum grpc_code code = GRPC_UNKNOWN;
+    for (enum grpc_code each = 0; each < GRPC_CODES; each++)
+        if (bytes_equal(name, bytes_from_string(grpc_code_name(each)))) code = each;
+
+    if (code != GRPC_OK)
+        add(&scrape->rpc_failures, line->value);
+    else if (method == api_method(API_METHOD_MOVE_LEADER))
+        scrape->leader_moves += line->value;
+    if (method != NULL) call_counts_end(&scrape->calls, method, code, line->value);
 }
 
 static void take_calls(struct scrape *scrape, const struct metrics_line *line)
 {
-    struct bytes code = metrics_label(line, "grpc_code");
-    if (!bytes_equal(code, BYTES_LITERAL("OK")))
-        add(&scrape->rpc_failures, line->value);
-    else if (fits(line, "grpc_server_handled_total", "grpc_method", "MoveLeader"))
-        scrape->leader_moves += line->value;
-    if (!(line->value > 0) || !is_call_of_clients(metrics_label(line, "grpc_method"))) return;
-    for (int i = 0; i < GRPC_CODES; i++)
-        if (bytes_equal(code, bytes_from_string(grpc_code_name((enum grpc_code)i))))
-            scrape->calls[i] += line->value;
-}
+    const double largest = 1e18;
+    if (!(line->value >= 0 && line->value < largest)) return;
 
-static void take_method(struct scrape *scrape, const struct metrics_line *line)
-{
-    static const char *const names[SCRAPE_METHODS] = {"Range",        "Put",     "DeleteRange", "Txn",
-                                                      "Authenticate", "Compact", "Snapshot",    "Lock"};
-    for (size_t i = 0; i < SCRAPE_METHODS && line->value > 0; i++) {
-        struct scrape_calls *calls = &scrape->methods[i];
-        if (fits(line, "grpc_server_started_total", "grpc_method", names[i])) calls->started += line->value;
-        if (!fits(line, "grpc_server_handled_total", "grpc_method", names[i])) continue;
-        calls->handled += line->value;
-        if (bytes_equal(metrics_label(line, "grpc_code"), BYTES_LITERAL("OK")))
-            calls->succeeded += line->value;
+    if (fits(line, "grpc_server_handled_total", NULL, NULL)) {
+        scrape->has_calls = true;
+        take_ended_calls(scrape, line);
+    } else if (fits(line, "grpc_server_started_total", NULL, NULL)) {
+        const struct api_method *method = api_method_named(metrics_label(line, "grpc_method"));
+        if (method != NULL) call_counts_begin(&scrape->calls, method, line->value);
     }
 }
 
-double scrape_open(const struct scrape *scrape, enum scrape_method method)
+double scrape_ended(const struct scrape *scrape, enum api_class class_id)
 {
-    return fmax(0, scrape->methods[method].started - scrape->methods[method].handled);
+    return scrape->has_calls ? scrape->calls.of[class_id].ended : NAN;
 }
+
+double scrape_open(const struct scrape *scrape, enum api_class class_id)
+{
+    return call_count_open(scrape->calls.of[class_id]);
+}
+
+/* ---- histograms ---- */
+
+/* The histogram to which the line belongs, or NULL. */
+static struct histogram *histogram_of(struct scrape *scrape, const struct metrics_line *line)
+{
+    if (fits(line, "etcd_disk_wal_fsync_duration_seconds_bucket", NULL, NULL)) return &scrape->fsync;
+    if (fits(line, "etcd_disk_backend_commit_duration_seconds_bucket", NULL, NULL)) return &scrape->commit;
+
+    bool is_of_grpc = fits(line, "grpc_server_handling_seconds_bucket", NULL, NULL);
+    if (!is_of_grpc && !fits(line, "etcd_server_request_duration_seconds_bucket", NULL, NULL)) return NULL;
+    const struct api_method *method =
+        api_method_named(metrics_label(line, is_of_grpc ? "grpc_method" : "type"));
+    if (method == NULL || method->kind != GRPC_UNARY) return NULL; /* the client sets a stream's pace */
+    if (method->class_id == API_CLASS_READ) return is_of_grpc ? &scrape->range : NULL;
+    if (!api_method_has(method, API_WRITES_KEYS)) return NULL;
+
+    /* The two sources have different bounds, so only the first on the page counts. */
+    if (scrape->write.size == 0) scrape->write_is_of_grpc = is_of_grpc;
+    return scrape->write_is_of_grpc == is_of_grpc ? &scrape->write : NULL;
+}
+
+static void take_bucket(struct scrape *scrape, const struct metrics_line *line)
+{
+    char bound[32] = "";
+    struct bytes text = metrics_label(line, "le");
+    if (text.size == 0 || text.size >= sizeof(bound)) return;
+    bytes_copy(bound, text);
+
+    struct histogram *histogram = histogram_of(scrape, line);
+    if (histogram != NULL) histogram_add(histogram, strtod(bound, NULL), line->value);
+}
+
+/* ---- the rest of the page ---- */
 
 static void take_version(struct scrape *scrape, const struct metrics_line *line)
 {
@@ -245,25 +268,10 @@ static void take_line(struct scrape *scrape, const struct metrics_line *line)
 {
     char *base = (char *)scrape;
     for (size_t i = 0; i < ARRAY_COUNT(numbers); i++)
-        if (fits(line, numbers[i].name, numbers[i].label, numbers[i].value))
+        if (fits(line, numbers[i].name, NULL, NULL))
             add((double *)(void *)(base + numbers[i].at), line->value);
-    for (size_t i = 0; i < ARRAY_COUNT(histograms); i++) {
-        if (!fits(line, histograms[i].name, histograms[i].label, histograms[i].value)) continue;
-        if (histograms[i].at == offsetof(struct scrape, write)) {
-            /* The two sources have different bounds, so only the first on the page counts. */
-            bool is_of_grpc = bytes_starts_with(line->name, BYTES_LITERAL("grpc"));
-            if (scrape->write.size == 0) scrape->write_is_of_grpc = is_of_grpc;
-            if (scrape->write_is_of_grpc != is_of_grpc) continue;
-        }
-        char bound[32] = "";
-        struct bytes text = metrics_label(line, "le");
-        if (text.size == 0 || text.size >= sizeof(bound)) continue;
-        bytes_copy(bound, text);
-        histogram_add((struct histogram *)(void *)(base + histograms[i].at), strtod(bound, NULL),
-                      line->value);
-    }
-    if (bytes_equal(line->name, BYTES_LITERAL("grpc_server_handled_total"))) take_calls(scrape, line);
-    take_method(scrape, line);
+    take_bucket(scrape, line);
+    take_calls(scrape, line);
     take_peer_line(scrape, line);
     take_version(scrape, line);
     take_certificate_age(scrape, line);
@@ -282,6 +290,7 @@ void scrape_read(struct scrape *scrape, struct bytes page, int64_t at)
         wait_sample_take(&scrape->waits, bytes_of(line.name.data, (size_t)(page.data - line.name.data)),
                          line.value);
     }
+    wait_sample_take_calls(&scrape->waits, &scrape->calls);
 }
 
 double scrape_rate(double before, double now, int64_t nanoseconds)

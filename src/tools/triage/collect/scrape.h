@@ -3,8 +3,8 @@
 #define TOOLS_TRIAGE_COLLECT_SCRAPE_H
 
 #include "accounting/waits.h"
+#include "api/call_counts.h"
 #include "base/bytes.h"
-#include "base/grpc_code.h"
 #include "tools/triage/collect/histogram.h"
 
 #include <stdbool.h>
@@ -26,30 +26,14 @@ struct scrape_peer {
     double snapshots;      /* on their way to it */
 };
 
-/* The methods whose calls are counted one by one. The first four are the usual ones. */
-enum scrape_method {
-    SCRAPE_RANGE,
-    SCRAPE_PUT,
-    SCRAPE_DELETE,
-    SCRAPE_TXN,
-    SCRAPE_LOGIN,
-    SCRAPE_COMPACT,
-    SCRAPE_SNAPSHOT,
-    SCRAPE_LOCK,
-    SCRAPE_METHODS
-};
-
 /* Values missing from the page are NAN. Counters count from the member's start. */
 struct scrape {
-    int64_t at;                   /* arrival time; ns, monotonic */
-    uint64_t server_id;           /* 0: not reported */
-    double puts;                  /* counter: keys written, also in transactions */
-    double removals;              /* counter: keys deleted, in any way */
-    double ranges, deletes, txns; /* counters: RPCs handled */
-    double calls[GRPC_CODES];     /* counters: unary calls for keys, leases and logins, by their code */
-    struct scrape_calls {
-        double started, handled, succeeded;
-    } methods[SCRAPE_METHODS];                  /* counters; 0 if they are missing */
+    int64_t at;                                 /* arrival time; ns, monotonic */
+    uint64_t server_id;                         /* 0: not reported */
+    double puts;                                /* counter: keys written, also in transactions */
+    double removals;                            /* counter: keys deleted, in any way */
+    struct call_counts calls;                   /* counters; 0 if they are missing */
+    bool has_calls;                             /* whether the page has any of them */
     double apply_seconds;                       /* counter */
     double own_reads, own_failures, own_events; /* counters: the collector's among those; set by the model */
     double defragmenting, defragmented;         /* 1: at the moment; counter: seconds */
@@ -115,8 +99,10 @@ struct scrape {
 
 /* Returns NULL if the page does not mention the peer. */
 const struct scrape_peer *scrape_peer(const struct scrape *scrape, uint64_t id);
-/* How many calls have begun and not ended. */
-double scrape_open(const struct scrape *scrape, enum scrape_method method);
+/* How many calls of the class have ended; NAN if the page has no counters of calls. */
+double scrape_ended(const struct scrape *scrape, enum api_class class_id);
+/* How many have begun and not ended. */
+double scrape_open(const struct scrape *scrape, enum api_class class_id);
 /* Parses a whole page. Safe with any input. */
 void scrape_read(struct scrape *scrape, struct bytes page, int64_t at);
 /* The counter's increase per second between two scrapes; a counter that went backwards was reset. NAN if

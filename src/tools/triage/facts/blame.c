@@ -69,13 +69,17 @@ static void gather_wide_block(const struct gathering *on, const Cetcdpb__RuleSta
         ADD_FACT(on, BLOCKS_ALL, .value = blocked / all, .text = status->rule->name);
 }
 
+static double failed_writes(const struct scrape *scrape)
+{
+    struct call_count writes = call_counts_with(&scrape->calls, API_WRITES_KEYS);
+    return writes.ended - writes.succeeded;
+}
+
 /* For a rule that refuses calls. Only the members' counters tell whether these are writes. */
 static bool refuses_writes(const struct gathering *on, const Cetcdpb__Rule *rule)
 {
     EACH_MEMBER (each, on)
-        if (RATE(each, methods[SCRAPE_PUT].handled) > RATE(each, methods[SCRAPE_PUT].succeeded) ||
-            RATE(each, methods[SCRAPE_TXN].handled) > RATE(each, methods[SCRAPE_TXN].succeeded))
-            return true;
+        if (each->now != NULL && failed_writes(each->now) > failed_writes(each->first)) return true;
     return rule->action == RULE_CAP || rule->writes;
 }
 

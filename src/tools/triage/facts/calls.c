@@ -75,16 +75,15 @@ static bool commits_writes(const struct gathering *on)
 {
     if (on->now == NULL || on->member->scrape_count < 2) return false;
     const struct scrape *before = model_scrape(on->member, 1);
-    return on->now->puts > before->puts &&
-           (on->now->methods[SCRAPE_PUT].succeeded > before->methods[SCRAPE_PUT].succeeded ||
-            on->now->methods[SCRAPE_TXN].succeeded > before->methods[SCRAPE_TXN].succeeded);
+    return on->now->puts > before->puts && call_counts_with(&on->now->calls, API_ADDS_KEYS).succeeded >
+                                               call_counts_with(&before->calls, API_ADDS_KEYS).succeeded;
 }
 
 void gather_experience(const struct gathering *on)
 {
     const struct model_member *member = on->member;
     const struct experience *experience = &member->experience;
-    double cpu = RATE(on, cpu), status = status_time(member), open = 0;
+    double cpu = RATE(on, cpu), status = status_time(member);
     gather_symptoms(on);
 
     if (commits_writes(on)) ADD_FACT(on, WRITES_COMMIT);
@@ -102,8 +101,8 @@ void gather_experience(const struct gathering *on)
     if (cpu >= CPU_HIGH) ADD_FACT(on, CPU_HIGH, .value = cpu);
     if (cpu < CPU_LOW) ADD_FACT(on, CPU_LOW, .value = cpu);
 
-    for (enum scrape_method method = SCRAPE_RANGE; on->now != NULL && method <= SCRAPE_TXN; method++)
-        open += scrape_open(on->now, method);
+    if (on->now == NULL) return;
+    double open = call_count_open(call_counts_with(&on->now->calls, API_READS_KEYS | API_WRITES_KEYS));
     if (open > 2) ADD_FACT(on, CALLS_PILE_UP, .value = open);
 }
 

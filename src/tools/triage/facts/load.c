@@ -125,15 +125,18 @@ static bool keeps_failing(const struct gathering *on, const Cetcdpb__RequestKind
 {
     double errors = measure_of(kind->load, MEASURE_ERRORS),
            share = errors / measure_of(kind->load, MEASURE_CALLS);
+    const struct api_method *method = api_method_named(bytes_from_string(kind->method));
+    enum api_class class_id = method != NULL ? method->class_id : API_CLASS_ADMIN;
+
     /* Ignore two normal kinds of failure: tools retry membership changes, and health checks accept a denied read. */
-    if (kind->load->total->errors < SEVERAL || string_starts_with(kind->method, "Member") ||
+    if (kind->load->total->errors < SEVERAL || class_id == API_CLASS_MEMBERSHIP ||
         (kind->exact_key && strcmp(kind->prefix, "health") == 0))
         return false;
     if (errors >= ERRORS_HIGH && share >= 0.4) return true;
     /* Accept a low share, since a paged list fails on one of many calls. Expired tokens and leases are routine. */
     const Cetcdpb__Refusal *most = commonest_refusal(on, kind->method, GRPC_OK);
     return errors >= ERRORS_HIGH / 3 && share >= 0.01 && most != NULL && most->weight >= SEVERAL &&
-           most->code != GRPC_UNAUTHENTICATED && strcmp(kind->method, "LeaseRevoke") != 0;
+           most->code != GRPC_UNAUTHENTICATED && class_id != API_CLASS_REVOKE;
 }
 
 /* ---- At one member ---- */
@@ -206,8 +209,9 @@ static void gather_heavy_load(const struct gathering *on)
     double applying = slow != NULL        ? gather_tally(slow->recent, slow->n_recent, 5, 0).share
                       : HAS(on, ORIGINAL) ? RATE(on, apply_seconds)
                                           : 0;
-    double reads = RATE(on, methods[SCRAPE_RANGE].handled),
-           writes = RATE(on, methods[SCRAPE_PUT].handled) + RATE(on, methods[SCRAPE_TXN].handled);
+    double reads = RATE(on, calls.of[API_CLASS_READ].ended), writes = 0;
+    for (enum api_class id = 0; id < API_CLASSES; id++)
+        if (api_class_has(id, API_WRITES_KEYS)) writes += RATE(on, calls.of[id].ended);
 
     /* Requests may keep the node busy without any of them being slow enough for the log. */
     const Cetcdpb__Load *load = on->member->last_clients == NULL ? NULL : on->member->last_clients->load;
@@ -242,8 +246,8 @@ void gather_member_load(const struct gathering *on)
 
     bool hurts = MEMBERS_WITH(on, SLOW) != 0,
          is_strained = hurts || HAS(on, CPU_HIGH) || member->waits.of[WAIT_ADMISSION] >= 0.5;
-    double logins = RATE(on, methods[SCRAPE_LOGIN].handled),
-           waiting = fmin(scrape_open(on->now, SCRAPE_LOGIN), scrape_open(on->first, SCRAPE_LOGIN));
+    double logins = RATE(on, calls.of[API_CLASS_LOGIN].ended),
+           waiting = fmin(scrape_open(on->now, API_CLASS_LOGIN), scrape_open(on->first, API_CLASS_LOGIN));
     if (hurts) gather_heavy_load(on);
 
     /* A throttled client still connects and asks to log in, at the pace of the rule's refusals. */
@@ -299,7 +303,7 @@ static struct reads large_reads(Cetcdpb__RequestKind *const *kinds, size_t count
     struct reads sum = {0};
     for (size_t i = 0; i < count; i++) {
         const Cetcdpb__Load *load = kinds[i]->load;
-        bool is_read = string_starts_with(kinds[i]->method, "Range") || strcmp(kinds[i]->method, "Txn") == 0;
+        bool is_read = api_method_has(api_method_named(bytes_from_string(kinds[i]->method)), API_READS_KEYS);
         if (!is_read || measure_of(load, MEASURE_OUT) < measure_of(load, MEASURE_CALLS) * READ_LARGE)
             continue;
         sum.bytes += measure_of(load, MEASURE_OUT);
@@ -373,7 +377,7 @@ static double sent_to_readers(const struct gathering *on)
         return fmin(sent, large_reads(list->requests, list->n_requests).bytes);
 
     bool sends_snapshot =
-        on->now->methods[SCRAPE_SNAPSHOT].started > on->first->methods[SCRAPE_SNAPSHOT].handled;
+        on->now->calls.of[API_CLASS_SNAPSHOT].begun > on->first->calls.of[API_CLASS_SNAPSHOT].ended;
     return sends_snapshot || RATE(on, watch_events) * EVENT_LARGE > sent ? 0 : sent;
 }
 
@@ -395,8 +399,8 @@ static void gather_sums(const struct gathering *on)
     EACH_MEMBER (each, on) {
         if (!each->member->is_up || isnan(each->member->sent_rate)) continue;
         sent += sent_to_readers(each);
-        double before = each->first->ranges - each->first->own_reads;
-        double after = fmax(each->now->ranges - each->now->own_reads, before);
+        double before = scrape_ended(each->first, API_CLASS_READ) - each->first->own_reads;
+        double after = fmax(scrape_ended(each->now, API_CLASS_READ) - each->now->own_reads, before);
         answers += fmax(0, scrape_rate(before, after, each->now->at - each->first->at));
         grants = fmax(grants, each->member->grant_rate);
         expiries = fmax(expiries, RATE(each, leases_expired));
@@ -425,10 +429,11 @@ static void gather_compactions(const struct gathering *on)
     double seen = 0, seconds = 0, usual = 0;
     EACH_MEMBER (each, on) {
         if (each->now == NULL) continue;
-        seen += each->now->methods[SCRAPE_COMPACT].succeeded - each->first->methods[SCRAPE_COMPACT].succeeded;
+        seen += each->now->calls.of[API_CLASS_COMPACT].succeeded -
+                each->first->calls.of[API_CLASS_COMPACT].succeeded;
         seconds = fmax(seconds, gather_span(each));
-        if (each->now->methods[SCRAPE_COMPACT].succeeded >= 5)
-            usual += each->now->methods[SCRAPE_COMPACT].succeeded / model_uptime(on->model, each->member);
+        if (each->now->calls.of[API_CLASS_COMPACT].succeeded >= 5)
+            usual += each->now->calls.of[API_CLASS_COMPACT].succeeded / model_uptime(on->model, each->member);
     }
 
     double rate = seen >= 2 ? seen / seconds : seen >= 1 ? usual : 0;
@@ -460,8 +465,9 @@ static void gather_locks(const struct gathering *on)
 
     EACH_MEMBER (each, on) {
         if (each->now == NULL) continue;
-        waiting += fmin(scrape_open(each->now, SCRAPE_LOCK), scrape_open(each->first, SCRAPE_LOCK));
-        passed += each->now->methods[SCRAPE_LOCK].succeeded - each->first->methods[SCRAPE_LOCK].succeeded;
+        waiting += fmin(scrape_open(each->now, API_CLASS_LOCK), scrape_open(each->first, API_CLASS_LOCK));
+        passed +=
+            each->now->calls.of[API_CLASS_LOCK].succeeded - each->first->calls.of[API_CLASS_LOCK].succeeded;
         seconds = fmax(seconds, gather_span(each));
     }
 

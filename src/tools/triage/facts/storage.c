@@ -284,8 +284,8 @@ static void gather_remedies(const struct gathering *on, double goal, enum measur
     ADD_FACT(on, QUOTA_RAISED, .text = TEXT("%.0f", raised));
     if ((double)member->db_size > 1.5 * others + MIB)
         ADD_FACT(on, GROWS_ALONE, .value = (double)member->db_size, .text = units_bytes(others).text);
-    if (on->now != NULL && scrape_open(on->now, SCRAPE_SNAPSHOT) > 0 &&
-        scrape_open(on->first, SCRAPE_SNAPSHOT) > 0)
+    if (on->now != NULL && scrape_open(on->now, API_CLASS_SNAPSHOT) > 0 &&
+        scrape_open(on->first, API_CLASS_SNAPSHOT) > 0)
         ADD_FACT(on, SNAPSHOT_OPEN);
 
     if (held == MEASURE_LEASES)

@@ -1,5 +1,6 @@
 #include "tools/triage/past/event.h"
 
+#include "api/method.h"
 #include "base/array.h"
 #include "base/crc32c.h"
 #include "base/duration.h"
@@ -227,15 +228,17 @@ static void read_slow_call(struct classifier *classifier, const struct log_line 
     enum event_kind failure =
         has_failed ? kind_of_failure(classifier, error != line->message ? error : result, &event->sign)
                    : EVENT_NONE;
+    const struct api_method *method = api_method_in_text(result);
+    bool names_keys = api_method_has(method, API_READS_KEYS | API_WRITES_KEYS);
 
     if (failure != EVENT_NONE)
         event->kind = failure;
-    else if (has(result, "Lock/Lock|Election/Campaign|Maintenance/")) /* these are meant to take long */
+    else if (api_method_has(method, API_MAY_TAKE_LONG))
         event->kind = EVENT_NONE;
     else if (number_after(result, "size:") >= LARGE_READ_BYTES ||
              number_after(result, "response_count:") >= LARGE_READ_KEYS)
         event->kind = EVENT_LARGE_READ;
-    else if (!event->is_mild && has(result, ".KV/") && strcmp(FIELD("", "response size"), "0") == 0)
+    else if (!event->is_mild && names_keys && strcmp(FIELD("", "response size"), "0") == 0)
         event->kind = EVENT_FAILED_CALL; /* even an empty response has a header */
     event->is_mild &= event->kind != EVENT_QUOTA && event->kind != EVENT_CORRUPT;
 }
