@@ -158,7 +158,7 @@ void ports_make(struct port ports[PROTECTIONS], struct port port, const struct t
 {
     ports[PROTECTION_NONE] = port;
     if (tls == NULL) return;
-    port.security = tls_security(tls);
+    port.tls = tls;
     ports[PROTECTION_TLS] = port;
     port.plain_too = true;
     ports[PROTECTION_EITHER] = port;

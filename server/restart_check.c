@@ -26,8 +26,7 @@ static void stamp_file(void *stamp, const char *path, struct validity validity)
  * changed certificates and warns of unusable ones. */
 static uint64_t stamp_files(const struct options *options, const struct security *security)
 {
-    const struct tls *const all[] = {security->client, security->client_http, security->metrics,
-                                     security->peer};
+    const struct tls *const all[] = {security->client, security->metrics, security->peer};
     uint64_t stamp = 0;
     for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++)
         if (all[i] != NULL) tls_visit_files(all[i], stamp_file, &stamp);

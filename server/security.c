@@ -233,14 +233,12 @@ static struct error *make_tls(const struct side *side, struct tls_config config,
     return tls_new(&config, tls);
 }
 
-static struct error *make_server(const struct side *side, enum tls_alpn alpn, bool check_address,
-                                 struct tls **tls)
+static struct error *make_server(const struct side *side, bool check_address, struct tls **tls)
 {
     struct tls_config config = config_of(side, TLS_SERVER);
     config.crl_file = side->tls->crl_file;
     config.require_certificate = side->tls->client_cert_auth || string_is_set(side->tls->trusted_ca_file);
     config.check_address = check_address && !side->tls->skip_san_verification;
-    config.alpn = alpn;
     return make_tls(side, config, tls);
 }
 
@@ -259,14 +257,12 @@ static struct error *client_side(struct security *security, struct side *side)
                           "HTTPS scheme",
                           secure);
     if (error == NULL && secure != NULL) error = check_side(side);
-    if (error == NULL && secure != NULL) error = make_server(side, TLS_ALPN_H2, false, &security->client);
-    if (error == NULL && any_secure(options->listen_client_http_urls))
-        error = make_server(side, TLS_ALPN_NONE, false, &security->client_http);
+    if (error == NULL && secure != NULL) error = make_server(side, false, &security->client);
     if (error == NULL && any_secure(options->listen_metrics_urls))
         error = is_empty(side)
                     ? error_new(ERROR_INVALID, "client TLS key/cert (--cert-file, --key-file) must "
                                                "be provided for metrics secure url")
-                    : make_server(side, TLS_ALPN_NONE, true, &security->metrics);
+                    : make_server(side, true, &security->metrics);
     free(secure);
     return error;
 }
@@ -297,7 +293,7 @@ static struct error *peer_side(struct security *security, struct side *side)
             error_new(ERROR_INVALID, "cannot listen on TLS for %s: KeyFile and CertFile are not presented",
                       secure + strlen("https:") + (strncmp(secure + strlen("https:"), "//", 2) == 0 ? 2 : 0));
     if (error == NULL && (secure != NULL || !is_empty(side))) error = check_side(side);
-    if (error == NULL && secure != NULL) error = make_server(side, TLS_ALPN_NONE, true, &security->peer);
+    if (error == NULL && secure != NULL) error = make_server(side, true, &security->peer);
     if (error == NULL) error = peer_dial(security, side);
     free(secure);
     return error;
@@ -332,7 +328,6 @@ struct error *security_init(struct security *security, const struct options *opt
 void security_deinit(struct security *security)
 {
     tls_free(security->client);
-    tls_free(security->client_http);
     tls_free(security->metrics);
     tls_free(security->peer);
     tls_free(security->dial);

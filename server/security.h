@@ -12,8 +12,8 @@
 #include "tls/tls.h"
 
 struct security {
-    /* For listening; NULL: no URL uses it. client_http is for URLs that serve only HTTP. */
-    struct tls *client, *client_http, *metrics, *peer;
+    /* For listening; NULL: no URL uses it. */
+    struct tls *client, *metrics, *peer;
     struct tls *dial; /* for connecting to other members */
 };
 

@@ -276,7 +276,7 @@ static void make_io(struct server *server)
         struct port port = {.http = io->http,
                             .router = &io->client_router,
                             .early_router = &io->early_router};
-        ports_make(io->ports[TRAFFIC_HTTP], port, security->client_http);
+        ports_make(io->ports[TRAFFIC_HTTP], port, security->client);
         port.grpc = io->grpc;
         ports_make(io->ports[TRAFFIC_GRPC_HTTP], port, security->client);
         ports_make(io->ports[TRAFFIC_GRPC],
@@ -385,8 +385,8 @@ static void connect_metrics(struct server *server)
     metric_set(&server->metrics.disk_space, -1);
     server->metrics.started_at = clock_wall();
     const struct security *security = &server->security;
-    const struct tls *tls[METRICS_TLS_MAX] = {security->client, security->client_http, security->metrics,
-                                              security->peer, security->dial};
+    const struct tls *tls[METRICS_TLS_MAX] = {security->client, security->metrics, security->peer,
+                                              security->dial};
     memcpy(server->metrics.tls, tls, sizeof(tls));
     if (server->options->max_concurrent_streams < UINT32_MAX)
         server->gateway_limit = gateway_limit_new((uint32_t)server->options->max_concurrent_streams);

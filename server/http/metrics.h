@@ -21,7 +21,7 @@
 #include "wal/snap.h"
 #include "wal/wal.h"
 
-enum { METRICS_TLS_MAX = 5 };
+enum { METRICS_TLS_MAX = 4 };
 
 /* The sources of the values; all borrowed. The gRPC metrics of all loops are summed. */
 struct metrics_sources {

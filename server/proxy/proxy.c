@@ -249,18 +249,16 @@ static struct error *serve(struct proxy *proxy, const struct proxy_config *confi
     struct http1_server *http =
         http1_server_new(proxy->loop, &(const struct http1_server_config){.logger = proxy->logger});
     const struct http_router *router = status_router_new(proxy, grpc, config->enable_pprof);
-    const struct transport_security *security = config->tls == NULL ? NULL : tls_security(config->tls);
 
     static struct port clients, metrics;
-    clients = (struct port){.grpc = grpc, .http = http, .router = router, .security = security};
+    clients = (struct port){.grpc = grpc, .http = http, .router = router, .tls = config->tls};
     TRY(listen_on(proxy, config->listen_address, &clients));
     log_info(proxy->logger, "listening for gRPC proxy client requests",
              LOG_STRING("address", config->listen_address));
 
     if (*config->metrics_address == '\0') return NULL;
-    metrics = (struct port){.http = http,
-                            .router = router,
-                            .security = config->metrics_are_secure ? security : NULL};
+    metrics =
+        (struct port){.http = http, .router = router, .tls = config->metrics_are_secure ? config->tls : NULL};
     TRY(listen_on(proxy, config->metrics_address, &metrics));
     log_info(proxy->logger, "gRPC proxy listening for metrics",
              LOG_STRING("address", config->metrics_address));

@@ -216,7 +216,6 @@ static struct error *set_tls(struct command *command)
         .crl_file = text(command, "client-crl-file"),
         .require_certificate = is_given(command, "trusted-ca-file"),
         .cipher_suites = arena_join(command->memory, suites->list, suites->list_size, ","),
-        .alpn = TLS_ALPN_H2,
         .kind = "client",
         .logger = command->config.logger,
     };

@@ -6,6 +6,7 @@
 #include "base/memory.h"
 #include "net/early_probe.h"
 #include "net/seats.h"
+#include "tls/tls.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -103,8 +104,7 @@ static void on_read(void *context, struct bytes bytes)
         assert(all.size <= SNIFF_MAX);
         bytes_copy(sniffer->seen, all);
         sniffer->size = all.size;
-    } else if (guess == GUESS_NOTHING && sniffer->port->security != NULL &&
-               all.data[0] == TLS_HANDSHAKE_RECORD) {
+    } else if (guess == GUESS_NOTHING && sniffer->port->tls != NULL && all.data[0] == TLS_HANDSHAKE_RECORD) {
         secure(sniffer, all);
     } else {
         choose(sniffer, guess, all);
@@ -163,7 +163,8 @@ static void end_heaviest_handshake(struct port *port)
 static void encrypt(struct sniffer *sniffer)
 {
     struct port *port = sniffer->port;
-    const struct transport_security *security = port->security;
+    const struct transport_security *security =
+        port->grpc != NULL ? tls_security(port->tls) : tls_http1_security(port->tls);
     if (port->handshakes.count == PORT_HANDSHAKES_MAX) end_heaviest_handshake(port);
     sniffer->transport = security->secure(security->context, sniffer->transport, NULL);
     count_handshake(sniffer);
@@ -189,7 +190,7 @@ static void release(struct sniffer *sniffer)
     sniffer->is_held = false;
     transport_set_handler(sniffer->transport, &sniffer_handler, sniffer);
     if (held.size >= HELD_MAX) transport_read_start(sniffer->transport);
-    if (sniffer->port->security != NULL && !sniffer->port->plain_too)
+    if (sniffer->port->tls != NULL && !sniffer->port->plain_too)
         secure(sniffer, buf_bytes(&held));
     else if (held.size > 0)
         on_read(sniffer, buf_bytes(&held));
@@ -218,7 +219,7 @@ void port_accept(struct port *port, struct transport *transport)
     sniffer->timer.run = on_timeout;
     LIST_INSERT_HEAD(&port->sniffers, sniffer, link);
     sniffer->is_held = port->early_router != NULL;
-    if (port->security != NULL && !port->plain_too && !sniffer->is_held) {
+    if (port->tls != NULL && !port->plain_too && !sniffer->is_held) {
         encrypt(sniffer);
     } else {
         int64_t timeout = port->first_bytes_timeout != 0 ? port->first_bytes_timeout : DEFAULT_TIMEOUT;

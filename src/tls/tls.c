@@ -149,9 +149,9 @@ static bool is_offered(const unsigned char *offered, unsigned size, const char *
 static int on_protocols(SSL *connection, const unsigned char **chosen, unsigned char *chosen_size,
                         const unsigned char *offered, unsigned size, void *context)
 {
-    const struct tls *tls = context;
+    (void)context;
     bool h2 = is_offered(offered, size, "h2");
-    if (h2 && tls->alpn == TLS_ALPN_H2) {
+    if (h2 && handshake_of(connection)->alpn == TLS_ALPN_H2) {
         *chosen = protocol_h2 + 1;
         *chosen_size = sizeof(protocol_h2) - 1;
         return SSL_TLSEXT_ERR_OK;
@@ -355,7 +355,7 @@ static void set_callbacks(struct tls *tls)
                        NULL);
     SSL_CTX_set_client_hello_cb(context, on_client_hello, tls);
     SSL_CTX_set_tlsext_servername_callback(context, on_server_name);
-    SSL_CTX_set_alpn_select_cb(context, on_protocols, tls);
+    SSL_CTX_set_alpn_select_cb(context, on_protocols, NULL);
 }
 
 static void set_protocol(struct tls *tls)
@@ -425,7 +425,7 @@ struct error *tls_new(const struct tls_config *config, struct tls **out)
     tls->require_certificate = config->require_certificate;
     tls->check_address = config->check_address;
     tls->skip_verify = config->skip_verify;
-    tls->alpn = config->alpn;
+    tls->alpn = config->role == TLS_SERVER ? TLS_ALPN_H2 : config->alpn;
     tls->minimum = config->minimum;
     tls->maximum = config->maximum;
     tls->server_name = string_is_set(config->server_name) ? mem_strdup(config->server_name) : NULL;

@@ -52,10 +52,10 @@ struct tls_config {
     const char *allowed_hostnames;     /* the other side's certificate must match one of them */
     enum tls_version minimum, maximum; /* defaults: 1.2 and the newest */
     const char *cipher_suites;         /* for TLS 1.2, by Go's names (tls_ciphers.h); none: Go's defaults */
-    enum tls_alpn alpn;
-    const char *kind;            /* "client" or "peer", for log messages */
-    int64_t handshake_timeout;   /* ns; 0: 10 s */
-    const struct logger *logger; /* borrowed; NULL: log_discard */
+    enum tls_alpn alpn;                /* client; a server's is chosen for each connection, by grpc/port.h */
+    const char *kind;                  /* "client" or "peer", for log messages */
+    int64_t handshake_timeout;         /* ns; 0: 10 s */
+    const struct logger *logger;       /* borrowed; NULL: log_discard */
 };
 
 /* Reads the files. Error texts match etcd's. Any thread. */
@@ -65,7 +65,7 @@ struct error *tls_new(const struct tls_config *config, struct tls **tls) __attri
 void tls_free(struct tls *tls) __asm__("net_tls_free");
 /* Borrowed from `tls`. Any thread. */
 const struct transport_security *tls_security(const struct tls *tls) __attribute__((returns_nonnull));
-/* Like tls_security but with TLS_ALPN_HTTP1, for client connections that use HTTP/1. */
+/* Like tls_security but with TLS_ALPN_HTTP1, for connections that use HTTP/1. A server then never selects h2. */
 const struct transport_security *tls_http1_security(const struct tls *tls) __attribute__((returns_nonnull));
 
 /* Converts "", "TLS1.2" or "TLS1.3"; returns false for any other text. "" means TLS_VERSION_DEFAULT. */

@@ -42,8 +42,7 @@ static void prepare(void)
     authority_deinit(&authority);
     const struct tls_config server = {.role = TLS_SERVER,
                                       .certificate_file = certificate_file,
-                                      .key_file = key_file,
-                                      .alpn = TLS_ALPN_H2};
+                                      .key_file = key_file};
     const struct tls_config client = {.role = TLS_CLIENT,
                                       .authorities_file = authority_file,
                                       .alpn = TLS_ALPN_H2};

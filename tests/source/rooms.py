@@ -35,7 +35,7 @@ src/sim                  base api raft fs wal bolt backend mvcc watch cluster no
 src/net                  base
 src/tls                  base net
 src/http                 base net
-src/grpc                 base net http
+src/grpc                 base net tls http
 src/client               base api net tls grpc
 src/flight               base api fs
 server/process           base fs

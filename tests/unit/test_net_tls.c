@@ -24,6 +24,7 @@
 static char directory[] = "/tmp/test_net_tls.XXXXXX";
 static struct authority authority, other_authority;
 static char logged[4096];
+static bool server_speaks_h2 = true;
 
 /* The path of a file in the test's directory. Only the last eight results stay valid. */
 static const char *file(const char *name)
@@ -133,7 +134,8 @@ static void on_free(void *context)
 
 static void end_start(struct pair *pair, struct end *end, const struct tls *tls, const char *server_name)
 {
-    const struct transport_security *security = tls_security(tls);
+    const struct transport_security *security =
+        server_name == NULL && !server_speaks_h2 ? tls_http1_security(tls) : tls_security(tls);
     end->inner = transport_memory_new(pair->loop);
     end->inner->on_free = on_free;
     end->inner->on_free_context = end;
@@ -186,7 +188,6 @@ static struct tls_config server_config(void)
     return (struct tls_config){.role = TLS_SERVER,
                                .certificate_file = certificate,
                                .key_file = key,
-                               .alpn = TLS_ALPN_H2,
                                .kind = "client",
                                .logger = &logger};
 }
@@ -480,8 +481,9 @@ static void test_refused_servers(void **state)
     refused(&server, &client, "server.test", "remote error: tls: bad certificate",
             "x509: certificate has expired or is not yet valid: current time ");
     server = server_config();
-    server.alpn = TLS_ALPN_NONE;
+    server_speaks_h2 = false;
     refused(&server, &client, "server.test", NULL, "missing selected ALPN property");
+    server_speaks_h2 = true;
 }
 
 static void test_one_name_for_all(void **state)
@@ -655,7 +657,7 @@ static void test_too_many_handshakes(void **state)
     struct loop *loop = loop_new();
     struct tls_config config = server_config();
     struct tls *tls = tls_of(&config);
-    struct port port = {.security = tls_security(tls)};
+    struct port port = {.tls = tls};
     size_t open_count = 0;
     logged[0] = 0;
     for (size_t i = 0; i < PORT_HANDSHAKES_MAX + 3; i++) {
