@@ -81,10 +81,6 @@ AS_IF([test -z "$INFOCMP"], [MISSING([infocmp], [ncurses-bin], [ncurses])])
 NEED_LIBRARY([READLINE], [readline], [libreadline-dev], [readline-devel])
 PKG_CHECK_MODULES([CMOCKA], [cmocka], [],
   [AC_MSG_WARN([cmocka is missing (libcmocka-dev or libcmocka-devel): the programs can be built, the tests cannot])])
-net_saved_CPPFLAGS=$CPPFLAGS
-CPPFLAGS="$CPPFLAGS $NGHTTP2_CFLAGS"
-AC_CHECK_DECLS([nghttp2_option_set_stream_reset_rate_limit], [], [], [[#include <nghttp2/nghttp2.h>]])
-CPPFLAGS=$net_saved_CPPFLAGS
 AC_CHECK_HEADERS([uthash.h], [], [MISSING([uthash.h], [uthash-dev], [uthash-devel])])
 
 dnl llhttp is a library of its own where the system has it (Debian: libllhttp-dev). Older systems have its sources in node-llhttp, and

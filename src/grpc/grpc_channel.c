@@ -5,6 +5,7 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "grpc/grpc_client_internal.h"
+#include "http/http2_option.h"
 #include "net/address.h"
 #include "net/early_probe.h"
 
@@ -510,17 +511,14 @@ static void channel_session_setup(struct grpc_channel *channel)
 {
     int status = nghttp2_session_callbacks_new(&channel->callbacks);
     assert(status == 0);
+    (void)status;
     nghttp2_session_callbacks_set_send_callback(channel->callbacks, on_send);
     nghttp2_session_callbacks_set_send_data_callback(channel->callbacks, on_send_data);
     nghttp2_session_callbacks_set_on_header_callback(channel->callbacks, on_header);
     nghttp2_session_callbacks_set_on_data_chunk_recv_callback(channel->callbacks, on_data_chunk);
     nghttp2_session_callbacks_set_on_frame_recv_callback(channel->callbacks, on_frame);
     nghttp2_session_callbacks_set_on_stream_close_callback(channel->callbacks, on_stream_close);
-    status = nghttp2_option_new(&channel->option);
-    assert(status == 0);
-    (void)status;
-    nghttp2_option_set_no_auto_window_update(channel->option, 1);
-    nghttp2_option_set_no_closed_streams(channel->option, 1);
+    channel->option = http2_option_new();
 }
 
 static char *host_of(const char *address)

@@ -7,13 +7,12 @@
  * frames go directly into the transport's output chain, large messages by reference, and leave in a single
  * system call. If the transport is full, both the session and the reading of input pause.
  */
-#include "base/duration.h"
-#include "base/prefetch.h"
-#include "config.h"
-
 #include "base/container.h"
+#include "base/duration.h"
 #include "base/memory.h"
+#include "base/prefetch.h"
 #include "grpc/grpc_internal.h"
+#include "http/http2_option.h"
 #include "http/http2_output.h"
 
 #include <assert.h>
@@ -45,6 +44,7 @@ static const struct {
     [ABUSE_PING] = {1000, 100, "PING frames"},                        /* 9: Go, while it reads much */
     [ABUSE_EMPTY_DATA] = {1000, 100, "empty DATA frames"},            /* none */
     [ABUSE_PRIORITY] = {5000, 1000, "PRIORITY frames"},               /* none */
+    [ABUSE_EXTENSION] = {5000, 1000, "frames of unknown types"},      /* none */
     [ABUSE_OUR_RESET] = {5000, 1000, "streams that had to be reset"}, /* none */
 };
 
@@ -642,9 +642,6 @@ static void on_control_frame(struct grpc_connection *connection, const nghttp2_f
         if (!ack) acknowledge_ping(connection, frame->ping.opaque_data);
         if (!ack) on_client_ping(connection);
         break;
-    case NGHTTP2_PRIORITY:
-        connection_allow(connection, ABUSE_PRIORITY);
-        break;
     default:
         break;
     }
@@ -653,14 +650,10 @@ static void on_control_frame(struct grpc_connection *connection, const nghttp2_f
 static int on_frame(nghttp2_session *session, const nghttp2_frame *frame, void *user_data)
 {
     struct grpc_connection *connection = user_data;
-    if (frame->hd.type == NGHTTP2_DATA || frame->hd.type == NGHTTP2_HEADERS) {
-        bool empty = frame->hd.type == NGHTTP2_DATA && frame->hd.length == frame->data.padlen &&
-                     !(frame->hd.flags & NGHTTP2_FLAG_END_STREAM);
-        if (empty) connection_allow(connection, ABUSE_EMPTY_DATA);
+    if (frame->hd.type == NGHTTP2_DATA || frame->hd.type == NGHTTP2_HEADERS)
         on_stream_frame(session, frame);
-    } else {
+    else
         on_control_frame(connection, frame);
-    }
     /* An error stops the session in the middle of its input. */
     return connection->closing ? NGHTTP2_ERR_CALLBACK_FAILURE : 0;
 }
@@ -717,16 +710,30 @@ static bool input_failed(struct grpc_connection *connection, int status)
     return true;
 }
 
+static void charge(struct grpc_connection *connection, enum abuse kind, size_t frames)
+{
+    while (frames > 0 && connection_allow(connection, kind)) frames--;
+}
+
+/* Charges the idle frames that the input has counted since the last call. */
+static void charge_idle_frames(struct grpc_connection *connection)
+{
+    struct http2_idle_frames *idle = &connection->input.idle;
+    charge(connection, ABUSE_EMPTY_DATA, idle->empty_data);
+    charge(connection, ABUSE_PRIORITY, idle->priorities);
+    charge(connection, ABUSE_EXTENSION, idle->extensions);
+    *idle = (struct http2_idle_frames){0};
+}
+
 /* Passes up to FRAMES_PER_TURN frames to the session, and returns the rest. */
 static struct bytes read_frames(struct grpc_connection *connection, struct bytes bytes)
 {
     connection->input.frames_left = FRAMES_PER_TURN;
     while (bytes.size > 0 && connection->input.frames_left > 0 && !connection->closing) {
         struct bytes next = http2_input_next(&connection->input, &bytes);
-        if (connection->input.is_flooded) {
-            reject_excess(connection, "CONTINUATION frames");
-            return BYTES_EMPTY;
-        }
+        if (connection->input.is_flooded) reject_excess(connection, "CONTINUATION frames");
+        charge_idle_frames(connection);
+        if (connection->closing) return BYTES_EMPTY;
         if (next.size == 0) continue;
         ssize_t used = nghttp2_session_mem_recv(connection->session, next.data, next.size);
         if (used < 0 && !connection->closing && !input_failed(connection, (int)used)) return BYTES_EMPTY;
@@ -789,18 +796,9 @@ nghttp2_session_callbacks *connection_callbacks_new(void)
 
 nghttp2_option *connection_option_new(void)
 {
-    nghttp2_option *option;
-    int status = nghttp2_option_new(&option);
-    assert(status == 0);
-    (void)status;
-    nghttp2_option_set_no_auto_window_update(option, 1);
+    nghttp2_option *option = http2_option_new();
     nghttp2_option_set_no_auto_ping_ack(option, 1);
-    nghttp2_option_set_no_closed_streams(option, 1);
     nghttp2_option_set_no_http_messaging(option, 1); /* see request_header */
-#if HAVE_DECL_NGHTTP2_OPTION_SET_STREAM_RESET_RATE_LIMIT
-    /* GIVEN_UP_MAX limits resets instead. */
-    nghttp2_option_set_stream_reset_rate_limit(option, UINT32_MAX, UINT32_MAX);
-#endif
     return option;
 }
 

@@ -2,17 +2,42 @@
 
 #include <nghttp2/nghttp2.h>
 
-/* Returns how many bytes of a frame are needed to decide whether to drop it. */
+static size_t payload_size(const uint8_t *frame)
+{
+    return (size_t)frame[0] << 16 | (size_t)frame[1] << 8 | frame[2];
+}
+
+/* The first byte of such a frame's payload is the size of its padding. */
+static bool is_padded_data(const uint8_t *frame)
+{
+    return frame[3] == NGHTTP2_DATA && (frame[4] & NGHTTP2_FLAG_PADDED) != 0 && payload_size(frame) > 0;
+}
+
+/* Returns how many bytes of a frame are needed to judge it, given its first `size` bytes. */
 static size_t needed(const uint8_t *frame, size_t size)
 {
-    return size >= HTTP2_HEAD_SIZE && frame[3] == NGHTTP2_RST_STREAM ? HTTP2_RESET_SIZE : HTTP2_HEAD_SIZE;
+    if (size < HTTP2_HEAD_SIZE) return HTTP2_HEAD_SIZE;
+    if (frame[3] == NGHTTP2_RST_STREAM) return HTTP2_RESET_SIZE;
+    return is_padded_data(frame) ? HTTP2_HEAD_SIZE + 1 : HTTP2_HEAD_SIZE;
+}
+
+static void count_if_idle(struct http2_idle_frames *idle, const uint8_t *frame)
+{
+    if (frame[3] == NGHTTP2_DATA) {
+        size_t padding = is_padded_data(frame) ? 1U + frame[HTTP2_HEAD_SIZE] : 0;
+        if (payload_size(frame) == padding && !(frame[4] & NGHTTP2_FLAG_END_STREAM)) idle->empty_data++;
+    } else if (frame[3] == NGHTTP2_PRIORITY) {
+        idle->priorities++;
+    } else if (frame[3] > NGHTTP2_CONTINUATION) {
+        idle->extensions++;
+    }
 }
 
 /* Parses a complete frame header, given the first `size` bytes of the frame. Returns false to drop the
  * frame. */
 static bool begin_frame(struct http2_input *state, const uint8_t *frame, size_t size)
 {
-    size_t length = (size_t)frame[0] << 16 | (size_t)frame[1] << 8 | frame[2];
+    size_t length = payload_size(frame);
     uint32_t stream =
         (frame[5] & 0x7fU) << 24 | (uint32_t)frame[6] << 16 | (uint32_t)frame[7] << 8 | frame[8];
     if (frame[3] == NGHTTP2_RST_STREAM && length == 4 && stream > state->last_stream) return false;
@@ -20,6 +45,7 @@ static bool begin_frame(struct http2_input *state, const uint8_t *frame, size_t 
     if (frame[3] == NGHTTP2_HEADERS) state->continuations = 0;
     if (frame[3] == NGHTTP2_CONTINUATION && ++state->continuations > HTTP2_CONTINUATIONS_MAX)
         state->is_flooded = true;
+    count_if_idle(&state->idle, frame);
     size_t payload = size - HTTP2_HEAD_SIZE;
     state->left = length > payload ? length - payload : 0;
     return true;
@@ -54,7 +80,7 @@ struct bytes http2_input_next(struct http2_input *state, struct bytes *input)
             return bytes_of(data, at);
         }
         state->frames_left--;
-        size_t there = size - at, head = there < HTTP2_HEAD_SIZE ? HTTP2_HEAD_SIZE : needed(data + at, there);
+        size_t there = size - at, head = needed(data + at, there);
         if (there < head) {
             memcpy(state->held, data + at, there);
             state->held_size = there;

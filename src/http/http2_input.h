@@ -6,7 +6,9 @@
  * its headers are sent: several hundred in 20,000 calls with a deadline of 1 ms, 32 at a time.
  *
  * It also notices endless header blocks (CVE-2024-28182), which nghttp2 does only from 1.61 on or with a
- * distribution's patch. A session's callbacks cannot: they do not see the frames of a refused stream.
+ * distribution's patch, and counts the frames that carry nothing, so that the caller can end a flood of them. A
+ * session's callbacks cannot do either: they do not see the frames that nghttp2 ignores, such as those of a refused
+ * stream.
  */
 #ifndef HTTP_HTTP2_INPUT_H
 #define HTTP_HTTP2_INPUT_H
@@ -16,6 +18,14 @@
 enum { HTTP2_PREFACE_SIZE = 24, HTTP2_HEAD_SIZE = 9, HTTP2_RESET_SIZE = HTTP2_HEAD_SIZE + 4 };
 enum { HTTP2_CONTINUATIONS_MAX = 8 }; /* in one header block; the same as in nghttp2 */
 
+/* Frames that no request needs. Data and headers for a closed stream are not among them: the client may have sent
+ * those before it knew, and they cost us no more than those for an open one. */
+struct http2_idle_frames {
+    size_t empty_data; /* DATA frames that neither have data nor end their stream */
+    size_t priorities; /* PRIORITY frames */
+    size_t extensions; /* frames of types that RFC 9113 does not define */
+};
+
 struct http2_input {
     size_t left;                    /* remaining bytes of the preface or of the current frame's payload */
     uint32_t last_stream;           /* highest stream that was opened */
@@ -24,6 +34,8 @@ struct http2_input {
     size_t frames_left;   /* set by the caller, and counted down: no further frame begins at 0 */
     size_t continuations; /* CONTINUATION frames since the last HEADERS */
     bool is_flooded;      /* too many CONTINUATION frames: the caller must close the connection */
+
+    struct http2_idle_frames idle; /* counted up; the caller resets it */
 };
 
 static inline struct http2_input http2_input_begin(void)

@@ -395,22 +395,59 @@ static void thousands_of_streams_run_at_once(void **state)
 }
 
 /* nghttp2's client respects MAX_CONCURRENT_STREAMS: calls beyond the limit wait and are served later. */
+/* The response to each of these calls is on its way when the client resets the stream. */
+static void responses_to_cancelled_calls_do_not_end_the_connection(void **state)
+{
+    (void)state;
+    enum { ROUNDS = 30, CALLS = 500 };
+    struct fixture f = {0};
+    start(&f);
+    struct result bystander = {0};
+    struct grpc_client_call_options options = options_for("/test.T/Hold", &bystander);
+    request(&f, &options, BYTES_LITERAL("x"));
+
+    const struct grpc_part part = grpc_part_of_bytes(BYTES_LITERAL("x"));
+    for (int round = 1; round <= ROUNDS; round++) {
+        struct result results[CALLS] = {0};
+        struct grpc_client_call *calls[CALLS];
+        for (size_t i = 0; i < CALLS; i++) {
+            options = options_for("/test.T/Echo", &results[i]);
+            calls[i] = grpc_channel_request(f.channel, &options, &part, 1);
+        }
+        run_until(&f, &results[0].done);
+        for (size_t i = 0; i < CALLS; i++) {
+            if (!results[i].done) grpc_client_call_cancel(calls[i]);
+            release(&results[i]);
+        }
+        assert_false(bystander.done);
+    }
+
+    grpc_call_reply(service.held, blob_from(BYTES_LITERAL("still here")));
+    grpc_call_unref(service.held);
+    run_until(&f, &bystander.done);
+    expect(&bystander, GRPC_OK, "");
+    release(&bystander);
+    stop(&f);
+}
+
 static void calls_beyond_the_stream_limit_wait_their_turn(void **state)
 {
     (void)state;
     struct fixture f = {0};
     start_server(&f, (struct grpc_server_config){.max_concurrent_streams = 2});
     start_channel(&f, (struct grpc_channel_config){0});
-    struct result results[10] = {0};
-    for (size_t i = 0; i < 10; i++) {
+    enum { CALLS = 6000 }; /* more than nghttp2 1.71 lets wait by default */
+    struct result *results = mem_zalloc(CALLS, sizeof(*results));
+    for (size_t i = 0; i < CALLS; i++) {
         struct grpc_client_call_options options = options_for("/test.T/Echo", &results[i]);
         request(&f, &options, BYTES_LITERAL("x"));
     }
-    for (size_t i = 0; i < 10; i++) {
+    for (size_t i = 0; i < CALLS; i++) {
         run_until(&f, &results[i].done);
         expect(&results[i], GRPC_OK, "");
         release(&results[i]);
     }
+    free(results);
     stop(&f);
 }
 
@@ -600,6 +637,7 @@ int main(void)
         cmocka_unit_test(a_reader_that_stops_stops_the_sender_in_bounded_memory),
         cmocka_unit_test(a_handler_that_stops_stops_the_client),
         cmocka_unit_test(thousands_of_streams_run_at_once),
+        cmocka_unit_test(responses_to_cancelled_calls_do_not_end_the_connection),
         cmocka_unit_test(calls_beyond_the_stream_limit_wait_their_turn),
         cmocka_unit_test(a_graceful_end_lets_calls_finish_and_refuses_new_ones),
         cmocka_unit_test(a_hard_end_breaks_off_remaining_calls),

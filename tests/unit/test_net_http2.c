@@ -590,6 +590,53 @@ static void a_flood_of_empty_data_ends_the_connection(void **state)
     expect_calm(&peer, "empty DATA frames");
 }
 
+/* Returns once the server has answered stream 1 and reset it, although the request was not complete. */
+static void connect_and_be_refused(struct peer *peer)
+{
+    peer_connect(peer, (struct grpc_server_config){0}, NULL);
+    struct upload upload = {.open = true};
+    request(peer, "/test.T/No", grpc_headers, &upload);
+    exchange(peer);
+    assert_int_equal(peer->resets, 1);
+}
+
+/* A distant client has sent a whole window of a request before it learns of the refusal. */
+static void any_amount_of_data_may_follow_a_reset(void **state)
+{
+    (void)state;
+    static const uint8_t data[] = {0, 0, 1, NGHTTP2_DATA, 0, 0, 0, 0, 1, 'x'};
+    struct peer peer;
+    connect_and_be_refused(&peer);
+    send_frames(&peer, data, sizeof(data), 20000);
+
+    struct upload upload = {.rest = MESSAGE_ABC};
+    request(&peer, "/test.T/Echo", grpc_headers, &upload);
+    exchange(&peer);
+    assert_int_equal(peer.goaways, 0);
+    assert_true(bytes_equal(buf_bytes(&peer.data), MESSAGE_ABC));
+    peer_end(&peer);
+}
+
+static void floods_of_frames_that_nghttp2_ignores_end_the_connection(void **state)
+{
+    (void)state;
+    static const struct {
+        uint8_t frame[16];
+        const char *what;
+    } floods[] = {
+        {{0, 0, 0, NGHTTP2_DATA, 0, 0, 0, 0, 1}, "empty DATA frames"},
+        {{0, 0, 3, NGHTTP2_DATA, NGHTTP2_FLAG_PADDED, 0, 0, 0, 1, 2}, "empty DATA frames"},
+        {{0, 0, 5, NGHTTP2_PRIORITY, 0, 0, 0, 0, 1}, "PRIORITY frames"},
+        {{0, 0, 0, 0x42}, "frames of unknown types"},
+    };
+    for (size_t i = 0; i < sizeof(floods) / sizeof(floods[0]); i++) {
+        struct peer peer;
+        connect_and_be_refused(&peer);
+        send_frames(&peer, floods[i].frame, 9U + floods[i].frame[2], 100000);
+        expect_calm(&peer, floods[i].what);
+    }
+}
+
 /* A client can reset any number of calls, but reading pauses while too many of them are still being
  * processed. */
 static void reading_pauses_while_many_reset_calls_are_still_running(void **state)
@@ -920,6 +967,8 @@ int main(void)
         cmocka_unit_test(a_flood_of_settings_ends_the_connection),
         cmocka_unit_test(a_flood_of_pings_ends_the_connection_without_a_ping_policy),
         cmocka_unit_test(a_flood_of_empty_data_ends_the_connection),
+        cmocka_unit_test(any_amount_of_data_may_follow_a_reset),
+        cmocka_unit_test(floods_of_frames_that_nghttp2_ignores_end_the_connection),
         cmocka_unit_test(reading_pauses_while_many_reset_calls_are_still_running),
         cmocka_unit_test(endless_continuation_frames_end_the_connection),
         cmocka_unit_test(continuation_frames_are_limited_for_each_header_block),
