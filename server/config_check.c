@@ -57,12 +57,12 @@ static struct error *read_environment_file(const char *path, struct arena *arena
 {
     struct buf content = {0};
     struct error *error = fs_read_file(fs_real(), path, ENVIRONMENT_FILE_MAX, &content);
+    size_t size = content.size, first = variables->count;
     const char *text = arena_take_text(arena, &content);
-    size_t first = variables->count;
     if (error != NULL) return error;
-    if (string_starts_with(text, "\xef\xbb\xbf#")) text += strcspn(text, "#");
-    if (string_starts_with(text, "\xef\xbb\xbf"))
-        return error_new(ERROR_INVALID, "%s begins with a byte order mark; save it without one", path);
+    if (strlen(text) != size)
+        return error_new(ERROR_INVALID, "%s has a zero byte, so systemd rejects it; save it as UTF-8 text",
+                         path);
 
     struct command_line_doubt doubt = command_line_read_variables(arena, text, variables);
     if (doubt.advice != NULL && variables->count == first)

@@ -1,6 +1,7 @@
 #include "base/command_line.h"
 
 #include "base/cstring.h"
+#include "base/text.h"
 
 #include <ctype.h>
 
@@ -52,6 +53,13 @@ static void add_text(struct splitter *splitter, struct bytes text)
 /* Handles quotes, backslashes and blanks, which all syntaxes share. Returns the number of bytes consumed. */
 static size_t take_plain(struct splitter *splitter, const char *at)
 {
+    /* For systemd, a backslash never joins lines here, and is dropped at the very end. */
+    if (at[0] == '\\' && splitter->syntax == SYNTAX_SYSTEMD) {
+        struct bytes escaped = bytes_of(at + 1, at[1] != 0);
+        add_text(splitter, escaped);
+        return 1 + escaped.size;
+    }
+
     bool escapes =
         at[0] == '\\' && at[1] != 0 && (splitter->quote != '\'' || splitter->syntax != SYNTAX_SHELL);
     if (escapes) {
@@ -126,7 +134,12 @@ void command_line_split(struct arena *arena, const char *text, enum command_synt
 
 /* ---- Environment files ---- */
 
-#define LINE_ENDS "\r\n"
+#define LINE_ENDS       "\r\n"
+#define BYTE_ORDER_MARK "\xef\xbb\xbf"
+
+enum {
+    VARIABLE_MAX = 128 * 1024
+}; /* Linux's MAX_ARG_STRLEN with pages of 4 KiB; it includes the final zero */
 
 /* Appends what stands between quotes, and returns its end. */
 static const char *read_quoted(const char *at, struct buf *out, const char **advice)
@@ -156,7 +169,7 @@ static const char *read_value(const char *at, struct buf *out, const char **advi
             break;
         }
         bool escapes = *at == '\\';
-        if (escapes && *++at == 0) break;
+        if (escapes && *++at == 0) return at;
         if (strchr(LINE_ENDS, *at) == NULL) buf_append_byte(out, (uint8_t)*at);
         if (escapes || !isblank((unsigned char)*at)) kept = out->size;
     }
@@ -164,25 +177,78 @@ static const char *read_value(const char *at, struct buf *out, const char **advi
     return at;
 }
 
+/* systemd's UTF-8 also excludes the noncharacters of Unicode. */
+static bool is_utf8_for_systemd(struct bytes text)
+{
+    while (text.size > 0) {
+        uint32_t code_point;
+        size_t size = text_utf8_decode(text, &code_point);
+        if (size == 0) return false;
+        if ((code_point >= 0xfdd0 && code_point <= 0xfdef) || (code_point & 0xfffe) == 0xfffe) return false;
+        bytes_take(&text, size);
+    }
+    return true;
+}
+
+static bool is_blank_or_comment(const char *line)
+{
+    line += strspn(line, " \t");
+    return *line == 0 || strchr("#;" LINE_ENDS, *line) != NULL;
+}
+
+/* Returns the end of the comment. Before version 254, a backslash in it escapes any character, also the line's end. */
+static const char *skip_comment(const char *at, const char **advice)
+{
+    bool is_escaped = false;
+    for (; *at != 0 && strchr(LINE_ENDS, *at) == NULL; at++) is_escaped = *at == '\\' && !is_escaped;
+    if (is_escaped && *at != 0 && !is_blank_or_comment(at + 1))
+        *advice = "remove the backslash, or systemd before version 254 takes the next line for a comment";
+    return at;
+}
+
 /* Returns the end of the line. `item` stays empty unless it is an assignment. */
 static const char *read_line(const char *at, struct buf *item, const char **advice)
 {
+    if (*at == '#' || *at == ';') return skip_comment(at, advice);
     if (string_starts_with(at, "export ")) {
         *advice = "remove \"export\", or systemd ignores the line";
         at += strlen("export") + strspn(at + strlen("export"), " ");
     }
     size_t size = name_size(at);
     const char *equals = at + size + strspn(at + size, " \t");
-    if (size == 0 || *equals != '=') {
-        if (*at != '#' && *at != ';') *advice = "write NAME=VALUE, or systemd ignores the line";
-        at += strcspn(at, LINE_ENDS);
-        if (string_starts_with(at - 1, "\\\n") && name_size(at + 1) > 0)
-            *advice = "remove the backslash, or systemd before version 254 takes the next line for a comment";
-        return at;
+    if (size == 0 || isdigit((unsigned char)*at) || *equals != '=') {
+        *advice = "write NAME=VALUE, or systemd ignores the line";
+        return at + strcspn(at, LINE_ENDS);
     }
 
     buf_printf(item, "%.*s=", (int)size, at);
-    return read_value(equals + 1, item, advice);
+    const char *end = read_value(equals + 1, item, advice);
+    if (item->size >= VARIABLE_MAX) *advice = "shorten the value, or Linux refuses to start the program";
+    if (!is_utf8_for_systemd(buf_bytes(item)))
+        *advice = "write the value in UTF-8, or systemd rejects the whole file";
+    return end;
+}
+
+/* systemd takes a byte order mark for the start of a name, and ignores that variable. So the mark does no harm before
+ * a comment, unless that has a "=", and what systemd then reads as a value goes on in the next line or is not UTF-8.
+ * Returns where to read on. */
+static const char *skip_byte_order_mark(const char *text, const char **advice)
+{
+    static const char remove_it[] = "save the file without a byte order mark, or systemd misreads this line";
+    const char *line = text + strlen(BYTE_ORDER_MARK), *end = line + strcspn(line, LINE_ENDS);
+    if (!is_blank_or_comment(line)) {
+        *advice = remove_it;
+        return line;
+    }
+
+    const char *equals = line + strcspn(line, "=" LINE_ENDS), *unused;
+    if (*equals != '=') return end;
+    struct buf value = {0};
+    bool is_continued = *end != 0 && end[-1] == '\\';
+    if (read_value(equals + 1, &value, &unused) != end || is_continued) *advice = remove_it;
+    if (!is_utf8_for_systemd(bytes_between(line, end))) *advice = remove_it;
+    buf_deinit(&value);
+    return end;
 }
 
 static size_t line_number(const char *text, const char *at)
@@ -199,13 +265,17 @@ struct command_line_doubt command_line_read_variables(struct arena *arena, const
     struct buf item = {0};
     const char *at = text + strspn(text, BLANKS);
     while (*at != 0 && variables->count < WORDS_MAX) {
-        const char *advice = NULL, *end = read_line(at, &item, &advice);
+        const char *advice = NULL;
+        bool is_marked = at == text && string_starts_with(text, BYTE_ORDER_MARK);
+        const char *end = is_marked ? skip_byte_order_mark(text, &advice) : read_line(at, &item, &advice);
         if (item.size > 0) words_add(variables, arena, buf_bytes(&item));
         if (advice != NULL && doubt.advice == NULL)
             doubt = (struct command_line_doubt){line_number(text, at), advice};
         buf_clear(&item);
         at = end + strspn(end, BLANKS);
     }
+    if (*at != 0 && doubt.advice == NULL)
+        doubt = (struct command_line_doubt){line_number(text, at), "there are too many variables to check"};
     buf_deinit(&item);
     return doubt;
 }

@@ -17,13 +17,14 @@ const char *command_line_variable(const struct words *variables, const char *nam
 void command_line_split(struct arena *arena, const char *text, enum command_syntax syntax,
                         const struct words *variables, struct words *words);
 
-/* A line of an environment file that systemd would not read as it was meant. */
+/* A line of an environment file that some version of systemd would not read as it was meant. */
 struct command_line_doubt {
     size_t line;        /* from 1 */
     const char *advice; /* NULL: there is no such line */
 };
 
-/* Adds the assignments of an environment file as they were meant. Returns the first doubt. */
+/* Adds the assignments of an environment file as they were meant. Returns the first doubt. Without one, systemd from
+ * version 249 on sets exactly these variables, unless the file has a zero byte: systemd rejects it then. */
 struct command_line_doubt command_line_read_variables(struct arena *arena, const char *text,
                                                       struct words *variables);
 

@@ -80,28 +80,65 @@ def test_the_check_sees_paths_that_collide(sandbox):
                      ([f"{one}=new", f"{other}={path}"] for one, other in itertools.permutations(PATH_FLAGS, 2) for path in ("new", "new/deep/er")))
 
 
+def check_file(file):
+    return run(OURS.etcd, "--check-config", "--env-file", file, "--listen-peer-urls=http://127.0.0.1:0", cwd=file.parent, status=None)
+
+
 def checked_name(file):
-    done = run(OURS.etcd, "--check-config", "--env-file", file, "--listen-peer-urls=http://127.0.0.1:0", cwd=file.parent, status=None)
-    return done.stdout.removeprefix("The configuration of ").partition(", with its data")[0]
+    """Is empty if the check fails."""
+    return check_file(file).stdout.removeprefix("The configuration of ").partition(", with its data")[0]
+
+
+BOM = "\ufeff".encode()
 
 
 @pytest.mark.parametrize(("text", "name"), [
-    ("## Settings\n# ETCD_NAME=a\n", "default"), ("", "default"), ("\ufeff# Settings\nETCD_NAME=a", "a"),
-    ('ETCD_NAME="a\\b\\$"', "a\\b$"), ("ETCD_NAME='a' \"b\"c\\\nd", "abcd"), ("# old \\\nETCD_NAME=a", "")])
+    (b"## Settings\n# ETCD_NAME=a\n", "default"), (b"", "default"), (BOM + b"# ETCD_NAME='b'\nETCD_NAME=a", "a"),
+    (b'ETCD_NAME="a\\b\\$"', "a\\b$"), (b"ETCD_NAME='a' \"b\"c\\\nd", "abcd"), (b"# M\xfcller\nETCD_NAME=a", "a"),
+    (b"# old \\\\\nETCD_NAME=a", "a"), (b"# old \\\r\nETCD_NAME=a", "a"), (b"# old \\\n  # older\nETCD_NAME=a", "a"),
+    (b"DAEMON_ARGS='--name=a\\'", "a")])
 def test_environment_files(tmp_path, text, name):
-    (tmp_path / "etcd").write_text(text)
+    (tmp_path / "etcd").write_bytes(text)
     assert checked_name(tmp_path / "etcd") == name
+
+
+@pytest.mark.parametrize(("text", "said"), [
+    (b"# old \\\nETCD_NAME=a", "line 1: .*before version 254"), (b"A=1\n; old \\\n\t ETCD_NAME=a", "line 2: .*before version 254"),
+    (b"# old \\\rETCD_NAME=a", "before version 254"), (b"ETCD_NAME=a\nOWNER=M\xfcller", "line 2: .*UTF-8"),
+    (b"A=\xed\xa0\x80", "UTF-8"), ("A=\uffff".encode(), "UTF-8"), (b"ETCD_NAME=a\n\0", "zero byte"),
+    ("ETCD_NAME=a".encode("utf-16"), "zero byte"), (b"A=1\n2B=1", "line 2: .*ignores"), (BOM + b"ETCD_NAME=a", "byte order mark"),
+    (BOM + b"# A='\nETCD_NAME=a", "byte order mark"), (BOM + b"# A=\xfc\nETCD_NAME=a", "byte order mark"),
+    pytest.param(b"A=" + b"x" * 140000, "shorten", id="long"), pytest.param(b"A=1\n" * 5000, "too many", id="many")])
+def test_environment_files_that_some_systemd_misreads(tmp_path, text, said):
+    (tmp_path / "etcd").write_bytes(text)
+    done = check_file(tmp_path / "etcd")
+    assert done.returncode == 1
+    assert re.search(said, done.stderr)
+
+
+def draw_environment_file(rng):
+    pieces = [*(bytes([byte]) for byte in b"aabb  \"'\\$#=;"), b'"a"', b"\\\n", b"\\\r\n", "\xfc".encode()]
+    rare_pieces = [b"\xfc", b"\0", b"\r", "\ufdd0".encode()]
+    beginnings = [b"ETCD_NAME=", b"ETCD_NAME=", b" ETCD_NAME = ", b"OTHER=", b"#", b" ;", b"# A="]
+
+    def line():
+        middle = [rng.choice(rare_pieces if rng.random() < 0.03 else pieces) for _ in range(rng.randrange(5))]
+        return rng.choice(beginnings) + b"".join(middle) + rng.choice((b"z\n", b"z\n", b"z\r\n", b"\\\n"))
+    return (BOM if rng.random() < 0.2 else b"") + b"".join(line() for _ in range(rng.randint(1, 3)))
 
 
 @pytest.mark.soak
 def test_systemd_reads_the_same_value(tmp_path):
     libraries = glob.glob("/usr/lib/*/systemd/libsystemd-shared-*.so") or pytest.skip("systemd is not installed")
     systemd, rng, file, compared = ctypes.CDLL(libraries[0]), random.Random(first_seed()), tmp_path / "etcd", 0
-    for _ in range(500):
-        file.write_text("ETCD_NAME=" + "".join(rng.choices([*"ab \"'\\$#", '"a"', "\\\n", "\\\r\n"], k=6)) + "z\n")
-        values = ctypes.POINTER(ctypes.c_char_p)()
-        assert systemd.load_env_file(None, bytes(file), ctypes.byref(values)) == 0
-        if (ours := checked_name(file)) and (theirs := values[0].decode().partition("=")[2]).isprintable():
-            assert ours == (theirs or "default"), file.read_bytes()  # an empty variable counts as unset
+    for _ in range(1000):
+        file.write_bytes(text := draw_environment_file(rng))
+        if not (ours := checked_name(file)):
+            continue
+        items = ctypes.POINTER(ctypes.c_char_p)()
+        assert systemd.load_env_file(None, bytes(file), ctypes.byref(items)) == 0, text
+        variables = dict(item.decode().split("=", 1) for item in itertools.takewhile(bool, items)) if items else {}
+        if (theirs := variables.get("ETCD_NAME") or "default").isprintable():  # an empty variable counts as unset
+            assert ours == theirs, text
             compared += 1
-    assert compared > 100
+    assert compared > 200
