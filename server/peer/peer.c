@@ -287,12 +287,18 @@ static void report_active(const struct peer *peer)
     engine_post(peer->peers->engine, &report->task);
 }
 
+bool peer_is_leaving(const struct peer *peer)
+{
+    return loop_timer_is_set(&peer->leaving);
+}
+
 void peer_became_active(struct peer *peer, const char *why)
 {
     if (peer->active_since != 0) return;
     peer->active_since = loop_now(peer->peers->config.loop);
     metric_set(&peer->metrics->active, 1);
     report_active(peer);
+    peer_streams_resume(peer);
     peer_prober_hurry(peer);
     log_info(peer->peers->logger, "peer became active", LOG_STRING("peer-id", peer->id_text),
              LOG_STRING("reason", why), LOG_CODE(PEER_UP));
@@ -470,7 +476,7 @@ static void on_leaving(struct loop *loop, struct loop_timer *timer)
 
 static void peer_leaves(struct peer *peer)
 {
-    if (loop_timer_is_set(&peer->leaving)) return;
+    if (peer_is_leaving(peer)) return;
     metric_set(&peer->metrics->known, 0);
     peer->leaving.run = on_leaving;
     loop_timer_set(peer->peers->config.loop, &peer->leaving, clock_monotonic() + PEER_LEAVING);

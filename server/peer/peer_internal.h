@@ -33,7 +33,7 @@ enum {
     PEER_ID_SIZE = 17,
     PEER_WRITER_QUEUE_MAX = 4096, /* messages waiting for a stream */
     PEER_PIPELINE_QUEUE_MAX = 64, /* messages waiting for a POST */
-    PEER_PIPELINE_POSTS = 4,      /* concurrent POSTs */
+    PEER_PIPELINE_POSTS = 4,      /* concurrent POSTs to an active member */
     PEER_RECEIVE_MAX = 4096,      /* received messages waiting for the node, per member */
     PEER_FORWARD_CLIENTS = 256,   /* connections to the leader for forwarded requests */
     PEER_RENEWALS_MAX = 1024,     /* leases in one POST */
@@ -102,9 +102,10 @@ struct peer_reader {
     struct backoff backoff;
     int64_t attached_at, heard_at;
     bool attached;
-    bool was_attached; /* the attempt under way is the first since then */
-    bool is_replaced;  /* the connection is being replaced; the member itself is fine */
-    char *why;         /* reason, if we closed the connection */
+    bool waits_for_member; /* no attempt is planned until the member becomes active */
+    bool was_attached;     /* the attempt under way is the first since then */
+    bool is_replaced;      /* the connection is being replaced; the member itself is fine */
+    char *why;             /* reason, if we closed the connection */
 };
 
 struct peer_post {
@@ -268,6 +269,8 @@ bool peers_must_lie_low(const struct peers *peers);
 void peer_receive(struct peer *peer, struct raft_message *message);
 /* Even a peer that stayed active may have written proposals into a dial that we gave up. */
 void peer_report_new_stream(struct peer *peer);
+/* Whether it has been removed from the cluster. Its open streams are still used for PEER_LEAVING. */
+bool peer_is_leaving(const struct peer *peer);
 void peer_became_active(struct peer *peer, const char *why);
 void peer_became_inactive(struct peer *peer, const char *why);
 /* Tells the node, but not more often than every PEER_REPORT_INTERVAL. */
@@ -300,6 +303,8 @@ void peer_message_free(struct node_peer_message *message);
 
 void peer_streams_init(struct peer *peer);
 void peer_streams_start(struct peer *peer);
+/* The member has become active: opens the stream that has waited for that. */
+void peer_streams_resume(struct peer *peer);
 /* The member has connected to us, so retry our own connections to it at once. */
 void peer_streams_hurry(struct peer *peer);
 /* The member has sent a message in a POST, so it has no stream to us. Replaces one that only we believe open. */

@@ -97,7 +97,10 @@ void peer_pipeline_put(struct peer *peer, struct node_peer_message *message)
         return;
     }
     peer_queue_put(&peer->posts_waiting, &message->mail);
-    for (size_t i = 0; i < PEER_PIPELINE_POSTS; i++) {
+
+    /* One connection is enough to find out that a member is still down. */
+    size_t posts = peer->active_since == 0 ? 1 : PEER_PIPELINE_POSTS;
+    for (size_t i = 0; i < posts; i++) {
         if (peer->posts[i].request != NULL) continue;
         post_next(&peer->posts[i]);
         return;

@@ -198,6 +198,7 @@ static void on_next(struct loop *loop, struct loop_timer *timer)
 {
     struct peer_prober *prober = CONTAINER(timer, struct peer_prober, next);
     (void)loop;
+    if (peer_is_leaving(prober->peer)) return;
     if (prober->has_moved) {
         http1_client_free(prober->client);
         prober->client = NULL;
@@ -220,7 +221,9 @@ void peer_prober_init(struct peer *peer)
 
 void peer_prober_start(struct peer *peer)
 {
-    loop_timer_set(peer->peers->config.loop, &peer->prober.next, clock_monotonic());
+    /* A new member is rarely up yet. As soon as it is, peer_prober_hurry ends the pause. */
+    int64_t pause = peer->active_since == 0 ? FIRST_INTERVAL : 0;
+    loop_timer_set(peer->peers->config.loop, &peer->prober.next, clock_monotonic() + pause);
 }
 
 void peer_prober_hurry(struct peer *peer)

@@ -1,6 +1,9 @@
 /* Streams between members. A message from A to B travels in the response body of a GET that B has sent to A.
  * So each member opens two streams to every other member for reading, and writes to the streams that others
- * open. */
+ * open.
+ *
+ * While a member seems to be down, only the stream of messages tries to reach it, and the stream of appends waits for the
+ * result. Nobody tries to reach a member that has been removed. */
 #include "server/peer/peer_internal.h"
 
 #include "base/container.h"
@@ -322,6 +325,8 @@ static void on_done(struct http1_client_request *request, const struct error *er
     if (has_broken && reader->was_attached && !is_lost && is_rejection(error)) peer->rejects = true;
     reader->was_attached = reader->attached;
     reader->attached = reader->is_replaced = false;
+    /* A removed member is not dialed again, so the end of its stream has to count as a rejection. */
+    if (is_lost && peer_is_leaving(peer)) peer->rejects = true;
     if (is_lost) peer_liveness_check(peer);
     peer_streams_judge(peer);
     free(reader->why);
@@ -344,6 +349,12 @@ static void dial(struct peer_reader *reader)
 {
     struct peer *peer = reader->peer;
     struct http_header headers[PEER_HEADERS_MAX];
+    if (peer_is_leaving(peer)) return;
+
+    bool is_down = peer->active_since == 0 && !peer->readers[PEER_STREAM_MESSAGE].attached;
+    reader->waits_for_member = is_down && reader->stream == PEER_STREAM_APPEND;
+    if (reader->waits_for_member) return;
+
     if (peers_must_lie_low(peer->peers)) {
         dial_later(reader);
         return;
@@ -394,6 +405,12 @@ void peer_streams_init(struct peer *peer)
         peer->readers[i].retry.run = on_retry;
         peer->readers[i].backoff = (struct backoff){.first = PEER_RETRY, .longest = PEER_RETRY_LONGEST};
     }
+}
+
+void peer_streams_resume(struct peer *peer)
+{
+    struct peer_reader *reader = &peer->readers[PEER_STREAM_APPEND];
+    if (reader->waits_for_member) loop_timer_set(peer->peers->config.loop, &reader->retry, clock_monotonic());
 }
 
 void peer_streams_hurry(struct peer *peer)
