@@ -29,6 +29,7 @@ tier() {
 
 tier optimized env SANITIZE=0 WERROR=1 ./quickstart check-all # some races show only without sanitizers
 tier ci .ci/run
+tier newest tests/tiers/newest.sh
 for release in bookworm trixie; do
     tier "$release-user" tests/tiers/debian.sh "$release" user demo check
     tier "$release-root" tests/tiers/debian.sh "$release" root demo check check-rest
