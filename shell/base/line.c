@@ -20,6 +20,7 @@ struct reader {
     bool in_parentheses;   /* inside ( ), where ")" ends a word */
     bool in_quotes;        /* the parentheses are quoted, as in NAME="$(COMMAND)" */
     enum line_form form;
+    bool keeps_backslashes; /* outside quotes, they are text */
 };
 
 static bool is_blank(int byte)
@@ -220,7 +221,8 @@ static enum line_outcome read_word(struct reader *reader, struct buf *word)
     bool after_quoted = false;
     buf_clear(word);
     reader->mark = (struct line_mark){.at = reader->at};
-    if (reader->form == LINE_BLOCKS_OF_FILE) return read_word_of_file(reader, word);
+    if (reader->form == LINE_BLOCKS_OF_FILE || reader->form == LINE_BLOCKS_OF_ONE_SHOT)
+        return read_word_of_file(reader, word);
     if (peek(reader, 0) == '{' || peek(reader, 0) == '[') {
         outcome = read_json(reader, word);
         if (outcome != LINE_MISTAKE) return outcome;
@@ -238,7 +240,7 @@ static enum line_outcome read_word(struct reader *reader, struct buf *word)
         after_quoted = quotes;
         if (quotes) {
             outcome = read_quoted(reader, word);
-        } else if (byte == '\\') {
+        } else if (byte == '\\' && !reader->keeps_backslashes) {
             outcome = read_backslash(reader, word);
         } else {
             buf_append_byte(word, (uint8_t)byte);
@@ -400,7 +402,7 @@ static bool ends_operation(const struct reader *reader, const struct line_statem
     if (reader->form == LINE_STATEMENTS) return peek(reader, 0) == ';' || at_any_keyword(reader);
     if (!at_remark(reader) || item->words.count < 2) return false;
     if (word_string(&item->words, 0)[0] == 'p') return item->words.count >= 3;
-    return reader->form == LINE_BLOCKS && peek(reader, 0) != '#'; /* or else it ends the range */
+    return reader->form != LINE_BLOCKS_OF_FILE && peek(reader, 0) != '#'; /* or else it ends the range */
 }
 
 static enum line_outcome read_operation(struct reader *reader, struct line_part *part, struct buf *word)
@@ -424,8 +426,13 @@ enum line_outcome line_parse_item(struct bytes text, size_t *at, enum line_part_
                                   struct buf *reason)
 {
     struct line line;
-    struct reader reader = {
-        text, *at, arena, &line, .reason = reason, .form = name == LINE_IF ? LINE_STATEMENTS : form};
+    struct reader reader = {text,
+                            *at,
+                            arena,
+                            &line,
+                            .reason = reason,
+                            .form = name == LINE_IF ? LINE_STATEMENTS : form,
+                            .keeps_backslashes = form == LINE_BLOCKS_OF_ONE_SHOT};
     struct buf word = {0};
     size_t count = part->count;
     skip_blanks(&reader);

@@ -97,6 +97,7 @@ enum line_form {
     LINE_STATEMENTS,
     LINE_BLOCKS, /* etcd's form of a transaction. An operation has its own line, so operators and keywords are text */
     LINE_BLOCKS_OF_FILE, /* the same, and as for etcd, so are a backslash outside quotes and a quote inside a word */
+    LINE_BLOCKS_OF_ONE_SHOT, /* the words of a file, the comments of typed text, and a backslash is text in a comparison, too */
 };
 
 /* Parses the comparison or operation at offset *at, whose words may span lines, and adds it to `part`. Moves *at to the

@@ -46,7 +46,7 @@ static int add_compare(struct transaction *transaction, struct bytes line, struc
     struct buf reason = {0};
     size_t used = 0;
     int status = txn_parse_compare(line, arena, compare, &used, &reason);
-    struct bytes rest = bytes_trim(bytes_skip(line, used), WHITE_SPACE);
+    struct bytes rest = txn_trim(bytes_skip(line, used));
     if (status == SHELL_OK && rest.size > 0 && rest.data[0] != '#')
         shell_hint(transaction->shell,
                    arena_printf(arena, "the text after comparison %zu is ignored: put each on its own line",
@@ -68,8 +68,7 @@ static int add_operation(struct transaction *transaction, struct bytes line, str
     /* The value of a put must be on its line, because the transaction occupies standard input. */
     int status = txn_parse_operation(line, shell->arena, request, &operation, &usage, &reason);
     if (status == SHELL_OK) {
-        size_t most = command_words_most(operation.line.command), count = operation.line.words.count;
-        shell_warn_of_surplus(shell, &operation.line, count > most ? count - most : 0);
+        shell_warn_of_surplus(shell, &operation.line, operation.surplus);
         pointers_add(block, shell->arena, request);
     } else {
         shell_print_error(shell, "%s", buf_string(&usage));
@@ -98,7 +97,7 @@ static int read_block(struct transaction *transaction, add_fn *add, struct point
                                     "three parts ends with one, even an empty part");
             break;
         }
-        struct bytes text = bytes_trim(buf_bytes(&line), WHITE_SPACE);
+        struct bytes text = txn_trim(buf_bytes(&line));
         if (text.size == 0) break;
         if (text.size > TXN_LINE_MAX || block->count == TXN_ITEMS_MAX)
             status = shell_fail(shell, SHELL_BAD_INPUT, "the transaction is too long");

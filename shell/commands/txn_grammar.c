@@ -1,6 +1,7 @@
 #include "shell/commands/txn_grammar.h"
 
 #include "api/message.h"
+#include "base/array.h"
 #include "base/text.h"
 #include "shell/base/help.h"
 #include "shell/commands/commands.h"
@@ -8,9 +9,42 @@
 
 #include <assert.h>
 
-static bool is_blank(uint8_t byte)
+/* ---- Blanks ---- */
+
+/* Between the words of an operation, etcd knows only these. */
+#define WORD_BLANKS " \t\n\f\r"
+
+/* The size of the space at the start of the text, or 0. Around a line and within a comparison, etcd takes all that
+ * Unicode calls white space. */
+static size_t space_size(struct bytes text)
 {
-    return byte == ' ' || (byte >= '\t' && byte <= '\r');
+    static const struct {
+        uint32_t first, last;
+    } spaces[] = {{'\t', '\r'},     {' ', ' '},       {0x85, 0x85},     {0xa0, 0xa0},     {0x1680, 0x1680},
+                  {0x2000, 0x200a}, {0x2028, 0x2029}, {0x202f, 0x202f}, {0x205f, 0x205f}, {0x3000, 0x3000}};
+    uint32_t code = 0;
+    size_t size = text.size > 0 ? text_utf8_decode(text, &code) : 0;
+    for (size_t i = 0; size > 0 && i < ARRAY_COUNT(spaces); i++)
+        if (code >= spaces[i].first && code <= spaces[i].last) return size;
+    return 0;
+}
+
+static struct bytes skip_spaces(struct bytes text)
+{
+    for (size_t size; (size = space_size(text)) > 0;) text = bytes_skip(text, size);
+    return text;
+}
+
+struct bytes txn_trim(struct bytes line)
+{
+    enum { SPACE_SIZE_MAX = 3 };
+    line = skip_spaces(line);
+    for (size_t size = 1; size <= SPACE_SIZE_MAX && size <= line.size; size++) {
+        if (space_size(bytes_skip(line, line.size - size)) != size) continue;
+        line.size -= size;
+        size = 0;
+    }
+    return line;
 }
 
 /* ---- Compares ---- */
@@ -25,7 +59,7 @@ struct compare_parts {
 /* Reads a Go literal at the start of *rest and moves *rest past it. */
 static bool read_literal(struct bytes *rest, struct buf *value)
 {
-    *rest = bytes_trim_start(*rest, WHITE_SPACE);
+    *rest = skip_spaces(*rest);
     size_t size = text_go_unquote(*rest, value);
     if (size == 0) {
         buf_clear(value);
@@ -43,10 +77,10 @@ static struct bytes read_parts(struct bytes rest, struct compare_parts *parts)
     if (end.size > 0 && read_literal(&end, &parts->range_end)) rest = end;
     if (rest.size == 0 || rest.data[0] != ')') return rest;
     rest = bytes_skip(rest, 1);
-    struct bytes after = bytes_trim_start(rest, WHITE_SPACE);
+    struct bytes after = skip_spaces(rest);
     if (after.size == rest.size) return rest;
     size_t size = 0;
-    while (size < after.size && !is_blank(after.data[size])) size++;
+    while (size < after.size && space_size(bytes_skip(after, size)) == 0) size++;
     parts->operator= bytes_of(after.data, size);
     rest = bytes_skip(after, size);
     if (rest.size == 0) return rest;
@@ -182,7 +216,7 @@ static int build_compare(struct bytes line, struct compare_parts *parts, struct 
 int txn_parse_compare(struct bytes line, struct arena *arena, Etcdserverpb__Compare *compare, size_t *used,
                       struct buf *reason)
 {
-    line = bytes_trim(line, WHITE_SPACE);
+    line = txn_trim(line);
     const uint8_t *parenthesis = bytes_find_byte(line, '(');
     if (parenthesis == NULL) return malformed(reason, line, NULL);
     size_t target_size = (size_t)(parenthesis - line.data);
@@ -252,13 +286,18 @@ bool txn_is_prompt(struct bytes line, enum line_part_name part)
 
 /* ---- Words ---- */
 
-bool txn_split_words(struct bytes line, struct arena *arena, struct words *words)
+static bool is_word_blank(uint8_t byte)
+{
+    return byte != 0 && strchr(WORD_BLANKS, byte) != NULL;
+}
+
+static bool split_words(struct bytes line, struct arena *arena, struct words *words, bool *has_stray_quote)
 {
     *words = (struct words){0};
     struct buf value = {0};
     bool good = true;
-    for (line = bytes_trim_start(line, WHITE_SPACE); line.size > 0 && good;
-         line = bytes_trim_start(line, WHITE_SPACE)) {
+    for (line = bytes_trim_start(line, WORD_BLANKS); line.size > 0 && good;
+         line = bytes_trim_start(line, WORD_BLANKS)) {
         uint8_t first = line.data[0];
         size_t size = first == '"' || first == '\'' ? line_quoted_size(line) : 0;
         buf_clear(&value);
@@ -268,15 +307,21 @@ bool txn_split_words(struct bytes line, struct arena *arena, struct words *words
         } else if (size > 0) {
             words_add(words, arena, bytes_of(line.data + 1, size - 2));
         } else if (first == '"' || first == '\'') {
+            *has_stray_quote = true;
             size = 1;
         } else {
-            while (size < line.size && !is_blank(line.data[size])) size++;
+            while (size < line.size && !is_word_blank(line.data[size])) size++;
             words_add(words, arena, bytes_of(line.data, size));
         }
         line = bytes_skip(line, size);
     }
     buf_deinit(&value);
     return good;
+}
+
+bool txn_split_words(struct bytes line, struct arena *arena, struct words *words)
+{
+    return split_words(line, arena, words, &(bool){false});
 }
 
 /* ---- Operations ---- */
@@ -338,20 +383,22 @@ static int build_operation(struct txn_operation *operation, struct arena *arena,
 int txn_parse_operation(struct bytes line, struct arena *arena, Etcdserverpb__RequestOp *request,
                         struct txn_operation *operation, struct buf *usage, struct buf *reason)
 {
-    line = bytes_trim(line, WHITE_SPACE);
+    line = txn_trim(line);
     *operation = (struct txn_operation){.warns = false};
-    struct words words;
-    if (!txn_split_words(line, arena, &words)) {
+    if (!split_words(line, arena, &operation->words, &operation->has_stray_quote)) {
         buf_append_string(reason, "invalid syntax");
         return SHELL_BAD_INPUT;
     }
-    if (words.count < 2) return invalid(reason, "compare ", line);
+    if (operation->words.count < 2) return invalid(reason, "compare ", line);
     enum command_outcome outcome =
-        command_read(&command_transaction_root, &words, NULL, arena, &operation->line);
+        command_read(&command_transaction_root, &operation->words, NULL, arena, &operation->line);
     if (operation->line.route.depth == 1) return invalid(reason, "", line);
     if (outcome != COMMAND_PARSED) {
         help_usage(usage, &operation->line.route, arena);
         return invalid(reason, "", line);
     }
+
+    size_t most = command_words_most(operation->line.command), count = operation->line.words.count;
+    operation->surplus = count > most ? count - most : 0;
     return build_operation(operation, arena, request, reason);
 }

@@ -16,6 +16,9 @@
 
 enum { TXN_LINE_MAX = 16 * 1024 * 1024 };
 
+/* Drops the white space around a line, which includes Unicode's, as in etcd. */
+struct bytes txn_trim(struct bytes line);
+
 /* Parses one comparison into *compare, with memory from the arena. *used (may be NULL) is set to the length
  * of the parsed text; anything after the value is ignored. Returns 0, or the exit code with the reason. */
 int txn_parse_compare(struct bytes line, struct arena *arena, Etcdserverpb__Compare *compare, size_t *used,
@@ -37,7 +40,11 @@ bool txn_is_prompt(struct bytes line, enum line_part_name part);
 bool txn_split_words(struct bytes line, struct arena *arena, struct words *words);
 
 struct txn_operation {
+    struct words words; /* all of them, with the command's name and the options */
     struct invocation line;
+    /* What etcd ignores: */
+    size_t surplus; /* words at the end */
+    bool has_stray_quote;
     bool warns; /* see kv_del_request */
 };
 

@@ -520,7 +520,7 @@ static enum outcome edit(struct repl *repl, const struct invocation *line, struc
                         .inbox = blocking_inbox_new(repl->shell->client),
                         .refreshed = client_now()};
     struct txn_editor *editor = &form.editor;
-    editor->draft = (struct txn_draft){.variables = &repl->variables};
+    editor->draft = (struct txn_draft){.variables = &repl->variables, .is_one_shot = !form.asks};
     editor->values = repl->shell->style.values;
     load_history(editor);
     if (repl->parts != NULL) txn_editor_set_parts(editor, repl->parts);

@@ -297,7 +297,10 @@ static enum line_outcome finish(struct script_parser *parser, enum line_outcome 
 enum line_outcome script_parse(struct bytes text, const struct script_context *context, struct arena *arena,
                                struct script *script)
 {
-    struct script_parser parser = {.script = script, .context = context, .arena = arena};
+    struct script_parser parser = {.script = script,
+                                   .context = context,
+                                   .arena = arena,
+                                   .form = context->is_typed ? LINE_BLOCKS : LINE_BLOCKS_OF_FILE};
     struct buf reason = {0};
     enum line_outcome outcome = begin(&parser, text) ? read_lines(&parser, &reason) : LINE_MISTAKE;
     buf_deinit(&reason);
@@ -306,7 +309,10 @@ enum line_outcome script_parse(struct bytes text, const struct script_context *c
 
 enum line_outcome script_parse_blocks(struct bytes text, struct arena *arena, struct script *script)
 {
-    struct script_parser parser = {.script = script, .context = &(struct script_context){0}, .arena = arena};
+    struct script_parser parser = {.script = script,
+                                   .context = &(struct script_context){0},
+                                   .arena = arena,
+                                   .form = LINE_BLOCKS_OF_FILE};
     bool good = begin(&parser, text);
     script->statements = arena_zalloc(arena, sizeof(*script->statements));
     script->count = 1;
@@ -419,13 +425,15 @@ const char *script_expand(struct line_statement *statement, const struct variabl
 
 /* ---- One line from the transaction editor ---- */
 
-bool script_parse_item(struct bytes text, enum line_part_name part, const struct variables *variables,
-                       struct arena *arena, struct script *script, struct words *words)
+bool script_parse_item(struct bytes text, enum line_part_name part, enum line_form form,
+                       const struct variables *variables, struct arena *arena, struct script *script,
+                       struct words *words)
 {
     struct script_parser parser = {.script = script,
                                    .context =
                                        &(struct script_context){.is_typed = true, .variables = variables},
                                    .arena = arena,
+                                   .form = form,
                                    .is_editor = true};
     struct line_part parts[LINE_PARTS] = {0};
     bool good = begin(&parser, text) &&

@@ -67,9 +67,9 @@ enum line_outcome script_parse_blocks(struct bytes text, struct arena *arena, st
 
 /* Parses one non-blank comparison or operation in etcd's form into words, and expands `variables` (may be NULL).
  * Returns false after a mistake. Only the script's mistake and warnings are set. */
-bool script_parse_item(struct bytes text, enum line_part_name part, const struct variables *variables,
-                       struct arena *arena, struct script *script, struct words *words)
-    __attribute__((warn_unused_result));
+bool script_parse_item(struct bytes text, enum line_part_name part, enum line_form form,
+                       const struct variables *variables, struct arena *arena, struct script *script,
+                       struct words *words) __attribute__((warn_unused_result));
 /* Writes a comparison or an operation as txn_grammar.h reads it. */
 void script_write_item(struct buf *out, enum line_part_name part, const struct words *words);
 

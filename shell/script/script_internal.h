@@ -13,6 +13,7 @@ struct script_parser {
     struct variables variables; /* the session's variables, and those set so far */
     bool includes;              /* an earlier \i may set unknown variables */
     bool asks;                  /* the statement before this one will ask the terminal for a password */
+    enum line_form form;        /* of the blocks of a transaction */
     bool is_editor;             /* the text is one line from the transaction editor */
     struct words users;         /* users whose passwords have been given */
 };

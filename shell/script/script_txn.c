@@ -20,9 +20,9 @@ static bool read_item(struct script_parser *parser, struct bytes line, enum line
     struct bytes text = parser->script->text;
     struct buf reason = {0};
     size_t at = offset_of(parser, line);
-    enum line_form form = parser->context->is_typed ? LINE_BLOCKS : LINE_BLOCKS_OF_FILE;
-    bool good = line_parse_item(text, &at, name, form, parser->arena, part, &reason) == LINE_COMPLETE ||
-                script_refuse(parser, SHELL_BAD_INPUT, at, "%s", buf_string(&reason));
+    bool good =
+        line_parse_item(text, &at, name, parser->form, parser->arena, part, &reason) == LINE_COMPLETE ||
+        script_refuse(parser, SHELL_BAD_INPUT, at, "%s", buf_string(&reason));
     parser->at = at + (at < text.size);
     buf_deinit(&reason);
     return good;

@@ -22,27 +22,40 @@ static void line_deinit(struct txn_line *line)
     arena_free(line->keys.arena);
 }
 
+static bool make_comparison(struct txn_line *line, struct bytes text, struct buf *reason)
+{
+    Etcdserverpb__Compare *compare = arena_alloc(line->arena, sizeof(*compare));
+    size_t used = 0;
+    if (txn_parse_compare(text, line->arena, compare, &used, reason) != SHELL_OK) return false;
+    /* The editor's syntax cannot express the comparison of a range, which only etcdtop makes. */
+    if (used < txn_trim(text).size || compare->range_end.len > 0) return false;
+
+    line->compare = compare;
+    line->words = txn_comparison_words(compare, line->arena);
+    return true;
+}
+
+static bool make_operation(struct txn_line *line, struct bytes text, struct buf *reason)
+{
+    Etcdserverpb__RequestOp *operation = arena_alloc(line->arena, sizeof(*operation));
+    struct txn_operation parsed;
+    if (txn_parse_operation(text, line->arena, operation, &parsed, reason, reason) != SHELL_OK) return false;
+    if (parsed.surplus > 0 || parsed.has_stray_quote) return false;
+
+    line->operation = operation;
+    line->words = parsed.words;
+    return true;
+}
+
 /* Parses the text with the txn command's parser, and sets the line's comparison or operation, words and keys.
- * Returns false if the text is invalid. */
+ * Returns false unless that parser accepts the whole text. */
 static bool make_request(struct txn_line *line, enum line_part_name part, struct bytes text)
 {
     struct buf ignored = {0};
-    struct txn_operation parsed;
-    Etcdserverpb__Compare compare;
-    Etcdserverpb__RequestOp operation;
-    int status = part == LINE_IF
-                     ? txn_parse_compare(text, line->arena, &compare, NULL, &ignored)
-                     : txn_parse_operation(text, line->arena, &operation, &parsed, &ignored, &ignored);
+    bool is_whole = (part == LINE_IF ? make_comparison : make_operation)(line, text, &ignored);
     buf_deinit(&ignored);
-    /* The editor's syntax cannot express the comparison of a range, which only etcdtop makes. */
-    if (status != SHELL_OK || (part == LINE_IF && compare.range_end.len > 0)) return false;
-    if (part == LINE_IF) {
-        line->compare = memcpy(arena_alloc(line->arena, sizeof(compare)), &compare, sizeof(compare));
-        line->words = txn_comparison_words(line->compare, line->arena);
-    } else {
-        line->operation = memcpy(arena_alloc(line->arena, sizeof(operation)), &operation, sizeof(operation));
-        (void)txn_split_words(text, line->arena, &line->words);
-    }
+    if (!is_whole) return false;
+
     struct access_range keys = txn_caution_keys(line->compare, line->operation);
     line->key = keys.key;
     line->range_end = keys.end;
@@ -59,7 +72,10 @@ static void parse_as_shell(const struct txn_draft *draft, struct txn_line *line,
 {
     struct script script;
     struct words words;
-    if (script_parse_item(line->text, part, draft->variables, line->arena, &script, &words)) {
+    if (!text_is_utf8(line->text)) {
+        line->mistake.text = "this is not UTF-8: set your terminal to UTF-8, or write bytes as \"\\xfc\"";
+    } else if (script_parse_item(line->text, part, txn_draft_form(draft), draft->variables, line->arena,
+                                 &script, &words)) {
         struct buf exact = {0};
         script_write_item(&exact, part, &words);
         if (!make_request(line, part, arena_take_bytes(line->arena, &exact)))
@@ -73,13 +89,36 @@ static void parse_as_shell(const struct txn_draft *draft, struct txn_line *line,
     }
 }
 
+static bool have_same_words(const struct txn_line *a, const struct txn_line *b)
+{
+    if (a->words.count != b->words.count) return false;
+    for (size_t i = 0; i < a->words.count; i++)
+        if (!bytes_equal(a->words.items[i], b->words.items[i])) return false;
+    return true;
+}
+
+/* Returns false, and leaves the line as it is, unless etcd accepts it whole. */
+static bool parse_as_etcd(const struct txn_draft *draft, struct txn_line *line, enum line_part_name part)
+{
+    struct txn_line as_etcd = *line, as_shell = *line;
+    if (bytes_contains_byte(line->text, '\n') || !make_request(&as_etcd, part, line->text)) return false;
+    if (as_etcd.key.size == 0) return false; /* the member would refuse it */
+
+    parse_as_shell(draft, &as_shell, part);
+    *line = as_etcd;
+    if (as_shell.mistake.text != NULL)
+        line->warning = as_shell.mistake.text;
+    else if (!have_same_words(&as_etcd, &as_shell))
+        line->warning = "as in etcd, # and // are words, and every unquoted space ends a word";
+    else
+        line->warning = as_shell.warning;
+    return true;
+}
+
 static void parse(const struct txn_draft *draft, struct txn_line *line, enum line_part_name part)
 {
     if (bytes_trim(line->text, WHITE_SPACE).size == 0 || txn_paste_kind(line->text) == TXN_COMMENT) return;
-    if (!text_is_utf8(line->text)) {
-        line->mistake.text = "this is not UTF-8: set your terminal to UTF-8, or write bytes as \"\\xfc\"";
-        return;
-    }
+    if (draft->is_one_shot && parse_as_etcd(draft, line, part)) return;
     parse_as_shell(draft, line, part);
 }
 

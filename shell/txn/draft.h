@@ -1,7 +1,12 @@
 /* draft: a transaction that is being written, as three lists of lines.
  *
  * Each line is parsed once, whenever its text is set. The display, the history entry and the request are all built
- * from the same parsed words. There is no I/O here. */
+ * from the same parsed words. There is no I/O here.
+ *
+ * The shell and etcdtop read a line by the shell's rules. A one-shot command has to store what etcd's does. So there the
+ * parser of piped transactions (commands/txn_grammar.h) decides about every line that it accepts whole, that is, without
+ * ignoring a word or a quote; the shell's checks can only add a warning. The other lines may have a comment, JSON with
+ * blanks, or a value of several lines, and their words are split as etcd splits them. */
 #ifndef SHELL_TXN_DRAFT_H
 #define SHELL_TXN_DRAFT_H
 
@@ -44,10 +49,16 @@ struct txn_place {
 struct txn_draft {
     const struct variables *variables; /* or NULL */
     const struct access *access;       /* the user's permissions; NULL: everything is allowed */
+    bool is_one_shot;
     struct txn_line *lines[LINE_PARTS];
     size_t counts[LINE_PARTS];
     uint64_t last_serial;
 };
+
+static inline enum line_form txn_draft_form(const struct txn_draft *draft)
+{
+    return draft->is_one_shot ? LINE_BLOCKS_OF_ONE_SHOT : LINE_BLOCKS;
+}
 
 /* Frees the lines. */
 void txn_draft_clear(struct txn_draft *draft);

@@ -160,8 +160,13 @@ void txn_editor_write_entry(struct txn_editor *editor, bool opens_editor, const 
     }
     for (enum line_part_name part = LINE_IF; part < LINE_PARTS; part++) {
         for (size_t i = 0; i < draft->counts[part]; i++) {
-            if (!is_worth_keeping(&draft->lines[part][i])) continue;
-            buf_append_bytes(out, draft->lines[part][i].text);
+            const struct txn_line *line = &draft->lines[part][i];
+            if (!is_worth_keeping(line)) continue;
+            /* The shell may recall the entry, and must read the same words. */
+            if (draft->is_one_shot && line->words.count > 0)
+                txn_text_item(out, part, &line->words, NULL);
+            else
+                buf_append_bytes(out, line->text);
             buf_append_byte(out, '\n');
         }
         buf_append_byte(out, '\n');
@@ -250,12 +255,17 @@ void txn_editor_type(struct txn_editor *editor, struct bytes line, size_t cursor
     editor->recalled = 0;
 }
 
-bool txn_editor_is_open(const struct txn_editor *editor)
+static bool ends_open(struct bytes text, enum line_part_name part)
 {
     bool is_open = false;
-    if (line_here(editor) != NULL && line_here(editor)->mistake.text != NULL)
-        (void)txn_paste_item_size(buf_bytes(&editor->line), editor->at.part, &is_open);
+    (void)txn_paste_item_size(text, part, LINE_BLOCKS, &is_open);
     return is_open;
+}
+
+bool txn_editor_is_open(const struct txn_editor *editor)
+{
+    const struct txn_line *line = line_here(editor);
+    return line != NULL && line->mistake.text != NULL && ends_open(buf_bytes(&editor->line), editor->at.part);
 }
 
 /* Handles a comment, prompt, `txn` command or whole transaction on the current line. Returns false for any other line. */
@@ -303,6 +313,31 @@ static void split_joined_lines(struct txn_editor *editor)
     move_cursor(editor, below(editor));
 }
 
+/* For etcd, `put k {` is a whole line, so a one-shot command takes it. Only the next line can show that JSON began there:
+ * it is no request, but goes on with the value. */
+static void join_continued_lines(struct txn_editor *editor)
+{
+    const struct txn_line *line = line_here(editor);
+    if (line == NULL || line->mistake.text == NULL || editor->at.line == 0) return;
+    const struct txn_place above = {editor->at.part, editor->at.line - 1};
+    const struct txn_line *first = txn_draft_line(&editor->draft, above);
+    bool begins_json =
+        ends_open(first->text, above.part) && !bytes_ends_with(first->text, BYTES_LITERAL("\\"));
+    if (first->words.count == 0 || !begins_json) return;
+
+    struct buf both = {0};
+    buf_append_bytes(&both, first->text);
+    buf_append_byte(&both, '\n');
+    buf_append_bytes(&both, line->text);
+    if (ends_open(buf_bytes(&both), above.part) ||
+        txn_draft_would_accept(&editor->draft, above.part, buf_bytes(&both))) {
+        txn_draft_remove(&editor->draft, editor->at);
+        txn_draft_set(&editor->draft, above, buf_bytes(&both));
+        move_cursor(editor, above);
+    }
+    buf_deinit(&both);
+}
+
 bool txn_editor_finish(struct txn_editor *editor)
 {
     struct txn_place wrong;
@@ -332,6 +367,7 @@ static void continue_line(struct txn_editor *editor, bool more_follows)
 void txn_editor_enter(struct txn_editor *editor, bool more_follows)
 {
     if (txn_editor_is_at_end(editor) || take_copied_line(editor)) return;
+    join_continued_lines(editor);
     if (txn_editor_is_open(editor)) {
         continue_line(editor, more_follows);
         return;
@@ -400,7 +436,8 @@ static void paste_lines(struct txn_editor *editor, struct bytes text)
     buf_append_bytes(&all, text);
     buf_append_bytes(&all, bytes_skip(buf_bytes(&editor->line), editor->cursor));
 
-    struct txn_paste paste = txn_paste_read(buf_bytes(&all), editor->at.part, arena);
+    struct txn_paste paste =
+        txn_paste_read(buf_bytes(&all), editor->at.part, txn_draft_form(&editor->draft), arena);
     for (enum line_part_name part = LINE_IF; part < LINE_PARTS; part++)
         if (editor->draft.counts[part] + paste.items[part].count > TXN_LINES_MAX)
             paste.refusal = arena_printf(arena, "a part can have at most %d lines", TXN_LINES_MAX);

@@ -40,13 +40,12 @@ enum txn_line_kind txn_paste_kind(struct bytes line)
     return is_command ? TXN_COMMAND : TXN_ITEM;
 }
 
-size_t txn_paste_item_size(struct bytes text, enum line_part_name part, bool *is_open)
+size_t txn_paste_item_size(struct bytes text, enum line_part_name part, enum line_form form, bool *is_open)
 {
     struct arena *arena = arena_new();
     struct buf ignored = {0};
     size_t at = 0;
-    *is_open =
-        line_parse_item(text, &at, part, LINE_BLOCKS, arena, &(struct line_part){0}, &ignored) == LINE_OPEN;
+    *is_open = line_parse_item(text, &at, part, form, arena, &(struct line_part){0}, &ignored) == LINE_OPEN;
     buf_deinit(&ignored);
     arena_free(arena);
     return *is_open ? text.size : at + bytes_before(bytes_skip(text, at), '\n').size;
@@ -56,6 +55,7 @@ struct reading {
     struct txn_paste paste;
     struct arena *arena;
     enum line_part_name first;
+    enum line_form form;
     size_t count; /* of items */
     bool has_prompt[LINE_PARTS + 1], has_result;
     enum txn_line_kind previous;
@@ -79,7 +79,7 @@ static const char *take_item(struct reading *reading, struct bytes text, struct 
     if (paste->part == LINE_PARTS) return "it comes after the three parts; is there an extra blank line?";
     if (reading->is_in_doubt) return "its part is unclear, because a blank line follows a comment or prompt";
 
-    line->size = txn_paste_item_size(text, paste->part, &(bool){false});
+    line->size = txn_paste_item_size(text, paste->part, reading->form, &(bool){false});
     words_add(&paste->items[paste->part], reading->arena, *line);
     reading->previous = TXN_ITEM;
     paste->ends_in_item = line->size == text.size;
@@ -131,10 +131,11 @@ static struct bytes unwrap(struct bytes text)
     return is_wrapped ? bytes_of(body.data, body.size - mark.size) : text;
 }
 
-struct txn_paste txn_paste_read(struct bytes text, enum line_part_name first, struct arena *arena)
+struct txn_paste txn_paste_read(struct bytes text, enum line_part_name first, enum line_form form,
+                                struct arena *arena)
 {
     enum { QUOTED_MAX = 30 };
-    struct reading reading = {.paste.part = first, .arena = arena, .first = first};
+    struct reading reading = {.paste.part = first, .arena = arena, .first = first, .form = form};
     if (first == LINE_IF) text = unwrap(text);
     for (struct bytes rest = text; rest.size > 0;)
         reading.has_prompt[txn_paste_prompt(bytes_split(&rest, '\n'))] = true;

@@ -16,7 +16,7 @@ enum line_part_name txn_paste_prompt(struct bytes line);
 bool txn_paste_is_command(const struct words *words);
 /* Returns the size of the item at the start of the text, which may be invalid, without its last newline. Sets *is_open if
  * the text ends inside a quote or JSON. */
-size_t txn_paste_item_size(struct bytes text, enum line_part_name part, bool *is_open);
+size_t txn_paste_item_size(struct bytes text, enum line_part_name part, enum line_form form, bool *is_open);
 
 struct txn_paste {
     struct words items[LINE_PARTS]; /* they may have mistakes */
@@ -26,6 +26,7 @@ struct txn_paste {
 };
 
 /* Reads text that begins in the part `first`. */
-struct txn_paste txn_paste_read(struct bytes text, enum line_part_name first, struct arena *arena);
+struct txn_paste txn_paste_read(struct bytes text, enum line_part_name first, enum line_form form,
+                                struct arena *arena);
 
 #endif

@@ -61,7 +61,8 @@ static void check_history(struct txn_editor *editor)
     struct buf blocks = {0}, entry = {0}, again = {0};
     txn_draft_write_blocks(&editor->draft, &blocks);
     txn_editor_write_entry(editor, false, "", &entry);
-    struct txn_editor other = {.draft.variables = editor->draft.variables};
+    struct txn_editor other = {
+        .draft = {.variables = editor->draft.variables, .is_one_shot = editor->draft.is_one_shot}};
     FUZZ_CHECK(txn_editor_load(&other, buf_bytes(&entry), &again) && txn_editor_finish(&other));
     txn_draft_write_blocks(&other.draft, &again);
     FUZZ_CHECK(bytes_equal(buf_bytes(&blocks), buf_bytes(&again)));
@@ -116,7 +117,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct variables variables = {0};
     variables_set(&variables, "x", BYTES_LITERAL("it's $x"));
     bool is_one_shot = data[0] % 2 != 0;
-    struct txn_editor editor = {.draft = {.variables = is_one_shot ? NULL : &variables}};
+    struct txn_editor editor = {
+        .draft = {.variables = is_one_shot ? NULL : &variables, .is_one_shot = is_one_shot}};
     for (size_t at = 1; at < size;)
         at += press(&editor, bytes_of(data + at, size - at), bytes_of(data, size));
     check_rows(&editor, COLUMNS_LEAST + data[0] / 2);
