@@ -178,6 +178,7 @@ static void configure_node(struct server *server)
         .shortcuts = true,
         .fast_election = options->fast_election,
         .repairs = options->self_heal,
+        .withdraws_when_hung = options->withdraw_when_hung,
         .tolerates_divergence = raises_corruption_alarms(options) || checks_initially(server),
         .disk = startup_name_disk(options, server->memory),
         .asks_peer_views = true,

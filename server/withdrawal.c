@@ -1,9 +1,10 @@
 /* Makes an unfit member look dead to its clients, because that is the one failure which every client library and load
- * balancer handles:
+ * balancer handles (node_withdraws says when):
  *
  *     the client ports refuse connections, and open ones take no new requests ─▶ a grace period ─▶ those are closed
  *
- * A member whose disk hangs can still forward lease renewals to the leader, so their streams stay open.
+ * The price is that a client with no other endpoint backs off, and returns late. So a member whose disk hangs does this
+ * only with --withdraw-when-hung. It can still forward lease renewals to the leader, so their streams stay open.
  *
  * The ports for peers and metrics stay open, so the other members can tell the operator's tools why.
  */

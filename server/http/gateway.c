@@ -30,6 +30,8 @@ static void respond(void *context, enum grpc_code code, struct bytes text, struc
     if (code == GRPC_OK) mark_as_grpc(exchange);
     if (code == GRPC_UNAUTHENTICATED)
         http_add_header(exchange, "WWW-Authenticate", arena_string(http_exchange_arena(exchange), text));
+    if (code == GRPC_UNAVAILABLE && api_error_by_text(text) == API_ERROR_UNFIT)
+        http_drain_connection(exchange); /* a load balancer may give the next one to another member */
     http_respond(exchange, grpc_code_http_status(code), json_type, body);
 }
 

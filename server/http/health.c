@@ -37,14 +37,13 @@ static bool is_excluded(struct http_exchange *exchange, const char *name)
     return false;
 }
 
-/* Returns the result of a check that reads, "" for success, or NULL if the node is to be asked. A member whose database
- * is being replaced is alive: a restart would only make it begin again. One is hung only while a majority serves
- * without it. */
+/* Returns the result of a check that reads, "" for success, or NULL if the node is to be asked. An unfit member is alive
+ * unless its disk hangs and the quorum can spare it. A restart would only make a repair begin again. */
 static const char *result_if_unfit(const struct http_exchange *exchange, bool is_liveness)
 {
-    enum node_fitness fitness = fitness_cause(engine_fitness(endpoints_of(exchange)->engine));
-    if (fitness == NODE_FIT) return NULL;
-    return is_liveness && fitness != NODE_HUNG ? "" : api_error_text(API_ERROR_UNFIT);
+    if (fitness_allows(engine_fitness(endpoints_of(exchange)->engine), MAY_SERVE)) return NULL;
+    bool is_alive = metric_gauge_read(&node_of(exchange)->needs_restart) == 0;
+    return is_liveness && is_alive ? "" : api_error_text(API_ERROR_UNFIT);
 }
 
 /* ---- reading one key through the node ---- */

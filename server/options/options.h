@@ -145,6 +145,7 @@ struct options {
     bool force_new_cluster;
     bool unsafe_no_fsync;
     bool self_heal;
+    bool withdraw_when_hung;
     bool wal_direct_io, wal_zero_fill;
     bool socket_reuse_port;
     bool discovery_insecure_transport, discovery_insecure_skip_tls_verify;

@@ -360,6 +360,8 @@ const struct option option_table[] = {
     OURS("self-heal", OPTION_BOOL, self_heal, "true",
          "Replace damaged data with a copy from the other members, and send clients to them while a disk "
          "hangs."),
+    OURS("withdraw-when-hung", OPTION_BOOL, withdraw_when_hung, "false",
+         "Close the client ports while a disk hangs. Set it only if every client has other endpoints."),
     SIZE("scrub-rate", OPTION_UINT, OF_OURS, scrub_rate, "4194304",
          "Bytes per second at which the database and the WAL are read back from the disk to find damage; 0: "
          "off."),

@@ -41,7 +41,7 @@ static void reply(struct loop *loop, struct loop_task *task)
                                          blob_bytes(rpc->request.response), grpc_call_arena(call), NULL);
         grpc_call_reply(call, local->answer(call, local->request, status == NULL ? NULL : status->header));
     } else {
-        grpc_call_finish(call, rpc_code(&rpc->request), bytes_from_string(rpc_text(&rpc->request)));
+        service_fail(call, &rpc->request);
     }
 
     blob_unref(rpc->request.response);

@@ -100,6 +100,8 @@ void service_unary_start(struct grpc_call *call, const void *message, struct byt
 
 /* Ends the call with one of etcd's errors. */
 void service_refuse(struct grpc_call *call, enum api_error error);
+/* Ends it with the error of this request to the node. */
+void service_fail(struct grpc_call *call, const struct node_request *request);
 /* Returns an error if the node is overloaded. */
 enum api_error service_admit(struct grpc_call *call);
 /* Identifies the user of a call (login/identity.h). Copies all strings into `arena`. The call is accounted for

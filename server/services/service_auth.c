@@ -111,7 +111,7 @@ static void refuse(struct auth_call *auth, enum api_error error)
 static void refuse_with_answer(struct auth_call *auth)
 {
     const struct node_request *request = &auth->rpc.request;
-    grpc_call_finish(auth->call, rpc_code(request), bytes_from_string(rpc_text(request)));
+    service_fail(auth->call, request);
     end(auth);
 }
 

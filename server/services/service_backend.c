@@ -312,7 +312,7 @@ static void snapshot_is_settled(struct rpc *rpc)
     else if (is_good)
         refuse(snapshot->call);
     else
-        grpc_call_finish(snapshot->call, rpc_code(&rpc->request), bytes_from_string(rpc_text(&rpc->request)));
+        service_fail(snapshot->call, &rpc->request);
 }
 
 static void snapshot_on_message(struct grpc_call *call, struct bytes message)
@@ -387,8 +387,7 @@ static void defragment_is_settled(struct rpc *rpc)
 {
     struct defragment *defragment = rpc->context;
     if (rpc->request.error != API_OK) {
-        grpc_call_finish(defragment->call, rpc_code(&rpc->request),
-                         bytes_from_string(rpc_text(&rpc->request)));
+        service_fail(defragment->call, &rpc->request);
         free_defragment(defragment);
         return;
     }

@@ -204,7 +204,7 @@ static void on_answer(struct rpc *rpc)
     stream->answering = true;
     if (has_failed) {
         rate_limit_count_refusal(&stream->rate_limit, answer->error);
-        grpc_call_finish(stream->call, rpc_code(answer), bytes_from_string(rpc_text(answer)));
+        service_fail(stream->call, answer);
     } else if (stream->closed || !grpc_call_has_room(stream->call, node_response_size(answer))) {
         blob_unref(answer->response);
         blob_list_deinit(&answer->response_rest);

@@ -73,7 +73,7 @@ static void respond(struct grpc_call *call, const struct node_request *request)
     if (request->error == API_OK && request->error_text == NULL)
         grpc_call_send_blob(call, request->response);
     else
-        grpc_call_finish(call, rpc_code(request), bytes_from_string(rpc_text(request)));
+        service_fail(call, request);
 }
 
 static void renewal_done(struct rpc *rpc)

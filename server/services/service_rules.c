@@ -49,7 +49,7 @@ static void on_permission(struct rpc *rpc)
 {
     struct rules_call *asked = CONTAINER(rpc, struct rules_call, rpc);
     if (rpc_code(&rpc->request) != GRPC_OK) {
-        grpc_call_finish(rpc->context, rpc_code(&rpc->request), bytes_from_string(rpc_text(&rpc->request)));
+        service_fail(rpc->context, &rpc->request);
         grpc_call_unref(rpc->context);
         return;
     }

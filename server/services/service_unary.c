@@ -66,7 +66,7 @@ static void drop_response(struct node_request *request)
 static void fail(const struct unary *unary, const struct node_request *request)
 {
     if (unary->rate_limit != NULL) rate_limit_count_refusal(unary->rate_limit, request->error);
-    grpc_call_finish(unary->call, rpc_code(request), bytes_from_string(rpc_text(request)));
+    service_fail(unary->call, request);
 }
 
 /* ---- the answer ---- */

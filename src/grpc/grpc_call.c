@@ -116,6 +116,13 @@ uint32_t grpc_call_request_hash(const struct grpc_call *call)
     return call->request_hash;
 }
 
+void grpc_call_drain_connection(struct grpc_call *call, int64_t least_age)
+{
+    struct grpc_connection *connection = call->connection;
+    if (connection != NULL && clock_monotonic() - connection->opened_at >= least_age)
+        connection_shut_down(connection);
+}
+
 struct bytes grpc_call_agent(const struct grpc_call *call)
 {
     return call->agent;

@@ -131,7 +131,7 @@ struct grpc_connection {
     struct loop_timer keepalive;
     struct loop_timer goaway; /* time limit for the answer to the ping between the two GOAWAY frames */
     struct loop_timer full;   /* runs while the client may open no further stream */
-    int64_t last_read;
+    int64_t opened_at, last_read;
     int64_t round_trip;         /* of the first SETTINGS; 0: not acknowledged yet */
     int64_t preface_limit;      /* deadline for the client's SETTINGS */
     int64_t ping_sent;          /* 0: no ping is pending */

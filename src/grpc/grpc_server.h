@@ -145,6 +145,8 @@ struct grpc_call *grpc_call_ref(struct grpc_call *call);
 void grpc_call_unref(struct grpc_call *call);
 /* Returns false once the call is finished or canceled, or its connection is closed. */
 bool grpc_call_is_live(const struct grpc_call *call);
+/* Like grpc_server_drain, for the call's connection, if it has one that has been open for so many nanoseconds. */
+void grpc_call_drain_connection(struct grpc_call *call, int64_t least_age);
 
 const struct grpc_method *grpc_call_method(const struct grpc_call *call);
 /* The method's index in the method table, as in the metrics. */

@@ -866,6 +866,7 @@ void connection_new(struct grpc_server *server, struct transport *transport, str
     assert(status == 0);
     nghttp2_session_set_local_window_size(connection->session, NGHTTP2_FLAG_NONE, 0, CONNECTION_WINDOW);
     connection->last_read = connection->upload.since = loop_now(server->loop);
+    connection->opened_at = connection->last_read;
     connection->preface_limit = connection->last_read + server->config.preface_timeout;
     loop_timer_set(server->loop, &connection->keepalive, next_look(connection));
     transport_set_handler(transport, &connection_transport_handler, connection);

@@ -124,6 +124,11 @@ static void request_pause(struct http_exchange *exchange, bool paused)
     connection_flush_later(stream->connection);
 }
 
+static void exchange_drain(struct http_exchange *exchange)
+{
+    connection_shut_down(carrier(exchange)->connection);
+}
+
 static struct transport *exchange_transport(const struct http_exchange *exchange)
 {
     return carrier(exchange)->connection->transport;
@@ -134,6 +139,7 @@ static const struct http_exchange_operations http2_operations = {
     .send = response_send,
     .end = response_end,
     .abort = response_abort,
+    .drain = exchange_drain,
     .pending = response_pending,
     .pause = request_pause,
     .transport = exchange_transport,

@@ -125,6 +125,8 @@ void http_end(struct http_exchange *exchange);
 /* Aborts a response by closing the connection (HTTP/2: resetting the stream), so that the client can tell
  * that it is incomplete. */
 void http_abort(struct http_exchange *exchange);
+/* Tells the client to use a new connection for its next request. Call it before the response begins. */
+void http_drain_connection(struct http_exchange *exchange);
 /* Pause and resume receiving the request body. */
 void http_pause(struct http_exchange *exchange);
 void http_resume(struct http_exchange *exchange);

@@ -316,6 +316,11 @@ static void request_pause(struct http_exchange *exchange, bool paused)
     if (!paused) loop_defer(connection->server->loop, &connection->work);
 }
 
+static void exchange_drain(struct http_exchange *exchange)
+{
+    carrier(exchange)->last = true;
+}
+
 static struct transport *exchange_transport(const struct http_exchange *exchange)
 {
     return carrier(exchange)->transport;
@@ -339,6 +344,7 @@ static const struct http_exchange_operations http1_operations = {
     .send = response_send,
     .end = response_end,
     .abort = response_abort,
+    .drain = exchange_drain,
     .pending = response_pending,
     .pause = request_pause,
     .transport = exchange_transport,

@@ -451,6 +451,11 @@ void http_abort(struct http_exchange *exchange)
     exchange->operations->abort(exchange);
 }
 
+void http_drain_connection(struct http_exchange *exchange)
+{
+    if (http_exchange_is_live(exchange)) exchange->operations->drain(exchange);
+}
+
 void http_pause(struct http_exchange *exchange)
 {
     if (!http_exchange_is_live(exchange) || exchange->paused) return;

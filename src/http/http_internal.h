@@ -12,6 +12,7 @@ struct http_exchange_operations {
     void (*send)(struct http_exchange *exchange, struct blob *piece);
     void (*end)(struct http_exchange *exchange);
     void (*abort)(struct http_exchange *exchange);
+    void (*drain)(struct http_exchange *exchange);
     size_t (*pending)(const struct http_exchange *exchange);
     void (*pause)(struct http_exchange *exchange, bool paused);
     struct transport *(*transport)(const struct http_exchange *exchange);

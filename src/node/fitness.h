@@ -22,8 +22,8 @@ enum fitness_state {
     FITNESS_LOG_FOREIGN, /* it belongs to another history than its cluster, and exits */
 
     FITNESS_DISK_SOUND,
-    FITNESS_DISK_STALLED, /* committed entries or reads wait for a disk */
-    FITNESS_DISK_HUNG,    /* its clients time out for that reason, while a majority could serve them */
+    FITNESS_DISK_STALLED, /* committed entries or calls wait for a disk */
+    FITNESS_DISK_HUNG,    /* its clients time out for that reason, while another member could serve them */
 
     FITNESS_DATA_SOUND,
     FITNESS_DATA_DISPUTED, /* they differ from another member's, and nothing shows which are right */
@@ -44,7 +44,7 @@ enum fitness_right {
     MAY_VOTE = 1 << 0,
     MAY_LEAD = 1 << 1,    /* otherwise it hands over, and campaigns only after all others */
     MAY_APPLY = 1 << 2,   /* apply entries to its data, and answer from them */
-    MAY_SERVE = 1 << 3,   /* take clients. Otherwise it is "unfit" */
+    MAY_SERVE = 1 << 3,   /* take all calls. Otherwise it is "unfit" */
     MAY_DONATE = 1 << 4,  /* send its database to a member that needs a repair */
     MAY_ARCHIVE = 1 << 5, /* and make backups */
 };

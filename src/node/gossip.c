@@ -187,11 +187,16 @@ bool node_peer_serves(struct node *node, const struct node_peer *peer)
            node_fresh_report(node, peer->id, USUAL_ELECTIONS + 1) != NULL;
 }
 
-bool node_majority_serves(struct node *node)
+size_t node_serving_peers(struct node *node)
 {
     size_t count = 0;
     for (size_t i = 0; i < node->peer_count; i++) count += node_peer_serves(node, &node->peers[i]);
-    return count > cluster_voter_count(node->cluster) / 2;
+    return count;
+}
+
+bool node_majority_serves(struct node *node)
+{
+    return node_serving_peers(node) > cluster_voter_count(node->cluster) / 2;
 }
 
 bool node_has_donor(const struct node *node, uint64_t index)

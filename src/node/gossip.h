@@ -36,6 +36,7 @@ const struct node_report *node_fresh_report(struct node *node, uint64_t id, int6
 bool node_peer_is_unfit(struct node *node, uint64_t id);
 /* Whether this is another voter, and could serve this member's clients. */
 bool node_peer_serves(struct node *node, const struct node_peer *peer);
+size_t node_serving_peers(struct node *node);
 bool node_majority_serves(struct node *node);
 /* Whether a voter is connected that has reported nothing wrong with its data, nor that they end before `index`. */
 bool node_has_donor(const struct node *node, uint64_t index);

@@ -54,7 +54,8 @@ void node_log_fit(const struct node *node, int64_t unfit_since)
  * it what is wrong, and no probe gets it restarted. */
 bool node_withdraws(struct node *node)
 {
-    return node_is(node, FITNESS_DISK_HUNG) || (!node_may(node, MAY_SERVE) && node_majority_serves(node));
+    bool has_nothing_to_offer = !node_may(node, node->config.withdraws_when_hung ? MAY_SERVE : MAY_APPLY);
+    return has_nothing_to_offer && node_majority_serves(node);
 }
 
 /* ---- the state of the data ---- */

@@ -204,6 +204,7 @@ static struct error *run(struct node *node)
     node_publish(node);
     node_release_member_changes(node);
     node_queuing_run(node);
+    node_stall_turn_away(node);
     node_flush_proposals(node);
     node_read_advance(node);
     do {

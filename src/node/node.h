@@ -279,7 +279,8 @@ struct node_config {
     /* For the simulator: as etcd does, it renews leases without asking a majority, and publishes itself before it
      * has stored anything. */
     bool imitates_etcd;
-    bool repairs; /* it replaces a damaged or diverged database, and withdraws if its disk hangs */
+    bool repairs; /* it replaces a damaged or diverged database, and turns calls away if its disk hangs */
+    bool withdraws_when_hung; /* see node_ready.withdraws; otherwise only if its data are wrong */
     bool
         tolerates_divergence; /* it only warns if its data differ, because one of etcd's checks is in charge */
     const char *disk;         /* names the device of the database, for warnings; may be NULL */
@@ -602,9 +603,8 @@ void node_collect(struct node *node, struct node_ready *ready);
  * node_needs_peer_view, node_learn_peer_view, node_log_persisted and node_stand_in_refers may be called. Other inputs wait
  * for the next node_tick. */
 void node_stand_in_begin(struct node *node, int64_t now);
-/* Returns true if the request renews a lease, and is answered with for_leader. The leader may not have this
- * long work, and would let the lease expire. Otherwise, and always while authentication is enabled, the request is
- * unchanged. */
+/* Returns true if the request is answered: with for_leader if it renews a lease, because the leader may not have this long
+ * work and would let the lease expire; with API_ERROR_UNFIT once the work counts as hung. Otherwise it is unchanged. */
 bool node_stand_in_refers(struct node *node, struct node_request *request, int64_t now);
 /* Sets only log_writes, peer_messages, withdraws and wake_at, which is the time for the next step. Returns ERROR_FENCED as
  * node_run does, and then has no outputs. */
@@ -685,6 +685,7 @@ struct node_metrics {
     metric_gauge saved_snapshot; /* index of the newest one that is durable and recorded in the log */
     /* Nanoseconds since the log's disk last finished a write, while others wait; 0: none waits. */
     metric_gauge log_waits;
+    metric_gauge needs_restart; /* its disk hangs, and the cluster can do without it */
     metric_gauge auth_enabled, auth_revision;
     metric_gauge applied_term;                     /* for the headers of responses */
     metric_gauge cluster_version, storage_version; /* 1000 * major + minor; 0: undecided or unknown */

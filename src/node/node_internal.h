@@ -170,6 +170,8 @@ struct error *node_strand(struct node *node, struct node_request *request, struc
 /* The same for a read. If it has met damage, it fails alone, and this returns NULL. */
 struct error *node_strand_read(struct node *node, struct node_request *request, struct error *error)
     __attribute__((warn_unused_result));
+/* Answers a request with this error, wherever it waits. */
+void node_abandon(struct node *node, struct node_request *request, enum api_error error);
 /* Answers all waiting requests with API_ERROR_STOPPED, which leaves open whether they have an effect. */
 void node_fail_requests(struct node *node);
 /* Appends all requests of `from`. */

@@ -18,6 +18,7 @@
 #include "node/jobs.h"
 #include "node/propose.h"
 #include "node/snapshot.h"
+#include "node/stall.h"
 
 struct node_queuing {
     struct admission *admission; /* orders the writes */
@@ -169,6 +170,10 @@ static void report_idle_time(struct node *node)
 void node_admit_write(struct node *node, struct node_request *request)
 {
     request->node.is_write = true;
+    if (node_stall_blocks_writes(node) && !request->internal) {
+        node_reply(node, request, API_ERROR_UNFIT);
+        return;
+    }
     if (!is_of_client(request) || node_refuses_proposals(node, request)) {
         node_propose(node, request);
         return;
@@ -204,6 +209,7 @@ bool node_admit_waiting_writes(struct node *node)
         if (node_refuses_proposals(node, request) || !admission_admit_first(admission)) break;
         node_queue_remove(request);
         propose(node, request);
+        node_stall_admitted(node);
         has_admitted = true;
     }
     return has_admitted;

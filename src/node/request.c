@@ -6,6 +6,7 @@
 #include "node/jobs.h"
 #include "node/propose.h"
 #include "node/queuing.h"
+#include "node/stall.h"
 #include "node/stand_in.h"
 
 #include <assert.h>
@@ -68,6 +69,7 @@ static void request_leaves(struct node *node, struct node_request *request)
     request->auth_revision = auth_revision(node->auth);
     if (request->operation == NODE_MEMBER_PROMOTE) count_promotion(node, request);
     node_queuing_end(node, request);
+    node_stall_answered(node, request);
     node_observe_answer(node, request);
     if (request->node.guarded != NULL)
         node->config.guard->on_leave(node->config.guard->context, node, request);
@@ -190,13 +192,18 @@ void node_dispatch(struct node *node, struct node_request *request)
     node_operation_row(request->operation)->submit(node, request);
 }
 
-void node_cancel(struct node *node, struct node_request *request)
+void node_abandon(struct node *node, struct node_request *request, enum api_error error)
 {
-    if (request->node.answered) return; /* the reply is already in the outbox */
     node_read_give_up(node, request);
     node_queue_remove(request);
     if (request->node.registered) node_withdraw(node, request);
     node_trace_given_up(node, request);
     if (request->node.job != NULL) node_job_abandon(node, request);
-    node_reply(node, request, API_ERROR_CANCELED);
+    node_reply(node, request, error);
+}
+
+void node_cancel(struct node *node, struct node_request *request)
+{
+    if (request->node.answered) return; /* the reply is already in the outbox */
+    node_abandon(node, request, API_ERROR_CANCELED);
 }

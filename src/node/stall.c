@@ -11,23 +11,29 @@
 
 enum {
     STALL_ELECTIONS = 3, /* election timeouts until another member should lead */
-    /* Request timeouts until watchers alone are a reason to withdraw. Their events are only late, and some clients
-     * never resume a watch. */
-    WATCH_TIMEOUTS = 3,
     COMMIT_TIMEOUTS = 2, /* request timeouts until a commit is worth a warning */
 };
 
-/* Ticks are counted instead of time, so that a paused process does not blame its disk. */
+/* How long something has made no progress. Ticks are counted instead of time, so that a paused process does not blame
+ * its disk. */
+struct standstill {
+    uint64_t ticks;
+    uint64_t previous; /* of the one just before, so that one finished sync does not end a stall */
+};
+
 struct node_stall {
     uint64_t applied, batches; /* at the last tick */
-    uint64_t apply_ticks;      /* for which the next entry has waited for a disk */
-    uint64_t
-        last_apply_ticks; /* the same of the one before, so that one finished sync does not end a stall */
-    uint64_t commit_ticks;
-    uint64_t fetch_ticks;
-    uint64_t stand_in_ticks; /* of the current long run */
-    bool holds_up_clients;   /* at some time during this stall */
-    bool has_warned;         /* of the current commit */
+
+    struct standstill log, commit, fetch; /* the work of the disks */
+    uint64_t stand_in_ticks;              /* of the current long run */
+
+    struct standstill
+        apply;            /* the next entry waits for a disk, and with it all writes and linearizable reads */
+    uint64_t write_ticks; /* of the current commit, in which a write has waited and none was admitted */
+    uint64_t read_ticks;  /* of the current fetch, since a read began to wait for pages */
+    uint64_t timed_out_ticks; /* for which a call that has timed out still counts */
+
+    bool has_warned; /* of the current commit */
     int64_t hung_since;
 };
 
@@ -36,10 +42,36 @@ void node_stall_init(struct node *node)
     node->stall = arena_zalloc(node->parts, sizeof(*node->stall));
 }
 
-void node_stall_fetched(struct node *node)
+static void count(struct standstill *standstill, bool lasts)
 {
-    node->stall->fetch_ticks = 0;
+    if (lasts)
+        standstill->ticks++;
+    else
+        *standstill = (struct standstill){.previous = standstill->ticks};
 }
+
+static uint64_t longer(struct standstill standstill)
+{
+    return MAX(standstill.ticks, standstill.previous);
+}
+
+static uint64_t stall_ticks(const struct node *node)
+{
+    return (uint64_t)STALL_ELECTIONS * node->config.election_ticks;
+}
+
+static uint64_t timeout_ticks(const struct node *node)
+{
+    return (uint64_t)howmany(node->request_timeout, node->config.tick);
+}
+
+/* If others have stalled as well, they need a moment to report it. */
+static uint64_t hang_ticks(const struct node *node)
+{
+    return MAX(timeout_ticks(node), stall_ticks(node) + node->config.election_ticks);
+}
+
+/* ---- the other members ---- */
 
 static bool log_hangs(const struct node *node)
 {
@@ -57,69 +89,75 @@ bool node_can_be_succeeded(struct node *node)
     return !log_hangs(node) || node_majority_serves(node);
 }
 
-static uint64_t request_timeouts(const struct node *node, uint64_t ticks)
+/* One is enough, as long as this member's log still counts toward the quorum. */
+static bool another_serves(struct node *node)
 {
-    return ticks * (uint64_t)node->config.tick / (uint64_t)node->request_timeout;
+    return node_serving_peers(node) > 0 && node_can_be_succeeded(node);
 }
 
-static bool is_stall(const struct node *node, uint64_t ticks)
+/* ---- measuring ---- */
+
+void node_stall_fetched(struct node *node)
 {
-    return node->config.repairs && ticks >= STALL_ELECTIONS * node->config.election_ticks;
+    count(&node->stall->fetch, false);
+    node->stall->read_ticks = 0;
 }
 
-static enum fitness_state next_state(struct node *node, uint64_t ticks)
+void node_stall_admitted(struct node *node)
 {
-    if (!is_stall(node, ticks)) return FITNESS_DISK_SOUND;
-    if (node_is(node, FITNESS_DISK_SOUND)) return FITNESS_DISK_STALLED;
-
-    /* If others have stalled as well, they need a moment to report it. */
-    bool is_long = request_timeouts(node, ticks) > 0 && is_stall(node, ticks - node->config.election_ticks);
-    bool hangs = node_is(node, FITNESS_DISK_HUNG) || (is_long && node->stall->holds_up_clients);
-    return hangs && node_majority_serves(node) ? FITNESS_DISK_HUNG : FITNESS_DISK_STALLED;
+    node->stall->write_ticks = 0;
 }
 
-static void judge(struct node *node, uint64_t ticks, const char *evidence)
+static bool disk_is_slow(const struct node *node)
 {
-    bool was_hung = node_is(node, FITNESS_DISK_HUNG);
-    fitness_enter(&node->fitness, next_state(node, ticks));
-    if (node_is(node, FITNESS_DISK_HUNG) && !was_hung) {
-        node->stall->hung_since = node->now;
-        node_log_unfit(node, evidence);
-    } else if (was_hung && node_may(node, MAY_SERVE)) {
-        node_log_fit(node, node->stall->hung_since);
-    }
+    const struct node_stall *stall = node->stall;
+    return MAX(MAX(longer(stall->log), longer(stall->commit)), longer(stall->fetch)) >= stall_ticks(node);
+}
+
+/* A call whose client has given up counts, too. */
+static bool is_timeout(enum api_error error)
+{
+    enum grpc_code code = api_error_code(error);
+    return error != API_ERROR_UNFIT &&
+           (code == GRPC_UNAVAILABLE || code == GRPC_DEADLINE_EXCEEDED || code == GRPC_CANCELED);
+}
+
+void node_stall_answered(struct node *node, const struct node_request *request)
+{
+    if (request->error == API_OK || request->internal || !is_timeout(request->error)) return;
+    bool has_waited = node->now - request->submitted_at >= STALL_ELECTIONS * node_election_timeout(node);
+    if (has_waited && disk_is_slow(node)) node->stall->timed_out_ticks = timeout_ticks(node);
+}
+
+static void time_disks(struct node *node)
+{
+    struct node_stall *stall = node->stall;
+    bool is_committing = node->batches_committed < node->batches_sealed;
+    count(&stall->log, node_log_waits(node) >= node->config.tick);
+    count(&stall->commit, is_committing && stall->batches == node->batches_committed);
+    count(&stall->fetch, node_is_fetching(node));
+    stall->batches = node->batches_committed;
+}
+
+static bool lacks_entries(const struct node *node)
+{
+    return node->applied < MAX(node->committed, node->read_index);
 }
 
 static void time_applying(struct node *node)
 {
     struct node_stall *stall = node->stall;
-    if (node->applied != stall->applied || node->applied >= MAX(node->committed, node->read_index) ||
-        node_needs_repair(node)) {
-        stall->last_apply_ticks = stall->apply_ticks;
-        stall->apply_ticks = 0;
+    /* A member that has not acknowledged its last entries may not even learn what the others commit. */
+    bool is_left_behind = stall->log.ticks > 0 && node_majority_serves(node);
+    bool is_behind = lacks_entries(node) || is_left_behind;
+    if (node->applied != stall->applied || !is_behind || node_needs_repair(node)) {
+        count(&stall->apply, false);
         stall->applied = node->applied;
     } else if (!node_is_installing(node)) {
         bool waits_for_log =
             node->applied >= raft_memory_storage_last_index(node->log) && node_log_waits(node) > 0;
-        stall->apply_ticks += waits_for_log || node_backend_is_behind(node);
+        stall->apply.ticks += waits_for_log || is_left_behind || node_backend_is_behind(node);
     }
-}
-
-/* No client may notice it for a long time, but snapshots and backups wait, and memory fills. */
-static void warn_of_long_commit(struct node *node)
-{
-    struct node_stall *stall = node->stall;
-    bool is_same =
-        stall->batches == node->batches_committed && node->batches_committed < node->batches_sealed;
-    stall->batches = node->batches_committed;
-    stall->commit_ticks = is_same ? stall->commit_ticks + 1 : 0;
-    uint64_t timeouts = request_timeouts(node, stall->commit_ticks);
-    if (timeouts >= COMMIT_TIMEOUTS && timeouts > request_timeouts(node, stall->commit_ticks - 1))
-        log_warn(node->logger, "the disk does not finish a commit of the database",
-                 LOG_STRING("path", backend_path(node->backend)),
-                 LOG_DURATION("without-progress", (int64_t)stall->commit_ticks * node->config.tick));
-    if (!is_same && stall->has_warned) log_info(node->logger, "the database is being committed again");
-    stall->has_warned = timeouts >= COMMIT_TIMEOUTS;
 }
 
 static bool has_client_in(const struct node *node, enum node_queue queue)
@@ -130,40 +168,136 @@ static bool has_client_in(const struct node *node, enum node_queue queue)
     return false;
 }
 
-static bool clients_wait_for_entries(const struct node *node, uint64_t ticks)
+/* A wait goes on counting after its client has given up, because the next call would fare no better. */
+static void time_calls(struct node *node)
 {
-    struct watch_stats watches;
-    watch_hub_stats(node->watches, &watches);
-    return has_client_in(node, QUEUE_PROPOSED) || has_client_in(node, QUEUE_FAIR_WRITES) ||
-           has_client_in(node, QUEUE_READS_CONFIRMED) ||
-           (watches.watchers > 0 && request_timeouts(node, ticks) >= WATCH_TIMEOUTS);
+    struct node_stall *stall = node->stall;
+    if (stall->write_ticks > 0 || has_client_in(node, QUEUE_FAIR_WRITES))
+        stall->write_ticks = MIN(stall->write_ticks + 1, stall->commit.ticks);
+
+    bool reads_wait = has_client_in(node, QUEUE_READS_MISSED) || has_client_in(node, QUEUE_READS_FETCHING);
+    if (stall->read_ticks > 0 || reads_wait)
+        stall->read_ticks = MIN(stall->read_ticks + 1, stall->fetch.ticks);
+
+    if (stall->timed_out_ticks > 0)
+        stall->timed_out_ticks = disk_is_slow(node) ? stall->timed_out_ticks - 1 : 0;
 }
+
+/* No client may notice it for a long time, but snapshots and backups wait, and memory fills. */
+static void warn_of_long_commit(struct node *node)
+{
+    struct node_stall *stall = node->stall;
+    uint64_t ticks = stall->commit.ticks;
+    bool is_long = ticks >= COMMIT_TIMEOUTS * timeout_ticks(node);
+    if (is_long && ticks % timeout_ticks(node) == 0)
+        log_warn(node->logger, "the disk does not finish a commit of the database",
+                 LOG_STRING("path", backend_path(node->backend)),
+                 LOG_DURATION("without-progress", (int64_t)ticks * node->config.tick));
+    if (!is_long && stall->has_warned) log_info(node->logger, "the database is being committed again");
+    stall->has_warned = is_long;
+}
+
+/* ---- judging ---- */
+
+static enum fitness_state next_state(struct node *node, uint64_t ticks)
+{
+    if (!node->config.repairs || ticks < stall_ticks(node)) return FITNESS_DISK_SOUND;
+    if (node_is(node, FITNESS_DISK_SOUND)) return FITNESS_DISK_STALLED;
+
+    bool hangs = node_is(node, FITNESS_DISK_HUNG) || ticks >= hang_ticks(node);
+    return hangs && another_serves(node) ? FITNESS_DISK_HUNG : FITNESS_DISK_STALLED;
+}
+
+/* ticks: for which calls have been held up. */
+static void judge(struct node *node, uint64_t ticks, const char *evidence)
+{
+    bool was_hung = node_is(node, FITNESS_DISK_HUNG);
+    enum fitness_state state = next_state(node, ticks);
+    metric_set(&node->metrics.needs_restart, state == FITNESS_DISK_HUNG && node_majority_serves(node));
+    fitness_enter(&node->fitness, state);
+    if (node_is(node, FITNESS_DISK_HUNG) && !was_hung) {
+        node->stall->hung_since = node->now;
+        node_log_unfit(node, evidence);
+    } else if (was_hung && node_may(node, MAY_SERVE)) {
+        node_log_fit(node, node->stall->hung_since);
+    }
+}
+
+/* ---- turning calls away ---- */
+
+static bool is_hopeless(const struct node *node, uint64_t ticks)
+{
+    return node_is(node, FITNESS_DISK_HUNG) && ticks >= hang_ticks(node);
+}
+
+bool node_stall_blocks_writes(const struct node *node)
+{
+    return is_hopeless(node, node->stall->apply.ticks);
+}
+
+bool node_stall_blocks_node(const struct node *node)
+{
+    return is_hopeless(node, node->stall->stand_in_ticks);
+}
+
+static void turn_away_from(struct node *node, enum node_queue queue)
+{
+    struct node_request *request, *next;
+    for (request = TAILQ_FIRST(&node->queues[queue]); request != NULL; request = next) {
+        next = TAILQ_NEXT(request, node.link);
+        if (!request->internal) node_abandon(node, request, API_ERROR_UNFIT);
+    }
+}
+
+void node_stall_turn_away(struct node *node)
+{
+    const struct node_stall *stall = node->stall;
+    if (node_stall_blocks_writes(node) || is_hopeless(node, stall->write_ticks)) {
+        turn_away_from(node, QUEUE_FAIR_WRITES);
+        turn_away_from(node, QUEUE_WRITES_WITHOUT_MEMORY);
+    }
+    if (node_stall_blocks_writes(node) && lacks_entries(node)) {
+        turn_away_from(node, QUEUE_READS_WAITING);
+        turn_away_from(node, QUEUE_READS_CONFIRMED);
+        turn_away_from(node, QUEUE_UNIDENTIFIED);
+    }
+    if (is_hopeless(node, stall->read_ticks)) {
+        turn_away_from(node, QUEUE_READS_MISSED);
+        turn_away_from(node, QUEUE_READS_FETCHING);
+    }
+}
+
+/* A client with other endpoints resumes its watches there, unless it picks this member again. So this is repeated. */
+static void move_watchers(struct node *node)
+{
+    uint64_t ticks = node->stall->apply.ticks;
+    if (is_hopeless(node, ticks) && ticks % hang_ticks(node) == 0) watch_hub_abort_resumable(node->watches);
+}
+
+/* ---- ticks ---- */
 
 void node_stall_tick(struct node *node)
 {
     struct node_stall *stall = node->stall;
     stall->stand_in_ticks = 0;
-    stall->fetch_ticks += node_is_fetching(node);
+    time_disks(node);
     time_applying(node);
+    time_calls(node);
     warn_of_long_commit(node);
     if (log_hangs(node)) node_hurry_reports(node);
 
-    uint64_t apply_ticks = MAX(stall->apply_ticks, stall->last_apply_ticks);
-    if (node_is(node, FITNESS_DISK_SOUND)) stall->holds_up_clients = false;
-    if (is_stall(node, apply_ticks)) stall->holds_up_clients |= clients_wait_for_entries(node, apply_ticks);
-    if (is_stall(node, stall->fetch_ticks))
-        stall->holds_up_clients |=
-            has_client_in(node, QUEUE_READS_MISSED) || has_client_in(node, QUEUE_READS_FETCHING);
-    judge(node, MAX(apply_ticks, stall->fetch_ticks),
+    uint64_t ticks = MAX(longer(stall->apply), MAX(stall->write_ticks, stall->read_ticks));
+    judge(node, stall->timed_out_ticks > 0 ? hang_ticks(node) : ticks,
           "requests time out, because the disk of the WAL or the database does not finish its work");
+    move_watchers(node);
 }
 
 /* An entry that reads a page may hang within the run. Then the node answers nobody, and cannot hand over by itself. */
 void node_stall_stand_in_tick(struct node *node)
 {
     uint64_t ticks = ++node->stall->stand_in_ticks;
-    if (!is_stall(node, ticks) || ticks % node->config.election_ticks != 0) return;
-    node->stall->holds_up_clients = true;
+    if (!node->config.repairs || ticks < stall_ticks(node) || ticks % node->config.election_ticks != 0)
+        return;
     judge(node, ticks, "it does not finish an entry or a read, while other members go on");
     for (const struct node_peer *peer = node->peers; peer < node->peers + node->peer_count; peer++) {
         struct raft_status status = raft_status(node->raft);

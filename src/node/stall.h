@@ -1,7 +1,12 @@
-/* stall: whether a disk holds up this member's clients. Private to src/node.
+/* stall: whether a disk holds up this member's clients, and what they are told then. Private to src/node.
  *
  * How long a sync takes does not matter by itself, because the database is written in the background. What counts is how
- * long no committed entry can be applied because of either disk, or a read waits for its pages.
+ * long calls get nowhere while a disk has unfinished work, or that they time out while it is slow:
+ *
+ *     sound ── three election timeouts ─▶ stalled ── the request timeout, and another member serves ─▶ hung
+ *
+ * A hung member keeps its clients, since many have no other endpoint. It answers what it can, and turns away the calls
+ * that would only time out. Those have had no effect, so a client may repeat them anywhere.
  */
 #ifndef NODE_STALL_H
 #define NODE_STALL_H
@@ -17,7 +22,23 @@ bool node_is_held_up(const struct node *node);
 /* Whether another leader could be elected, for which a majority must sync their votes. Otherwise this one should stay,
  * because it still confirms reads and renews leases. */
 bool node_can_be_succeeded(struct node *node);
+
+/* ---- what happens to calls ---- */
+
 /* A fetch of pages has ended. */
 void node_stall_fetched(struct node *node);
+/* A write has left the fair queue for the log. */
+void node_stall_admitted(struct node *node);
+/* The request is about to be answered. */
+void node_stall_answered(struct node *node, const struct node_request *request);
+
+/* ---- turning calls away, with API_ERROR_UNFIT ---- */
+
+/* For each run: answers the waiting calls that would only time out. */
+void node_stall_turn_away(struct node *node);
+/* Whether a write would not be applied here in time, and must not be proposed. */
+bool node_stall_blocks_writes(const struct node *node);
+/* For the stand-in: whether the node's run hangs, so that it takes no call at all. */
+bool node_stall_blocks_node(const struct node *node);
 
 #endif

@@ -131,15 +131,25 @@ void node_stand_in_begin(struct node *node, int64_t now)
 
 /* Renewals are not forwarded while authentication is enabled: the leader relies on this member to check permissions,
  * and that needs the applied state. */
+static bool can_forward(struct node *node, const struct node_request *request)
+{
+    return request->operation == NODE_LEASE_KEEP_ALIVE &&
+           raft_status(node->raft).soft_state.role != RAFT_LEADER &&
+           metric_gauge_read(&node->metrics.auth_enabled) == 0;
+}
+
 bool node_stand_in_refers(struct node *node, struct node_request *request, int64_t now)
 {
-    struct raft_soft_state state = raft_status(node->raft).soft_state;
-    if (request->operation != NODE_LEASE_KEEP_ALIVE || state.role == RAFT_LEADER) return false;
-    if (metric_gauge_read(&node->metrics.auth_enabled) != 0) return false;
+    if (can_forward(node, request)) {
+        node_reset_request(request, now);
+        request->error = API_ERROR_NO_LEADER;
+        request->for_leader = true;
+        request->leader = raft_status(node->raft).soft_state.lead;
+        return true;
+    }
+    if (request->internal || !node_stall_blocks_node(node)) return false;
     node_reset_request(request, now);
-    request->error = API_ERROR_NO_LEADER;
-    request->for_leader = true;
-    request->leader = state.lead;
+    request->error = API_ERROR_UNFIT;
     return true;
 }
 

@@ -1,17 +1,16 @@
-"""A member whose database is damaged, has diverged or hangs gives no wrong answer, and comes back by itself.
+"""A member whose database is damaged or has diverged gives no wrong answer, and comes back by itself.
 
 test_drawn_damage.py and the simulator draw the damage. Here it is aimed at each way in which data are used.
 """
-import contextlib
 import fcntl
 import os
-import queue
 from pathlib import Path
 
 import pytest
 from harness.client import grpc, put_op, refusal, rpc
 from harness.programs import ETCD34, ETCD35, OURS, RELEASES, built, installed, run
-from harness.waiting import holds_for, wait_for
+from harness.waiting import wait_for
+from probing import probes, with_metrics_ports
 from restoring import restore, save
 
 UNFIT, FIT, REPLACED = "this member is unfit", "this member is fit again", "has replaced its database"
@@ -237,17 +236,6 @@ def test_members_that_all_meet_damage_at_once_go_on_with_what_is_intact(sandbox)
         wait_for("a write", lambda member=member: member.connect().put(b"later"))
 
 
-def with_metrics_ports(sandbox, cluster):
-    for member in cluster:
-        member.metrics_port = sandbox.port()
-        member.flags = [*member.flags, f"--listen-metrics-urls=http://127.0.0.1:{member.metrics_port}"]
-    return cluster
-
-
-def probes(member):
-    return [member.http(path, port=member.metrics_port).status for path in ("/readyz", "/health", "/livez")]
-
-
 @pytest.mark.quick
 def test_an_unfit_member_looks_dead_to_clients_unless_the_quorum_needs_it(sandbox):
     cluster = filled(with_metrics_ports(sandbox, sandbox.cluster(3, "--self-heal=false"))).confirm_data()
@@ -271,6 +259,17 @@ def test_an_unfit_member_looks_dead_to_clients_unless_the_quorum_needs_it(sandbo
     wait_for("it can be asked", victim.listens)
     assert "unfit" in victim.ctl("endpoint", "status").stdout and not victim.records(REPLACED)
     assert victim.connect().raw("/grpc.health.v1.Health/Check", b"") == NOT_SERVING
+
+
+@pytest.mark.parametrize("command", [["put", "k", "v"], ["get", "k"], ["lease", "grant", "60"], ["role", "list"]], ids=" ".join)
+def test_a_go_client_moves_on_from_a_damaged_member_that_the_quorum_needs(sandbox, command):
+    cluster = filled(sandbox.cluster(3, "--self-heal=false"))
+    leader, (victim, other) = cluster.leader(), cluster.followers()
+    damage_and_read(victim)
+    other.kill()
+    wait_for("it can be asked", victim.listens)
+    for _ in range(12):  # the client begins at either endpoint
+        run(ETCD35.etcdctl, f"--endpoints={victim.endpoint},{leader.endpoint}", *command)
 
 
 def test_an_unfit_member_stops_although_it_has_uncommitted_writes(sandbox):
@@ -559,89 +558,6 @@ def test_the_archive_of_a_healed_member_restores_the_right_data(sandbox):
         return run(OURS.etcdctl, "--from", backups, "get", "--print-value-only", key, status=None).stdout.strip()
     wait_for("the last write in the archive", lambda: archived("last") == "write", pause=0.5)
     assert archived("account") == RIGHT.decode()
-
-
-def with_slow_disks(sandbox, cluster):
-    for member in cluster:
-        delay_syncs(member, 0, 0)
-        member.wrapper = [built("tests/bench/slow_sync"), sandbox.path(f"{member}.syncs")]
-        sandbox.defer(delay_syncs, member, 0, 0)
-    return cluster.start().confirm_data()
-
-
-def delay_syncs(member, log, database):
-    member.sandbox.path(f"{member}.syncs").write_text(f"{log * 1000} {database * 1000}")
-
-
-def hang_until_withdrawn(member):
-    def withdraws():
-        with contextlib.suppress(grpc.RpcError):
-            member.connect(timeout=1).put(b"key")
-        return not member.listens()
-    delay_syncs(member, 1000, 1000)
-    wait_for("it withdraws", withdraws)
-
-
-def test_a_hung_member_ends_its_watches_but_goes_on_renewing_leases(sandbox):
-    victim = with_slow_disks(sandbox, sandbox.cluster(3)).followers()[0]
-    client, requests = victim.connect(), queue.SimpleQueue()
-    renewal = rpc.LeaseKeepAliveRequest(ID=client.grant(600).ID)
-    renewals = rpc.LeaseStub(client.channel).LeaseKeepAlive(iter(requests.get, None), 120)
-    watch = client.watch([rpc.WatchRequest(create_request=rpc.WatchCreateRequest(key=b"quiet"))], 120)
-    assert next(watch).created
-    hang_until_withdrawn(victim)
-    assert refusal(lambda: next(watch)).code() == grpc.StatusCode.UNAVAILABLE
-    requests.put(renewal)
-    assert next(renewals).TTL == 600
-    requests.put(None)
-
-
-def test_a_renewal_at_a_leader_whose_disk_hangs_goes_to_its_successor(sandbox):
-    cluster = with_slow_disks(sandbox, sandbox.cluster(3))
-    victim = cluster.leader()
-    lease = victim.client.grant(600).ID
-    delay_syncs(victim, 1000, 1000)
-    cluster.others(victim)[0].client.put(b"committed without the leader's disk")
-    assert victim.client.keep_alive(lease).TTL == 600
-
-
-def test_a_frozen_leader_withdraws_when_writes_time_out_and_its_watches_survive(sandbox):
-    cluster = with_slow_disks(sandbox, with_metrics_ports(sandbox, sandbox.cluster(3)))
-    victim = cluster.leader()
-    watch = victim.client.watch_once(rpc.WatchCreateRequest(key=b"meanwhile"))
-    assert next(watch).created
-    hang_until_withdrawn(victim)
-    cluster.leader(among=cluster.others(victim)).client.put(b"meanwhile")
-    assert probes(victim) == [503, 503, 503]
-
-    delay_syncs(victim, 0, 0)
-    assert next(watch).events and not victim.wait_until_ready().records(REPLACED)
-
-
-def test_a_hung_database_that_no_client_waits_for_is_no_reason_to_withdraw(sandbox):
-    cluster = with_slow_disks(sandbox, sandbox.cluster(3, "--election-timeout=500", "--heartbeat-interval=50"))
-    victim = cluster.followers()[0]
-    delay_syncs(victim, 0, 1000)
-    holds_for("it serves", lambda: victim.client.put(b"key") and not victim.records(UNFIT), 8)
-    victim.wait_for_log("does not finish a commit")
-
-
-def test_a_member_with_a_hung_database_leaves_its_peers_when_told_to_stop(sandbox):
-    victim = with_slow_disks(sandbox, sandbox.cluster(3)).followers()[0]
-    delay_syncs(victim, 0, 1000)
-    victim.client.put(b"key")
-    victim.wait_for_log("does not finish a commit")
-    victim.process.terminate()
-    victim.wait_for_log("stopping serving peer traffic")
-    delay_syncs(victim, 0, 0)
-    victim.ended()
-
-
-def test_a_log_that_is_very_slow_but_makes_progress_is_no_reason_to_withdraw(sandbox):
-    cluster = with_slow_disks(sandbox, sandbox.cluster(3))
-    victim, writes = cluster.followers()[0], []
-    delay_syncs(victim, 5, 0)
-    holds_for("it serves", lambda: writes.append(victim.client.later("put_", key=b"key")) or not victim.records(UNFIT), 11)
 
 
 @pytest.mark.parametrize("finder, healer", [(OURS, RELEASES["0.6.0"]), (RELEASES["0.6.0"], OURS)])

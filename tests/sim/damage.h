@@ -5,7 +5,7 @@
  * - A member needs a repair only while it is a suspect: from the harm until it has caught up and passed a scrub.
  * - An unfit member answers nothing.
  * - Once the faults have ended, all members become fit, and all their files are sound.
- * - In a calm cluster, a member whose database hangs withdraws. If all hang, none does.
+ * - In a calm cluster, a member whose database hangs becomes unfit. If all hang, none does.
  *
  * An edit passes the checksums, so only the other members can reveal it. Until they have, the member's answers are
  * ignored. If it leads and sends its database meanwhile, that is lost and the member crashes: the checker could not follow

@@ -1,16 +1,26 @@
-/* When a slow or hung disk makes a member withdraw, and when it does not (src/node/stall.c). */
+/* What the clients of a member get while its disk is slow or hangs (src/node/stall.c). */
 #include "api/message.h"
 #include "story.h"
 #include "tests/unit/expect.h"
 
 enum { MEMBERS = 3, ALL = (1 << MEMBERS) - 1, VALUE_SIZE = 16 << 10 };
 
-enum fault { HUNG_LOG, HUNG_DATABASE, HUNG_DATABASE_WITHOUT_MEMORY, FAULTS };
+#define HANG (40 * SECOND) /* of a database */
+
+enum fault {
+    HUNG_LOG,
+    HUNG_DATABASE, /* with enough memory for all that is written meanwhile */
+    HUNG_DATABASE_WITHOUT_MEMORY,
+    FAULTS
+};
 
 struct trial {
     enum fault fault;
-    unsigned victims; /* a bit for each member */
-    bool has_clients, heals;
+    unsigned victims;   /* a bit for each member */
+    bool has_clients;   /* the first victim has. Otherwise the writes go to the next member */
+    bool is_impatient;  /* they give up before the request timeout */
+    bool loses_another; /* the member before the first victim is down */
+    bool heals;
 };
 
 static bool serves(struct story *story, size_t member)
@@ -22,9 +32,11 @@ static struct story *begin(uint64_t seed, struct trial trial)
 {
     static struct node_limits limits;
     limits = node_limits_default();
-    if (trial.fault == HUNG_DATABASE_WITHOUT_MEMORY) limits.backend_memory_bytes = 2 * VALUE_SIZE;
+    if (trial.fault == HUNG_DATABASE_WITHOUT_MEMORY) limits.backend_memory_bytes = 8 * VALUE_SIZE;
     struct story *story = story_of(&(const struct sim_cluster_options){
         .seed = seed, .members = MEMBERS, .shortcuts = true, .repairs = trial.heals, .limits = &limits});
+    story->identity.origin.client = 1; /* so that its writes need admission */
+    story_put(story, 0, "old", "value", 0);
     story_run(story, 3 * SECOND);
     for (size_t i = 0; i < MEMBERS; i++) {
         struct sim_member *member = sim_cluster_member(story->cluster, i);
@@ -32,55 +44,95 @@ static struct story *begin(uint64_t seed, struct trial trial)
         if (trial.fault == HUNG_LOG)
             sim_member_set_write_time(member, 24 * HOUR);
         else
-            sim_member_stall_database(member, sim_cluster_clock(story->cluster, i) + MINUTE);
+            sim_member_stall_database(member, sim_cluster_clock(story->cluster, i) + HANG);
     }
     return story;
 }
 
-static void write_for_a_while(struct story *story, size_t member)
+/* Returns the error of a write whose client gives up after this time. */
+static enum api_error write_once(struct story *story, size_t member, const char *key, int64_t patience)
 {
     Etcdserverpb__PutRequest put = ETCDSERVERPB__PUT_REQUEST__INIT;
     static const uint8_t value[VALUE_SIZE];
     put.value = message_binary(bytes_of(value, sizeof(value)));
-    put.key = message_binary(BYTES_LITERAL("key"));
-    for (int64_t end = sim_cluster_now(story->cluster) + 12 * SECOND;
-         sim_cluster_now(story->cluster) < end;) {
-        story_ask(story, member, NODE_PUT, &put.base);
+    put.key = message_binary(bytes_from_string(key));
+    story_submit(story, member, NODE_PUT, &put.base);
+    for (int64_t waited = 0; !story->answered && waited < patience; waited += SECOND / 10)
+        story_run(story, SECOND / 10);
+    if (!story->answered) sim_member_cancel(sim_cluster_member(story->cluster, member), &story->request);
+    story_answer(story);
+    return story->request.error;
+}
+
+static void write_with_patience(struct story *story, size_t member, int64_t patience)
+{
+    int64_t end = sim_cluster_now(story->cluster) + 16 * SECOND;
+    while (sim_cluster_now(story->cluster) < end) {
+        write_once(story, member, "key", patience);
         story_run(story, SECOND / 4);
     }
+}
+
+static void write_for_a_while(struct story *story, size_t member)
+{
+    write_with_patience(story, member, MINUTE);
+}
+
+/* Nobody waits in vain, nothing that was turned away takes effect, and what needs no disk is still answered. */
+static void check_hung_member(struct story *story, size_t victim, size_t sound)
+{
+    assert_int_equal(write_once(story, victim, "turned away", SECOND / 2), API_ERROR_UNFIT);
+    assert_string_equal(story_get(story, victim, "old", true), "value");
+    assert_int_not_equal(story_status(story, sound).leader,
+                         sim_member_id(sim_cluster_member(story->cluster, victim)));
+    assert_null(story_get(story, sound, "turned away", false));
 }
 
 static void run(uint64_t seed, struct trial trial)
 {
     struct story *story = begin(seed, trial);
-    size_t victim = (size_t)__builtin_ctz(trial.victims);
-    write_for_a_while(story, trial.has_clients ? victim : (victim + 1) % MEMBERS);
+    int64_t hang_ends = sim_cluster_now(story->cluster) + HANG;
+    size_t victim = (size_t)__builtin_ctz(trial.victims), lost = (victim + MEMBERS - 1) % MEMBERS;
+    unsigned down = trial.loses_another ? 1U << lost : 0, sound = ALL & ~trial.victims & ~down;
+    if (trial.loses_another) sim_cluster_kill(story->cluster, lost);
+    size_t writer = trial.has_clients || sound == 0 ? victim : (size_t)__builtin_ctz(sound);
+    write_with_patience(story, writer, trial.is_impatient ? 2 * SECOND : MINUTE);
 
-    bool stalls_alone = trial.victims == 1U << victim && trial.fault != HUNG_DATABASE && trial.heals;
-    for (size_t i = 0; i < MEMBERS; i++)
-        if (serves(story, i) == (i == victim && stalls_alone && trial.has_clients))
-            fail_msg("m%zu is wrong: fault %d, victims %u, clients %d", i, trial.fault, trial.victims,
-                     trial.has_clients);
-    if (stalls_alone)
-        assert_int_not_equal(story_status(story, (victim + 1) % MEMBERS).leader,
-                             sim_member_id(sim_cluster_member(story->cluster, victim)));
+    bool cluster_works = sound != 0 && (trial.fault != HUNG_LOG || __builtin_popcount(sound) > MEMBERS / 2);
+    bool hangs = trial.heals && trial.fault != HUNG_DATABASE && cluster_works;
+    /* A victim without clients still serves while the first one holds the writes back. */
+    bool is_certain = sound != 0 || trial.fault != HUNG_DATABASE_WITHOUT_MEMORY;
+    if (is_certain && serves(story, victim) == hangs)
+        fail_msg("wrong for fault %d, victims %u, down %u, writer %zu, impatient %d", trial.fault,
+                 trial.victims, down, writer, trial.is_impatient);
+    size_t serving = 0;
+    for (size_t i = 0; i < MEMBERS; i++) {
+        if (down >> i & 1) continue;
+        serving += serves(story, i);
+        if (sound >> i & 1) assert_true(serves(story, i));
+        if (metric_gauge_read(&node_metrics(story_node(story, i))->needs_restart) != 0)
+            assert_int_equal(down, 0);
+    }
+    assert_true(serving > 0);
+    if (hangs) check_hung_member(story, victim, (size_t)__builtin_ctz(sound));
 
     if (trial.fault != HUNG_LOG) {
-        story_run(story, MINUTE);
+        story_run(story, hang_ends + SECOND - sim_cluster_now(story->cluster));
         assert_true(serves(story, victim));
+        assert_int_equal(write_once(story, victim, "afterwards", SECOND), API_OK);
     }
     story_free(story);
 }
 
-static void a_member_withdraws_only_if_its_clients_wait_and_a_majority_serves(void **state)
+static void a_member_turns_calls_away_only_if_they_would_time_out_and_another_serves(void **state)
 {
     (void)state;
+    enum { HAS_CLIENTS = 1, IS_IMPATIENT = 2, LOSES_ANOTHER = 4, HEALS = 8, COMBINATIONS = 16 };
     for (enum fault fault = 0; fault < FAULTS; fault++)
-        for (unsigned victims = 1; victims <= ALL; victims++) {
-            run(fault + 1, (struct trial){fault, victims, .has_clients = true, .heals = true});
-            run(fault + 1, (struct trial){fault, victims, .heals = true});
-            run(fault + 1, (struct trial){fault, victims, .has_clients = true});
-        }
+        for (unsigned victims = 1; victims <= ALL; victims++)
+            for (unsigned with = 0; with < COMBINATIONS; with++)
+                run(1 + fault + with, (struct trial){fault, victims, with & HAS_CLIENTS, with & IS_IMPATIENT,
+                                                     with & LOSES_ANOTHER, with & HEALS});
 }
 
 static void a_stalled_leader_stays_if_no_other_could_be_elected(void **state)
@@ -108,7 +160,7 @@ static void renewals_that_time_out_keep_the_lease(void **state)
     Etcdserverpb__LeaseGrantRequest grant = ETCDSERVERPB__LEASE_GRANT_REQUEST__INIT;
     Etcdserverpb__LeaseKeepAliveRequest renewal = ETCDSERVERPB__LEASE_KEEP_ALIVE_REQUEST__INIT;
     grant.id = renewal.id = 7;
-    grant.ttl = 20;
+    grant.ttl = 30;
     assert_non_null(story_ask(story, leader, NODE_LEASE_GRANT, &grant.base));
 
     for (size_t i = 1; i < MEMBERS; i++)
@@ -129,7 +181,7 @@ static void renewals_that_time_out_keep_the_lease(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_member_withdraws_only_if_its_clients_wait_and_a_majority_serves),
+        cmocka_unit_test(a_member_turns_calls_away_only_if_they_would_time_out_and_another_serves),
         cmocka_unit_test(a_stalled_leader_stays_if_no_other_could_be_elected),
         cmocka_unit_test(renewals_that_time_out_keep_the_lease),
     };

@@ -1,0 +1,33 @@
+#include "server/services/turn_away.h"
+
+#include "base/duration.h"
+#include "server/services/service.h"
+
+/* A client with one endpoint comes straight back, and should not shake hands for each call. */
+#define CONNECTION_AGE_MIN SECOND
+
+/* etcd's Go client repeats a range or a stream at its next endpoint after any Unavailable. Most other calls it repeats only
+ * after this text, which tells it that nobody has seen the request (isSafeRetryMutableRPC in clientv3). */
+static const char *text_for(const struct grpc_call *call)
+{
+    bool is_go = !grpc_call_is_for_another(call) && bytes_contains(grpc_call_agent(call), "grpc-go/");
+    bool is_repeated =
+        grpc_call_method(call)->kind != GRPC_UNARY || service_method_of(call)->id == API_METHOD_RANGE;
+    return is_go && !is_repeated ? "there is no connection available" : api_error_text(API_ERROR_UNFIT);
+}
+
+void turn_away(struct grpc_call *call)
+{
+    if (!grpc_call_is_live(call)) return;
+    /* Behind a load balancer, only a new connection can reach another member. */
+    grpc_call_drain_connection(call, CONNECTION_AGE_MIN);
+    grpc_call_finish(call, api_error_code(API_ERROR_UNFIT), bytes_from_string(text_for(call)));
+}
+
+/* Only etcd's Go client and ours send that version. Both log in again for a new stream, which a hung member cannot do. */
+bool turn_away_is_resumed(const struct grpc_call *call)
+{
+    struct bytes value;
+    return grpc_call_metadata(call, "client-api-version", &value) &&
+           !grpc_call_metadata(call, "token", &value);
+}

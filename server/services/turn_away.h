@@ -1,0 +1,15 @@
+/* turn_away: ends a call that an unfit member has not carried out, so that its client turns to another member.
+ *
+ * The member cannot know whether the client has another endpoint. So nothing here makes a connection attempt fail: after
+ * that, gRPC's clients stay away for up to two minutes, however soon the member recovers. */
+#ifndef SERVER_SERVICES_TURN_AWAY_H
+#define SERVER_SERVICES_TURN_AWAY_H
+
+#include "grpc/grpc_server.h"
+
+/* Finishes the call with API_ERROR_UNFIT, in words that its client acts on. */
+void turn_away(struct grpc_call *call);
+/* Whether the client of this watch stream would open it again by itself, and could do so at this member, too. */
+bool turn_away_is_resumed(const struct grpc_call *call);
+
+#endif

@@ -1,0 +1,184 @@
+"""What clients get from a member whose disk hangs. tests/sim/test_sim_stalls.c tries the combinations of faults; here the clients
+are real."""
+import contextlib
+import queue
+
+import pytest
+from harness.client import grpc, refusal, rpc
+from harness.programs import ETCD35, built, run
+from harness.waiting import holds_for, wait_for
+from probing import probes, with_metrics_ports
+
+UNFIT, FIT, REPLACED = "this member is unfit", "this member is fit again", "has replaced its database"
+WITHDRAW = "--withdraw-when-hung"
+
+
+def with_slow_disks(sandbox, cluster):
+    for member in cluster:
+        delay_syncs(member, 0, 0)
+        member.wrapper = [built("tests/bench/slow_sync"), sandbox.path(f"{member}.syncs")]
+        sandbox.defer(delay_syncs, member, 0, 0)
+    return cluster.start().confirm_data()
+
+
+def delay_syncs(member, log, database):
+    member.sandbox.path(f"{member}.syncs").write_text(f"{log * 1000} {database * 1000}")
+
+
+def hang_until_withdrawn(member):
+    def withdraws():
+        with contextlib.suppress(grpc.RpcError):
+            member.connect(timeout=1).put(b"key")
+        return not member.listens()
+    delay_syncs(member, 1000, 1000)
+    wait_for("it withdraws", withdraws)
+
+
+def hang_until_unfit(cluster, member):
+    delay_syncs(member, 1000, 1000)
+    cluster.others(member)[0].client.put(b"meanwhile")
+    member.wait_for_log(UNFIT)
+
+
+def is_turned_away(call, *arguments):
+    return "unfit" in refusal(call, *arguments).details()
+
+
+def test_a_client_with_one_endpoint_keeps_what_needs_no_disk_and_never_has_to_back_off(sandbox):
+    cluster = with_slow_disks(sandbox, with_metrics_ports(sandbox, sandbox.cluster(3)))
+    victim = cluster.followers()[0]
+    client, states = victim.connect(), []
+    lease = client.grant(600).ID
+    watch = client.watch([rpc.WatchRequest(create_request=rpc.WatchCreateRequest(key=b"meanwhile"))], 120)
+    assert next(watch).created
+    client.channel.subscribe(states.append)
+    hang_until_unfit(cluster, victim)
+    assert probes(victim) == [503, 503, 503]
+
+    def gets_what_etcd_would_give():
+        assert is_turned_away(client.put, b"turned away") and is_turned_away(client.get, b"meanwhile")
+        return client.get(b"key", serializable=True) and client.keep_alive(lease).TTL == 600
+    holds_for("it is answered", gets_what_etcd_would_give, 8, pause=0.1)
+
+    delay_syncs(victim, 0, 0)
+    assert next(watch).events
+    victim.wait_for_log(FIT)
+    assert client.put(b"afterwards") and not client.get(b"turned away").kvs
+    assert grpc.ChannelConnectivity.TRANSIENT_FAILURE not in states
+
+
+def test_clients_with_a_choice_leave_a_hung_member(sandbox):
+    cluster = with_slow_disks(sandbox, sandbox.cluster(3))
+    victim, leader = cluster.followers()[0], cluster.leader()
+    endpoints = f"--endpoints={victim.endpoint},{leader.endpoint}"
+    watchers = []
+    while not victim.metric("etcd_debugging_mvcc_watcher_total"):
+        watchers.append(sandbox.spawn(ETCD35.etcdctl, endpoints, "watch", "meanwhile"))
+        wait_for("it watches", lambda: sum(each.metric("etcd_debugging_mvcc_watcher_total") for each in cluster) == len(watchers))
+    balanced = victim.connect()
+    balanced.get(b"key")
+    hang_until_unfit(cluster, victim)
+
+    for number in range(12):  # the client begins at either endpoint
+        run(ETCD35.etcdctl, endpoints, "put", f"key{number}", "value")
+    assert {kv.version for kv in leader.client.everything().kvs} == {1}
+    assert victim.http("/v3/kv/put", {"key": "YQ=="}).headers["Connection"] == "close"
+    states = []
+    balanced.channel.subscribe(states.append)
+    wait_for("it is connected", lambda: states)
+    assert is_turned_away(balanced.put, b"key")
+    wait_for("a balancer could choose again", lambda: grpc.ChannelConnectivity.IDLE in states)
+    wait_for("the watch has moved", lambda: all("PUT" in watcher.log() for watcher in watchers), limit=200)
+
+
+def test_a_watch_stays_if_it_could_not_be_resumed(sandbox):
+    cluster = with_slow_disks(sandbox, sandbox.cluster(3))
+    victim = cluster.followers()[0]
+    watcher = sandbox.spawn(*victim.ctl_command("watch", "meanwhile", release=ETCD35))
+    wait_for("it watches", lambda: victim.metric("etcd_debugging_mvcc_watcher_total"))
+    victim.client.fill((b"other", b"") for _ in range(3))
+    victim.client.compact(victim.client.revision())
+    hang_until_unfit(cluster, victim)
+    assert is_turned_away(victim.client.put, b"key")
+    delay_syncs(victim, 0, 0)
+    wait_for("the event", lambda: "PUT" in watcher.log())
+
+
+@pytest.mark.parametrize("another_is_down", [False, True])
+def test_large_writes_that_wait_for_a_hung_database_make_it_unfit(sandbox, another_is_down):
+    cluster = with_slow_disks(sandbox, with_metrics_ports(sandbox, sandbox.cluster(3)))
+    victim, (sound, other) = cluster.leader(), cluster.followers()
+    if another_is_down:
+        other.kill()
+    delay_syncs(victim, 0, 1000)
+    with contextlib.suppress(grpc.RpcError):
+        while victim.connect(timeout=2).put(b"key", bytes(1 << 20)):
+            pass
+    victim.wait_for_log(UNFIT)
+    assert probes(victim) == [503, 503, 200 if another_is_down else 503]
+    assert is_turned_away(victim.client.put, b"key", bytes(1 << 20))
+    assert victim.client.get(b"key").kvs and sound.client.put(b"key", bytes(1 << 20))
+
+
+def test_a_withdrawn_member_ends_its_watches_but_goes_on_renewing_leases(sandbox):
+    victim = with_slow_disks(sandbox, sandbox.cluster(3, WITHDRAW)).followers()[0]
+    client, requests = victim.connect(), queue.SimpleQueue()
+    renewal = rpc.LeaseKeepAliveRequest(ID=client.grant(600).ID)
+    renewals = rpc.LeaseStub(client.channel).LeaseKeepAlive(iter(requests.get, None), 120)
+    watch = client.watch([rpc.WatchRequest(create_request=rpc.WatchCreateRequest(key=b"quiet"))], 120)
+    assert next(watch).created
+    hang_until_withdrawn(victim)
+    assert refusal(lambda: next(watch)).code() == grpc.StatusCode.UNAVAILABLE
+    requests.put(renewal)
+    assert next(renewals).TTL == 600
+    requests.put(None)
+
+
+def test_a_renewal_at_a_leader_whose_disk_hangs_goes_to_its_successor(sandbox):
+    cluster = with_slow_disks(sandbox, sandbox.cluster(3))
+    victim = cluster.leader()
+    lease = victim.client.grant(600).ID
+    delay_syncs(victim, 1000, 1000)
+    cluster.others(victim)[0].client.put(b"committed without the leader's disk")
+    assert victim.client.keep_alive(lease).TTL == 600
+
+
+def test_a_frozen_leader_withdraws_if_asked_to_and_its_watches_survive(sandbox):
+    cluster = with_slow_disks(sandbox, with_metrics_ports(sandbox, sandbox.cluster(3, WITHDRAW)))
+    victim = cluster.leader()
+    watch = victim.client.watch_once(rpc.WatchCreateRequest(key=b"meanwhile"))
+    assert next(watch).created
+    hang_until_withdrawn(victim)
+    cluster.leader(among=cluster.others(victim)).client.put(b"meanwhile")
+    assert probes(victim) == [503, 503, 503]
+
+    delay_syncs(victim, 0, 0)
+    assert next(watch).events and not victim.wait_until_ready().records(REPLACED)
+
+
+def test_a_hung_database_that_no_client_waits_for_does_not_make_it_unfit(sandbox):
+    cluster = with_slow_disks(sandbox, sandbox.cluster(3, "--election-timeout=500", "--heartbeat-interval=50"))
+    victim = cluster.followers()[0]
+    delay_syncs(victim, 0, 1000)
+    holds_for("it serves", lambda: victim.client.put(b"key") and not victim.records(UNFIT), 8)
+    victim.wait_for_log("does not finish a commit")
+
+
+def test_a_member_with_a_hung_database_leaves_its_peers_when_told_to_stop(sandbox):
+    victim = with_slow_disks(sandbox, sandbox.cluster(3)).followers()[0]
+    delay_syncs(victim, 0, 1000)
+    victim.client.put(b"key")
+    victim.wait_for_log("does not finish a commit")
+    victim.process.terminate()
+    victim.wait_for_log("stopping serving peer traffic")
+    delay_syncs(victim, 0, 0)
+    victim.ended()
+
+
+def test_a_log_that_is_very_slow_but_makes_progress_turns_nobody_away(sandbox):
+    cluster = with_slow_disks(sandbox, sandbox.cluster(3))
+    victim, writes = cluster.followers()[0], []
+    delay_syncs(victim, 5, 0)
+    holds_for("it is asked", lambda: not writes.append(victim.client.later("put_", key=b"key")), 11)
+    delay_syncs(victim, 0, 0)
+    assert not any("unfit" in error.details() for write in writes if (error := write.exception()))
