@@ -66,10 +66,10 @@ def _choose_event(rng: random.Random, at: int, busy: int) -> Event:
 def _choose_faults(rng: random.Random) -> tuple[Event, ...]:
     """One fault at some members, and often another one that joins it at a further member."""
     order = rng.sample(range(MEMBERS), MEMBERS)
-    first = rng.choice(("damage", "lasting_damage", "frozen_database", "frozen_disk", *(name for name in FAULTS if name != "go_down")))
+    first = rng.choice(("lasting_damage", "frozen_database", "frozen_disk", *(name for name in FAULTS if name != "go_down")))
     faults = [Event(5, first, member) for member in order[:rng.choice((1, 1, 1, 1, 2, 3))]]
     if len(faults) < MEMBERS and rng.random() < 0.4:
-        faults.append(Event(8, rng.choice(("go_down", rng.choice(list(FAULTS)))), order[-1]))
+        faults.append(Event(8, rng.choice(("go_down", "go_down", rng.choice(list(FAULTS)))), order[-1]))
 
     end = rng.choice((10, 15, 23, 23, 45, 65))
     return (*faults, *(Event(end, FAULTS[fault.action], fault.value) for fault in faults))
