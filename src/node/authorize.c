@@ -4,7 +4,8 @@
  * request is proposed or served, because applied entries add and remove tokens. As in etcd, permissions are
  * checked at three points:
  *
- *     submitted   operations that only administrators, or only known users, may request
+ *     submitted   operations that only administrators, or only known users, may request. If these wait for a
+ *                 ReadIndex round, they are checked again after it: the users may have been out of date
  *     served      reads: whether the user may read these keys, in the state that is read
  *     applied     writes: whether the user may change these keys. Every member checks this (apply.c) for the
  *                 user and auth revision in the entry's header. A transaction is also checked before it is
@@ -164,7 +165,8 @@ enum api_error node_authorize_read(struct node *node, struct node_request *reque
     struct auth_identity identity;
     const struct node_operation_row *row = node_operation_row(request->operation);
     request->node.auth_revision = 0;
-    if (!auth_is_enabled(node->auth) || row->check == NULL) return API_OK;
+    if (!auth_is_enabled(node->auth)) return API_OK;
+    if (row->check == NULL) return request->node.read_index != 0 ? node_authorize(node, request) : API_OK;
     enum api_error error = node_identify_request(node, request, &identity);
     if (error != API_OK) return error;
     const struct auth_check check = {.store = node->auth, .lessor = node->lessor, .identity = &identity};

@@ -73,6 +73,27 @@ static void submit_txn(struct node *node, struct node_request *request)
         node_admit_write(node, request);
 }
 
+/* For an administrator's write whose permission is not checked when it is applied. A member that was cut off would
+ * otherwise pass it on by users that are out of date, before it has caught up. */
+static void submit_after_round(struct node *node, struct node_request *request)
+{
+    if (request->identity.origin.connection == NULL || request->internal || node->config.is_offline) {
+        node_admit_write(node, request);
+        return;
+    }
+    request->node.wait = WAIT_QUORUM;
+    node_queue_put(&node->queues[QUEUE_READS_WAITING], request);
+}
+
+static void submit_alarm(struct node *node, struct node_request *request)
+{
+    const Etcdserverpb__AlarmRequest *alarm = request->message;
+    if (alarm->action == ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__GET)
+        node_admit_write(node, request);
+    else
+        submit_after_round(node, request);
+}
+
 /* operations.def names these in place of a check function if the permission is checked at another time. */
 #define WHEN_SUBMITTED NULL
 #define WHEN_APPLIED   NULL

@@ -299,6 +299,11 @@ static struct error *serve_operation(struct node *node, struct node_request *req
     case NODE_AUTH_STATUS:
     case NODE_ROLE_GRANT_PERMISSION: /* see bypasses_log in propose.c */
         return node_apply_unlogged(node, request);
+    case NODE_COMPACT:
+    case NODE_ALARM: /* see submit_after_round in operation.c */
+        node_admit_write(node, request);
+        node->more = true; /* this run has already passed its proposals to raft */
+        return NULL;
     case NODE_AUTH_PASSWORD:
         node_serve_password(node, request);
         return NULL;
