@@ -21,10 +21,14 @@
 #include <inttypes.h>
 #include <unistd.h>
 
+#include "conditions.pb-c.h"
+
 #define POLL_INTERVAL (500 * MILLISECOND)
 /* How long to retry a refused membership change. The server counts a peer as healthy only after it has been
  * connected for 5 s. */
 #define RETRY_DURATION (20 * SECOND)
+/* A member that runs reports to the others every second. */
+#define REPORT_OVERDUE (3 * SECOND)
 
 /* What distinguishes the three commands. */
 struct job {
@@ -111,6 +115,36 @@ static int check_quorum(struct replacement *replacement, const Etcdserverpb__Mem
                       "only %zu of the %zu other voting members answer, which is not a quorum: bring back "
                       "%s, or add it to --endpoints, and run this command again",
                       answering, others, silent);
+}
+
+/* The member's last report, as a working voter has it. NULL: there is none, as with etcd. */
+static const Cetcdpb__Report *relayed_report(struct replacement *replacement, uint64_t id)
+{
+    Cetcdpb__ConditionsRequest request = CETCDPB__CONDITIONS_REQUEST__INIT;
+    const Cetcdpb__ConditionsResponse *response;
+    request.others = &id;
+    request.n_others = 1;
+    struct client_error *error = shell_call(replacement->shell, CLIENT_CONDITIONS, &request.base,
+                                            SHELL_BOUNDED, replacement->endpoint, &response);
+    const Cetcdpb__Report *report = error == NULL && response->n_others > 0 ? response->others[0] : NULL;
+    client_error_free(error);
+    return report;
+}
+
+/* Whether the member serves clients. A firewall may hide it from this host, so silence here does not mean that it is
+ * down. It then counts as working if it tells the others so after this question was asked. */
+static bool is_working(struct replacement *replacement, const Etcdserverpb__Member *member)
+{
+    if (members_endpoint(replacement->shell, member) != NULL) return true;
+    for (int64_t asked = client_now();;) {
+        int64_t waited = client_now() - asked;
+        const Cetcdpb__Report *report = relayed_report(replacement, member->id);
+        if (report == NULL || report->age * MILLISECOND >= REPORT_OVERDUE) return false;
+        if (!report->is_serving || report->is_stopping || report->last_words[0] != 0) return false;
+        if (report->is_fenced || report->fitness != CETCDPB__REPORT__FITNESS__FIT) return false;
+        if (report->age * MILLISECOND < waited) return true;
+        if (!shell_sleep(replacement->shell, POLL_INTERVAL)) return true;
+    }
 }
 
 /* Whether the member has exactly the --peer-urls, in any order. Without that flag, any will do. */
@@ -257,7 +291,7 @@ static int make_room(struct replacement *replacement)
 {
     struct shell *shell = replacement->shell;
     const Etcdserverpb__Member *old = replacement->old;
-    bool is_live = members_endpoint(shell, old) != NULL;
+    bool is_live = is_working(replacement, old);
     if (replacement->job == &moving && is_live)
         return shell_confirm(shell, "Add a new member, and then remove %s from the cluster?",
                              members_title(shell, old))
@@ -284,7 +318,7 @@ static int wait_for_stop(struct replacement *replacement, bool *may_remove)
 {
     struct shell *shell = replacement->shell;
     for (bool has_printed = false;; has_printed = true) {
-        *may_remove = replacement->needs_subject || members_endpoint(shell, replacement->old) == NULL;
+        *may_remove = replacement->needs_subject || !is_working(replacement, replacement->old);
         if (*may_remove) return SHELL_OK;
         if (!has_printed)
             shell_print(shell,
@@ -475,7 +509,7 @@ static int proceed(struct replacement *replacement)
 static bool is_successor(struct replacement *replacement, const Etcdserverpb__Member *member)
 {
     return member->islearner && has_new_urls(replacement, member) &&
-           (member->name[0] == 0 || members_endpoint(replacement->shell, member) != NULL);
+           (member->name[0] == 0 || is_working(replacement, member));
 }
 
 static int plan_replacement(struct replacement *replacement)

@@ -80,24 +80,37 @@ static int choose(struct inspection *inspection, const struct words *words, uint
                       "no member of this cluster was found on this host: name one of %s", all);
 }
 
-/* Turns a yes into a no while another member has the turn. Without --reserve, a reservation that cannot be read does
- * not count. */
+static void add_sentence(struct words *list, struct arena *arena, const char *sentence)
+{
+    words_add(list, arena, bytes_from_string(arena_strdup(arena, sentence)));
+}
+
+/* Turns a yes into a no while another member has the turn, and into "unknown" if the reservation cannot be read. */
 static int take_turn(struct shell *shell, const struct flag_set *flags, struct stop_turn turn,
                      struct tolerance_answer *answer)
 {
+    struct arena *arena = shell->arena;
     if (flag_bool(flags, "reserve")) turn.reserve_for = flag_int(flags, "reserve-for");
     struct client_options quiet = shell->options;
     quiet.logger = NULL;
     turn.bulk.timeout = shell->command_timeout;
     int status = shell_dial(shell, &quiet, &turn.bulk.client);
-    if (status != SHELL_OK) return turn.reserve_for == 0 ? SHELL_OK : status;
+    if (status != SHELL_OK) return status;
 
-    struct error *error = stop_turn_take(&turn, shell->arena);
-    bool is_taken = error_is(error, ERROR_LOCKED);
-    if (is_taken || (error != NULL && turn.reserve_for != 0)) {
-        answer->may_stop = is_taken ? MODEL_NO : MODEL_NOT_KNOWN;
-        if (!is_taken) error = error_wrap(error, "cannot reserve the turn in the key " STOP_TURN_KEY);
-        words_add(&answer->reasons, shell->arena, bytes_from_string(arena_strdup(shell->arena, error->text)));
+    struct error *error = stop_turn_take(&turn, arena);
+    if (error_is(error, ERROR_LOCKED)) {
+        answer->may_stop = MODEL_NO;
+        add_sentence(&answer->reasons, arena, error->text);
+    } else if (error != NULL) {
+        answer->may_stop = MODEL_NOT_KNOWN;
+        error = error_wrap(error, "cannot %s in the key " STOP_TURN_KEY,
+                           turn.reserve_for != 0 ? "reserve the turn" : "look for a reservation");
+        add_sentence(&answer->reasons, arena, error->text);
+    } else if (turn.reserve_for != 0 && stop_turn_untraceable(&turn) != 0) {
+        const char *names = listed(names_of(turn.model, stop_turn_untraceable(&turn), arena), arena);
+        add_sentence(&answer->unchecked, arena,
+                     arena_printf(arena, "when %s started; so a restart does not end the reservation",
+                                  names));
     }
     error_free(error);
     blocking_free(turn.bulk.client);

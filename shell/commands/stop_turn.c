@@ -10,43 +10,75 @@
 
 #define START_JITTER 1.5 /* seconds by which two readings of one start time may differ */
 
-/* NAN without metrics, so that only the lease ends the reservation. */
+#define TO_CALL_OFF "If that is called off, run `etcdctl del " STOP_TURN_KEY "`"
+
+/* When the process that runs now was started; NAN: unknown. Members pass on each other's reports, so one endpoint is
+ * enough for ours. */
 static double start_of(const struct model_member *member)
 {
-    return member->start_count > 0 ? member->starts[0] : NAN;
+    if (member->has_metrics && member->start_count > 0) return member->starts[0];
+    return member->report != NULL && member->report->started > 0 ? (double)member->report->started : NAN;
 }
 
-static struct error *check_holders(const struct stop_turn *turn, struct bytes lines, struct arena *arena)
+/* The time after which a process must have been started to count as the member's restart; NAN: unknown. */
+static double restart_after(const struct model *model, size_t index)
 {
-    while (lines.size > 0) {
-        char *rest;
-        uint64_t id = strtoull(arena_string(arena, bytes_split(&lines, '\n')), &rest, 16);
+    const struct model_member *member = model->members[index];
+    if (!isnan(start_of(member))) return ceil(start_of(member));
+
+    /* Silence alone does not tell a member that is down from one that is cut off, and will return as it was. */
+    bool is_down =
+        facts_own(model->facts, index, F_DEAD) != NULL && facts_own(model->facts, index, F_REFUSES) != NULL;
+    if (!is_down) return NAN;
+    return member->last_report != NULL ? (double)member->last_report->started : 0;
+}
+
+static bool is_back(const struct stop_turn *turn, size_t index, double after)
+{
+    const struct model_member *member = turn->model->members[index];
+    bool says_it_serves = member->is_up || (member->report != NULL && member->report->is_serving);
+    bool serves = member->is_learner ? says_it_serves : (turn->sound & facts_bit(index)) != 0;
+    return serves && (after == 0 || start_of(member) > after + START_JITTER);
+}
+
+struct error *stop_turn_check(const struct stop_turn *turn, struct bytes value, struct arena *arena)
+{
+    while (value.size > 0) {
+        char *time, *end;
+        uint64_t id = strtoull(arena_string(arena, bytes_split(&value, '\n')), &time, 16);
+        double after = strtod(time, &end);
+        if (id == 0 || end == time)
+            return error_new(ERROR_LOCKED, "the turn is reserved in an unknown form. " TO_CALL_OFF);
+
         for (size_t i = 0; i < turn->model->member_count; i++) {
             const struct model_member *member = turn->model->members[i];
-            bool serves = (turn->sound & facts_bit(i)) != 0 || (member->is_learner && member->is_up);
-            double started = strtod(rest, NULL);
-            bool is_back = serves && (started == 0 || start_of(member) > started + START_JITTER);
-            if (!member->listed || member->id != id || (turn->stopped & facts_bit(i)) != 0 || is_back)
-                continue;
-            return error_new(
-                ERROR_LOCKED,
-                "%s has reserved the turn, and is not back from its restart. If that is called off, run "
-                "`etcdctl del " STOP_TURN_KEY "`",
-                model_member_label(member).text);
+            if (!member->listed || member->id != id) continue;
+            if ((turn->stopped & facts_bit(i)) != 0 || is_back(turn, i, after)) continue;
+            return error_new(ERROR_LOCKED,
+                             "%s has reserved the turn, and is not back from its restart. " TO_CALL_OFF,
+                             model_member_label(member).text);
         }
     }
     return NULL;
 }
 
-static struct bytes holders_of(const struct stop_turn *turn, struct arena *arena)
+struct bytes stop_turn_value(const struct stop_turn *turn, struct arena *arena)
 {
     const char *lines = "";
     for (uint64_t left = turn->stopped; left != 0; left &= left - 1) {
-        const struct model_member *member = turn->model->members[mask_first(left)];
-        lines = arena_printf(arena, "%s%" PRIx64 " %.0f\n", lines, member->id,
-                             member->is_up ? ceil(start_of(member)) : 0);
+        size_t index = mask_first(left);
+        lines = arena_printf(arena, "%s%" PRIx64 " %.0f\n", lines, turn->model->members[index]->id,
+                             restart_after(turn->model, index));
     }
     return bytes_from_string(lines);
+}
+
+uint64_t stop_turn_untraceable(const struct stop_turn *turn)
+{
+    uint64_t members = 0;
+    for (uint64_t left = turn->stopped; left != 0; left &= left - 1)
+        if (isnan(restart_after(turn->model, mask_first(left)))) members |= facts_bit(mask_first(left));
+    return members;
 }
 
 /* Writes the key, unless it has changed since it was read at `mod_revision`. */
@@ -63,7 +95,7 @@ static struct error *reserve(const struct stop_turn *turn, int64_t mod_revision,
     unchanged.target = ETCDSERVERPB__COMPARE__COMPARE_TARGET__MOD;
     unchanged.target_union_case = ETCDSERVERPB__COMPARE__TARGET_UNION_MOD_REVISION;
     unchanged.mod_revision = mod_revision;
-    put.value = message_binary(holders_of(turn, arena));
+    put.value = message_binary(stop_turn_value(turn, arena));
     put.lease = granted->id;
 
     Etcdserverpb__RequestOp operation = ETCDSERVERPB__REQUEST_OP__INIT;
@@ -78,13 +110,30 @@ static struct error *reserve(const struct stop_turn *turn, int64_t mod_revision,
     return done->succeeded ? NULL : error_new(ERROR_LOCKED, "another host has just reserved the turn");
 }
 
+/* A reservation has a lease. So a caller who may not read the key can still know that there is none. */
+static bool has_no_leases(const struct stop_turn *turn, struct arena *arena)
+{
+    Etcdserverpb__LeaseLeasesRequest request = ETCDSERVERPB__LEASE_LEASES_REQUEST__INIT;
+    Etcdserverpb__LeaseLeasesResponse *list;
+    return call_succeeds(
+               bulk_error(bulk_call(turn->bulk, CLIENT_LEASE_LEASES, &request.base, arena, &list))) &&
+           list->n_leases == 0;
+}
+
 struct error *stop_turn_take(const struct stop_turn *turn, struct arena *arena)
 {
     Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
     Etcdserverpb__RangeResponse *found;
     request.key = message_binary(BYTES_LITERAL(STOP_TURN_KEY));
-    TRY(bulk_error(bulk_range(turn->bulk, &request, arena, &found)));
-    if (found->n_kvs > 0) TRY(check_holders(turn, message_bytes(found->kvs[0]->value), arena));
+    struct error *error = bulk_error(bulk_range(turn->bulk, &request, arena, &found));
+    if (error != NULL) {
+        bool is_refused = !error_is(error, ERROR_UNAVAILABLE);
+        if (turn->reserve_for != 0 || !is_refused || !has_no_leases(turn, arena)) return error;
+        error_free(error);
+        return NULL;
+    }
+
+    if (found->n_kvs > 0) TRY(stop_turn_check(turn, message_bytes(found->kvs[0]->value), arena));
     return turn->reserve_for == 0 ? NULL
                                   : reserve(turn, found->n_kvs > 0 ? found->kvs[0]->mod_revision : 0, arena);
 }

@@ -1,8 +1,10 @@
 """etcdctl member ok-to-stop, and the procedures of the manual that rest on it."""
 import json
+import time
 from pathlib import Path
 
 import pytest
+from harness import users
 from harness.certificates import Authority, Security
 from harness.client import rpc
 from harness.guides import Reader, blocks_of
@@ -111,3 +113,41 @@ def test_of_hosts_with_the_same_timer_one_gets_the_turn(sandbox, release):
     ask(second, third.name, "--reserve", "--wait=1m")
     third.start()
     ask(second, second.name, "--wait=1m")
+
+
+def hidden_behind_the_first(sandbox):
+    """A cluster in which only the first member's advertised client URL can be reached."""
+    cluster = sandbox.cluster(3)
+    for member in cluster.members[1:]:
+        member.flags.append(f"--advertise-client-urls=http://127.0.0.1:{sandbox.port()}")
+    return cluster.start()
+
+
+def test_a_reservation_holds_and_ends_through_one_endpoint(sandbox):
+    first, second, _ = hidden_behind_the_first(sandbox)
+    wait_for("a restart can be told from this start", lambda: time.time() > second.metric("process_start_time_seconds") + 3)
+    ask(first, "m2", "--reserve", "--wait=1m")
+    assert "m2 has reserved" in str(ask(first, "m3", "--reserve", "--wait=3s", status=1)["reasons"])
+    second.stop()
+    second.start()
+    ask(first, "m3", "--reserve", "--wait=1m")
+
+
+def test_a_reservation_that_cannot_be_read_is_not_taken_for_none(cluster):
+    first = cluster[0]
+    users.enable(first).add_user("monitor", "secret")
+    ask(first, "m3", "--user=monitor:secret", "--wait=1m")
+    ask(first, "m2", "--user=root:rootpw", "--reserve", "--wait=1m")
+    answer = ask(first, "m3", "--user=monitor:secret", status=1)
+    assert answer["answer"] == "unknown" and "permission denied" in str(answer["reasons"])
+
+
+def test_replace_does_not_take_a_hidden_member_for_a_lost_one(sandbox):
+    cluster = sandbox.cluster(3)
+    cluster[2].flags.append(f"--advertise-client-urls=http://127.0.0.1:{sandbox.port()}")
+    first, _, third = cluster.start()
+    ask(first, "m2", "--wait=1m")
+    assert "--force" in first.ctl("member", "replace", "m3", "--no-wait", status=1).stderr
+    third.kill()
+    cluster.leader()
+    first.ctl("member", "replace", "m3", "--no-wait")
