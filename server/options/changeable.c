@@ -61,7 +61,7 @@ const struct changeable changeables[] = {
     {"quota-backend-bytes", .least = QUOTA_MIN, .most = TEBIBYTE,
      .allowed = "1MiB to 1TiB; a plain number counts bytes"},
     {"auto-compaction-retention", .unit = "auto-compaction-mode", .set = set_retention},
-    {"log-level", .set = set_level},
+    {"log-level", .is_harmless = true, .set = set_level},
     {"auto-defrag-threshold", .most = 100, .allowed = "a number from 0 to 100"},
     {"auto-defrag-min-bytes", .most = TEBIBYTE, .allowed = "at most 1TiB"},
     {.name = "auto-defrag-window"},

@@ -19,6 +19,7 @@ struct changeable {
     int64_t least, most; /* of a number */
     const char *allowed; /* the same in words */
     bool needs_backups;
+    bool is_harmless; /* no value destroys or stops anything, so a provisional change may act at once */
     /* For an option whose type does not say how to read it. */
     struct error *(*set)(struct options *options, const char *text, struct arena *arena);
 };

@@ -60,6 +60,8 @@ enum {
 /* Not in etcd. In the same response: the member serves this path. The value "0" says that it has nothing to send. */
 #define PEER_RULES_PATH   "/members/rules"
 #define PEER_RULES_HEADER "x-rules"
+/* Not in etcd, 0.6.0 or 0.7.0. In the same response: the member follows rules/consent.h. */
+#define PEER_CONSENT_HEADER "x-rules-consent"
 /* How long another member's question about a lease may wait here. The sender repeats it. */
 #define PEER_LEASE_PATIENCE SECOND
 /* How long to accept messages from a removed member. It may have been the leader and still be handing
@@ -196,7 +198,9 @@ struct peer {
     struct peer_liveness liveness;
     struct peer_link link_state;
     struct {
-        bool are_taken, has_failed;
+        bool are_taken, are_checked, has_failed;
+        int64_t in_step_since, in_step_at; /* see watch_step; 0: it is not */
+        int64_t contested_since;           /* its news deserve to be overruled; 0: they do not */
         struct http1_client *client;
     } rules;
     struct http1_client *forward_clients[PEER_FORWARD_CLIENTS]; /* filled from the start */

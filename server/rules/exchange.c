@@ -4,6 +4,8 @@
 #include "api/message.h"
 #include "base/array.h"
 
+#include <assert.h>
+
 /* Every request is compared with every rule. Members that cannot reach each other may add up to more. */
 enum { RULES_MAX = 100 };
 
@@ -23,8 +25,8 @@ static struct error *check_not_built_in(const struct rules *rules, const char *n
     return NULL;
 }
 
-static struct error *set_rule(struct rules *rules, const Cetcdpb__RuleSetRequest *request,
-                              struct arena *arena)
+static struct error *set_rule(struct rules *rules, struct registers *registers,
+                              const Cetcdpb__RuleSetRequest *request, struct arena *arena)
 {
     struct buf encoded = {0};
     const Cetcdpb__Rule *rule = request->rule;
@@ -32,27 +34,27 @@ static struct error *set_rule(struct rules *rules, const Cetcdpb__RuleSetRequest
     TRY(rule_check(rule));
     TRY(check_not_built_in(rules, rule->name));
     const char *name = register_name(rule->name, arena);
-    if (registers_find(&rules->registers, name) == NULL && rules->count - rules->built_in_count >= RULES_MAX)
+    if (registers_find(registers, name) == NULL && rules->count - rules->built_in_count >= RULES_MAX)
         return error_new(
             ERROR_LIMIT,
             "there are %d rules already; remove one, or join several by a network or a shorter prefix",
             RULES_MAX);
 
     message_pack(&encoded, &rule->base);
-    registers_set(&rules->registers, name, arena_take_bytes(arena, &encoded), request->milliseconds,
+    registers_set(registers, name, arena_take_bytes(arena, &encoded), request->milliseconds,
                   clock_monotonic());
     return NULL;
 }
 
-static struct error *remove_rule(struct rules *rules, const Cetcdpb__RuleRemoveRequest *request,
-                                 struct arena *arena)
+static struct error *remove_rule(struct rules *rules, struct registers *registers,
+                                 const Cetcdpb__RuleRemoveRequest *request, struct arena *arena)
 {
     const char *name = register_name(request->name, arena);
-    if (registers_find(&rules->registers, name) == NULL) {
+    if (registers_find(registers, name) == NULL) {
         TRY(check_not_built_in(rules, request->name));
         return error_new(ERROR_NOT_FOUND, "there is no rule of this name; `rule list` shows the names");
     }
-    registers_remove(&rules->registers, name);
+    registers_remove(registers, name);
     return NULL;
 }
 
@@ -61,17 +63,24 @@ static uint64_t database_size(const struct rules *rules)
     return (uint64_t)metric_gauge_read(&engine_node_metrics(rules->engine)->db_size);
 }
 
-static struct error *change(struct rules *rules, enum api_method_id method, const void *request,
-                            struct arena *arena)
+static struct error *change(struct rules *rules, const struct rules_request *request, struct arena *arena)
 {
-    const Cetcdpb__RuleMergeRequest *merge = request;
-    if (method == API_METHOD_RULE_SET) return set_rule(rules, request, arena);
-    if (method == API_METHOD_RULE_REMOVE) return remove_rule(rules, request, arena);
-    if (method == API_METHOD_SETTING_SET)
-        return overrides_set(rules->overrides, request, database_size(rules), &rules->registers, arena);
-    if (method == API_METHOD_RULE_MERGE)
-        return registers_merge(&rules->registers, merge->registers, clock_monotonic());
-    return NULL;
+    int64_t now = clock_monotonic();
+    const void *message = request->message;
+    struct registers *registers = request->consent == CONSENT_FINAL
+                                      ? &rules->book.shared
+                                      : rulebook_provisional(&rules->book, request->basis, now);
+    switch (request->method) {
+    case API_METHOD_RULE_SET:
+        return set_rule(rules, registers, message, arena);
+    case API_METHOD_RULE_REMOVE:
+        return remove_rule(rules, registers, message, arena);
+    case API_METHOD_SETTING_SET:
+        return overrides_set(rules->overrides, message, database_size(rules), registers, arena);
+    default:
+        assert(request->method == API_METHOD_RULE_MERGE);
+        return registers_merge(registers, ((const Cetcdpb__RuleMergeRequest *)message)->registers, now);
+    }
 }
 
 static Cetcdpb__RuleStatus *status_of(const struct rules *rules, struct active_rule *active,
@@ -79,7 +88,7 @@ static Cetcdpb__RuleStatus *status_of(const struct rules *rules, struct active_r
 {
     Cetcdpb__RuleStatus *status = (void *)message_new(&cetcdpb__rule_status__descriptor, arena);
     const struct register_value *value =
-        registers_find(&rules->registers, register_name(active->rule->name, arena));
+        registers_find(rulebook_in_force(&rules->book), register_name(active->rule->name, arena));
     status->rule = (void *)message_copy(&active->rule->base, arena);
     int64_t refused_at = atomic_load(&active->logged.refused_at);
     status->refuses = refused_at != 0 && clock_monotonic() - refused_at < MINUTE;
@@ -100,15 +109,20 @@ static void list(const struct rules *rules, struct buf *out, struct arena *arena
     Cetcdpb__RulesResponse response = CETCDPB__RULES_RESPONSE__INIT;
     for (size_t i = 0; i < rules->count; i++)
         ARRAY_ADD_IN(arena, response.rules, response.n_rules, status_of(rules, rules->active[i], arena));
-    response.registers = registers_to_message(&rules->registers, clock_monotonic(), arena);
+    response.registers = registers_to_message(&rules->book.shared, clock_monotonic(), arena);
     response.takes_narrow_rules = true;
-    response.unsaved = rules->file.saved_version != rules->registers.version;
+    response.unsaved = rules->file.saved_version != rulebook_version(&rules->book);
+    response.is_provisional = rules->book.has_provisional;
+    response.lacks_leader = !auth_query_is_promising(rules->engine);
 
     if (rules->file.problem != NULL)
         response.problem = rules->file.problem->text;
     else if (rules->unknown_count > 0)
         response.problem =
             arena_strdup(arena, "it does not enforce the rules of a later release; upgrade it");
+    else if (response.is_provisional)
+        response.problem =
+            arena_strdup(arena, "its latest changes are provisional until it reaches a quorum");
     message_pack(out, &response.base);
 }
 
@@ -122,22 +136,27 @@ static struct error *list_settings(const struct rules *rules, const Cetcdpb__Set
     return NULL;
 }
 
-struct error *rules_answer(struct rules *rules, struct node *node, enum api_method_id method,
-                           const void *request, struct buf *response)
+struct error *rules_answer(struct rules *rules, struct node *node, const struct rules_request *request,
+                           struct buf *response)
 {
     struct arena *arena = arena_new();
-    pthread_mutex_lock(&rules->lock);
-    struct error *error = change(rules, method, request, arena);
-    pthread_mutex_unlock(&rules->lock);
+    struct error *error = NULL;
+    if (request->consent == CONSENT_FINAL) rules_settle(rules, request->basis);
+    if (request->consent != CONSENT_REFUSED) {
+        pthread_mutex_lock(&rules->lock);
+        error = change(rules, request, arena);
+        pthread_mutex_unlock(&rules->lock);
+    }
+    rules_refresh(rules, node);
 
     if (error == NULL) {
-        rules_refresh(rules, node);
         pthread_mutex_lock(&rules->lock);
         list(rules, response, arena);
         pthread_mutex_unlock(&rules->lock);
-        if (method == API_METHOD_SETTING_SET)
+        if (request->method == API_METHOD_SETTING_SET)
             error = list_settings(rules, &(Cetcdpb__SettingListRequest){0}, response, arena);
-        if (method == API_METHOD_SETTING_LIST) error = list_settings(rules, request, response, arena);
+        if (request->method == API_METHOD_SETTING_LIST)
+            error = list_settings(rules, request->message, response, arena);
     }
     arena_free(arena);
     return error;
@@ -158,7 +177,7 @@ static Cetcdpb__Share *share_of(const struct active_rule *active, struct arena *
 void rules_tell(struct rules *rules, Cetcdpb__RuleNews *news, struct arena *arena)
 {
     pthread_mutex_lock(&rules->lock);
-    news->registers = registers_to_message(&rules->registers, clock_monotonic(), arena);
+    news->registers = registers_to_message(&rules->book.shared, clock_monotonic(), arena);
     for (size_t i = 0; i < rules->count; i++)
         if (rules->active[i]->rule->action == RULE_CAP && rules->active[i]->rule->prefix.len == 0)
             ARRAY_ADD_IN(arena, news->shares, news->n_shares, share_of(rules->active[i], arena));
@@ -168,9 +187,27 @@ void rules_tell(struct rules *rules, Cetcdpb__RuleNews *news, struct arena *aren
 bool rules_have_news(struct rules *rules)
 {
     pthread_mutex_lock(&rules->lock);
-    bool has_news = rules->registers.seen_count > 0;
+    bool has_news = rules->book.shared.seen_count > 0;
     pthread_mutex_unlock(&rules->lock);
     return has_news;
+}
+
+void rules_were_taken(struct rules *rules)
+{
+    pthread_mutex_lock(&rules->lock);
+    bool was_unchecked = rules->book.shared.is_unchecked;
+    registers_set_checked(&rules->book.shared);
+    pthread_mutex_unlock(&rules->lock);
+    if (was_unchecked) rules_wake(rules);
+}
+
+bool rules_doubt(struct rules *rules, const Cetcdpb__RuleNews *news)
+{
+    if (news->registers == NULL || news->registers->is_checked) return false;
+    pthread_mutex_lock(&rules->lock);
+    bool would_change = registers_would_change(&rules->book.shared, news->registers);
+    pthread_mutex_unlock(&rules->lock);
+    return would_change;
 }
 
 /* A new member takes the place of the one that has been silent longest. */
@@ -197,12 +234,18 @@ static void hear_share(struct rules *rules, uint64_t member_id, const Cetcdpb__S
         place->held.of[measure] = rule_find_amount(share->held, share->n_held, measure, 0);
 }
 
-struct error *rules_hear(struct rules *rules, const Cetcdpb__RuleNews *news)
+struct error *rules_hear(struct rules *rules, const Cetcdpb__RuleNews *news, enum consent_verdict verdict)
 {
+    struct registers *shared = &rules->book.shared;
+    assert(verdict != CONSENT_WAIT);
     pthread_mutex_lock(&rules->lock);
-    uint64_t version = rules->registers.version;
-    struct error *error = registers_merge(&rules->registers, news->registers, clock_monotonic());
-    bool has_changed = rules->registers.version != version;
+    uint64_t version = shared->version;
+    /* A mark comes from its member's own configuration, not from a client. */
+    struct error *error =
+        verdict == CONSENT_TAKE
+            ? registers_merge(shared, news->registers, clock_monotonic())
+            : registers_overrule(shared, news->registers, OVERRIDES_MARKS, clock_monotonic());
+    bool has_changed = shared->version != version;
     for (size_t i = 0; error == NULL && i < news->n_shares; i++)
         hear_share(rules, news->member_id, news->shares[i]);
     pthread_mutex_unlock(&rules->lock);

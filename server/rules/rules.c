@@ -103,11 +103,12 @@ static void follow_registers(struct rules *rules)
     size_t count = 0;
     while (count < rules->built_in_count) ARRAY_ADD(list, count, rules->active[count]);
 
+    const struct registers *registers = rulebook_in_force(&rules->book);
     rules->unknown_count = 0;
-    for (size_t i = 0; i < rules->registers.count; i++) {
-        const struct register_value *value = &rules->registers.values[i];
+    for (size_t i = 0; i < registers->count; i++) {
+        const struct register_value *value = &registers->values[i];
         bool is_rule = bytes_starts_with(bytes_from_string(value->name), BYTES_LITERAL(RULES_REGISTER));
-        if (!is_rule || registers_find(&rules->registers, value->name) != value) continue;
+        if (!is_rule || registers_find(registers, value->name) != value) continue;
         struct active_rule *active = rules_find_edit(rules, value->edit);
         if (active == NULL) active = activate(rules, value);
         if (active != NULL) ARRAY_ADD(list, count, active);
@@ -116,7 +117,7 @@ static void follow_registers(struct rules *rules)
 
     rules->active = list;
     rules->count = count;
-    rules->active_version = rules->registers.version;
+    rules->active_version = rulebook_version(&rules->book);
     atomic_store(&rules->are_active, count > 0);
 }
 
@@ -154,10 +155,12 @@ void rules_refresh(struct rules *rules, struct node *node)
     uint64_t last_serial = rules->last_serial;
 
     pthread_mutex_lock(&rules->lock);
-    registers_expire(&rules->registers, clock_monotonic());
-    bool has_changed = rules->active_version != rules->registers.version;
+    rulebook_update(&rules->book, clock_monotonic());
+    bool has_changed = rules->active_version != rulebook_version(&rules->book);
     if (has_changed) {
-        overrides_read(rules->overrides, &rules->registers);
+        overrides_read(rules->overrides, &rules->book.shared);
+        if (rules->book.has_provisional)
+            overrides_read_provisional(rules->overrides, &rules->book.provisional);
         follow_registers(rules);
     }
     pthread_mutex_unlock(&rules->lock);
@@ -195,6 +198,28 @@ bool rules_are_active(const struct rules *rules)
     return atomic_load_explicit(&rules->are_active, memory_order_relaxed);
 }
 
+/* ---- provisional changes ---- */
+
+void rules_settle(struct rules *rules, struct auth_state current)
+{
+    pthread_mutex_lock(&rules->lock);
+    bool are_kept = rulebook_settle(&rules->book, current, clock_monotonic());
+    pthread_mutex_unlock(&rules->lock);
+
+    if (are_kept) return;
+    log_warn(rules->config.logger, "dropped provisional changes of rules or settings",
+             LOG_STRING("reason", "this member accepted them while its users and roles were out of date"));
+}
+
+static void on_queried(struct auth_query *query)
+{
+    struct rules *rules = CONTAINER(query, struct rules, query);
+    rules->is_querying = false;
+    if (!query->is_current || rules->is_stopped) return;
+    rules_settle(rules, query->state);
+    rules_wake(rules);
+}
+
 /* ---- the tick, which runs only while there is something to do ---- */
 
 static void on_refresh(struct engine *engine, struct node *node, struct engine_task *task)
@@ -210,11 +235,16 @@ static void on_tick(struct loop *loop, struct loop_timer *timer)
     struct rules *rules = CONTAINER(timer, struct rules, tick);
     if (rules->is_stopped) return;
     pthread_mutex_lock(&rules->lock);
-    bool has_work = rules->count > rules->built_in_count;
-    for (size_t i = 0; i < rules->registers.count; i++)
-        has_work |= rules->registers.values[i].expires_at != REGISTERS_NEVER;
+    bool has_provisional = rules->book.has_provisional;
+    bool has_work = has_provisional || rules->count > rules->built_in_count;
+    for (size_t i = 0; i < rules->book.shared.count; i++)
+        has_work |= rules->book.shared.values[i].expires_at != REGISTERS_NEVER;
     pthread_mutex_unlock(&rules->lock);
 
+    if (has_provisional && !rules->is_querying && auth_query_is_promising(rules->engine)) {
+        rules->is_querying = true;
+        auth_query_start(&rules->query, rules->engine, loop, on_queried);
+    }
     if (!atomic_exchange(&rules->is_refresh_posted, true)) engine_post(rules->engine, &rules->refresh);
     if (!rules_file_save(rules) || has_work) loop_timer_set(loop, timer, clock_monotonic() + TICK);
 }
@@ -266,12 +296,12 @@ void rules_start(struct rules *rules, struct engine *engine, const char *folder,
 {
     uint64_t writer = (uint64_t)clock_wall(); /* in case the kernel has no random numbers yet */
     (void)!getrandom(&writer, sizeof(writer), GRND_NONBLOCK);
-    rules->registers = (struct registers){.cluster_id = cluster_id, .writer = writer};
+    rules->book.shared = (struct registers){.cluster_id = cluster_id, .writer = writer};
     rules->engine = engine;
     rules_file_load(rules, folder);
-    overrides_mark_edits(rules->overrides, &rules->registers, member_id);
+    overrides_mark_edits(rules->overrides, &rules->book.shared, member_id);
     /* A start alone is no reason to replace a file that could not be read. */
-    if (rules->file.problem != NULL) rules->file.saved_version = rules->registers.version;
+    if (rules->file.problem != NULL) rules->file.saved_version = rulebook_version(&rules->book);
     on_tick(rules->config.loop, &rules->tick); /* so the node has the rules before its first request */
 }
 
@@ -291,7 +321,7 @@ void rules_free(struct rules *rules)
     free(rules->texts);
     rate_limit_free_clients(rules);
     overrides_free(rules->overrides);
-    registers_deinit(&rules->registers);
+    rulebook_deinit(&rules->book);
     pthread_mutex_destroy(&rules->lock);
     free(rules);
 }

@@ -1,7 +1,7 @@
 /* rules: enforces the operator's rules at this member, and keeps them. doc/rules.md describes them for users.
  *
  *     etcdctl ─▶ rules_answer ─┐               ┌─▶ the file (main thread), the other members (peer loop)
- *     members ─▶ rules_hear ───┴─▶ registers ──┴─▶ the active rules ─▶ node/guard.h, for every request
+ *     members ─▶ rules_hear ───┴─▶ rulebook ───┴─▶ the active rules ─▶ node/guard.h, for every request
  *
  * A rule acts as soon as it is in memory, so neither a disk nor another member can hold it up. The flags --max-range-*
  * and --max-client-bytes-per-second are built-in rules, which do not travel.
@@ -11,6 +11,7 @@
 
 #include "api/method.h"
 #include "node/guard.h"
+#include "rules/consent.h"
 #include "rules/rule.h"
 
 struct accounting;
@@ -47,9 +48,17 @@ void rules_free(struct rules *rules);
 
 /* ---- node thread ---- */
 
-/* Carries out a permitted request of the service cetcdpb.Rules, and appends the response without its header. */
-struct error *rules_answer(struct rules *rules, struct node *node, enum api_method_id method,
-                           const void *request, struct buf *response) __attribute__((warn_unused_result));
+/* An administrator's request of the service cetcdpb.Rules. */
+struct rules_request {
+    enum api_method_id method;
+    const void *message;
+    enum consent consent;    /* CONSENT_REFUSED: the method changes nothing */
+    struct auth_state basis; /* the users and roles that allow it */
+};
+
+/* Carries out a request, and appends the response without its header. */
+struct error *rules_answer(struct rules *rules, struct node *node, const struct rules_request *request,
+                           struct buf *response) __attribute__((warn_unused_result));
 
 /* ---- any thread ---- */
 
@@ -66,8 +75,12 @@ bool rules_refuse_answer(struct rules *rules, uint64_t keys, uint64_t bytes);
 bool rules_have_news(struct rules *rules);
 /* Fills in registers and shares. */
 void rules_tell(struct rules *rules, Cetcdpb__RuleNews *news, struct arena *arena);
-/* Takes the news of another member. */
-struct error *rules_hear(struct rules *rules, const Cetcdpb__RuleNews *news)
+/* Another member has taken this one's news, so they count as checked from now on. */
+void rules_were_taken(struct rules *rules);
+/* Whether the news are unchecked and would change something, so that consent_to_news must decide. */
+bool rules_doubt(struct rules *rules, const Cetcdpb__RuleNews *news);
+/* Takes or overrules the news of another member. */
+struct error *rules_hear(struct rules *rules, const Cetcdpb__RuleNews *news, enum consent_verdict verdict)
     __attribute__((warn_unused_result));
 
 #endif

@@ -1,4 +1,4 @@
-/* Keeps the registers in DATA-DIR/member/rules. A thread of libuv's pool replaces the file after each change. If that
+/* Keeps the rulebook in DATA-DIR/member/rules. A thread of libuv's pool replaces the file after each change. If that
  * fails, it is tried again every second. */
 #include "server/rules/rules_internal.h"
 
@@ -15,9 +15,8 @@ void rules_file_load(struct rules *rules, const char *folder)
     file->path = mem_printf("%s/rules", folder);
     struct error *error = fs_read_file(fs_real(), file->path, REGISTERS_BYTES_MAX, &file->content);
     if (error == NULL)
-        error = registers_merge_file(&rules->registers, buf_bytes(&file->content), clock_monotonic(),
-                                     clock_wall());
-    file->saved_version = rules->registers.version;
+        error = rulebook_read_file(&rules->book, buf_bytes(&file->content), clock_monotonic(), clock_wall());
+    file->saved_version = rulebook_version(&rules->book);
     if (error == NULL || error->kind == ERROR_NOT_FOUND) {
         error_free(error);
         return;
@@ -64,9 +63,9 @@ static bool encode(struct rules *rules)
 {
     struct rules_file *file = &rules->file;
     pthread_mutex_lock(&rules->lock);
-    file->version = rules->registers.version;
+    file->version = rulebook_version(&rules->book);
     bool is_due = file->version != file->saved_version;
-    if (is_due) registers_encode_file(&rules->registers, clock_monotonic(), clock_wall(), &file->content);
+    if (is_due) rulebook_encode_file(&rules->book, clock_monotonic(), clock_wall(), &file->content);
     pthread_mutex_unlock(&rules->lock);
     return is_due;
 }

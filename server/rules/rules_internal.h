@@ -15,9 +15,10 @@
 
 #include "rules/bucket.h"
 #include "rules/footprint.h"
-#include "rules/registers.h"
+#include "rules/rulebook.h"
 #include "server/accounting/connections.h"
 #include "server/engine/engine.h"
+#include "server/rules/auth_query.h"
 #include "server/rules/rate_limit.h"
 #include "server/rules/rules.h"
 #include "server/settings/overrides.h"
@@ -74,7 +75,7 @@ struct rules_file {
     bool is_writing;
     int64_t retry_at;
     struct buf content;  /* what is being written, */
-    uint64_t version;    /* of which version of the registers, */
+    uint64_t version;    /* of which version of the rulebook, */
     struct error *error; /* and how that has ended */
 
     /* Guarded by the lock. */
@@ -92,7 +93,7 @@ struct rules {
     atomic_bool are_active;
 
     pthread_mutex_t lock;
-    struct registers registers;
+    struct rulebook book;
     struct active_rule **active;
     size_t count;
     LIST_HEAD(, rate_limit) streams;
@@ -113,6 +114,8 @@ struct rules {
     struct loop_task wake;
     atomic_bool is_wake_posted;
     bool is_stopped;
+    struct auth_query query; /* for the provisional changes */
+    bool is_querying;
 };
 
 /* A request, and who makes it. */
@@ -133,6 +136,8 @@ struct attempt {
 void rules_refresh(struct rules *rules, struct node *node);
 /* The registers have changed. Any thread. */
 void rules_wake(struct rules *rules);
+/* Shares or drops the provisional changes, given the current users. Any thread, without the lock. */
+void rules_settle(struct rules *rules, struct auth_state current);
 /* Both return NULL if the rule is gone. */
 struct active_rule *rules_find(const struct rules *rules, uint64_t serial);
 struct active_rule *rules_find_edit(const struct rules *rules, struct register_edit edit);

@@ -73,7 +73,7 @@ static struct options options_with(const struct options *own, const struct overr
 
 /* ---- edits of the members' own configurations ---- */
 
-#define MARK_PREFIX "edited/%s/"
+#define MARK_PREFIX OVERRIDES_MARKS "%s/"
 
 static const char *own_mark(const struct overrides *overrides, const struct changeable *changeable)
 {
@@ -148,6 +148,17 @@ void overrides_read(struct overrides *overrides, const struct registers *registe
     overrides->arena = arena_new();
     for (size_t i = 0; i < CHANGEABLE_COUNT; i++)
         overrides->rows[i] = read_row(overrides, &changeables[i], registers);
+}
+
+void overrides_read_provisional(struct overrides *overrides, const struct registers *provisional)
+{
+    for (size_t i = 0; i < CHANGEABLE_COUNT; i++) {
+        const struct override row = read_row(overrides, &changeables[i], provisional);
+        if (changeables[i].is_harmless)
+            overrides->rows[i] = row;
+        else if (!register_edit_equal(row.edit, overrides->rows[i].edit))
+            overrides->rows[i].ignored = "the change takes effect when this member reaches a quorum";
+    }
 }
 
 static void log_row(const struct overrides *overrides, const struct changeable *changeable,

@@ -16,6 +16,8 @@
 #include "rules/registers.h"
 #include "server/options/options.h"
 
+#define OVERRIDES_MARKS "edited/" /* how the names of all marks begin */
+
 struct overrides;
 
 /* Borrows both. `own` is what the member was started with. */
@@ -30,6 +32,8 @@ struct options overrides_current(struct overrides *overrides);
 void overrides_mark_edits(struct overrides *overrides, struct registers *registers, uint64_t member_id);
 /* Reads changed registers. Then call overrides_apply, without the lock: it logs. */
 void overrides_read(struct overrides *overrides, const struct registers *registers);
+/* Call it after overrides_read if there are provisional changes (rules/rulebook.h). Only harmless ones count. */
+void overrides_read_provisional(struct overrides *overrides, const struct registers *provisional);
 /* Updates overrides_current and the log's level. */
 void overrides_apply(struct overrides *overrides);
 

@@ -230,6 +230,16 @@ static uint64_t quota_in(const Cetcdpb__RulesResponse *response)
     return quota == NULL ? 0 : strtoull(quota->value, NULL, 10);
 }
 
+/* SIZE_MAX: unknown. */
+static size_t started_members(const struct broadcast *members)
+{
+    size_t count = 0;
+    if (members->members == NULL) return SIZE_MAX;
+    for (size_t i = 0; i < members->members->n_members; i++)
+        count += members->members->members[i]->n_clienturls > 0;
+    return count;
+}
+
 /* One member whose database exceeds its quota stops all writes. So a quota may fall only at a moment when every member
  * has compared it with its database: neither by expiry, nor when a member returns. */
 static int guard_quota(struct shell *shell, const struct broadcast *members,
@@ -251,6 +261,10 @@ static int guard_quota(struct shell *shell, const struct broadcast *members,
                           arena_escape_line(shell->arena,
                                             rule_name_at(members, members->failures[i].endpoint)));
     }
+    if (may_fall && members->count + members->failure_count < started_members(members))
+        return shell_fail(shell, SHELL_FAILED,
+                          "not all members were asked, so nothing was changed: their databases may not fit a "
+                          "lower quota; leave out --cluster=false");
     return SHELL_OK;
 }
 
@@ -277,13 +291,45 @@ static int rehearse(struct shell *shell, struct broadcast *members, const Cetcdp
     return guard_quota(shell, members, request, quota_falls);
 }
 
+static const Cetcdpb__RulesResponse *response_at(const struct broadcast *members, size_t member)
+{
+    return members->responses[member];
+}
+
 static void bring(struct shell *shell, struct broadcast *members, size_t from, size_t to)
 {
     Cetcdpb__RuleMergeRequest merge = CETCDPB__RULE_MERGE_REQUEST__INIT;
-    merge.registers = ((Cetcdpb__RulesResponse *)members->responses[from])->registers;
+    merge.registers = response_at(members, from)->registers;
+    if (from == to || !rule_may_carry(merge.registers, response_at(members, to))) return;
     struct client_error *error = rule_ask_one(shell, members, to, CLIENT_RULE_MERGE, &merge.base);
     if (error != NULL)
         rule_warn(shell, rule_member_name(members, to), "did not take the others' overrides", error->message);
+    client_error_free(error);
+}
+
+/* The member at which to make a change: if possible, one whose changes all others take. */
+static size_t choose_origin(const struct broadcast *members)
+{
+    for (size_t i = 0; i < members->count; i++) {
+        const Cetcdpb__RulesResponse *response = response_at(members, i);
+        if (!response->lacks_leader && response->registers != NULL && response->registers->is_checked)
+            return i;
+    }
+    return 0;
+}
+
+/* Brings a change to another member. If it cannot be carried there, it is made again. */
+static void spread(struct shell *shell, struct broadcast *members, size_t origin, size_t to,
+                   const Cetcdpb__SettingSetRequest *request)
+{
+    const Cetcdpb__RulesResponse *made = response_at(members, origin);
+    if (!made->is_provisional && rule_may_carry(made->registers, response_at(members, to))) {
+        bring(shell, members, origin, to);
+        return;
+    }
+    struct client_error *error = rule_ask_one(shell, members, to, CLIENT_SETTING_SET, &request->base);
+    if (error != NULL)
+        rule_warn(shell, rule_member_name(members, to), "did not take the change", error->message);
     client_error_free(error);
 }
 
@@ -301,17 +347,22 @@ static int run_change(struct shell *shell, const struct invocation *line)
     }
 
     /* A change replaces only the overrides that its member has seen. */
-    for (size_t i = 1; i < members.count; i++) bring(shell, &members, i, 0);
-    struct client_error *error = rule_ask_one(shell, &members, 0, CLIENT_SETTING_SET, &request.base);
+    size_t origin = choose_origin(&members);
+    for (size_t i = 0; i < members.count; i++) bring(shell, &members, i, origin);
+    struct client_error *error = rule_ask_one(shell, &members, origin, CLIENT_SETTING_SET, &request.base);
     if (error != NULL)
-        return fail_at(shell, rule_member_name(&members, 0), "did not confirm the change", error);
-    for (size_t i = 1; i < members.count; i++) bring(shell, &members, 0, i);
+        return fail_at(shell, rule_member_name(&members, origin), "did not confirm the change", error);
+    for (size_t i = 0; i < members.count; i++)
+        if (i != origin) spread(shell, &members, origin, i, &request);
 
     rule_wait_until_saved(shell, &members);
     for (size_t i = 0; i < members.count; i++) {
         /* If the call fails, the rehearsal's settings must not pass for real. */
         ((Cetcdpb__RulesResponse *)members.responses[i])->n_settings = 0;
         client_error_free(rule_ask_one(shell, &members, i, CLIENT_SETTING_LIST, EMPTY_REQUEST));
+        if (response_at(&members, i)->is_provisional)
+            rule_warn(shell, rule_member_name(&members, i), "has no quorum",
+                      "the change is provisional until it reaches one");
     }
     return show(shell, &members, &line->words, false);
 }

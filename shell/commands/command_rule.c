@@ -103,6 +103,12 @@ void rule_wait_until_saved(struct shell *shell, struct broadcast *members)
 
 /* ---- changing ---- */
 
+bool rule_may_carry(const Cetcdpb__Registers *registers, const Cetcdpb__RulesResponse *to)
+{
+    if (registers == NULL || to->registers == NULL) return false;
+    return registers->is_checked || !to->registers->is_checked;
+}
+
 struct change {
     enum client_rpc rpc;
     const ProtobufCMessage *request;
@@ -125,8 +131,11 @@ static struct client_error *change_member(struct shell *shell, struct broadcast 
     Cetcdpb__RuleMergeRequest merge = CETCDPB__RULE_MERGE_REQUEST__INIT;
     struct client_error *error = NULL;
     merge.registers = *news;
-    if (*news != NULL) error = rule_ask_one(shell, members, member, CLIENT_RULE_MERGE, &merge.base);
-    bool is_first_set = *news == NULL && change->rule != NULL; /* the same rule again gets a new expiry */
+    bool carries = rule_may_carry(*news, members->responses[member]);
+    if (carries) error = rule_ask_one(shell, members, member, CLIENT_RULE_MERGE, &merge.base);
+    /* A provisional change is not among the news. */
+    carries &= !((Cetcdpb__RulesResponse *)members->responses[member])->is_provisional;
+    bool is_first_set = !carries && change->rule != NULL; /* the same rule again gets a new expiry */
     if (error != NULL || (!is_first_set && has_change(members, member, change))) return error;
 
     error = rule_ask_one(shell, members, member, change->rpc, change->request);

@@ -3,6 +3,7 @@
 #include "api/message.h"
 #include "base/array.h"
 #include "base/crc32c.h"
+#include "base/cstring.h"
 #include "base/duration.h"
 #include "base/number.h"
 
@@ -132,6 +133,7 @@ void registers_deinit(struct registers *registers)
     free(registers->values);
     free(registers->seen);
     buf_deinit(&registers->note);
+    buf_deinit(&registers->annex);
 }
 
 const struct register_value *registers_find(const struct registers *registers, const char *name)
@@ -171,6 +173,12 @@ void registers_set_note(struct registers *registers, const char *note)
     registers->version++;
 }
 
+void registers_set_checked(struct registers *registers)
+{
+    registers->version += registers->is_unchecked;
+    registers->is_unchecked = false;
+}
+
 uint64_t registers_milliseconds_left(int64_t expires_at, int64_t now)
 {
     if (expires_at == REGISTERS_NEVER) return 0;
@@ -191,6 +199,7 @@ Cetcdpb__Registers *registers_to_message(const struct registers *registers, int6
 {
     Cetcdpb__Registers *message = (void *)message_new(&cetcdpb__registers__descriptor, arena);
     message->cluster_id = registers->cluster_id;
+    message->is_checked = !registers->is_unchecked;
     for (size_t i = 0; i < registers->seen_count; i++) {
         Cetcdpb__Writer *writer = (void *)message_new(&cetcdpb__writer__descriptor, arena);
         writer->last = register_edit_to_message(registers->seen[i].last, arena);
@@ -281,6 +290,46 @@ struct error *registers_merge(struct registers *registers, const Cetcdpb__Regist
     return NULL;
 }
 
+bool registers_would_change(const struct registers *registers, const Cetcdpb__Registers *other)
+{
+    if (!call_succeeds(check_other(registers, other))) return false;
+    for (size_t i = 0; i < other->n_seen; i++)
+        if (!has_seen(registers, edit_of(other->seen[i]->last))) return true;
+    for (size_t i = 0; i < registers->count; i++)
+        if (was_removed_by(other, registers->values[i].edit)) return true;
+    return false;
+}
+
+static void undo_merge(struct registers *registers, const Cetcdpb__Registers *before, const char *spared,
+                       int64_t now)
+{
+    for (size_t i = registers->count; i-- > 0;) {
+        const struct register_value *value = &registers->values[i];
+        if (other_value(before, value->edit) == NULL && !string_starts_with(value->name, spared))
+            drop(registers, i);
+    }
+
+    /* A removed edit stays removed everywhere, so the value that counted comes back as a new one. */
+    for (size_t i = 0; i < before->n_registers; i++) {
+        const Cetcdpb__Register *one = before->registers[i];
+        if (i > 0 && strcmp(before->registers[i - 1]->name, one->name) == 0) continue;
+        const struct register_value *left = registers_find(registers, one->name);
+        if (left == NULL || !register_edit_equal(left->edit, edit_of(one->edit)))
+            registers_set(registers, one->name, message_bytes(one->value), one->milliseconds_left, now);
+    }
+}
+
+struct error *registers_overrule(struct registers *registers, const Cetcdpb__Registers *other,
+                                 const char *spared, int64_t now)
+{
+    struct arena *arena = arena_new();
+    const Cetcdpb__Registers *before = registers_to_message(registers, now, arena);
+    struct error *error = registers_merge(registers, other, now);
+    if (error == NULL) undo_merge(registers, before, spared, now);
+    arena_free(arena);
+    return error;
+}
+
 /* ---- the file ---- */
 
 static uint64_t checksum_of(struct bytes file)
@@ -297,6 +346,7 @@ void registers_encode_file(const struct registers *registers, int64_t now, int64
     buf_append(out, header, sizeof(header));
     Cetcdpb__Registers *message = registers_to_message(registers, now, arena);
     message->note = arena_string(arena, buf_bytes(&registers->note));
+    message->annex = message_binary(buf_bytes(&registers->annex));
     message_pack(out, &message->base);
     be64_put(out->data + CHECKSUM_AT, checksum_of(buf_bytes(out)));
     arena_free(arena);
@@ -316,8 +366,12 @@ struct error *registers_merge_file(struct registers *registers, struct bytes fil
     /* With only a note, it does not matter which cluster has left the file. */
     bool is_empty = other != NULL && other->n_seen + other->n_registers == 0;
     struct error *error = is_empty ? NULL : registers_merge(registers, other, now - (wall - saved_at));
-    if (error == NULL && other->cluster_id == registers->cluster_id)
+    if (error == NULL && other->cluster_id == registers->cluster_id) {
         registers_set_note(registers, other->note);
+        registers->is_unchecked |= !is_empty && !other->is_checked;
+        buf_clear(&registers->annex);
+        buf_append_bytes(&registers->annex, message_bytes(other->annex));
+    }
     arena_free(arena);
     if (error == NULL) registers_expire(registers, now);
     return error;

@@ -272,8 +272,9 @@ def test_a_cap_closes_surplus_connections_and_lets_the_operator_in(member):
     rule(member, "remove two")
 
 
-def test_rules_need_no_quorum_and_reach_members_that_were_away(cluster):
-    one, two, three = cluster.running()
+def test_rules_need_no_quorum_and_reach_members_that_were_away(sandbox, certificates):
+    cluster = sandbox.cluster(3, security=certificates.security(mutual=True)).start()
+    one, two, three = cluster
     rule(one, "block user:a --name=removed")
     two.kill()
     three.kill()

@@ -270,3 +270,8 @@ def test_an_environment_file_is_checked_and_nothing_is_written(tmp_path):
         file.write_text(f'# A member\r\nETCD_DATA_DIR="{tmp_path}/data"\r\nETCD_AUTO_TLS=true\r\nETCD_LISTEN_PEER_URLS=http://localhost:0\r\n{line}')
         assert text in run(OURS.etcd, "--check-config", "--env-file", file, status=status).stderr
     assert list(tmp_path.iterdir()) == [file]
+
+
+def test_a_quota_is_not_lowered_for_members_that_were_not_asked(cluster):
+    assert "not all members were asked" in config(cluster[0], f"set {QUOTA}=16MiB --cluster=false", status=1).stderr
+    config(cluster[0], f"set {QUOTA}=4GiB --cluster=false")

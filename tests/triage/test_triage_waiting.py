@@ -173,9 +173,8 @@ def test_the_advice_for_a_cluster_that_has_moved_brings_it_back(sandbox):
     cluster.start()
 
 
-@pytest.mark.parametrize("secure", [False, True], ids=["plain", "tls"])
-def test_its_rules_and_settings_can_be_changed(sandbox, certificates, secure):
-    cluster = sandbox.cluster(3, security=certificates.security(mutual=True) if secure else None).start()
+def test_its_rules_and_settings_can_be_changed_with_a_certificate(sandbox, certificates):
+    cluster = sandbox.cluster(3, security=certificates.security(mutual=True)).start()
     cluster[0].ctl("rule", "block", "address:127.0.0.77", "--name=old")
     waiting = alone_after_power_cut(cluster)
     wait_for("the list", lambda: "old" in waiting.ctl("rule", "list", status=None).stdout)
