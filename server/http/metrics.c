@@ -661,7 +661,7 @@ static void write_fitness(struct metrics_writer *writer, struct metrics_sources 
     char labels[LABELS_MAX];
     metrics_begin(
         writer, "etcd_server_unfit", "gauge",
-        "1 while this member serves no clients, because its database is damaged, has diverged or hangs.");
+        "1 while this member refuses calls, because its database is damaged, has diverged or hangs.");
     for (enum node_fitness cause = NODE_FIT + 1; cause < NODE_FITNESSES; cause++) {
         snprintf(labels, sizeof(labels), "cause=\"%s\"", node_fitness_name(cause));
         metrics_sample(writer, labels, fitness_cause(sources->fitness) == cause);
