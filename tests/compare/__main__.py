@@ -34,7 +34,7 @@ def newest_etcd() -> Release:
 
 def measure(chosen: scenario.Scenario, ours: Release, controls: list[Release]) -> Results:
     own, *others = trial.run(chosen, ours, controls)
-    silence = figures_of([], 0, chosen.seconds)
+    silence = figures_of([], 0, chosen.seconds, chosen.faults_end)
     return {(control, stream, name): values for control, theirs in zip(controls, others, strict=True) for stream in sorted({*own, *theirs})
             for name, values in pair_up(own.get(stream, silence), theirs.get(stream, silence)).items()}
 
