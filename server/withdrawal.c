@@ -16,7 +16,7 @@
 
 /* A hung disk may only be frozen for a snapshot, and some clients never resume a watch. */
 #define HUNG_GRACE (20 * SECOND)
-/* Otherwise only the last answers have to leave. */
+/* Otherwise only the last errors have to leave. A large gRPC answer that is on its way may take longer. */
 #define DAMAGED_GRACE SECOND
 
 static bool only_hangs(const struct io *io)
@@ -29,10 +29,7 @@ static void close_connections(struct loop *loop, struct loop_timer *timer)
     struct io *io = CONTAINER(timer, struct io, withdrawal.grace);
     (void)loop;
     gateway_websockets_close(&io->endpoints);
-    if (only_hangs(io))
-        grpc_server_cancel_stalled(io->grpc);
-    else
-        grpc_server_disconnect(io->grpc);
+    grpc_server_cancel_calls(io->grpc, only_hangs(io));
     http1_server_disconnect(io->http);
 }
 

@@ -129,8 +129,9 @@ struct grpc_connection {
     work; /* calls that are writable again or have been resumed */
     struct loop_deferred flush;
     struct loop_timer keepalive;
-    struct loop_timer goaway; /* time limit for the answer to the ping between the two GOAWAY frames */
-    struct loop_timer full;   /* runs while the client may open no further stream */
+    struct loop_timer
+        goaway; /* limits the wait for the client: between the two GOAWAY frames, and after them */
+    struct loop_timer full; /* runs while the client may open no further stream */
     int64_t opened_at, last_read;
     int64_t round_trip;         /* of the first SETTINGS; 0: not acknowledged yet */
     int64_t preface_limit;      /* deadline for the client's SETTINGS */

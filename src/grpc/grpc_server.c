@@ -115,34 +115,25 @@ void grpc_server_drain(struct grpc_server *server)
     LIST_FOREACH (connection, &server->connections, link) connection_shut_down(connection);
 }
 
-void grpc_server_cancel_stalled(struct grpc_server *server)
+void grpc_server_cancel_calls(struct grpc_server *server, bool only_for_disk)
 {
     struct grpc_connection *connection;
     LIST_FOREACH (connection, &server->connections, link) {
-        bool is_useful = false;
         struct grpc_call *call;
-        LIST_FOREACH (call, &connection->calls, link) {
-            if (call->method == NULL) continue;
-            if (call->method->needs_no_disk)
-                is_useful = true;
-            else
+        LIST_FOREACH (call, &connection->calls, link)
+            if (call->method != NULL && !(only_for_disk && call->method->needs_no_disk))
                 call_cancel(call, GRPC_UNAVAILABLE, BYTES_LITERAL("transport is closing"));
-        }
-        if (!is_useful) connection_close(connection, error_new(ERROR_CANCELED, "server is stopped"));
-    }
-}
-
-void grpc_server_disconnect(struct grpc_server *server)
-{
-    struct grpc_connection *connection;
-    LIST_FOREACH (connection, &server->connections, link) {
-        connection_close(connection, error_new(ERROR_CANCELED, "server is stopped"));
+        if (!LIST_EMPTY(&connection->exchanges))
+            connection_close(connection, error_new(ERROR_CANCELED, "server is stopped"));
     }
 }
 
 static void cut_connections(struct grpc_server *server)
 {
-    grpc_server_disconnect(server);
+    struct grpc_connection *connection;
+    LIST_FOREACH (connection, &server->connections, link) {
+        connection_close(connection, error_new(ERROR_CANCELED, "server is stopped"));
+    }
     while (!LIST_EMPTY(&server->local_calls)) cancel_local_call(LIST_FIRST(&server->local_calls));
 }
 

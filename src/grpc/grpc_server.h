@@ -55,7 +55,7 @@ struct grpc_method {
     enum grpc_kind kind;
     bool waits_for_others; /* like a lock. Its memory is not counted, or it could keep those others out */
     bool is_endless;       /* like a watch. A server that closes does not wait for its end */
-    bool needs_no_disk;    /* see grpc_server_cancel_stalled */
+    bool needs_no_disk;    /* see grpc_server_cancel_calls */
     void (*on_open)(struct grpc_call *call);
     void (*on_message)(struct grpc_call *call, struct bytes message); /* the message is borrowed */
     void (*on_half_close)(struct grpc_call *call);
@@ -121,10 +121,9 @@ void grpc_server_accept(struct grpc_server *server, struct transport *transport,
 
 /* Sends GOAWAY on the connections that are open, which close when their calls have ended. */
 void grpc_server_drain(struct grpc_server *server);
-/* Cancels the calls on them, except those of methods that need no disk. Closes the connections without such a call. */
-void grpc_server_cancel_stalled(struct grpc_server *server);
-/* Closes them all at once. After each of these calls, the server still takes new connections. */
-void grpc_server_disconnect(struct grpc_server *server);
+/* Cancels the calls that are not answered yet; with only_for_disk, not those of methods that need no disk. Closes the
+ * connections that carry plain HTTP requests. After this and the above, the server still takes new connections. */
+void grpc_server_cancel_calls(struct grpc_server *server, bool only_for_disk);
 
 /* Calls `done` once the large responses that are now being sent have left, or cannot arrive within config.answer_time.
  * The server goes on serving. Use it before grpc_server_close, so that a slow reader does not lengthen the time in which

@@ -22,6 +22,7 @@
 
 #define FULL_WAIT    (2 * SECOND)
 #define GOAWAY_WAIT  SECOND
+#define CLOSE_WAIT   (30 * SECOND) /* for the client to close a drained connection */
 #define PING_PACE    (10 * MILLISECOND)
 #define PING_WAIT    (50 * MILLISECOND)
 #define SPEED_SAMPLE SECOND
@@ -269,6 +270,24 @@ static void do_work(struct grpc_connection *connection)
     http2_exchange_do_work(connection);
 }
 
+static void on_client_stays(struct loop *loop, struct loop_timer *timer)
+{
+    (void)loop;
+    connection_close(CONTAINER(timer, struct grpc_connection, goaway), NULL);
+}
+
+/* After a drain, the last answer may still be in the buffers of a slow path, where a reset would destroy it. So a server
+ * that is in no hurry lets the client close first. Returns whether it does. */
+static bool await_client(struct grpc_connection *connection)
+{
+    if (connection->closing || !connection->final_goaway || connection->server->closing) return false;
+    if (!loop_timer_is_set(&connection->goaway)) {
+        connection->goaway.run = on_client_stays;
+        loop_timer_set(connection->server->loop, &connection->goaway, clock_monotonic() + CLOSE_WAIT);
+    }
+    return true;
+}
+
 static bool is_over(struct grpc_connection *connection)
 {
     if (connection->closing) return true;
@@ -323,7 +342,7 @@ static void connection_write(struct loop *loop, struct loop_deferred *deferred)
         loop_defer_to_next_turn(connection->server->loop, &connection->flush);
         return;
     }
-    if (is_over(connection)) {
+    if (is_over(connection) && !await_client(connection)) {
         connection->closing = true;
         transport_finish(transport);
         return;

@@ -272,6 +272,24 @@ def test_a_go_client_moves_on_from_a_damaged_member_that_the_quorum_needs(sandbo
         run(ETCD35.etcdctl, f"--endpoints={victim.endpoint},{leader.endpoint}", *command)
 
 
+def test_a_list_that_is_on_its_way_outlasts_the_withdrawal(sandbox):
+    cluster = filled(sandbox.cluster(3, "--self-heal=false"))
+    victim = cluster.followers()[0]
+    victim.client.fill((b"large%d" % number, bytes(1 << 20)) for number in range(3))
+    link = sandbox.relay(victim.port, deaf=False)
+    link.rate = 100000
+    idle = victim.client.channel.unary_stream("/grpc.health.v1.Health/Watch")(b"")
+    assert next(idle) == SERVING
+    sent = victim.metric("etcd_network_client_grpc_sent_bytes_total")
+    with grpc.insecure_channel(f"127.0.0.1:{link.port}") as channel:
+        listing = rpc.KVStub(channel).Range.future(rpc.RangeRequest(key=b"large", range_end=b"largf"))
+        wait_for("it is answered", lambda: victim.metric("etcd_network_client_grpc_sent_bytes_total") > sent + (3 << 20))
+        damage_and_read(victim)
+        assert refusal(list, idle).code() == grpc.StatusCode.UNAVAILABLE
+        link.rate = 1e9
+        assert listing.result().count == 3
+
+
 def test_an_unfit_member_stops_although_it_has_uncommitted_writes(sandbox):
     cluster = filled(sandbox.cluster(3, NO_SCRUB, "--self-heal=false", "--backend-batch-interval=1h"))
     victim = cluster.followers()[0]
