@@ -4,12 +4,17 @@
 #include "base/memory.h"
 #include "cluster/url.h"
 #include "net/loop.h"
+#include "server/conditions/conditions.h"
 #include "server/security.h"
+#include "tls/trust.h"
 
 #include <fcntl.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
+
+/* In this time the other members show whether they still need a CA (server/peer/peer_trust.c). */
+#define PEERS_SHOW_NEEDS (2500 * MILLISECOND)
 
 /* ---- whether files have changed ---- */
 
@@ -30,7 +35,10 @@ static uint64_t stamp_files(const struct options *options, const struct security
     uint64_t stamp = 0;
     for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++)
         if (all[i] != NULL) tls_visit_files(all[i], stamp_file, &stamp);
-    if (security->peer != NULL) tls_visit_files(security->dial, stamp_file, &stamp);
+    if (security->peer != NULL)
+        tls_visit_files(security->dial, stamp_file, &stamp);
+    else
+        tls_refresh(security->dial);
     stamp_file(&stamp, options->config_file, (struct validity){0});
     return stamp;
 }
@@ -72,6 +80,68 @@ static void check_peers(struct restart_check *restart_check, const struct option
     cluster_urls_deinit(&urls);
 }
 
+/* ---- CAs that are trusted, but not in their file ---- */
+
+/* Says which ports keep which CA, and which clients depend on it. Returns whether an own certificate needs one. */
+static bool describe_kept(const struct security *security, struct buf *text)
+{
+    enum { CLIENTS_SIZE = 110, WITH_METRICS_SIZE = 140 }; /* a line of a diagnosis has room for this */
+    struct buf client = {0}, peer = {0}, clients = {0};
+    enum trust_reason of_client =
+        trust_describe_kept(security->client != NULL ? security->client : security->metrics, &client);
+    enum trust_reason of_peer = trust_describe_kept(security->peer, &peer);
+    if (of_peer == TRUST_RETIRED) of_peer = trust_describe_kept(security->dial, &peer);
+    trust_list_dependents(security->client, CLIENTS_SIZE, &clients);
+    trust_list_dependents(security->metrics, WITH_METRICS_SIZE, &clients);
+
+    bool is_alike = bytes_equal(buf_bytes(&client), buf_bytes(&peer));
+    if (client.size > 0)
+        buf_printf(text, "%s: %s; clients that depend on it: %s",
+                   is_alike ? "client and peer port" : "client port", buf_string(&client),
+                   clients.size > 0 ? buf_string(&clients) : "none seen");
+    if (peer.size > 0 && !is_alike)
+        buf_printf(text, "%speer port: %s", text->size > 0 ? "; " : "", buf_string(&peer));
+
+    buf_deinit(&client);
+    buf_deinit(&peer);
+    buf_deinit(&clients);
+    return of_client == TRUST_FOR_OWN || of_peer == TRUST_FOR_OWN;
+}
+
+static void check_kept_authorities(struct restart_check *restart_check, const struct security *security,
+                                   const struct logger *logger, int64_t now)
+{
+    struct buf text = {0};
+    bool is_for_own = describe_kept(security, &text);
+    if (text.size == 0)
+        restart_check->kept_since = 0;
+    else if (restart_check->kept_since == 0)
+        restart_check->kept_since = now;
+    bool is_kept = text.size > 0 && (is_for_own || restart_check->has_kept_ca ||
+                                     now - restart_check->kept_since >= PEERS_SHOW_NEEDS);
+
+    if (is_kept)
+        log_warn(restart_check->has_kept_ca ? &conditions_unlogged : logger,
+                 "a CA that has left the CA file is still trusted", LOG_STRING("error", buf_string(&text)));
+    else if (restart_check->has_kept_ca)
+        log_info(logger, "no CA is trusted any more that has left the CA file");
+    restart_check->has_kept_ca = is_kept;
+    buf_deinit(&text);
+}
+
+/* The log has this warning only once a minute, and the renewal of any other CA file ends its condition. */
+static void check_unusable_authorities(const struct security *security)
+{
+    const struct tls *const all[] = {security->client, security->metrics, security->dial};
+    struct buf text = {0};
+    for (size_t i = 0; i < sizeof(all) / sizeof(all[0]) && text.size == 0; i++)
+        if (trust_describe_failure(all[i], &text))
+            log_warn(&conditions_unlogged,
+                     "cannot use the new trusted authorities; keeping the previous ones",
+                     LOG_STRING("error", buf_string(&text)));
+    buf_deinit(&text);
+}
+
 /* ---- the configuration file ---- */
 
 /* Whether the configuration file is a readable regular file. If not, it is skipped without a warning: it may
@@ -111,6 +181,9 @@ void restart_check_when_due(struct restart_check *restart_check, const struct op
 {
     uint64_t stamp = stamp_files(options, security);
     int64_t now = clock_monotonic();
+    check_kept_authorities(restart_check, security, logger, now);
+    check_unusable_authorities(security);
+
     if (restart_check->at != 0 && stamp == restart_check->stamp && now - restart_check->at < MINUTE) return;
     restart_check->stamp = stamp;
     restart_check->at = now;

@@ -3,7 +3,9 @@
  *
  * The check loads all certificates, makes a peer TLS handshake with itself, and parses the configuration file. It
  * assumes that the other members have the same TLS settings. To avoid false alarms, it reports a failed handshake
- * only if that handshake has worked before. */
+ * only if that handshake has worked before.
+ *
+ * It also keeps up a condition while a port trusts more than its CA file says, which would end with a restart. */
 #ifndef SERVER_RESTART_CHECK_H
 #define SERVER_RESTART_CHECK_H
 
@@ -17,10 +19,11 @@ struct restart_check {
     uint64_t stamp; /* a hash of the files' inodes and change times */
     int64_t at;
     uint64_t worked; /* a bit for each advertised peer URL whose handshake has ever worked */
-    bool has_refusal, has_bad_file;
+    bool has_refusal, has_bad_file, has_kept_ca;
+    int64_t kept_since; /* when a CA was first seen to be kept; 0: none is */
 };
 
-/* Runs the check if a file has changed or a minute has passed. It reads files, so it may block. One thread at a
+/* Call it once a second. Runs the check if a file has changed or a minute has passed. It reads files, so it may block. One thread at a
  * time. */
 void restart_check_when_due(struct restart_check *restart_check, const struct options *options,
                             const struct security *security, const struct logger *logger);

@@ -303,6 +303,7 @@ static struct error *make_peers(struct server *server)
         .version_limit = node_version_limit(options->max_cluster_version),
         .rules = server->metrics.rules,
         .own_urls = &io->urls,
+        .tls = {[PEER_AS_SERVER] = server->security.dial, [PEER_AS_CLIENT] = server->security.peer},
         .security = tls_security(server->security.dial),
         .tokens = &server->tokens,
         .election_timeout = server->node_config.tick * server->node_config.election_ticks,

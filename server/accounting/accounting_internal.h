@@ -47,8 +47,8 @@ struct connection {
     struct caller *names; /* address and certificate, but no user or agent */
     const void *identity;
     int64_t handshake_time;
-    uint64_t signer;     /* the CA of its certificate; 0: it has none */
-    bool is_placeholder; /* it stands for a connection until the first call */
+    struct trust_path path; /* of its certificate */
+    bool is_placeholder;    /* it stands for a connection until the first call */
 };
 
 /* A message from an I/O loop to the node's thread: a call has ended, a placeholder is to be listed, or a

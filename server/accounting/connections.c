@@ -204,7 +204,7 @@ static struct connection *connection_new(struct accounting *accounting, struct t
     connection->loop = find_loop(accounting, transport_loop(transport));
     connection->handshake_time = transport_handshake_time(transport);
     connection->names = names_of(accounting, transport);
-    connection->signer = trust_signer_of_peer(transport);
+    connection->path = trust_path_of_peer(transport);
     connection->identity = transport->seat;
     connection->opened_at = loop_now(connection->loop->loop);
     pthread_mutex_lock(&accounting->users);

@@ -6,6 +6,7 @@
 #include "server/accounting/connections.h"
 
 enum { CLIENTS_MAX = 20 }; /* that are named for each CA */
+enum { ISSUING_MAX = 64 };
 
 void trust_report_init(struct accounting *accounting, const struct tls *client, const struct tls *peer,
                        const struct tls *dial)
@@ -23,11 +24,63 @@ void trust_report_refresh(struct accounting *accounting)
     }
 }
 
-static Cetcdpb__Authority *find(const Cetcdpb__Trust *side, uint64_t id)
+static Cetcdpb__Authority *find(Cetcdpb__Authority *const *list, size_t count, uint64_t id)
 {
-    for (size_t i = 0; i < side->n_authorities; i++)
-        if (side->authorities[i]->id == id) return side->authorities[i];
+    for (size_t i = 0; i < count; i++)
+        if (list[i]->id == id) return list[i];
     return NULL;
+}
+
+/* NULL: it is not trusted. */
+static const struct trust_authority *anchor_of(const struct trust *trust, const struct trust_path *path)
+{
+    for (size_t i = 0; i < trust->count; i++)
+        if (trust->authorities[i].id == path->anchor) return &trust->authorities[i];
+    return NULL;
+}
+
+static Cetcdpb__Authority *authority_new(const struct trust_authority *from, struct arena *arena)
+{
+    Cetcdpb__Authority *authority = (void *)message_new(&cetcdpb__authority__descriptor, arena);
+    authority->id = from->id;
+    authority->name = caller_printable(bytes_from_string(from->name), arena);
+    authority->since = from->since;
+    authority->is_not_in_file = from->is_kept;
+    return authority;
+}
+
+/* Lists an issuing CA, unless it is listed already. */
+static Cetcdpb__Authority *list_issuing(Cetcdpb__Trust *side, const struct trust_authority *from,
+                                        uint64_t root, struct arena *arena)
+{
+    Cetcdpb__Authority *issuing = find(side->issuing, side->n_issuing, from->id);
+    if (issuing != NULL) return issuing;
+    issuing = authority_new(from, arena);
+    issuing->root = root;
+    ARRAY_ADD_IN(arena, side->issuing, side->n_issuing, issuing);
+    return issuing;
+}
+
+/* Lists and returns the issuing CA of a certificate in use. NULL: there is none below the root, or there are too many. */
+static Cetcdpb__Authority *issuing_of(Cetcdpb__Trust *side, const struct trust *trust,
+                                      const struct trust_path *path, struct arena *arena)
+{
+    const struct trust_authority *anchor = anchor_of(trust, path);
+    if (anchor == NULL || !anchor->can_sign) return NULL;
+    if (anchor->id != anchor->root) {
+        Cetcdpb__Authority *issuing = list_issuing(side, anchor, anchor->root, arena);
+        issuing->must_be_known |= path->sent.id != anchor->id;
+        return issuing;
+    }
+
+    if (path->sent.id == 0 || path->sent.id == anchor->id) return NULL;
+    if (side->n_issuing >= ISSUING_MAX && find(side->issuing, side->n_issuing, path->sent.id) == NULL) {
+        side->has_too_many = true;
+        return NULL;
+    }
+    Cetcdpb__Authority *issuing = list_issuing(side, &path->sent, anchor->root, arena);
+    issuing->is_not_in_file = true;
+    return issuing;
 }
 
 static void add_certificate(Cetcdpb__Trust *side, const struct trust *trust, struct arena *arena)
@@ -36,22 +89,24 @@ static void add_certificate(Cetcdpb__Trust *side, const struct trust *trust, str
     if (side->n_signers == 0 || trust->expiry < side->expiry) side->expiry = trust->expiry;
     if (side->n_signers == 0 || side->signers[0] != trust->signer)
         ARRAY_ADD_IN(arena, side->signers, side->n_signers, trust->signer);
+    Cetcdpb__Authority *issuing = issuing_of(side, trust, &trust->path, arena);
+    if (issuing != NULL) issuing->signs_own = true;
 }
 
 static Cetcdpb__Trust *side_of(const struct trust *trust, struct arena *arena)
 {
     Cetcdpb__Trust *side = (void *)message_new(&cetcdpb__trust__descriptor, arena);
     side->has_too_many = trust->has_too_many;
-    add_certificate(side, trust, arena);
+    side->reports_issuing = true;
     for (size_t i = 0; i < trust->count; i++) {
         const struct trust_authority *from = &trust->authorities[i];
-        if (from->root != from->id || find(side, from->id) != NULL) continue;
-        Cetcdpb__Authority *authority = (void *)message_new(&cetcdpb__authority__descriptor, arena);
-        authority->id = from->id;
-        authority->name = caller_printable(bytes_from_string(from->name), arena);
-        authority->since = from->since;
-        ARRAY_ADD_IN(arena, side->authorities, side->n_authorities, authority);
+        if (from->root != from->id) {
+            if (from->can_sign && !from->signs_others) list_issuing(side, from, from->root, arena);
+        } else if (find(side->authorities, side->n_authorities, from->id) == NULL) {
+            ARRAY_ADD_IN(arena, side->authorities, side->n_authorities, authority_new(from, arena));
+        }
     }
+    add_certificate(side, trust, arena);
     return side;
 }
 
@@ -61,19 +116,23 @@ struct census {
     struct arena *arena;
 };
 
+static void add_client(Cetcdpb__Authority *authority, const struct caller *caller, struct arena *arena)
+{
+    if (authority != NULL && authority->connections++ < CLIENTS_MAX)
+        ARRAY_ADD_IN(arena, authority->clients, authority->n_clients, caller_to_message(caller, arena));
+}
+
 static bool count_client(void *context, const struct connection *connection, const struct caller *caller)
 {
     const struct census *census = context;
-    if (connection->signer == 0) return true;
+    Cetcdpb__Trust *side = census->side;
+    if (connection->path.anchor == 0) return true;
 
-    Cetcdpb__Authority *authority = NULL;
-    for (size_t i = 0; i < census->trust->count; i++)
-        if (census->trust->authorities[i].id == connection->signer)
-            authority = find(census->side, census->trust->authorities[i].root);
-    if (authority == NULL) authority = census->side->dropped;
-    if (authority->connections++ < CLIENTS_MAX)
-        ARRAY_ADD_IN(census->arena, authority->clients, authority->n_clients,
-                     caller_to_message(caller, census->arena));
+    const struct trust_authority *anchor = anchor_of(census->trust, &connection->path);
+    Cetcdpb__Authority *root =
+        anchor == NULL ? NULL : find(side->authorities, side->n_authorities, anchor->root);
+    add_client(root != NULL ? root : side->dropped, caller, census->arena);
+    add_client(issuing_of(side, census->trust, &connection->path, census->arena), caller, census->arena);
     return true;
 }
 

@@ -456,6 +456,7 @@ static void stop_peer(struct peer *peer)
     peer_view_stop(peer);
     peer_liveness_stop(peer);
     peer_conditions_stop(peer);
+    peer_trust_forget(peer);
     peer_rules_stop(peer);
     peer_forward_stop(peer);
     peer_sendings_stop(peer);

@@ -33,6 +33,11 @@ struct peers;
 struct rpc;
 struct rules;
 
+struct tls;
+
+/* The part of the other member in a connection. */
+enum peer_role { PEER_AS_SERVER, PEER_AS_CLIENT, PEER_ROLES };
+
 struct peers_config {
     struct loop *loop;
     uint64_t member_id;
@@ -42,6 +47,7 @@ struct peers_config {
     struct version version_limit;              /* node_version_limit */
     const struct cluster_urls *own_urls;       /* our advertised peer URLs; borrowed */
     const struct transport_security *security; /* for https URLs; NULL: those are unreachable */
+    const struct tls *tls[PEER_ROLES];         /* what verifies the others; may be NULL */
     const char *local_address;                 /* numeric source address; NULL: chosen by the system */
     int64_t dial_timeout;                      /* nanoseconds */
     int64_t request_timeout;                   /* nanoseconds for a whole request */

@@ -27,6 +27,16 @@
 
 /* ---- Testing a link with a new connection ---- */
 
+static void on_handshake_answer(struct http1_client_request *request, int status,
+                                const struct http_header *headers, size_t count)
+{
+    (void)headers;
+    (void)count;
+    if (status == 200)
+        peer_trust_note(http1_client_request_context(request), PEER_AS_SERVER,
+                        http1_client_transport(request));
+}
+
 static void on_handshake_done(struct http1_client_request *request, const struct error *error)
 {
     struct peer *peer = http1_client_request_context(request);
@@ -51,7 +61,8 @@ static void close_handshake(struct peer_handshake *handshake)
  * takes a request, because in TLS 1.3 a client learns only from the answer that its certificate was refused. */
 static void test_link(struct peer *peer, bool is_requested, int64_t now)
 {
-    static const struct http1_client_handler handler = {.on_done = on_handshake_done};
+    static const struct http1_client_handler handler = {.on_response = on_handshake_answer,
+                                                        .on_done = on_handshake_done};
     struct peer_handshake *handshake = &peer->link_state.handshake;
     if (handshake->client != NULL && !http1_client_is_idle(handshake->client)) return;
     close_handshake(handshake);
@@ -208,8 +219,9 @@ static void on_due(struct loop *loop, struct loop_timer *timer)
     bool wants_handshakes = conditions_take_handshake_request();
 
     conditions_set_fenced(peers_heal(peers));
+    peer_trust_update(peers, now);
     LIST_FOREACH (peer, &peers->list, link) {
-        test_link(peer, wants_handshakes, now);
+        test_link(peer, wants_handshakes || peer_trust_wants_test(peer), now);
         if (peer->has_streams && count < CLUSTER_MEMBERS_MAX) links[count++] = measure(peer, now, arena);
         if (takes_reports(peer))
             buf_printf(&listeners, "%s%s", listeners.size > 0 ? "," : "",

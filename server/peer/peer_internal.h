@@ -6,6 +6,7 @@
  *   peer_pipeline.c   POST /raft
  *   peer_prober.c     round-trip times and versions of the other members
  *   peer_conditions.c the state of each link; exchanges reports of troubles
+ *   peer_trust.c      which CAs the certificates of the other members need
  *   peer_rules.c      exchanges the operator's rules
  *   peer_forward.c    requests that only the leader can answer
  *   peer_renewals.c   renews many leases for another member
@@ -28,6 +29,7 @@
 #include "net/backoff.h"
 #include "server/peer/peer.h"
 #include "server/peer/peer_codec.h"
+#include "tls/trust.h"
 
 enum {
     PEER_ID_SIZE = 17,
@@ -197,6 +199,11 @@ struct peer {
     struct peer_view_query view_query;
     struct peer_liveness liveness;
     struct peer_link link_state;
+    struct peer_certificate {
+        struct trust_peer last;
+        int64_t connected_at; /* when its stream was last seen open */
+    } certificates[PEER_ROLES];
+    int64_t next_redial_at; /* see peer_trust.c */
     struct {
         bool are_taken, are_checked, has_failed;
         int64_t in_step_since, in_step_at; /* see watch_step; 0: it is not */
@@ -363,6 +370,16 @@ extern const struct http_handler peer_conditions_handler;
 /* A link has changed: measures all soon, and from then on regularly. */
 void peer_conditions_hurry(struct peers *peers);
 void peer_conditions_stop(struct peer *peer);
+
+/* ---- peer_trust.c ---- */
+
+/* Notes the certificate that the peer has shown on a new connection that works. */
+void peer_trust_note(struct peer *peer, enum peer_role role, struct transport *transport);
+/* Whether a new connection to the peer should find out if it has renewed its certificate. */
+bool peer_trust_wants_test(const struct peer *peer);
+/* Call it once a second, and soon after a stream has opened or closed. */
+void peer_trust_update(struct peers *peers, int64_t now);
+void peer_trust_forget(struct peer *peer);
 
 /* ---- peer_rules.c ---- */
 

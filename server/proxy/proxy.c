@@ -231,6 +231,18 @@ static struct error *listen_on(struct proxy *proxy, const char *address, struct 
     return NULL;
 }
 
+/* Without a handshake nobody would notice that a CA was retired, and its connections would stay open. */
+struct file_watch {
+    struct loop_timer timer;
+    const struct tls *tls;
+};
+
+static void look_at_files(struct loop *loop, struct loop_timer *timer)
+{
+    tls_refresh(CONTAINER(timer, struct file_watch, timer)->tls);
+    loop_timer_set(loop, timer, clock_monotonic() + SECOND);
+}
+
 static struct error *serve(struct proxy *proxy, const struct proxy_config *config)
 {
     const struct grpc_server_config server = {
@@ -249,6 +261,10 @@ static struct error *serve(struct proxy *proxy, const struct proxy_config *confi
     struct http1_server *http =
         http1_server_new(proxy->loop, &(const struct http1_server_config){.logger = proxy->logger});
     const struct http_router *router = status_router_new(proxy, grpc, config->enable_pprof);
+
+    static struct file_watch files = {.timer.run = look_at_files};
+    files.tls = config->tls;
+    if (files.tls != NULL) look_at_files(proxy->loop, &files.timer);
 
     static struct port clients, metrics;
     clients = (struct port){.grpc = grpc, .http = http, .router = router, .tls = config->tls};

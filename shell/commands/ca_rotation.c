@@ -4,6 +4,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <string.h>
 #include <sys/param.h>
 
 struct ca_label ca_rotation_label(const Cetcdpb__Authority *authority)
@@ -19,11 +20,31 @@ static bool is_listed(const char *list, const Cetcdpb__Authority *authority)
            (comma_list_has(list, authority->name) || comma_list_has(list, ca_rotation_label(authority).text));
 }
 
+const Cetcdpb__Authority *ca_rotation_at(const Cetcdpb__Trust *trust, size_t index)
+{
+    if (index < trust->n_authorities) return trust->authorities[index];
+    index -= trust->n_authorities;
+    return index < trust->n_issuing ? trust->issuing[index] : NULL;
+}
+
 const Cetcdpb__Authority *ca_rotation_find(const Cetcdpb__Trust *trust, uint64_t id)
 {
-    for (size_t i = 0; i < trust->n_authorities; i++)
-        if (trust->authorities[i]->id == id) return trust->authorities[i];
+    const Cetcdpb__Authority *one;
+    for (size_t i = 0; (one = ca_rotation_at(trust, i)) != NULL; i++)
+        if (one->id == id) return one;
     return NULL;
+}
+
+/* Counts through both ports of all members. */
+static const Cetcdpb__Trust *port_at(const struct ca_rotation *rotation, size_t index)
+{
+    return rotation->members[index / CA_SIDES].sides[index % CA_SIDES];
+}
+
+static bool has_in_file(const Cetcdpb__Trust *trust, uint64_t id)
+{
+    const Cetcdpb__Authority *authority = ca_rotation_find(trust, id);
+    return authority != NULL && !authority->is_not_in_file;
 }
 
 enum ca_side ca_rotation_side_of(const struct ca_rotation *rotation, const Cetcdpb__Authority *authority)
@@ -33,11 +54,55 @@ enum ca_side ca_rotation_side_of(const struct ca_rotation *rotation, const Cetcd
     return CA_CLIENT;
 }
 
+enum purpose { FOR_PEERS = 1, FOR_CLIENT_PORTS = 2, FOR_CLIENTS = 4 };
+
+static unsigned purposes_of(const struct ca_rotation *rotation, const Cetcdpb__Authority *issuing)
+{
+    if (is_listed(rotation->targets, issuing)) return FOR_PEERS | FOR_CLIENT_PORTS | FOR_CLIENTS;
+    bool is_of_peers = ca_rotation_side_of(rotation, issuing) == CA_PEER;
+    unsigned purposes = is_of_peers ? FOR_PEERS : 0;
+    for (size_t i = 0; i < rotation->count; i++) {
+        const Cetcdpb__Authority *use = ca_rotation_find(rotation->members[i].sides[CA_CLIENT], issuing->id);
+        if (use == NULL) continue;
+        if (use->signs_own) purposes |= FOR_CLIENT_PORTS;
+        if (use->connections > 0 || (!use->is_not_in_file && !is_of_peers)) purposes |= FOR_CLIENTS;
+    }
+    return purposes;
+}
+
+bool ca_rotation_is_leaving(const Cetcdpb__Authority *authority)
+{
+    return authority->is_not_in_file && (authority->root == 0 || authority->must_be_known);
+}
+
+static const Cetcdpb__Authority *newest_issuing(const struct ca_rotation *rotation,
+                                                const Cetcdpb__Authority *issuing)
+{
+    const Cetcdpb__Authority *newest = NULL;
+    unsigned purposes = purposes_of(rotation, issuing);
+    for (size_t i = 0; i < rotation->count * CA_SIDES; i++) {
+        const Cetcdpb__Trust *trust = port_at(rotation, i);
+        for (size_t k = 0; k < trust->n_issuing; k++) {
+            const Cetcdpb__Authority *one = trust->issuing[k];
+            if (one->root != issuing->root || is_listed(rotation->kept, one) || ca_rotation_is_leaving(one))
+                continue;
+            if (strcmp(one->name, issuing->name) != 0 && (purposes_of(rotation, one) & purposes) == 0)
+                continue;
+            if (is_listed(rotation->targets, one)) return one;
+            if (newest == NULL || one->since >= newest->since) newest = one;
+        }
+    }
+    return newest;
+}
+
+/* 0: it has left all CA files, and nothing has taken its place. */
 static uint64_t successor_of(const struct ca_rotation *rotation, const Cetcdpb__Authority *authority)
 {
-    return is_listed(rotation->kept, authority)
-               ? authority->id
-               : rotation->newest[ca_rotation_side_of(rotation, authority)]->id;
+    if (is_listed(rotation->kept, authority)) return authority->id;
+    const Cetcdpb__Authority *successor = authority->root != 0
+                                              ? newest_issuing(rotation, authority)
+                                              : rotation->newest[ca_rotation_side_of(rotation, authority)];
+    return successor == NULL ? 0 : successor->id;
 }
 
 bool ca_rotation_is_old(const struct ca_rotation *rotation, const Cetcdpb__Authority *authority)
@@ -51,11 +116,12 @@ static const Cetcdpb__Authority *newest_of(const struct ca_rotation *rotation, e
     const Cetcdpb__Authority *newest = NULL;
     size_t position = 0;
     for (size_t i = 0; i < rotation->count * CA_SIDES; i++) {
-        const Cetcdpb__Trust *trust = rotation->members[i / CA_SIDES].sides[i % CA_SIDES];
+        const Cetcdpb__Trust *trust = port_at(rotation, i);
         for (size_t k = 0; k < trust->n_authorities; k++) {
             const Cetcdpb__Authority *one = trust->authorities[k];
             if (is_listed(rotation->kept, one) || ca_rotation_side_of(rotation, one) != side) continue;
             if (is_listed(rotation->targets, one)) return one;
+            if (ca_rotation_is_leaving(one)) continue;
             bool is_newer =
                 newest == NULL || (one->since == newest->since ? k > position : one->since > newest->since);
             if (!is_newer) continue;
@@ -77,7 +143,50 @@ static bool refuses(const Cetcdpb__Trust *trust, const Cetcdpb__Trust *other, en
         if (other->authorities[i]->connections > 0 &&
             ca_rotation_find(trust, other->authorities[i]->id) == NULL)
             return true;
+    for (size_t i = 0; trust->reports_issuing && i < other->n_issuing; i++) {
+        const Cetcdpb__Authority *issuing = other->issuing[i], *known = ca_rotation_find(trust, issuing->id);
+        bool is_shown_here = side == CA_PEER || issuing->connections > 0;
+        if (is_shown_here && issuing->must_be_known && known == NULL) return true;
+    }
     return trust->dropped != NULL && trust->dropped->connections > 0;
+}
+
+static bool is_in_use(const Cetcdpb__Trust *trust, const Cetcdpb__Authority *authority)
+{
+    for (size_t i = 0; i < trust->n_signers; i++)
+        if (trust->signers[i] == authority->id) return true;
+    return authority->signs_own || authority->connections > 0;
+}
+
+static bool is_in_any_file(const struct ca_rotation *rotation, uint64_t id)
+{
+    for (size_t i = 0; i < rotation->count * CA_SIDES; i++)
+        if (has_in_file(port_at(rotation, i), id)) return true;
+    return false;
+}
+
+/* What a port needs for one of its CAs. */
+static enum ca_step need_for(const struct ca_rotation *rotation, const Cetcdpb__Trust *trust,
+                             const Cetcdpb__Authority *authority)
+{
+    uint64_t successor = successor_of(rotation, authority);
+    /* An issuing CA that comes with its certificates need not be in any file. */
+    bool is_only_sent = authority->is_not_in_file && !ca_rotation_is_leaving(authority);
+    bool belongs_in_file =
+        authority->root == 0 ? successor != 0 : !is_only_sent && is_in_any_file(rotation, successor);
+    if (belongs_in_file && !has_in_file(trust, successor)) return CA_TRUST;
+    if (successor == authority->id) return CA_NONE;
+    if (is_in_use(trust, authority)) return CA_REISSUE;
+    return authority->is_not_in_file ? CA_NONE : CA_DROP;
+}
+
+/* Whether a member of an earlier release may use an issuing CA that is being replaced. */
+static bool hides_old_issuing(const struct ca_rotation *rotation, const Cetcdpb__Trust *trust)
+{
+    for (size_t i = 0; !trust->reports_issuing && i < rotation->count * CA_SIDES; i++)
+        for (size_t k = 0; k < port_at(rotation, i)->n_issuing; k++)
+            if (ca_rotation_is_old(rotation, port_at(rotation, i)->issuing[k])) return true;
+    return false;
 }
 
 static enum ca_step need_of(const struct ca_rotation *rotation, const Cetcdpb__Trust *trust,
@@ -85,21 +194,16 @@ static enum ca_step need_of(const struct ca_rotation *rotation, const Cetcdpb__T
 {
     if (trust->has_too_many) return CA_UNKNOWN;
     if (trust->n_authorities == 0) return CA_NONE;
+    if (hides_old_issuing(rotation, trust)) return CA_UNKNOWN;
     for (size_t i = 0; i < rotation->count; i++)
         if (refuses(trust, rotation->members[i].sides[side], side)) return CA_REPAIR;
-    if (rotation->newest[side] != NULL && ca_rotation_find(trust, rotation->newest[side]->id) == NULL)
-        return CA_TRUST;
-    for (size_t i = 0; i < trust->n_authorities; i++)
-        if (ca_rotation_find(trust, successor_of(rotation, trust->authorities[i])) == NULL) return CA_TRUST;
+    if (rotation->newest[side] != NULL && !has_in_file(trust, rotation->newest[side]->id)) return CA_TRUST;
 
     enum ca_step need = CA_NONE;
-    for (size_t i = 0; i < trust->n_authorities; i++) {
-        const Cetcdpb__Authority *authority = trust->authorities[i];
-        if (!ca_rotation_is_old(rotation, authority)) continue;
-        if (authority->connections > 0) return CA_REISSUE;
-        for (size_t k = 0; k < trust->n_signers; k++)
-            if (trust->signers[k] == authority->id) return CA_REISSUE;
-        need = CA_DROP;
+    const Cetcdpb__Authority *authority;
+    for (size_t i = 0; (authority = ca_rotation_at(trust, i)) != NULL; i++) {
+        enum ca_step step = need_for(rotation, trust, authority);
+        need = MIN(need, step);
     }
     return need;
 }

@@ -1,7 +1,10 @@
 /* ca_rotation: derives the next safe step in replacing a certificate authority (CA) from what the members report.
  *
  * The goal is that everybody uses only the newest CA. There is one goal for the CAs that peer ports trust, and one
- * for those that only client ports trust: a clients' CA must never admit a peer. Pure. */
+ * for those that only client ports trust: a clients' CA must never admit a peer.
+ *
+ * Issuing CAs below the same root replace each other likewise, if they have the same name or serve the same purpose:
+ * certificates of peers, of client ports or of clients. Pure. */
 #ifndef SHELL_COMMANDS_CA_ROTATION_H
 #define SHELL_COMMANDS_CA_ROTATION_H
 
@@ -45,8 +48,12 @@ void ca_rotation_judge(struct ca_rotation *rotation);
 enum ca_side ca_rotation_side_of(const struct ca_rotation *rotation, const Cetcdpb__Authority *authority);
 /* Whether this CA, which a member trusts, is to be dropped. */
 bool ca_rotation_is_old(const struct ca_rotation *rotation, const Cetcdpb__Authority *authority);
-/* NULL: this CA is not trusted. */
+/* Whether it has left the CA file, but a certificate needs it there. */
+bool ca_rotation_is_leaving(const Cetcdpb__Authority *authority);
+/* Finds one of the highest CAs, or an issuing one. NULL: this CA is not trusted. */
 const Cetcdpb__Authority *ca_rotation_find(const Cetcdpb__Trust *trust, uint64_t id);
+/* The highest CAs, and then the issuing ones; NULL after the last. */
+const Cetcdpb__Authority *ca_rotation_at(const Cetcdpb__Trust *trust, size_t index);
 /* Whether a member and a new one trust each other's signers, as far as the member knows its own. */
 bool ca_rotation_admits(const Cetcdpb__Trust *member, const struct trust *joiner);
 

@@ -20,7 +20,8 @@ static const struct {
     const char *name, *advice;
 } steps[CA_STEPS] = {
     [CA_UNKNOWN] = {"unknown",
-                    "No step is known to be safe: every member must report, and trust at most 16 CAs."},
+                    "No step is known to be safe: every member must report, and trust at most 16 CAs.\n"
+                    "Members of 0.7.0 and earlier do not report a change of the issuing CA."},
     [CA_REPAIR] =
         {"repair",
          "A certificate is in use that some members would refuse at the next connection. Restart no member:\n"
@@ -35,7 +36,7 @@ static const struct {
         {"drop",
          "Only connected clients are seen: first make sure that the others have new certificates, too.\n"
          "Then take the old CA out of all CA files (etcdutl cert rotate DIR drop).\n"
-         "If an issuer has already replaced it there, restart the members in turn."},
+         "A member of 0.7.0 that still lists it afterwards needs a restart."},
     [CA_NONE] = {"none", "No CA is being replaced."},
 };
 
@@ -58,13 +59,37 @@ static void add_row(struct text_table *table, const struct ca_member *member, en
     if (trust->n_authorities == 0)
         buf_append_string(&table->text, trust->has_too_many ? "too many" : "no CA file");
     for (size_t i = 0; i < trust->n_authorities; i++) write_authority(&table->text, trust->authorities[i]);
+    for (size_t i = 0; i < trust->n_issuing; i++)
+        if (!trust->issuing[i]->is_not_in_file) write_authority(&table->text, trust->issuing[i]);
     text_table_end_cell(table);
     for (size_t i = 0; i < trust->n_signers; i++)
         write_authority(&table->text, ca_rotation_find(trust, trust->signers[i]));
+    for (size_t i = 0; i < trust->n_issuing; i++)
+        if (trust->issuing[i]->signs_own) write_authority(&table->text, trust->issuing[i]);
     text_table_end_cell(table);
     text_table_printf(table, "%.10s",
                       trust->expiry == 0 ? "" : iso_time_of_seconds(trust->expiry, 0, ISO_UTC).text);
     text_table_add(table, steps[member->needs[side]].name);
+}
+
+static void print_authority(struct buf *out, const struct ca_rotation *rotation, const Cetcdpb__Trust *trust,
+                            const Cetcdpb__Authority *authority, struct arena *arena)
+{
+    buf_printf(out, "CA %s is %s", ca_rotation_label(authority).text,
+               arena_escape_line(arena, authority->name));
+    if (authority->root != 0) {
+        buf_append_string(out, ", an issuing CA of");
+        write_authority(out, ca_rotation_find(trust, authority->root));
+    }
+    if (ca_rotation_is_old(rotation, authority))
+        buf_append_string(out, " (old); if it is meant to stay, name it in --keep or --to");
+    else if (ca_rotation_side_of(rotation, authority) == CA_CLIENT)
+        buf_append_string(out, " (only for clients)");
+    buf_append_byte(out, '\n');
+    if (ca_rotation_is_leaving(authority))
+        buf_append_string(
+            out,
+            "  It has left a CA file, and is trusted there until the members' certificates are replaced.\n");
 }
 
 static void print_authorities(struct buf *out, const struct ca_rotation *rotation, struct arena *arena)
@@ -72,17 +97,11 @@ static void print_authorities(struct buf *out, const struct ca_rotation *rotatio
     Cetcdpb__Trust seen = CETCDPB__TRUST__INIT;
     for (size_t i = 0; i < rotation->count * CA_SIDES; i++) {
         const Cetcdpb__Trust *trust = rotation->members[i / CA_SIDES].sides[i % CA_SIDES];
-        for (size_t k = 0; k < trust->n_authorities; k++) {
-            Cetcdpb__Authority *one = trust->authorities[k];
+        const Cetcdpb__Authority *one;
+        for (size_t k = 0; (one = ca_rotation_at(trust, k)) != NULL; k++) {
             if (ca_rotation_find(&seen, one->id) != NULL) continue;
-            ARRAY_ADD_IN(arena, seen.authorities, seen.n_authorities, one);
-            buf_append_string(out, "CA");
-            write_authority(out, one);
-            buf_printf(out, " is %s%s\n", arena_escape_line(arena, one->name),
-                       ca_rotation_is_old(rotation, one)
-                           ? " (old); if it is meant to stay, name it in --keep or --to"
-                       : ca_rotation_side_of(rotation, one) == CA_CLIENT ? " (only for clients)"
-                                                                         : "");
+            ARRAY_ADD_IN(arena, seen.authorities, seen.n_authorities, (Cetcdpb__Authority *)(uintptr_t)one);
+            print_authority(out, rotation, trust, one, arena);
         }
     }
 }
@@ -121,6 +140,14 @@ static void print_text(struct print_target *target, const void *response)
         for (size_t k = 0; k < trust->n_authorities; k++)
             if (ca_rotation_is_old(rotation, trust->authorities[k]))
                 print_clients(target->out, member->name, trust->authorities[k], arena);
+        /* The clients of an old root have been listed. */
+        for (size_t k = 0; k < trust->n_issuing; k++) {
+            const Cetcdpb__Authority *issuing = trust->issuing[k],
+                                     *root = ca_rotation_find(trust, issuing->root);
+            bool is_listed = root != NULL && ca_rotation_is_old(rotation, root);
+            if (!is_listed && ca_rotation_is_old(rotation, issuing))
+                print_clients(target->out, member->name, issuing, arena);
+        }
     }
 
     buf_printf(target->out, "Next step: %s", steps[rotation->next].name);

@@ -602,6 +602,11 @@ int http1_client_request_status(const struct http1_client_request *request)
     return request->status;
 }
 
+struct transport *http1_client_transport(const struct http1_client_request *request)
+{
+    return request->client->transport;
+}
+
 struct validity http1_client_certificate_validity(const struct http1_client_request *request)
 {
     struct transport *transport = request->client->transport;

@@ -232,6 +232,21 @@ static int alert_for(const struct tls *tls, int status)
     }
 }
 
+/* Uses the CAs of this moment, because the other side decides how long a handshake takes. */
+static int verify_chain(const struct tls *tls, X509_STORE_CTX *verification, struct tls_handshake *handshake,
+                        struct error **error)
+{
+    assert(handshake->chain == NULL);
+    X509 *certificate = X509_STORE_CTX_get0_cert(verification);
+    STACK_OF(X509) *trusted =
+        tls->authorities == NULL ? NULL : tls_authorities_for(tls->authorities, certificate);
+    int status = tls_chain_verify(verification, trusted, tls->role, &handshake->chain, error);
+    if (status == X509_V_OK)
+        handshake->shown = X509_chain_up_ref(X509_STORE_CTX_get0_untrusted(verification));
+    sk_X509_pop_free(trusted, X509_free);
+    return status;
+}
+
 static int on_verify(X509_STORE_CTX *verification, void *context)
 {
     const struct tls *tls = context;
@@ -239,8 +254,7 @@ static int on_verify(X509_STORE_CTX *verification, void *context)
     struct tls_handshake *handshake = handshake_of(connection);
     X509 *certificate = X509_STORE_CTX_get0_cert(verification);
     struct error *error = NULL;
-    int status =
-        tls->skip_verify ? X509_V_OK : tls_chain_verify(verification, tls->role, &handshake->signer, &error);
+    int status = tls->skip_verify ? X509_V_OK : verify_chain(tls, verification, handshake, &error);
     if (status != X509_V_OK) {
         refuse(handshake, error);
         status = alert_for(tls, status);
@@ -248,7 +262,7 @@ static int on_verify(X509_STORE_CTX *verification, void *context)
         status = check_certificate(tls, handshake, certificate, X509_STORE_CTX_get0_untrusted(verification));
     }
     if (status == X509_V_OK && tls->authorities != NULL)
-        tls_authorities_note_use(tls->authorities, handshake->signer, certificate);
+        tls_authorities_note_use(tls->authorities, tls_handshake_anchor(handshake), certificate);
     X509_STORE_CTX_set_error(verification, status);
     return status == X509_V_OK;
 }
@@ -487,10 +501,11 @@ SSL *tls_connection_new(struct tls *tls, struct tls_handshake *handshake)
     SSL *connection = SSL_new(tls->context);
     if (connection == NULL) return NULL;
     SSL_set_app_data(connection, handshake);
-    if (tls->authorities != NULL) tls_authorities_use(tls->authorities, connection, tls->role == TLS_SERVER);
     if (tls->role == TLS_SERVER) {
+        if (tls->authorities != NULL) tls_authorities_tell_names(tls->authorities, connection);
         SSL_set_accept_state(connection);
     } else {
+        tls_refresh(tls);
         SSL_set_connect_state(connection);
         if (!tls_names_is_ip(handshake->server_name))
             SSL_set_tlsext_host_name(connection, handshake->server_name);
@@ -501,6 +516,21 @@ SSL *tls_connection_new(struct tls *tls, struct tls_handshake *handshake)
             SSL_set_alpn_protos(connection, protocols_http1, sizeof(protocols_http1) - 1);
     }
     return connection;
+}
+
+void tls_handshake_deinit(struct tls_handshake *handshake)
+{
+    free(handshake->server_name);
+    error_free(handshake->refusal);
+    X509_free(handshake->certificate);
+    sk_X509_pop_free(handshake->shown, X509_free);
+    sk_X509_pop_free(handshake->chain, X509_free);
+}
+
+uint64_t tls_handshake_anchor(const struct tls_handshake *handshake)
+{
+    const STACK_OF(X509) *chain = handshake->chain;
+    return chain == NULL ? 0 : trust_id(sk_X509_value(chain, sk_X509_num(chain) - 1));
 }
 
 /* The side that fails first has the reason; the other would only get an alert. */
@@ -532,9 +562,7 @@ struct error *tls_rehearse(struct tls *client, struct tls *server, const char *h
     struct error *error = shake_hands(sides, handshakes);
     for (size_t i = 0; i < 2; i++) {
         SSL_free(sides[i]);
-        free(handshakes[i].server_name);
-        error_free(handshakes[i].refusal);
-        X509_free(handshakes[i].certificate);
+        tls_handshake_deinit(&handshakes[i]);
     }
     return error;
 }
@@ -542,6 +570,11 @@ struct error *tls_rehearse(struct tls *client, struct tls *server, const char *h
 char *tls_own_common_name(const struct tls *tls)
 {
     return tls->identity == NULL ? NULL : tls_identity_common_name(tls->identity);
+}
+
+void tls_refresh(const struct tls *tls)
+{
+    if (tls->authorities != NULL) tls_authorities_refresh(tls->authorities);
 }
 
 void tls_visit_files(const struct tls *tls, tls_visit_file *visit, void *context)

@@ -7,6 +7,9 @@
  * The files with the certificate, its key, the trusted authorities and the revocation list are checked for
  * changes at each handshake (tls_files.h). Decisions and error texts match etcd, that is, Go's crypto/tls.
  *
+ * When a CA is retired (trusted_set.h), the connections that it has admitted are closed within a few seconds. For that,
+ * the owner must have the files looked at about once a second, by tls_refresh or tls_visit_files.
+ *
  * Handshakes: the server allocates state only when the first byte arrives, so a silent connection costs no
  * more than a plain one. Only a few CPU-intensive steps run per turn of the loop, so that a flood of handshakes does not
  * delay open connections. Hosts, and the programs of a host (net/seats.h), take turns at these steps.
@@ -76,6 +79,8 @@ bool tls_version_parse(const char *text, enum tls_version *version);
 struct error *tls_rehearse(struct tls *client, struct tls *server, const char *host)
     __attribute__((warn_unused_result));
 
+/* Reloads the CA file, and with it the own certificate, if they have changed. Any thread. */
+void tls_refresh(const struct tls *tls);
 /* Visits the certificate files in use. `validity` is that of the first certificate to expire among those in the
  * file that are in use. Changed files are reloaded first. Any thread. */
 typedef void tls_visit_file(void *context, const char *path, struct validity validity);

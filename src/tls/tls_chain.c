@@ -16,7 +16,6 @@
 #include "tls/certificate.h"
 #include "tls/tls_chain.h"
 #include "tls/tls_names.h"
-#include "tls/trust.h"
 
 #include <openssl/err.h>
 #include <openssl/x509v3.h>
@@ -37,9 +36,8 @@ struct search {
     int checks;
     X509 *chain[CHAIN_MAX + 1]; /* starting with the certificate to verify; borrowed */
     size_t length;
-    uint64_t signer; /* the id of the CA at the end of the accepted chain */
-    int refusal;     /* why the first complete chain was rejected; X509_V_OK: none found */
-    char *hint;      /* the first authority with a matching name, and why it was not accepted */
+    int refusal; /* why the first complete chain was rejected; X509_V_OK: none found */
+    char *hint;  /* the first authority with a matching name, and why it was not accepted */
 };
 
 static bool is_current(const X509 *certificate)
@@ -136,7 +134,6 @@ static bool take(struct search *search)
     for (size_t i = 0; i < search->length && status == X509_V_OK; i++) status = check_member(search, i);
     ERR_clear_error();
     if (status != X509_V_OK && search->refusal == X509_V_OK) search->refusal = status;
-    if (status == X509_V_OK) search->signer = trust_id(search->chain[search->length - 1]);
     return status == X509_V_OK;
 }
 
@@ -189,11 +186,13 @@ static bool extend(struct search *search)
     return false;
 }
 
-int tls_chain_verify(X509_STORE_CTX *verification, enum tls_role role, uint64_t *signer, struct error **error)
+int tls_chain_verify(X509_STORE_CTX *verification, STACK_OF(X509) * trusted, enum tls_role role,
+                     STACK_OF(X509) * *chain, struct error **error)
 {
     X509 *certificate = X509_STORE_CTX_get0_cert(verification);
     struct search search = {
-        .verification = verification,
+        .verification = trusted == NULL ? verification : NULL,
+        .trusted = trusted,
         .shown = X509_STORE_CTX_get0_untrusted(verification),
         .usage = role == TLS_SERVER ? XKU_SSL_CLIENT : XKU_SSL_SERVER,
         .chain = {certificate},
@@ -215,7 +214,9 @@ int tls_chain_verify(X509_STORE_CTX *verification, enum tls_role role, uint64_t 
         *error = error_new(ERROR_INVALID, "%s%s", plain->text, search.hint);
         error_free(plain);
     }
-    *signer = search.signer;
+    *chain = status == X509_V_OK ? sk_X509_new_null() : NULL;
+    for (size_t i = 0; *chain != NULL && i < search.length; i++)
+        X509_add_cert(*chain, search.chain[i], X509_ADD_FLAG_UP_REF);
     free(search.hint);
     return status;
 }

@@ -9,17 +9,21 @@
 #include "net/address.h"
 #include "net/loop.h"
 #include "tls/certificate.h"
+#include "tls/dependents.h"
 #include "tls/pem.h"
+#include "tls/tls_chain.h"
 #include "tls/tls_names.h"
 #include "tls/trusted_set.h"
 
 #include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <openssl/err.h>
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
 #include <pthread.h>
+#include <stdatomic.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <time.h>
@@ -359,89 +363,114 @@ const char *tls_identity_path(const struct tls_identity_file *identity)
 
 /* ---- authorities ---- */
 
+/* A CA must be missing for this long before open connections are closed. */
+#define RETIREMENT_DELAY (2 * SECOND)
+
+static atomic_uint_fast64_t retirements;
+
 struct tls_authorities_file {
-    struct source file;
     const char *connections;
     const struct logger *logger;
-    pthread_mutex_t lock;
-    X509_STORE *store; /* NULL: not loaded yet */
-    STACK_OF(X509_NAME) * names;
     struct tls_identity_file *identity; /* borrowed; may be NULL */
-    STACK_OF(X509) * list, *own; /* the file's and the identity's certificates, from which `set` was made */
+
+    pthread_mutex_t file_lock; /* held while files are read; take it before `lock` */
+    struct source file;
+
+    pthread_mutex_t lock; /* guards the rest */
+    struct trusted_inputs inputs;
     struct trusted_set set;
+    struct dependents dependents;
+    struct error *failure; /* of the last reload */
+    int64_t shrunk_at;     /* when the set has lost a CA; 0: open connections have been told. Monotonic */
 };
 
-static void build_store(struct tls_authorities_file *authorities)
+/* Call it when the inputs have changed. Needs the lock. */
+static void update_set(struct tls_authorities_file *authorities)
 {
-    const struct trusted_set *set = &authorities->set;
-    bool has_lacked = set->lacks_own;
-    trusted_set_update(&authorities->set, authorities->list, authorities->own, time(NULL));
-    X509_STORE_free(authorities->store);
-    sk_X509_NAME_pop_free(authorities->names, X509_NAME_free);
-    authorities->store = X509_STORE_new();
-    authorities->names = sk_X509_NAME_new_null();
-    assert(authorities->store != NULL && authorities->names != NULL);
-    for (int i = 0; i < sk_X509_num(set->all); i++) {
-        X509_STORE_add_cert(authorities->store, sk_X509_value(set->all, i));
-        sk_X509_NAME_push(authorities->names,
-                          X509_NAME_dup(X509_get_subject_name(sk_X509_value(set->all, i))));
+    struct trusted_set *set = &authorities->set;
+    bool has_kept = set->all != NULL && trusted_set_keeps_any(set);
+    if (trusted_set_update(set, &authorities->inputs)) authorities->shrunk_at = clock_monotonic();
+    if (has_kept && !trusted_set_keeps_any(set))
+        log_info(authorities->logger, "only the CAs in the CA file are trusted again",
+                 LOG_STRING("connections", authorities->connections),
+                 LOG_STRING("path", authorities->file.path));
+}
+
+/* Takes over the own certificate, and the file's CAs unless they are NULL. Needs the lock. */
+static void take_files(struct tls_authorities_file *authorities, STACK_OF(X509) * own, STACK_OF(X509) * list)
+{
+    struct trusted_inputs *inputs = &authorities->inputs;
+    bool is_own_new = sk_X509_value(own, 0) != sk_X509_value(inputs->own, 0);
+    bool is_renewal = list != NULL && inputs->file != NULL;
+    sk_X509_pop_free(inputs->own, X509_free);
+    inputs->own = own;
+    if (list != NULL) {
+        sk_X509_pop_free(inputs->file, X509_free);
+        inputs->file = list;
     }
 
-    const struct log_field path = LOG_STRING("path", authorities->file.path);
-    if (has_lacked && !set->lacks_own)
-        log_info(authorities->logger, "the CA file fits the certificate in use again", path);
-    if (!set->lacks_own && sk_X509_num(set->all) > sk_X509_num(authorities->list))
-        log_info(authorities->logger,
-                 "a CA was reissued; its previous key stays trusted until the next start", path);
-}
-
-/* Returns whether the own certificate has changed. */
-static bool refresh_own(struct tls_authorities_file *authorities)
-{
-    STACK_OF(X509) *own = authorities->identity == NULL ? NULL : tls_identity_chain(authorities->identity);
-    bool has_changed = sk_X509_value(own, 0) != sk_X509_value(authorities->own, 0);
-    sk_X509_pop_free(authorities->own, X509_free);
-    authorities->own = own;
-    return has_changed;
-}
-
-static struct error *load_authorities(struct tls_authorities_file *authorities)
-{
-    STACK_OF(X509) *before = authorities->list;
-    TRY(parse_certificates(&authorities->file, &authorities->list));
-    authorities->file.is_loaded = true;
-    build_store(authorities);
-    if (before != NULL)
+    if (list != NULL || is_own_new) update_set(authorities);
+    if (is_renewal)
         log_renewal(authorities->logger, "the trusted authorities were renewed; new connections use them",
                     authorities->connections, authorities->file.path,
                     trusted_set_validity(&authorities->set, time(NULL)).ends);
-    sk_X509_pop_free(before, X509_free);
-    return NULL;
 }
 
-/* Reloads a changed file. Needs the lock. If the file is missing or invalid, keeps the previous authorities
- * and warns. */
-static struct error *refresh_authorities(struct tls_authorities_file *authorities)
+/* Needs both locks. */
+static void warn_of_file(struct tls_authorities_file *authorities)
 {
     struct source *file = &authorities->file;
-    if (refresh_own(authorities) && authorities->list != NULL) build_store(authorities);
-    struct error *error = source_refresh(file);
-    if (error == NULL && !file->is_loaded) error = load_authorities(authorities);
-    if (authorities->store == NULL) return error;
-    if (error == NULL && !authorities->set.lacks_own) {
+    const struct trusted_set *set = &authorities->set;
+    int in_file = sk_X509_num(authorities->inputs.file);
+    bool lacks_own = trusted_set_keeps_any(set) && set->entries[in_file].reason == TRUST_FOR_OWN;
+    if (authorities->failure == NULL && !lacks_own) {
         file->warned = 0;
-    } else if (error == NULL && is_warning_due(file)) {
-        log_warn(authorities->logger,
-                 "the CA file has lost the CA of the certificate in use; trusting that until the next start",
-                 LOG_STRING("path", file->path));
-        file->warned = clock_monotonic();
-    } else if (is_warning_due(file)) {
-        log_warn(authorities->logger, "cannot use the new trusted authorities; keeping the previous ones",
-                 LOG_STRING("path", file->path), LOG_STRING("error", error->text));
-        file->warned = clock_monotonic();
+        return;
     }
-    error_free(error);
-    return NULL;
+    if (!is_warning_due(file)) return;
+
+    file->warned = clock_monotonic();
+    if (authorities->failure != NULL)
+        log_warn(authorities->logger, "cannot use the new trusted authorities; keeping the previous ones",
+                 LOG_STRING("path", file->path), LOG_STRING("error", authorities->failure->text));
+    else
+        log_warn(authorities->logger,
+                 "the CA file has lost the CA of the certificate in use; trusting that until the certificate "
+                 "is replaced",
+                 LOG_STRING("path", file->path));
+}
+
+/* Reads the file if it has changed; otherwise *list stays NULL. Needs the file's lock. */
+static struct error *read_authorities(struct source *file, STACK_OF(X509) * *list)
+{
+    struct error *error = source_refresh(file);
+    if (error == NULL && !file->is_loaded) error = parse_certificates(file, list);
+    file->is_loaded = error == NULL;
+    return error;
+}
+
+static STACK_OF(X509) * own_chain(const struct tls_authorities_file *authorities)
+{
+    return authorities->identity == NULL ? NULL : tls_identity_chain(authorities->identity);
+}
+
+void tls_authorities_refresh(struct tls_authorities_file *authorities)
+{
+    pthread_mutex_lock(&authorities->file_lock);
+    STACK_OF(X509) *own = own_chain(authorities), *list = NULL;
+    struct error *error = read_authorities(&authorities->file, &list);
+
+    pthread_mutex_lock(&authorities->lock);
+    error_free(authorities->failure);
+    authorities->failure = error;
+    take_files(authorities, own, list);
+    warn_of_file(authorities);
+    if (authorities->shrunk_at != 0 && clock_monotonic() - authorities->shrunk_at >= RETIREMENT_DELAY) {
+        authorities->shrunk_at = 0;
+        retirements++;
+    }
+    pthread_mutex_unlock(&authorities->lock);
+    pthread_mutex_unlock(&authorities->file_lock);
 }
 
 struct error *tls_authorities_open(const char *path, struct tls_identity_file *identity,
@@ -453,35 +482,82 @@ struct error *tls_authorities_open(const char *path, struct tls_identity_file *i
     authorities->identity = identity;
     authorities->connections = connections;
     authorities->logger = logger;
+    pthread_mutex_init(&authorities->file_lock, NULL);
     pthread_mutex_init(&authorities->lock, NULL);
-    struct error *error = refresh_authorities(authorities);
-    if (error == NULL)
-        *out = authorities;
-    else
+
+    STACK_OF(X509) *list = NULL;
+    struct error *error = read_authorities(&authorities->file, &list);
+    if (error != NULL) {
         tls_authorities_free(authorities);
-    return error;
+        return error;
+    }
+    take_files(authorities, own_chain(authorities), list);
+    *out = authorities;
+    return NULL;
+}
+
+static void drop_peers(struct trusted_inputs *inputs)
+{
+    for (size_t i = 0; i < inputs->peer_count; i++) trust_peer_deinit(&inputs->peers[i]);
+    free(inputs->peers);
+    inputs->peers = NULL;
+    inputs->peer_count = 0;
 }
 
 void tls_authorities_free(struct tls_authorities_file *authorities)
 {
     if (authorities == NULL) return;
-    X509_STORE_free(authorities->store);
-    sk_X509_NAME_pop_free(authorities->names, X509_NAME_free);
-    sk_X509_pop_free(authorities->list, X509_free);
-    sk_X509_pop_free(authorities->own, X509_free);
+    sk_X509_pop_free(authorities->inputs.file, X509_free);
+    sk_X509_pop_free(authorities->inputs.own, X509_free);
+    drop_peers(&authorities->inputs);
     trusted_set_deinit(&authorities->set);
+    dependents_deinit(&authorities->dependents);
+    error_free(authorities->failure);
     pthread_mutex_destroy(&authorities->lock);
+    pthread_mutex_destroy(&authorities->file_lock);
     source_deinit(&authorities->file);
     free(authorities);
 }
 
-void tls_authorities_use(struct tls_authorities_file *authorities, SSL *connection, bool tells_names)
+const char *tls_authorities_path(const struct tls_authorities_file *authorities)
+{
+    return authorities->file.path;
+}
+
+STACK_OF(X509) * tls_authorities_list(struct tls_authorities_file *authorities, int *in_file)
+{
+    tls_authorities_refresh(authorities);
+    pthread_mutex_lock(&authorities->lock);
+    STACK_OF(X509) *list = X509_chain_up_ref(authorities->set.all);
+    *in_file = sk_X509_num(authorities->inputs.file);
+    pthread_mutex_unlock(&authorities->lock);
+    return list;
+}
+
+void tls_authorities_tell_names(struct tls_authorities_file *authorities, SSL *connection)
+{
+    int in_file = 0;
+    STACK_OF(X509) *list = tls_authorities_list(authorities, &in_file);
+    for (int i = 0; i < sk_X509_num(list); i++) SSL_add_client_CA(connection, sk_X509_value(list, i));
+    sk_X509_pop_free(list, X509_free);
+}
+
+struct validity tls_authorities_validity(struct tls_authorities_file *authorities, struct validity *own)
+{
+    tls_authorities_refresh(authorities);
+    pthread_mutex_lock(&authorities->lock);
+    struct validity validity = trusted_set_validity(&authorities->set, time(NULL));
+    *own = authorities->set.own;
+    pthread_mutex_unlock(&authorities->lock);
+    return validity;
+}
+
+STACK_OF(X509) * tls_authorities_for(struct tls_authorities_file *authorities, const X509 *certificate)
 {
     pthread_mutex_lock(&authorities->lock);
-    (void)refresh_authorities(authorities); /* can fail only on the first load */
-    SSL_set1_verify_cert_store(connection, authorities->store);
-    if (tells_names) SSL_set_client_CA_list(connection, SSL_dup_CA_list(authorities->names));
+    STACK_OF(X509) *list = trusted_set_for(&authorities->set, certificate);
     pthread_mutex_unlock(&authorities->lock);
+    return list;
 }
 
 void tls_authorities_note_use(struct tls_authorities_file *authorities, uint64_t id, const X509 *certificate)
@@ -491,28 +567,120 @@ void tls_authorities_note_use(struct tls_authorities_file *authorities, uint64_t
     pthread_mutex_unlock(&authorities->lock);
 }
 
-struct validity tls_authorities_validity(struct tls_authorities_file *authorities, struct validity *own)
+size_t tls_authorities_arrive(struct tls_authorities_file *authorities, uint64_t id, const char *name,
+                              const char *address)
 {
     pthread_mutex_lock(&authorities->lock);
-    (void)refresh_authorities(authorities);
-    struct validity validity = trusted_set_validity(&authorities->set, time(NULL));
-    *own = authorities->set.own;
+    size_t ticket = dependents_arrive(&authorities->dependents, id, name, address);
     pthread_mutex_unlock(&authorities->lock);
-    return validity;
+    return ticket;
 }
 
-STACK_OF(X509) * tls_authorities_list(struct tls_authorities_file *authorities)
+void tls_authorities_leave(struct tls_authorities_file *authorities, size_t ticket)
 {
     pthread_mutex_lock(&authorities->lock);
-    (void)refresh_authorities(authorities);
-    STACK_OF(X509) *list = X509_chain_up_ref(authorities->set.all);
+    dependents_leave(&authorities->dependents, ticket);
     pthread_mutex_unlock(&authorities->lock);
-    return list;
 }
 
-const char *tls_authorities_path(const struct tls_authorities_file *authorities)
+uint64_t tls_authorities_retirements(void)
 {
-    return authorities->file.path;
+    return retirements;
+}
+
+bool tls_authorities_have_retired(struct tls_authorities_file *authorities, uint64_t id,
+                                  const STACK_OF(X509) * shown)
+{
+    pthread_mutex_lock(&authorities->lock);
+    bool is_in_doubt =
+        authorities->shrunk_at == 0 && trusted_set_reason(&authorities->set, id) >= TRUST_FOR_ABSENT_PEER;
+    STACK_OF(X509) *trusted =
+        is_in_doubt ? trusted_set_for(&authorities->set, sk_X509_value(shown, 0)) : NULL;
+    pthread_mutex_unlock(&authorities->lock);
+
+    /* The certificates may also lead to another CA, such as the root above a removed intermediate one. */
+    bool is_retired = is_in_doubt && tls_chain_anchor(shown, trusted) == NULL;
+    sk_X509_pop_free(trusted, X509_free);
+    return is_retired;
+}
+
+static bool has_peers(const struct trusted_inputs *inputs, const struct trust_peer *peers, size_t count)
+{
+    if (inputs->peer_count != count) return false;
+    for (size_t i = 0; i < count; i++) {
+        if (inputs->peers[i].is_connected != peers[i].is_connected) return false;
+        if (X509_cmp(sk_X509_value(inputs->peers[i].shown, 0), sk_X509_value(peers[i].shown, 0)) != 0)
+            return false;
+        if (sk_X509_num(inputs->peers[i].shown) != sk_X509_num(peers[i].shown)) return false;
+    }
+    return true;
+}
+
+void tls_authorities_set_peers(struct tls_authorities_file *authorities, const struct trust_peer *peers,
+                               size_t count)
+{
+    struct trusted_inputs *inputs = &authorities->inputs;
+    pthread_mutex_lock(&authorities->lock);
+    if (!has_peers(inputs, peers, count)) {
+        drop_peers(inputs);
+        for (size_t i = 0; i < count; i++)
+            ARRAY_ADD(inputs->peers, inputs->peer_count,
+                      (struct trust_peer){X509_chain_up_ref(peers[i].shown), peers[i].is_connected});
+        /* Peers can only hold on to a CA, and never bring one in. */
+        if (trusted_set_keeps_any(&authorities->set)) update_set(authorities);
+    }
+    pthread_mutex_unlock(&authorities->lock);
+}
+
+enum trust_reason tls_authorities_reason_for(struct tls_authorities_file *authorities,
+                                             const STACK_OF(X509) * shown)
+{
+    const struct trusted_set *set = &authorities->set;
+    pthread_mutex_lock(&authorities->lock);
+    bool needs_more = trusted_set_keeps_any(set) && tls_chain_anchor(shown, authorities->inputs.file) == NULL;
+    const X509 *kept = needs_more ? tls_chain_anchor(shown, set->all) : NULL;
+    enum trust_reason reason = kept == NULL ? TRUST_IN_FILE : trusted_set_reason(set, trust_id(kept));
+    pthread_mutex_unlock(&authorities->lock);
+    return reason;
+}
+
+enum trust_reason tls_authorities_describe_kept(struct tls_authorities_file *authorities, struct buf *out)
+{
+    static const char *const needs[] = {[TRUST_FOR_OWN] = "its own certificate",
+                                        [TRUST_FOR_PEER] = "another member's certificate",
+                                        [TRUST_FOR_ABSENT_PEER] = "a member that is not connected"};
+    const struct trusted_set *set = &authorities->set;
+    pthread_mutex_lock(&authorities->lock);
+    int first = sk_X509_num(authorities->inputs.file);
+    for (int i = first; i < sk_X509_num(set->all); i++) {
+        const struct trusted_entry *entry = &set->entries[i];
+        char *name = tls_names_common(sk_X509_value(set->all, i));
+        buf_printf(out, "%sCA %.32s (%08" PRIx64 ") is needed by %s", i == first ? "" : "; ",
+                   name == NULL ? "" : name, entry->id >> 32, needs[entry->reason]);
+        free(name);
+    }
+    enum trust_reason strongest = trusted_set_keeps_any(set) ? set->entries[first].reason : TRUST_RETIRED;
+    pthread_mutex_unlock(&authorities->lock);
+    return strongest;
+}
+
+void tls_authorities_list_dependents(struct tls_authorities_file *authorities, size_t size_max,
+                                     struct buf *list)
+{
+    const struct trusted_set *set = &authorities->set;
+    pthread_mutex_lock(&authorities->lock);
+    for (int i = sk_X509_num(authorities->inputs.file); i < sk_X509_num(set->all); i++)
+        dependents_list(&authorities->dependents, set->entries[i].id, size_max, list);
+    pthread_mutex_unlock(&authorities->lock);
+}
+
+bool tls_authorities_describe_failure(struct tls_authorities_file *authorities, struct buf *out)
+{
+    pthread_mutex_lock(&authorities->lock);
+    bool has_failed = authorities->failure != NULL;
+    if (has_failed) buf_append_string(out, authorities->failure->text);
+    pthread_mutex_unlock(&authorities->lock);
+    return has_failed;
 }
 
 /* ---- revoked certificates ---- */

@@ -12,6 +12,7 @@
 #include "base/error.h"
 #include "base/log.h"
 #include "base/validity.h"
+#include "tls/trust.h"
 
 #include <openssl/ssl.h>
 
@@ -71,16 +72,44 @@ struct error *tls_authorities_open(const char *path, struct tls_identity_file *i
     __attribute__((warn_unused_result));
 /* NULL is allowed. */
 void tls_authorities_free(struct tls_authorities_file *authorities);
-/* Configures a new connection to verify the other side with the current authorities. tells_names: also send
- * their names to the client; for servers. If the file is missing or invalid, the previous authorities stay in
- * use and one warning is logged. */
-void tls_authorities_use(struct tls_authorities_file *authorities, SSL *connection, bool tells_names);
-/* Notes that the authority with this trust_id has signed the other side's certificate. */
-void tls_authorities_note_use(struct tls_authorities_file *authorities, uint64_t id, const X509 *certificate);
+const char *tls_authorities_path(const struct tls_authorities_file *authorities);
+
+/* The next four reload changed files, so they may wait for a disk. If the file is missing or invalid, no CA is known
+ * to have left it: the previous ones stay in use, and a warning is logged. */
+void tls_authorities_refresh(struct tls_authorities_file *authorities);
+/* Makes a server send their names to its client. */
+void tls_authorities_tell_names(struct tls_authorities_file *authorities, SSL *connection);
 /* Returns the dates of the first authority in use to expire. Sets *own to the same for the identity's file. */
 struct validity tls_authorities_validity(struct tls_authorities_file *authorities, struct validity *own);
-/* The current authorities, in the order of the file, and then those that are kept. */
-STACK_OF(X509) * tls_authorities_list(struct tls_authorities_file *authorities);
-const char *tls_authorities_path(const struct tls_authorities_file *authorities);
+/* The *in_file authorities of the file, in its order, and then those that are kept. */
+STACK_OF(X509) * tls_authorities_list(struct tls_authorities_file *authorities, int *in_file);
+
+/* The rest never waits for a disk. */
+
+/* The authorities that may admit this certificate. */
+STACK_OF(X509) * tls_authorities_for(struct tls_authorities_file *authorities, const X509 *certificate);
+/* Notes that the authority with this trust_id has signed the other side's certificate. */
+void tls_authorities_note_use(struct tls_authorities_file *authorities, uint64_t id, const X509 *certificate);
+/* Note a client's connection and its end, as dependents.h does. */
+size_t tls_authorities_arrive(struct tls_authorities_file *authorities, uint64_t id, const char *name,
+                              const char *address);
+void tls_authorities_leave(struct tls_authorities_file *authorities, size_t ticket);
+
+/* A number that grows whenever tls_authorities_have_retired may have a new answer, for any file. */
+uint64_t tls_authorities_retirements(void);
+/* Whether certificates that the authority `id` has admitted are no longer trusted. A file that is half written lacks
+ * CAs for a moment, so this is said only when the loss has lasted for two seconds. */
+bool tls_authorities_have_retired(struct tls_authorities_file *authorities, uint64_t id,
+                                  const STACK_OF(X509) * shown);
+
+/* These implement their namesakes in trust.h. */
+void tls_authorities_set_peers(struct tls_authorities_file *authorities, const struct trust_peer *peers,
+                               size_t count);
+enum trust_reason tls_authorities_reason_for(struct tls_authorities_file *authorities,
+                                             const STACK_OF(X509) * shown);
+enum trust_reason tls_authorities_describe_kept(struct tls_authorities_file *authorities, struct buf *out);
+void tls_authorities_list_dependents(struct tls_authorities_file *authorities, size_t size_max,
+                                     struct buf *list);
+bool tls_authorities_describe_failure(struct tls_authorities_file *authorities, struct buf *out);
 
 #endif

@@ -48,8 +48,9 @@ struct tls_handshake {
     char *server_name;     /* client: server to reach; server: name the client asked for, or NULL */
     struct error *refusal; /* why we refuse the connection */
     X509 *certificate;     /* the other side's certificate, if its signatures were valid but we refused it */
-    uint64_t signer;       /* the trusted CA that has signed the other side's certificate (trust.h) */
-    bool renegotiates;     /* the peer has tried to renegotiate */
+    /* What the other side has sent, and the chain from its certificate to a trusted CA; NULL: not verified. */
+    STACK_OF(X509) * shown, *chain;
+    bool renegotiates; /* the peer has tried to renegotiate */
 };
 
 struct transport *tls_transport_new(void *tls, struct transport *inner, const char *server_name);
@@ -57,6 +58,15 @@ struct transport *tls_transport_new_http1(void *tls, struct transport *inner, co
 
 /* Creates an SSL object for the handshake, which must outlive it. Returns NULL if out of memory. */
 SSL *tls_connection_new(struct tls *tls, struct tls_handshake *handshake);
+
+void tls_handshake_deinit(struct tls_handshake *handshake);
+/* The trust_id of the CA that has admitted the other side; 0: none. */
+uint64_t tls_handshake_anchor(const struct tls_handshake *handshake);
+
+/* ---- trust.c ---- */
+
+/* `chain` may be NULL. */
+struct trust_path trust_path_of(const STACK_OF(X509) * chain, const STACK_OF(X509) * shown);
 
 /* ---- tls_error.c ---- */
 
@@ -68,10 +78,10 @@ struct error *tls_error_verify(int status, const X509 *certificate) __attribute_
 
 /* ---- tls_chain.c ---- */
 
-/* Verifies that a certificate is trusted. `role` is our role. Returns X509_V_OK, or an error code with the
- * text in *error. */
-int tls_chain_verify(X509_STORE_CTX *verification, enum tls_role role, uint64_t *signer,
-                     struct error **error);
+/* Verifies that a certificate leads to one of `trusted`, or to one of the system's if that is NULL. `role` is our
+ * role. Returns X509_V_OK and a new *chain, or an error code with the text in *error. */
+int tls_chain_verify(X509_STORE_CTX *verification, STACK_OF(X509) * trusted, enum tls_role role,
+                     STACK_OF(X509) * *chain, struct error **error);
 
 /* ---- tls_address.c ---- */
 

@@ -11,7 +11,9 @@
 
 #include "base/buf.h"
 #include "base/container.h"
+#include "base/duration.h"
 #include "base/fair_queue.h"
+#include "base/list.h"
 #include "base/memory.h"
 #include "net/seats.h"
 #include "tls/certificate.h"
@@ -48,6 +50,9 @@ struct secure {
     struct loop_timer timer; /* limits the handshake */
     struct tls_address_check *check;
     char *common_name;
+    LIST_ENTRY(secure) link; /* in `struct admitted`, if is_admitted */
+    bool is_admitted;
+    size_t ticket; /* of dependents.h */
     bool opened;
     bool looked_at; /* the first byte has been checked */
     bool says_why;  /* an alert was sent, so the inner transport must flush it before it closes */
@@ -303,6 +308,66 @@ static void secure_flush(struct transport *transport)
     if (transport->state == TRANSPORT_FINISHING) finish_step(secure);
 }
 
+/* ---- retired authorities ---- */
+
+/* A loop's connections that depend on a CA file. */
+struct admitted {
+    LIST_HEAD(, secure) list;
+    struct loop_timer timer; /* set while the list is not empty */
+    uint64_t retirements;    /* tls_authorities_retirements, when the list was last checked */
+};
+
+static struct admitted *admitted_of(struct loop *loop)
+{
+    static const char key;
+    return loop_local(loop, &key, sizeof(struct admitted));
+}
+
+static void close_if_retired(struct secure *secure)
+{
+    const struct tls *tls = secure->tls;
+    const struct tls_handshake *handshake = &secure->handshake;
+    if (secure->transport.state >= TRANSPORT_CLOSING) return;
+    if (!tls_authorities_have_retired(tls->authorities, tls_handshake_anchor(handshake), handshake->shown))
+        return;
+
+    log_info(tls->logger, "closing a connection, because the CA of its certificate was retired",
+             LOG_STRING("connections", tls->connections),
+             LOG_STRING("remote-addr", transport_peer_address(&secure->transport)));
+    transport_close(&secure->transport,
+                    error_new(ERROR_UNAVAILABLE, "the CA that admitted the connection was retired"));
+}
+
+static void check_admitted(struct loop *loop, struct loop_timer *timer)
+{
+    struct admitted *admitted = CONTAINER(timer, struct admitted, timer);
+    uint64_t retirements = tls_authorities_retirements();
+    loop_timer_set(loop, timer, clock_next_multiple(SECOND));
+    if (admitted->retirements == retirements) return;
+
+    admitted->retirements = retirements;
+    struct secure *secure;
+    LIST_FOREACH (secure, &admitted->list, link) close_if_retired(secure);
+}
+
+static void admitted_add(struct secure *secure)
+{
+    struct admitted *admitted = admitted_of(secure->transport.loop);
+    admitted->timer.run = check_admitted;
+    if (LIST_EMPTY(&admitted->list))
+        loop_timer_set(secure->transport.loop, &admitted->timer, clock_next_multiple(SECOND));
+    LIST_INSERT_HEAD(&admitted->list, secure, link);
+    secure->is_admitted = true;
+}
+
+static void admitted_remove(struct secure *secure)
+{
+    struct admitted *admitted = admitted_of(secure->transport.loop);
+    LIST_REMOVE(secure, link);
+    if (LIST_EMPTY(&admitted->list)) loop_timer_clear(secure->transport.loop, &admitted->timer);
+    tls_authorities_leave(secure->tls->authorities, secure->ticket);
+}
+
 /* ---- handshake ---- */
 
 static void opened(struct secure *secure)
@@ -313,6 +378,10 @@ static void opened(struct secure *secure)
     if (secure->tls->role == TLS_SERVER) {
         const X509 *certificate = SSL_get0_peer_certificate(secure->ssl);
         if (certificate != NULL) secure->common_name = tls_names_common(certificate);
+        if (certificate != NULL && secure->is_admitted)
+            secure->ticket =
+                tls_authorities_arrive(secure->tls->authorities, tls_handshake_anchor(&secure->handshake),
+                                       secure->common_name, transport_peer_address(transport));
     }
     transport_opened(transport);
     if (transport->state != TRANSPORT_OPEN) return;
@@ -373,6 +442,8 @@ static void handshake_step(struct secure *secure)
     int result = SSL_do_handshake(secure->ssl);
     int status = result == 1 ? SSL_ERROR_NONE : SSL_get_error(secure->ssl, result);
     keep_rest(secure, true);
+    bool needs_file = secure->handshake.chain != NULL && secure->tls->authorities != NULL;
+    if (needs_file && !secure->is_admitted) admitted_add(secure);
     transport_flush(secure->inner);
     if (secure->transport.state != TRANSPORT_HANDSHAKE) return;
     if (status == SSL_ERROR_NONE)
@@ -579,9 +650,8 @@ static void secure_free(struct transport *transport)
     struct secure *secure = secure_of(transport);
     SSL_free(secure->ssl);
     buf_deinit(&secure->held);
-    free(secure->handshake.server_name);
-    error_free(secure->handshake.refusal);
-    X509_free(secure->handshake.certificate);
+    if (secure->is_admitted) admitted_remove(secure);
+    tls_handshake_deinit(&secure->handshake);
     free(secure->common_name);
     tls_free(secure->tls);
     free(secure);
@@ -633,9 +703,23 @@ static const struct transport_operations operations = {
     .peer_certificate_validity = secure_peer_certificate_validity,
 };
 
-uint64_t trust_signer_of_peer(struct transport *transport)
+static const struct tls_handshake *handshake_of(struct transport *transport)
 {
-    return transport->operations == &operations ? secure_of(transport)->handshake.signer : 0;
+    static const struct tls_handshake none;
+    return transport != NULL && transport->operations == &operations ? &secure_of(transport)->handshake
+                                                                     : &none;
+}
+
+struct trust_path trust_path_of_peer(struct transport *transport)
+{
+    return trust_path_of(handshake_of(transport)->chain, handshake_of(transport)->shown);
+}
+
+void trust_peer_note(struct trust_peer *peer, struct transport *transport)
+{
+    STACK_OF(X509) *shown = handshake_of(transport)->shown;
+    sk_X509_pop_free(peer->shown, X509_free);
+    peer->shown = shown == NULL ? NULL : X509_chain_up_ref(shown);
 }
 
 static struct transport *transport_new(struct tls *tls, enum tls_alpn alpn, struct transport *inner,

@@ -7,17 +7,31 @@
 #include <stddef.h>
 #include <stdint.h>
 
+struct buf;
+struct stack_st_X509;
 struct tls;
 struct transport;
 struct x509_st;
 
 enum { TRUST_AUTHORITIES_MAX = 16 };
 
+/* Why a CA is trusted, from the strongest reason to none. trusted_set.h has the rules. */
+enum trust_reason { TRUST_IN_FILE, TRUST_FOR_OWN, TRUST_FOR_PEER, TRUST_FOR_ABSENT_PEER, TRUST_RETIRED };
+
 struct trust_authority {
     uint64_t id;
     uint64_t root; /* the highest trusted CA above it, or its own id */
     int64_t since; /* when it became valid, in seconds since 1970 */
     char name[65];
+    bool is_kept;      /* it has left the file */
+    bool signs_others; /* of the trusted CAs */
+    bool can_sign;     /* it is a CA that has not expired, and not a single certificate that is trusted */
+};
+
+/* How a certificate leads to a trusted CA. */
+struct trust_path {
+    uint64_t anchor;             /* the first trusted CA above it; 0: there is none, or no certificate */
+    struct trust_authority sent; /* its issuer, if that came with it: only id, since and name; else zero */
 };
 
 struct trust {
@@ -25,8 +39,9 @@ struct trust {
     struct trust_authority authorities[TRUST_AUTHORITIES_MAX]; /* in the order of the file */
     size_t count; /* 0: there is no CA file, or it has too many */
     bool has_too_many;
-    uint64_t signer; /* the highest trusted CA above our own certificate; 0: none */
-    int64_t expiry;  /* of our own certificate */
+    uint64_t signer;        /* the highest trusted CA above our own certificate; 0: none */
+    struct trust_path path; /* of that certificate */
+    int64_t expiry;         /* likewise */
 };
 
 /* These numbers are the values of a metric. */
@@ -38,7 +53,30 @@ struct trust trust_of(const struct tls *tls);
 enum trust_step trust_step(const struct trust *trust, uint64_t *newest);
 /* A hash of a CA's name and key, so it stays the same if the CA's life is extended. */
 uint64_t trust_id(const struct x509_st *authority);
-/* The trusted CA that has signed the other side's certificate; 0: none. On the transport's loop. */
-uint64_t trust_signer_of_peer(struct transport *transport);
+/* The path of the other side's certificate. On the transport's loop. */
+struct trust_path trust_path_of_peer(struct transport *transport);
+
+/* ---- CAs that have left the file. These functions never wait for a disk, and `tls` may be NULL. ---- */
+
+/* What is known about the certificate of another member. Zero-initialised means nothing. */
+struct trust_peer {
+    struct stack_st_X509 *shown; /* the last one that was accepted, and its intermediates */
+    bool is_connected;
+};
+
+/* Replaces `shown` by what the other side of this transport has shown. On the transport's loop. */
+void trust_peer_note(struct trust_peer *peer, struct transport *transport);
+/* Leaves it zero. */
+void trust_peer_deinit(struct trust_peer *peer);
+/* Replaces the peers whose needs count. They are copied. */
+void trust_set_peers(const struct tls *tls, const struct trust_peer *peers, size_t count);
+/* Why the CA is kept that this peer needs; TRUST_IN_FILE: it needs none that is kept. */
+enum trust_reason trust_reason_for(const struct tls *tls, const struct trust_peer *peer);
+/* Appends which CAs are kept, and why. Returns the strongest of their reasons; TRUST_RETIRED: none is kept. */
+enum trust_reason trust_describe_kept(const struct tls *tls, struct buf *out);
+/* Adds the clients that depend on those CAs to a list, as dependents.h does. */
+void trust_list_dependents(const struct tls *tls, size_t size_max, struct buf *list);
+/* Appends why the CA file could not be loaded when it was last looked at. Returns false if it could. */
+bool trust_describe_failure(const struct tls *tls, struct buf *out);
 
 #endif

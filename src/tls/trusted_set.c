@@ -3,19 +3,8 @@
 #include "base/memory.h"
 #include "tls/certificate.h"
 #include "tls/tls_chain.h"
-#include "tls/trust.h"
 
 #include <stdlib.h>
-
-enum origin { IN_FILE, KEPT_FOR_OWN, KEPT_AS_REISSUED };
-
-struct trusted_entry {
-    uint64_t id;
-    enum origin origin;
-    struct validity validity;
-    bool signs_own;
-    int64_t used_until;
-};
 
 /* Of several copies of a CA, finds the one that lasts longest. */
 static struct trusted_entry *find(const struct trusted_set *set, uint64_t id)
@@ -27,23 +16,21 @@ static struct trusted_entry *find(const struct trusted_set *set, uint64_t id)
     return best;
 }
 
-static void add(struct trusted_set *set, X509 *authority, enum origin origin)
+static void add(struct trusted_set *set, X509 *authority, enum trust_reason reason)
 {
     set->entries[sk_X509_num(set->all)] =
-        (struct trusted_entry){trust_id(authority), origin, .validity = certificate_validity(authority)};
+        (struct trusted_entry){trust_id(authority), reason, .validity = certificate_validity(authority)};
     X509_add_cert(set->all, authority, X509_ADD_FLAG_UP_REF);
 }
 
-/* Whether the file has another CA with the name of the one at `index`, and that CA arrived when this one left. */
-static bool was_reissued(const struct trusted_set *before, int index, const STACK_OF(X509) * file)
+/* Keeps the CA of the earlier set that a certificate needs, if the file would refuse it. Returns whether there is one. */
+static bool keep_for(struct trusted_set *set, const struct trusted_set *before, const STACK_OF(X509) * file,
+                     const STACK_OF(X509) * shown, enum trust_reason reason)
 {
-    for (int i = 0; i < sk_X509_num(file); i++) {
-        const X509 *other = sk_X509_value(file, i);
-        if (X509_subject_name_cmp(sk_X509_value(before->all, index), other) != 0) continue;
-        if (before->entries[index].origin == KEPT_AS_REISSUED || find(before, trust_id(other)) == NULL)
-            return true;
-    }
-    return false;
+    if (tls_chain_anchor(shown, file) != NULL) return false;
+    X509 *needed = tls_chain_anchor(shown, before->all);
+    if (needed != NULL && find(set, trust_id(needed)) == NULL) add(set, needed, reason);
+    return needed != NULL;
 }
 
 static void follow_own_chain(struct trusted_set *set, const STACK_OF(X509) * own)
@@ -58,29 +45,70 @@ static void follow_own_chain(struct trusted_set *set, const STACK_OF(X509) * own
     sk_X509_free(chain);
 }
 
-void trusted_set_update(struct trusted_set *set, const STACK_OF(X509) * file, const STACK_OF(X509) * own,
-                        int64_t now)
+static bool is_awaited(const struct trusted_set *set, const X509 *certificate)
+{
+    for (int i = 0; i < sk_X509_num(set->awaited); i++)
+        if (X509_cmp(sk_X509_value(set->awaited, i), certificate) == 0) return true;
+    return false;
+}
+
+static bool has_shrunk(const struct trusted_set *set, const struct trusted_set *before)
+{
+    for (int i = 0; i < sk_X509_num(before->all); i++) {
+        enum trust_reason reason = trusted_set_reason(set, before->entries[i].id);
+        if (reason >= TRUST_FOR_ABSENT_PEER && reason > before->entries[i].reason) return true;
+    }
+    for (int i = 0; i < sk_X509_num(before->awaited); i++)
+        if (!is_awaited(set, sk_X509_value(before->awaited, i))) return true;
+    return false;
+}
+
+bool trusted_set_update(struct trusted_set *set, const struct trusted_inputs *inputs)
 {
     struct trusted_set before = *set;
-    int before_count = before.all == NULL ? 0 : sk_X509_num(before.all);
-    const X509 *needed = tls_chain_anchor(own, file) == NULL ? tls_chain_anchor(own, before.all) : NULL;
-    *set = (struct trusted_set){sk_X509_new_null(), .lacks_own = needed != NULL,
-                                .entries = mem_zalloc((size_t)before_count + (size_t)sk_X509_num(file),
-                                                      sizeof(*set->entries))};
-    for (int i = 0; i < sk_X509_num(file); i++) add(set, sk_X509_value(file, i), IN_FILE);
+    size_t room = (size_t)sk_X509_num(inputs->file) + 1 + inputs->peer_count;
+    *set = (struct trusted_set){.all = sk_X509_new_null(),
+                                .entries = mem_zalloc(room, sizeof(*set->entries)),
+                                .awaited = sk_X509_new_null()};
+    for (int i = 0; i < sk_X509_num(inputs->file); i++)
+        add(set, sk_X509_value(inputs->file, i), TRUST_IN_FILE);
 
-    for (int i = 0; i < before_count; i++) {
-        const struct trusted_entry *entry = &before.entries[i];
-        X509 *authority = sk_X509_value(before.all, i);
-        bool has_left = find(set, entry->id) == NULL && entry->validity.ends > now;
-        if (has_left && was_reissued(&before, i, file))
-            add(set, authority, KEPT_AS_REISSUED);
-        else if (needed != NULL && X509_cmp(authority, needed) == 0)
-            add(set, authority, KEPT_FOR_OWN);
-        trusted_set_note_use(set, entry->id, entry->used_until);
+    keep_for(set, &before, inputs->file, inputs->own, TRUST_FOR_OWN);
+    for (size_t i = 0; i < inputs->peer_count; i++)
+        if (inputs->peers[i].is_connected)
+            keep_for(set, &before, inputs->file, inputs->peers[i].shown, TRUST_FOR_PEER);
+    for (size_t i = 0; i < inputs->peer_count; i++) {
+        const struct trust_peer *peer = &inputs->peers[i];
+        if (!peer->is_connected && keep_for(set, &before, inputs->file, peer->shown, TRUST_FOR_ABSENT_PEER))
+            X509_add_cert(set->awaited, sk_X509_value(peer->shown, 0), X509_ADD_FLAG_UP_REF);
     }
-    if (own != NULL) follow_own_chain(set, own);
+
+    for (int i = 0; i < sk_X509_num(before.all); i++)
+        trusted_set_note_use(set, before.entries[i].id, before.entries[i].used_until);
+    if (inputs->own != NULL) follow_own_chain(set, inputs->own);
+    bool is_smaller = has_shrunk(set, &before);
     trusted_set_deinit(&before);
+    return is_smaller;
+}
+
+STACK_OF(X509) * trusted_set_for(const struct trusted_set *set, const X509 *certificate)
+{
+    STACK_OF(X509) *list = sk_X509_new_null();
+    enum trust_reason weakest = is_awaited(set, certificate) ? TRUST_FOR_ABSENT_PEER : TRUST_FOR_PEER;
+    for (int i = 0; i < sk_X509_num(set->all) && set->entries[i].reason <= weakest; i++)
+        X509_add_cert(list, sk_X509_value(set->all, i), X509_ADD_FLAG_UP_REF);
+    return list;
+}
+
+enum trust_reason trusted_set_reason(const struct trusted_set *set, uint64_t id)
+{
+    const struct trusted_entry *entry = find(set, id);
+    return entry == NULL ? TRUST_RETIRED : entry->reason;
+}
+
+bool trusted_set_keeps_any(const struct trusted_set *set)
+{
+    return set->entries[sk_X509_num(set->all) - 1].reason != TRUST_IN_FILE;
 }
 
 void trusted_set_note_use(struct trusted_set *set, uint64_t id, int64_t ends)
@@ -104,5 +132,6 @@ struct validity trusted_set_validity(const struct trusted_set *set, int64_t now)
 void trusted_set_deinit(struct trusted_set *set)
 {
     sk_X509_pop_free(set->all, X509_free);
+    sk_X509_pop_free(set->awaited, X509_free);
     free(set->entries);
 }

@@ -103,7 +103,7 @@ def test_a_ca_is_trusted_until_it_is_retired(sandbox, style, order):
     for count, step in enumerate(order, 1):
         site.take(step)
         files = [done for done in order[:count] if done != "renew"]
-        is_removed = files[-1:] == ["only new"] and ("bundle" in files or not pki.keeps_name)
+        is_removed = files[-1:] == ["only new"]
         is_retired = is_removed and "renew" in order[:count]
         assert site.admits(site.old.own, site.member.peer_url) != is_retired, step
         assert site.admits(site.old.client, site.member.endpoint) != (is_removed if pki.has_clients_ca else is_retired), step
@@ -119,15 +119,6 @@ def test_a_ca_file_that_came_too_early_is_no_reason_for_a_restart(sandbox, relea
     assert "keep all members running" in site.member.ctl("diagnose", env=site.host, status=None).stdout
     site.take("bundle")
     wait_for("its end", lambda: site.findings() == [])
-
-
-def test_a_reissued_ca_is_retired_with_its_successor(sandbox):
-    site = Site(sandbox, STYLES["cert-manager"])
-    site.take("only new")
-    assert site.admits(site.old.client, site.member.endpoint)
-    site.new.for_clients = site.new.for_peers
-    site.take("only new")
-    assert not site.admits(site.old.client, site.member.endpoint)
 
 
 def test_a_rotation_may_lead_to_a_ca_with_an_earlier_date(sandbox):

@@ -153,6 +153,11 @@ void gather_log(const struct gathering *on)
             continue; /* it has started over */
         enum fact_kind kind = condition->n_recent == 0 ? F_NONE : kind_of(condition, sign);
         if (kind == F_NONE) continue;
+        if (kind == F_CA_DROPPED && condition->detail[0] != 0) { /* 0.7.0 gives no detail */
+            ADD_FACT(on, CA_DROPPED, .sign = sign, .text = condition->detail);
+            ADD_FACT(on, CA_KEPT);
+            continue;
+        }
         const struct fact *known = facts_own(on->facts, on->subject, kind);
         double age = on->report_age + condition->recent[0]->age / 1e3;
         if (predates_renewal(on, sign, age)) continue;
