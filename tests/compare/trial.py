@@ -107,8 +107,7 @@ class Trial:
                 data[place] ^= 1
 
     def lasting_damage(self, member: Member) -> None:
-        """The member finds the damage at once, but cannot store a sound copy until its disk is sound again."""
-        self.set_disk(member, "frozen_database")
+        """The member finds the damage at once, and does not repair it, like one that has no room for a second database."""
         self.damage(member)
         with contextlib.suppress(grpc.RpcError):
             self.readers[member].get(b"/config", serializable=True)
@@ -138,6 +137,8 @@ class Trial:
             self.sandbox.defer(member.kill)
         for member in self.cluster:
             member.initial_cluster = ",".join(f"{other}=http://{HOST}:{other.relay_port}" for other in self.cluster)
+        for member in (self.cluster[event.value] for event in self.scenario.events if event.action == "lasting_damage"):
+            member.env = member.env | {"ETCD_SELF_HEAL": "false"}
         first = self.cluster[0]
         self.cluster.start().move_leader(first)
 
