@@ -57,6 +57,8 @@ void accounting_close_loop(struct accounting *accounting, struct loop *loop);
 void accounting_accept(struct accounting *accounting, struct transport *transport, bool is_crowded);
 /* Links a new call to its connection. Call it before any other function here sees the call. */
 void accounting_begin_call(struct accounting *accounting, struct grpc_call *call);
+/* This member has told the call's client to open another connection, so this one no longer counts toward a cap. */
+void accounting_note_drain(struct grpc_call *call);
 /* Describes the caller, for the requests that this call sends to the node. The user agent is in the call's arena. */
 struct node_origin accounting_origin(struct grpc_call *call, enum api_method_id method);
 

@@ -41,6 +41,7 @@ struct connection {
     bool is_counted;                   /* the handshake has been charged */
 
     atomic_bool is_killed;
+    atomic_bool is_drained; /* connections_review leaves it out */
     atomic_bool is_surplus; /* connections_review wants it closed */
     /* Set at creation, so any thread may read them. */
     struct accounting_loop *loop;

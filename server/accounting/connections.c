@@ -286,6 +286,12 @@ const struct caller_names *connection_names(const struct connection *connection)
     return &connection->names->names;
 }
 
+void accounting_note_drain(struct grpc_call *call)
+{
+    struct connection *connection = connection_of_call(call);
+    if (connection != NULL) atomic_store(&connection->is_drained, true);
+}
+
 void connections_review(struct accounting *accounting, connection_judge *may_stay, void *context)
 {
     for (struct accounting_loop *loop = accounting->loops; loop != NULL; loop = loop->next) {
@@ -293,6 +299,7 @@ void connections_review(struct accounting *accounting, connection_judge *may_sta
         bool has_surplus = false;
         pthread_mutex_lock(&accounting->users);
         LIST_FOREACH (connection, &loop->connections, link) {
+            if (atomic_load(&connection->is_drained)) continue;
             if (may_stay(context, connection,
                          connection->caller != NULL ? connection->caller : connection->names))
                 continue;

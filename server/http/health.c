@@ -41,8 +41,10 @@ static bool is_excluded(struct http_exchange *exchange, const char *name)
  * unless its disk hangs and the quorum can spare it. A restart would only make a repair begin again. */
 static const char *result_if_unfit(const struct http_exchange *exchange, bool is_liveness)
 {
-    if (fitness_allows(engine_fitness(endpoints_of(exchange)->engine), MAY_SERVE)) return NULL;
-    bool is_alive = metric_gauge_read(&node_of(exchange)->needs_restart) == 0;
+    struct node_metrics *node = node_of(exchange);
+    bool is_fit = fitness_allows(engine_fitness(endpoints_of(exchange)->engine), MAY_SERVE);
+    if (is_fit && metric_gauge_read(&node->disk_hangs) == 0) return NULL;
+    bool is_alive = metric_gauge_read(&node->needs_restart) == 0;
     return is_liveness && is_alive ? "" : api_error_text(API_ERROR_UNFIT);
 }
 
@@ -136,7 +138,10 @@ static void serve_health(struct http_exchange *exchange)
     if (!http_endpoints_only_get(exchange)) return;
     bool serializable =
         http_query(exchange, "serializable", 0, &value) && bytes_equal(value, BYTES_LITERAL("true"));
-    const char *alarm = alarm_of(exchange), *unfit = result_if_unfit(exchange, false);
+    /* Older manifests probe liveness this way. It still fails for a member that cannot read its data. */
+    bool is_liveness =
+        serializable && fitness_allows(engine_fitness(endpoints_of(exchange)->engine), MAY_APPLY);
+    const char *alarm = alarm_of(exchange), *unfit = result_if_unfit(exchange, is_liveness);
     if (unfit != NULL) {
         answer_health(exchange, unfit);
     } else if (alarm != NULL) {

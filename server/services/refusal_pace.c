@@ -3,8 +3,11 @@
 #include "base/crc32c.h"
 #include "base/duration.h"
 #include "base/number.h"
+#include "server/services/service.h"
 
 enum { ROWS = 1024, FREE_REFUSALS = 100, DELAYED_PER_SECOND_MAX = 4096 };
+/* Of one read. After so many at this member, a client that had another endpoint would almost surely have tried it. */
+enum { FREE_ATTEMPTS = 6 };
 
 #define INTERVAL  (10 * MILLISECOND)
 #define DELAY_MAX SECOND
@@ -14,6 +17,9 @@ struct pace {
         uint32_t kind;
         int64_t next_at; /* when the next refusal may be sent; in the past by those that are still free */
     } rows[ROWS];
+    struct read {
+        uint32_t kind, attempts;
+    } reads[ROWS];
     /* A delayed call takes memory, and a client that does not wait for answers is not slowed anyway. */
     int64_t second;
     size_t delayed; /* in that second */
@@ -31,14 +37,33 @@ static uint32_t kind_of(const struct grpc_call *call, enum grpc_code code)
     return token.size > 0 ? crc32c(kind, token.data, token.size) : kind;
 }
 
-int64_t refusal_pace(struct grpc_call *call, enum grpc_code code)
+/* The attempts of one read have the same deadline, apart from the jitter of the network. */
+static int64_t pace_read(struct pace *pace, const struct grpc_call *call, enum grpc_code code)
+{
+    enum { SHARE_OF_TIME_LEFT = 20 };
+    int64_t deadline = grpc_call_deadline(call), rough_deadline = deadline / (100 * MILLISECOND);
+    uint32_t kind = crc32c(kind_of(call, code), &rough_deadline, sizeof(rough_deadline));
+    struct read *read = &pace->reads[kind % ROWS];
+    *read = (struct read){kind, read->kind == kind ? read->attempts + 1 : 1};
+    if (read->attempts <= FREE_ATTEMPTS) return 0;
+    return min_int64((deadline - clock_monotonic()) / SHARE_OF_TIME_LEFT, DELAY_MAX);
+}
+
+static bool is_read_of_unfit_member(const struct grpc_call *call, struct bytes text)
+{
+    return service_method_of(call)->id == API_METHOD_RANGE && grpc_call_deadline(call) != INT64_MAX &&
+           api_error_by_text(text) == API_ERROR_UNFIT;
+}
+
+int64_t refusal_pace(struct grpc_call *call, enum grpc_code code, struct bytes text)
 {
     static const char key;
-    /* After these codes a client goes to another member, or has waited already. */
-    bool is_refusal = code != GRPC_UNAVAILABLE && code != GRPC_DEADLINE_EXCEEDED && code != GRPC_CANCELED;
-    if (!is_refusal || grpc_call_is_for_another(call)) return 0;
-
+    if (grpc_call_is_for_another(call)) return 0;
     struct pace *pace = loop_local(grpc_call_loop(call), &key, sizeof(*pace));
+    if (code == GRPC_UNAVAILABLE && is_read_of_unfit_member(call, text)) return pace_read(pace, call, code);
+    /* After these codes a client goes to another member, or has waited already. */
+    if (code == GRPC_UNAVAILABLE || code == GRPC_DEADLINE_EXCEEDED || code == GRPC_CANCELED) return 0;
+
     uint32_t kind = kind_of(call, code);
     struct row *row = &pace->rows[kind % ROWS];
     int64_t now = clock_monotonic();

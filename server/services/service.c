@@ -58,16 +58,13 @@ const struct service_method *service_method_of(const struct grpc_call *call)
 
 void service_refuse(struct grpc_call *call, enum api_error error)
 {
-    if (error == API_ERROR_UNFIT)
-        turn_away(call);
-    else
-        grpc_call_finish(call, api_error_code(error), bytes_from_string(api_error_text(error)));
+    grpc_call_finish(call, api_error_code(error), bytes_from_string(api_error_text(error)));
 }
 
 void service_fail(struct grpc_call *call, const struct node_request *request)
 {
-    if (request->error_text == NULL)
-        service_refuse(call, request->error);
+    if (request->error == API_ERROR_UNFIT && !request->was_proposed)
+        turn_away(call);
     else
         grpc_call_finish(call, rpc_code(request), bytes_from_string(rpc_text(request)));
 }
@@ -173,7 +170,10 @@ void service_intercept(struct grpc_call *call)
     enum api_error error = check_call(call);
     if (error != API_OK) {
         account_for_end(call, api_error_code(error), bytes_from_string(api_error_text(error)));
-        service_refuse(call, error);
+        if (error == API_ERROR_UNFIT)
+            turn_away(call);
+        else
+            service_refuse(call, error);
     } else if (follows_cluster(call) && requires_leader(call)) {
         leader_monitor_add(call);
     }

@@ -100,7 +100,7 @@ void service_unary_start(struct grpc_call *call, const void *message, struct byt
 
 /* Ends the call with one of etcd's errors. */
 void service_refuse(struct grpc_call *call, enum api_error error);
-/* Ends it with the error of this request to the node. */
+/* Ends it with the error of this request to the node. No earlier request of the call may have changed anything. */
 void service_fail(struct grpc_call *call, const struct node_request *request);
 /* Returns an error if the node is overloaded. */
 enum api_error service_admit(struct grpc_call *call);

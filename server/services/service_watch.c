@@ -22,7 +22,6 @@
  * arrive.
  */
 #include "server/services/service.h"
-#include "server/services/turn_away.h"
 
 #include "api/message.h"
 #include "base/container.h"
@@ -55,7 +54,6 @@ struct sent {
 struct session {
     struct engine *engine;
     struct loop *loop;
-    bool is_resumed;                /* by its client, if it ends; constant */
     struct grpc_call *call;         /* loop thread; NULL once the call has ended */
     struct sent unreported;         /* loop thread; not reported to the node yet */
     bool reporting;                 /* loop thread; a report is on its way */
@@ -113,7 +111,6 @@ static void open_stream(struct engine *engine, struct node *node, struct engine_
     struct session *session = CONTAINER(task, struct session, open);
     (void)engine;
     session->stream = node_watch_open(node, session);
-    if (session->is_resumed) watch_stream_set_resumed(session->stream);
     session->account.watches = session->stream;
     session->all_pending = &node_metrics(node)->pending_events;
     session->rate_limit.watches = session->stream;
@@ -379,7 +376,6 @@ static void on_open(struct grpc_call *call)
     session->engine = context->engine;
     session->loop = grpc_call_loop(call);
     session->call = call;
-    session->is_resumed = turn_away_is_resumed(call);
     mailbox_init(&session->messages);
     session->open.run = open_stream;
     session->delivered.run = report_delivered;

@@ -4,7 +4,7 @@
 #include "server/services/service.h"
 
 /* A client with one endpoint comes straight back, and should not shake hands for each call. */
-#define CONNECTION_AGE_MIN SECOND
+#define CONNECTION_AGE_MIN (5 * SECOND)
 
 /* etcd's Go client repeats a range or a stream at its next endpoint after any Unavailable. Most other calls it repeats only
  * after this text, which tells it that nobody has seen the request (isSafeRetryMutableRPC in clientv3). */
@@ -20,14 +20,6 @@ void turn_away(struct grpc_call *call)
 {
     if (!grpc_call_is_live(call)) return;
     /* Behind a load balancer, only a new connection can reach another member. */
-    grpc_call_drain_connection(call, CONNECTION_AGE_MIN);
+    if (grpc_call_drain_connection(call, CONNECTION_AGE_MIN)) accounting_note_drain(call);
     grpc_call_finish(call, api_error_code(API_ERROR_UNFIT), bytes_from_string(text_for(call)));
-}
-
-/* Only etcd's Go client and ours send that version. Both log in again for a new stream, which a hung member cannot do. */
-bool turn_away_is_resumed(const struct grpc_call *call)
-{
-    struct bytes value;
-    return grpc_call_metadata(call, "client-api-version", &value) &&
-           !grpc_call_metadata(call, "token", &value);
 }

@@ -7,9 +7,7 @@
 
 #include "grpc/grpc_server.h"
 
-/* Finishes the call with API_ERROR_UNFIT, in words that its client acts on. */
+/* Finishes the call with API_ERROR_UNFIT, in words that its client acts on. It must not have had any effect. */
 void turn_away(struct grpc_call *call);
-/* Whether the client of this watch stream would open it again by itself, and could do so at this member, too. */
-bool turn_away_is_resumed(const struct grpc_call *call);
 
 #endif

@@ -116,11 +116,12 @@ uint32_t grpc_call_request_hash(const struct grpc_call *call)
     return call->request_hash;
 }
 
-void grpc_call_drain_connection(struct grpc_call *call, int64_t least_age)
+bool grpc_call_drain_connection(struct grpc_call *call, int64_t least_age)
 {
     struct grpc_connection *connection = call->connection;
-    if (connection != NULL && clock_monotonic() - connection->opened_at >= least_age)
-        connection_shut_down(connection);
+    if (connection == NULL || clock_monotonic() - connection->opened_at < least_age) return false;
+    connection_shut_down(connection);
+    return true;
 }
 
 struct bytes grpc_call_agent(const struct grpc_call *call)
@@ -448,7 +449,7 @@ void grpc_call_finish(struct grpc_call *call, enum grpc_code code, struct bytes 
     if (!grpc_call_is_live(call)) return;
     const struct grpc_server_config *config = &call->server->config;
     bool is_refused = code != GRPC_OK && call->begun && call->messages_sent == 0;
-    int64_t delay = is_refused && config->pace != NULL ? config->pace(call, code) : 0;
+    int64_t delay = is_refused && config->pace != NULL ? config->pace(call, code, text) : 0;
     decide(call, code, text);
     if (delay <= 0) {
         conclude(call);

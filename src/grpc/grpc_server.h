@@ -94,7 +94,7 @@ struct grpc_server_config {
     void (*observe)(struct grpc_call *call, enum grpc_code code, struct bytes text);
     /* Optional. Runs when a call is finished with an error before its first message. Returns for how many nanoseconds
      * the status is kept back. For its handler, the call is finished at once. */
-    int64_t (*pace)(struct grpc_call *call, enum grpc_code code);
+    int64_t (*pace)(struct grpc_call *call, enum grpc_code code, struct bytes text);
     struct inflight_budget *budget;  /* borrowed; NULL: requests never wait for memory */
     size_t receive_limit;            /* 0: GRPC_DEFAULT_RECEIVE_LIMIT */
     size_t send_limit;               /* 0: GRPC_DEFAULT_SEND_LIMIT */
@@ -144,8 +144,9 @@ struct grpc_call *grpc_call_ref(struct grpc_call *call);
 void grpc_call_unref(struct grpc_call *call);
 /* Returns false once the call is finished or canceled, or its connection is closed. */
 bool grpc_call_is_live(const struct grpc_call *call);
-/* Like grpc_server_drain, for the call's connection, if it has one that has been open for so many nanoseconds. */
-void grpc_call_drain_connection(struct grpc_call *call, int64_t least_age);
+/* Like grpc_server_drain, for the call's connection, if it has one that has been open for so many nanoseconds.
+ * Returns whether it has. */
+bool grpc_call_drain_connection(struct grpc_call *call, int64_t least_age);
 
 const struct grpc_method *grpc_call_method(const struct grpc_call *call);
 /* The method's index in the method table, as in the metrics. */

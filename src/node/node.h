@@ -173,6 +173,7 @@ struct node_request {
     /* The rest of a large response to a read. The caller releases it too. */
     struct blob_list response_rest;
     struct backend_copy *copies; /* the response is complete only after backend_copies_run */
+    bool was_proposed;           /* so it may take effect in spite of an error */
     bool for_leader;             /* set with an error: only the leader can answer, so ask `leader` */
     uint64_t leader;             /* 0: there is no leader */
     uint64_t auth_revision;      /* revision of users and roles when the request was answered */
@@ -685,6 +686,7 @@ struct node_metrics {
     metric_gauge saved_snapshot; /* index of the newest one that is durable and recorded in the log */
     /* Nanoseconds since the log's disk last finished a write, while others wait; 0: none waits. */
     metric_gauge log_waits;
+    metric_gauge disk_hangs;    /* writes would time out on it, even if no other member does better */
     metric_gauge needs_restart; /* its disk hangs, and the cluster can do without it */
     metric_gauge auth_enabled, auth_revision;
     metric_gauge applied_term;                     /* for the headers of responses */

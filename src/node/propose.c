@@ -158,6 +158,7 @@ static unsigned hash_of(uint64_t id)
 void node_register_waiter(struct node *node, struct node_request *request, uint64_t id,
                           struct node_request_queue *queue)
 {
+    request->was_proposed = true;
     request->node.id = id;
     request->node.registered = true;
     HASH_ADD_BYHASHVALUE(node.waiter, node->proposals->waiters, node.id, sizeof(id), hash_of(id), request);

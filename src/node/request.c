@@ -160,7 +160,7 @@ void node_reset_request(struct node_request *request, int64_t now)
     request->response = NULL;
     request->response_rest = (struct blob_list){0};
     request->response_count = 0;
-    request->for_leader = false;
+    request->was_proposed = request->for_leader = false;
     request->leader = RAFT_NONE;
     request->auth_revision = 0;
     request->memory = (struct budget_claim){.account = request->identity.origin.responses};

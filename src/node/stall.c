@@ -122,9 +122,17 @@ static bool is_timeout(enum api_error error)
            (code == GRPC_UNAVAILABLE || code == GRPC_DEADLINE_EXCEEDED || code == GRPC_CANCELED);
 }
 
+/* Maintenance, such as a physical compaction or a snapshot, is meant to wait for the disk. */
+static bool is_for_keys(const struct node_request *request)
+{
+    enum node_operation operation = request->operation;
+    return !request->internal && (operation == NODE_RANGE || operation == NODE_PUT ||
+                                  operation == NODE_DELETE_RANGE || operation == NODE_TXN);
+}
+
 void node_stall_answered(struct node *node, const struct node_request *request)
 {
-    if (request->error == API_OK || request->internal || !is_timeout(request->error)) return;
+    if (request->error == API_OK || !is_timeout(request->error) || !is_for_keys(request)) return;
     bool has_waited = node->now - request->submitted_at >= STALL_ELECTIONS * node_election_timeout(node);
     if (has_waited && disk_is_slow(node)) node->stall->timed_out_ticks = timeout_ticks(node);
 }
@@ -208,12 +216,16 @@ static enum fitness_state next_state(struct node *node, uint64_t ticks)
     return hangs && another_serves(node) ? FITNESS_DISK_HUNG : FITNESS_DISK_STALLED;
 }
 
-/* ticks: for which calls have been held up. */
+/* ticks: for which calls have got nowhere. A disk that is only slow makes the member unfit while calls time out, but a
+ * restart would not help it. */
 static void judge(struct node *node, uint64_t ticks, const char *evidence)
 {
     bool was_hung = node_is(node, FITNESS_DISK_HUNG);
-    enum fitness_state state = next_state(node, ticks);
-    metric_set(&node->metrics.needs_restart, state == FITNESS_DISK_HUNG && node_majority_serves(node));
+    enum fitness_state state = next_state(node, node->stall->timed_out_ticks > 0 ? hang_ticks(node) : ticks);
+    bool disk_hangs = node->config.repairs && MAX(ticks, node->stall->log.ticks) >= hang_ticks(node);
+    metric_set(&node->metrics.disk_hangs, disk_hangs);
+    metric_set(&node->metrics.needs_restart,
+               disk_hangs && state == FITNESS_DISK_HUNG && node_majority_serves(node));
     fitness_enter(&node->fitness, state);
     if (node_is(node, FITNESS_DISK_HUNG) && !was_hung) {
         node->stall->hung_since = node->now;
@@ -267,13 +279,6 @@ void node_stall_turn_away(struct node *node)
     }
 }
 
-/* A client with other endpoints resumes its watches there, unless it picks this member again. So this is repeated. */
-static void move_watchers(struct node *node)
-{
-    uint64_t ticks = node->stall->apply.ticks;
-    if (is_hopeless(node, ticks) && ticks % hang_ticks(node) == 0) watch_hub_abort_resumable(node->watches);
-}
-
 /* ---- ticks ---- */
 
 void node_stall_tick(struct node *node)
@@ -287,9 +292,8 @@ void node_stall_tick(struct node *node)
     if (log_hangs(node)) node_hurry_reports(node);
 
     uint64_t ticks = MAX(longer(stall->apply), MAX(stall->write_ticks, stall->read_ticks));
-    judge(node, stall->timed_out_ticks > 0 ? hang_ticks(node) : ticks,
+    judge(node, ticks,
           "requests time out, because the disk of the WAL or the database does not finish its work");
-    move_watchers(node);
 }
 
 /* An entry that reads a page may hang within the run. Then the node answers nobody, and cannot hand over by itself. */

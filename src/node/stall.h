@@ -1,7 +1,7 @@
 /* stall: whether a disk holds up this member's clients, and what they are told then. Private to src/node.
  *
  * How long a sync takes does not matter by itself, because the database is written in the background. What counts is how
- * long calls get nowhere while a disk has unfinished work, or that they time out while it is slow:
+ * long calls get nowhere while a disk has unfinished work, or that calls for keys time out while it is slow:
  *
  *     sound ── three election timeouts ─▶ stalled ── the request timeout, and another member serves ─▶ hung
  *

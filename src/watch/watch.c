@@ -254,12 +254,11 @@ static void send_control(struct watch_stream *stream, enum watch_message_kind ki
 }
 
 /* Progress is optional, so it never fills the queue of a client that does not read. */
-static void send_progress(struct watch_stream *stream, int64_t watch_id, int64_t *last_told)
+static void send_progress(struct watch_stream *stream, int64_t watch_id)
 {
     if (undelivered_control(stream) >= stream->hub->options.control_bytes / 2) return;
     struct watch_head head = head_of(stream->hub, watch_id, stream->hub->revision);
     send_control(stream, WATCH_PROGRESS, &head, NULL);
-    *last_told = stream->hub->revision;
 }
 
 /* ---- watchers ---- */
@@ -569,7 +568,6 @@ void watch_batch_send(struct watcher *watcher, int64_t complete_to)
         return;
     }
     watcher->had_events = true;
-    watcher->last_told = watcher->batch_last;
     stream->hub->events += message->part_count;
     struct watch_head head = head_of(stream->hub, watcher->id, complete_to);
     size_t parts_size = message->size;
@@ -681,7 +679,7 @@ static void progress_tick(struct watch_stream *stream)
         if (!watcher->progress_notify) continue;
         if (!watcher->had_events && watcher->state == WATCHER_SYNCED &&
             watcher->start <= stream->hub->revision)
-            send_progress(stream, watcher->id, &watcher->last_told);
+            send_progress(stream, watcher->id);
         watcher->had_events = false;
     }
 }
@@ -782,27 +780,6 @@ void watch_hub_abort_streams(struct watch_hub *hub)
 {
     struct watch_stream *stream;
     TAILQ_FOREACH (stream, &hub->streams, link) watch_stream_abort(stream);
-}
-
-void watch_stream_set_resumed(struct watch_stream *stream)
-{
-    stream->is_resumed = true;
-}
-
-static bool could_resume(const struct watch_stream *stream)
-{
-    int64_t compacted = mvcc_compact_revision(stream->hub->store);
-    if (stream->last_told >= compacted) return true;
-    for (const struct watcher *watcher = stream->watchers; watcher != NULL; watcher = watcher->hh.next)
-        if (watcher->last_told < compacted) return false;
-    return true;
-}
-
-void watch_hub_abort_resumable(struct watch_hub *hub)
-{
-    struct watch_stream *stream;
-    TAILQ_FOREACH (stream, &hub->streams, link)
-        if (stream->is_resumed && could_resume(stream)) watch_stream_abort(stream);
 }
 
 void watch_stream_close(struct watch_stream *stream)
@@ -908,7 +885,6 @@ bool watch_create(struct watch_stream *stream, const struct watch_create *create
 
     bool from_now_on = watcher->start == 0 || watcher->start > hub->revision;
     watcher->min_revision = watcher->start == 0 ? hub->revision + 1 : watcher->start;
-    watcher->last_told = watcher->start == 0 ? hub->revision : watcher->start;
     bool is_deferred =
         hub->options.compacted_interval > 0 && watcher->start < mvcc_compact_revision(hub->store);
     enter_state(watcher, from_now_on ? WATCHER_SYNCED : is_deferred ? WATCHER_DEFERRED : WATCHER_QUEUED);
@@ -948,5 +924,5 @@ void watch_progress(struct watch_stream *stream)
     stream->owes_progress = stream->is_throttled;
     size_t count = watch_stream_watchers(stream);
     if (count == 0 || stream->synced_count != count || any_starts_later(stream)) return;
-    send_progress(stream, -1, &stream->last_told);
+    send_progress(stream, -1);
 }

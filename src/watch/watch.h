@@ -155,10 +155,6 @@ void watch_stream_close(struct watch_stream *stream);
  * this with all streams: their responses may hold a part of a revision. */
 void watch_stream_abort(struct watch_stream *stream);
 void watch_hub_abort_streams(struct watch_hub *hub);
-/* The stream's client would resume its watchers after an abort, from the last revision that each was told of. */
-void watch_stream_set_resumed(struct watch_stream *stream);
-/* Aborts such streams, unless one of those revisions is compacted. */
-void watch_hub_abort_resumable(struct watch_hub *hub);
 /* Cancels all watchers as if the store had been compacted, so that their clients read the keys again. */
 void watch_hub_void(struct watch_hub *hub);
 

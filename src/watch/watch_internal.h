@@ -33,7 +33,6 @@ struct watcher {
     /* The next revision that the watcher needs. For a synced watcher it is not updated: it needs the hub's
      * next revision, or a start in the future. */
     int64_t min_revision;
-    int64_t last_told; /* its client would resume from no earlier revision, see also stream->last_told */
     enum watcher_state state;
     bool progress_notify;
     bool prev_kv;
@@ -71,8 +70,6 @@ struct watch_stream {
     struct watcher *watchers; /* by id; iterated in order of creation */
     int64_t next_id;
     bool has_given_ids; /* the client has chosen one, so next_id may be in use */
-    bool is_resumed;    /* see watch_stream_set_resumed */
-    int64_t last_told;  /* revision of the last progress for all its watchers */
     size_t synced_count;
     int64_t latest_start; /* latest start revision that any watcher asked for */
     size_t batch_count;   /* watchers whose batch can still grow */

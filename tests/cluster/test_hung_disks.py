@@ -71,10 +71,6 @@ def test_clients_with_a_choice_leave_a_hung_member(sandbox):
     cluster = with_slow_disks(sandbox, sandbox.cluster(3))
     victim, leader = cluster.followers()[0], cluster.leader()
     endpoints = f"--endpoints={victim.endpoint},{leader.endpoint}"
-    watchers = []
-    while not victim.metric("etcd_debugging_mvcc_watcher_total"):
-        watchers.append(sandbox.spawn(ETCD35.etcdctl, endpoints, "watch", "meanwhile"))
-        wait_for("it watches", lambda: sum(each.metric("etcd_debugging_mvcc_watcher_total") for each in cluster) == len(watchers))
     balanced = victim.connect()
     balanced.get(b"key")
     hang_until_unfit(cluster, victim)
@@ -88,20 +84,58 @@ def test_clients_with_a_choice_leave_a_hung_member(sandbox):
     wait_for("it is connected", lambda: states)
     assert is_turned_away(balanced.put, b"key")
     wait_for("a balancer could choose again", lambda: grpc.ChannelConnectivity.IDLE in states)
-    wait_for("the watch has moved", lambda: all("PUT" in watcher.log() for watcher in watchers), limit=200)
 
 
-def test_a_watch_stays_if_it_could_not_be_resumed(sandbox):
+def test_a_go_client_with_one_endpoint_loses_neither_a_watch_nor_a_patient_read(sandbox):
     cluster = with_slow_disks(sandbox, sandbox.cluster(3))
-    victim = cluster.followers()[0]
+    victim, leader = cluster.followers()[0], cluster.leader()
+    victim.client.put(b"meanwhile", b"from before the watch")
     watcher = sandbox.spawn(*victim.ctl_command("watch", "meanwhile", release=ETCD35))
     wait_for("it watches", lambda: victim.metric("etcd_debugging_mvcc_watcher_total"))
-    victim.client.fill((b"other", b"") for _ in range(3))
-    victim.client.compact(victim.client.revision())
+    hang_until_unfit(cluster, victim)
+    leader.client.fill((b"other", b"") for _ in range(3))
+    leader.client.compact(leader.client.revision())
+
+    reader = sandbox.spawn(*victim.ctl_command("get", "other", "--command-timeout=90s", release=ETCD35))
+    holds_for("it goes on trying", lambda: reader.process.poll() is None, 6)
+    delay_syncs(victim, 0, 0)
+    assert reader.process.wait() == 0
+    wait_for("the event", lambda: "PUT" in watcher.log())
+    assert "from before" not in watcher.log() and watcher.process.poll() is None
+
+
+def test_a_connection_that_the_member_has_drained_does_not_count_toward_a_cap(sandbox):
+    cluster = with_slow_disks(sandbox, sandbox.cluster(3))
+    victim = cluster.followers()[0]
+    victim.ctl("rule", "cap", "address:127.0.0.1", "--connections=1")
+    watch = victim.client.watch([rpc.WatchRequest(create_request=rpc.WatchCreateRequest(key=b"meanwhile"))], 120)
+    assert next(watch).created
     hang_until_unfit(cluster, victim)
     assert is_turned_away(victim.client.put, b"key")
     delay_syncs(victim, 0, 0)
-    wait_for("the event", lambda: "PUT" in watcher.log())
+    assert next(watch).events
+    wait_for("the new connection has the slot", lambda: victim.client.put(b"key"))
+
+
+def test_members_whose_disks_hang_together_are_not_ready_but_keep_their_calls(sandbox):
+    cluster = with_slow_disks(sandbox, with_metrics_ports(sandbox, sandbox.cluster(3)))
+    leader, (follower, sound) = cluster.leader(), cluster.followers()
+    for member in leader, follower:
+        delay_syncs(member, 1000, 1000)
+    write = sound.client.later("put_", key=b"key")
+    for member in leader, follower:
+        wait_for("it is not ready", lambda member=member: probes(member) == [503, 503, 200], pause=0.5)
+        assert member.http("/health?serializable=true").status == 200 and not member.records(UNFIT)
+    assert leader.client.get(b"other") and probes(sound) == [200, 200, 200]
+    assert "unfit" not in write.exception().details()
+
+
+def test_maintenance_that_waits_for_a_slow_database_does_not_make_it_unfit(sandbox):
+    victim = with_slow_disks(sandbox, sandbox.cluster(3)).followers()[0]
+    delay_syncs(victim, 0, 1000)
+    revision = victim.client.put(b"key").header.revision
+    assert refusal(victim.connect(timeout=4).compact, revision).code() == grpc.StatusCode.DEADLINE_EXCEEDED
+    holds_for("it serves", lambda: victim.client.put(b"key") and not victim.records(UNFIT), 1)
 
 
 @pytest.mark.parametrize("another_is_down", [False, True])
