@@ -4,6 +4,7 @@
 #include "base/iso_time.h"
 #include "cluster/url.h"
 #include "server/server_internal.h"
+#include "tls/certificate.h"
 #include "tls/tls_files.h"
 #include "tls/tls_names.h"
 
@@ -17,9 +18,9 @@ static struct error *check_served(const char *path, const char *host)
     TRY(tls_certificates_read(path, &chain));
     X509 *certificate = sk_X509_value(chain, 0);
     struct error *error = NULL;
-    if (X509_cmp_current_time(X509_get0_notAfter(certificate)) < 0)
+    if (certificate_validity(certificate).ends <= time(NULL))
         error = error_new(ERROR_TLS, "%s has expired; renew it", path);
-    else if (X509_cmp_current_time(X509_get0_notBefore(certificate)) > 0)
+    else if (certificate_seconds(X509_get0_notBefore(certificate)) > time(NULL))
         error = error_new(ERROR_TLS, "%s is not valid yet; check the clocks", path);
     else if ((X509_get_extended_key_usage(certificate) & (XKU_SSL_SERVER | XKU_ANYEKU)) == 0)
         error = error_new(ERROR_TLS, "%s lacks the usage serverAuth; issue it again", path);

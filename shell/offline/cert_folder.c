@@ -16,6 +16,7 @@
 #include <openssl/pem.h>
 #include <sys/file.h>
 #include <sys/param.h>
+#include <time.h>
 #include <unistd.h>
 
 /* Certificates are backdated by CLOCK_ALLOWANCE seconds, for hosts whose clocks are behind. */
@@ -221,7 +222,7 @@ struct error *cert_folder_issue(struct cert_folder *folder, const struct cert_ho
         .issuer = folder->current.certificate,
         .issuer_key = folder->current.key,
     };
-    if (X509_cmp_current_time(X509_get0_notAfter(order.issuer)) < 0)
+    if (certificate_validity(order.issuer).ends <= time(NULL))
         return error_new(ERROR_EXPIRED, "the CA in %s has expired; replace it with `cert rotate`",
                          folder->path);
 

@@ -78,15 +78,24 @@ static bool set_end(X509 *certificate, const struct certificate_order *order)
     return ASN1_TIME_compare(end, limit) <= 0 || X509_set1_notAfter(certificate, limit) == 1;
 }
 
+static bool set_subject(X509 *certificate, const char *field, const char *text)
+{
+    X509_NAME *name = X509_NAME_new();
+    bool is_set =
+        name != NULL &&
+        X509_NAME_add_entry_by_txt(name, field, MBSTRING_UTF8, (const unsigned char *)text, -1, -1, 0) == 1 &&
+        X509_set_subject_name(certificate, name) == 1;
+    X509_NAME_free(name);
+    return is_set;
+}
+
 static bool fill(X509 *certificate, const struct certificate_order *order)
 {
     const struct profile *profile = &profiles[order->kind];
     X509 *issuer = order->issuer != NULL ? order->issuer : certificate;
     return X509_set_version(certificate, X509_VERSION_3) == 1 && set_serial(certificate) &&
            ASN1_TIME_set(X509_getm_notBefore(certificate), order->since) != NULL &&
-           set_end(certificate, order) &&
-           X509_NAME_add_entry_by_txt(X509_get_subject_name(certificate), profile->field, MBSTRING_UTF8,
-                                      (const unsigned char *)order->name, -1, -1, 0) == 1 &&
+           set_end(certificate, order) && set_subject(certificate, profile->field, order->name) &&
            X509_set_issuer_name(certificate, X509_get_subject_name(issuer)) == 1 &&
            X509_set_pubkey(certificate, order->key) == 1 &&
            add_extension(certificate, issuer, NID_key_usage, profile->usage) &&

@@ -314,11 +314,10 @@ static void trust_system_once(struct tls *tls)
 {
     pthread_mutex_lock(&tls->system_lock);
     if (!tls->has_system) {
-        X509_STORE *store = SSL_CTX_get_cert_store(tls->context);
         trust_system(tls->context);
-        X509_STORE_lock(store);
-        tls->has_system = sk_X509_OBJECT_num(X509_STORE_get0_objects(store)) > 0;
-        X509_STORE_unlock(store);
+        STACK_OF(X509) *loaded = X509_STORE_get1_all_certs(SSL_CTX_get_cert_store(tls->context));
+        tls->has_system = sk_X509_num(loaded) > 0;
+        sk_X509_pop_free(loaded, X509_free);
     }
     pthread_mutex_unlock(&tls->system_lock);
 }

@@ -20,6 +20,7 @@
 #include <openssl/err.h>
 #include <openssl/x509v3.h>
 #include <stdlib.h>
+#include <time.h>
 
 /* CHECKS_MAX limits how many signatures are verified for one certificate; Go has the same limit. */
 enum { CHECKS_MAX = 100, CHAIN_MAX = 16 }; /* CHAIN_MAX does not count the root */
@@ -40,10 +41,16 @@ struct search {
     char *hint;  /* the first authority with a matching name, and why it was not accepted */
 };
 
+/* A malformed date, for which OpenSSL's comparison gives -2, makes a certificate invalid. */
+static bool has_expired(const X509 *certificate)
+{
+    return ASN1_TIME_cmp_time_t(X509_get0_notAfter(certificate), time(NULL)) <= 0;
+}
+
 static bool is_current(const X509 *certificate)
 {
-    return X509_cmp_time(X509_get0_notBefore(certificate), NULL) < 0 &&
-           X509_cmp_time(X509_get0_notAfter(certificate), NULL) > 0;
+    int start = ASN1_TIME_cmp_time_t(X509_get0_notBefore(certificate), time(NULL));
+    return (start == -1 || start == 0) && !has_expired(certificate);
 }
 
 static bool may_sign(X509 *authority)
@@ -201,8 +208,7 @@ int tls_chain_verify(X509_STORE_CTX *verification, STACK_OF(X509) * trusted, enu
 
     int status;
     if (!is_current(certificate))
-        status = X509_cmp_time(X509_get0_notAfter(certificate), NULL) > 0 ? X509_V_ERR_CERT_NOT_YET_VALID
-                                                                          : X509_V_ERR_CERT_HAS_EXPIRED;
+        status = has_expired(certificate) ? X509_V_ERR_CERT_HAS_EXPIRED : X509_V_ERR_CERT_NOT_YET_VALID;
     else if (is_trusted(&search, certificate) ? take(&search) : extend(&search))
         status = X509_V_OK;
     else

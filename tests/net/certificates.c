@@ -28,9 +28,12 @@ static X509 *begin(const char *name, EVP_PKEY *key, long serial, long starts, lo
     must(ASN1_INTEGER_set(X509_get_serialNumber(certificate), serial));
     X509_gmtime_adj(X509_getm_notBefore(certificate), starts);
     X509_gmtime_adj(X509_getm_notAfter(certificate), ends);
+    X509_NAME *subject = X509_NAME_new();
     if (name != NULL)
-        must(X509_NAME_add_entry_by_txt(X509_get_subject_name(certificate), "CN", MBSTRING_UTF8,
-                                        (const unsigned char *)name, -1, -1, 0));
+        must(
+            X509_NAME_add_entry_by_txt(subject, "CN", MBSTRING_UTF8, (const unsigned char *)name, -1, -1, 0));
+    must(X509_set_subject_name(certificate, subject));
+    X509_NAME_free(subject);
     must(X509_set_pubkey(certificate, key));
     return certificate;
 }
