@@ -27,21 +27,13 @@
 
 /* ---- Testing a link with a new connection ---- */
 
-static void on_handshake_answer(struct http1_client_request *request, int status,
-                                const struct http_header *headers, size_t count)
-{
-    (void)headers;
-    (void)count;
-    if (status == 200)
-        peer_trust_note(http1_client_request_context(request), PEER_AS_SERVER,
-                        http1_client_transport(request));
-}
-
 static void on_handshake_done(struct http1_client_request *request, const struct error *error)
 {
     struct peer *peer = http1_client_request_context(request);
     struct peer_handshake *handshake = &peer->link_state.handshake;
     if (handshake->client == NULL) return; /* canceled by close_handshake */
+    /* The peer shows its certificate even if it then refuses ours. */
+    peer_trust_note_test(peer, PEER_AS_SERVER, http1_client_transport(request));
     handshake->tested_at = handshake->begun;
     snprintf(handshake->error, sizeof(handshake->error), "%s", error != NULL ? error->text : "");
     if (error == NULL && http1_client_request_status(request) != 200)
@@ -61,19 +53,30 @@ static void close_handshake(struct peer_handshake *handshake)
  * takes a request, because in TLS 1.3 a client learns only from the answer that its certificate was refused. */
 static void test_link(struct peer *peer, bool is_requested, int64_t now)
 {
-    static const struct http1_client_handler handler = {.on_response = on_handshake_answer,
-                                                        .on_done = on_handshake_done};
+    static const struct http1_client_handler handler = {.on_done = on_handshake_done};
     struct peer_handshake *handshake = &peer->link_state.handshake;
     if (handshake->client != NULL && !http1_client_is_idle(handshake->client)) return;
     close_handshake(handshake);
-    if (!is_requested || !peer->readers[PEER_STREAM_MESSAGE].attached ||
+
+    bool wants_test_back = peer->takes_renewals && peer_trust_holds_back(peer, PEER_AS_CLIENT);
+    bool is_wanted =
+        is_requested || handshake->is_owed || wants_test_back || peer_trust_holds_back(peer, PEER_AS_SERVER);
+    if (!is_wanted || !peer->readers[PEER_STREAM_MESSAGE].attached ||
         now - handshake->begun < HANDSHAKE_PAUSE)
         return;
 
+    const struct http_header headers[] = {{.name = BYTES_LITERAL(PEER_TEST_HEADER),
+                                           .value = bytes_from_string(peer->peers->member_id_text)},
+                                          {.name = BYTES_LITERAL(PEER_TEST_BACK_HEADER),
+                                           .value = BYTES_LITERAL("1")}};
+    size_t header_count = wants_test_back ? 2 : 1;
+    handshake->is_owed = false;
     handshake->begun = now;
     handshake->client = peer_client(peer, peer->url);
     const struct http1_client_options request = {.method = "GET",
                                                  .target = "/raft/probing",
+                                                 .headers = headers,
+                                                 .header_count = peer->takes_renewals ? header_count : 0,
                                                  .deadline = now + HANDSHAKE_TIME,
                                                  .handler = &handler,
                                                  .context = peer};
@@ -221,7 +224,7 @@ static void on_due(struct loop *loop, struct loop_timer *timer)
     conditions_set_fenced(peers_heal(peers));
     peer_trust_update(peers, now);
     LIST_FOREACH (peer, &peers->list, link) {
-        test_link(peer, wants_handshakes || peer_trust_wants_test(peer), now);
+        test_link(peer, wants_handshakes, now);
         if (peer->has_streams && count < CLUSTER_MEMBERS_MAX) links[count++] = measure(peer, now, arena);
         if (takes_reports(peer))
             buf_printf(&listeners, "%s%s", listeners.size > 0 ? "," : "",

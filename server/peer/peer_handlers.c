@@ -233,6 +233,8 @@ static void begin_snapshot(struct http_exchange *exchange)
 
 static void serve_probing(struct http_exchange *exchange)
 {
+    peer_trust_on_test(peers_of(exchange), exchange);
+
     struct buf body = {0};
     json_open(&body, NULL, '{');
     json_add_bool(&body, "OK", true);

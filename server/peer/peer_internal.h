@@ -64,6 +64,9 @@ enum {
 #define PEER_RULES_HEADER "x-rules"
 /* Not in etcd, 0.6.0 or 0.7.0. In the same response: the member follows rules/consent.h. */
 #define PEER_CONSENT_HEADER "x-rules-consent"
+/* Not in etcd. In the request that tests a link: the sender's ID in hex, and its wish for a test in return. */
+#define PEER_TEST_HEADER      "x-link-test"
+#define PEER_TEST_BACK_HEADER "x-link-test-back"
 /* How long another member's question about a lease may wait here. The sender repeats it. */
 #define PEER_LEASE_PATIENCE SECOND
 /* How long to accept messages from a removed member. It may have been the leader and still be handing
@@ -161,6 +164,7 @@ struct peer_link {
         struct http1_client *client; /* of the test under way, or NULL */
         int64_t begun, tested_at;    /* when the last test began, and the last one that has ended */
         char error[200];             /* of that one; empty: it has worked */
+        bool is_owed;                /* the peer has asked for a test */
     } handshake;
 };
 
@@ -199,11 +203,11 @@ struct peer {
     struct peer_view_query view_query;
     struct peer_liveness liveness;
     struct peer_link link_state;
-    struct peer_certificate {
-        struct trust_peer last;
-        int64_t connected_at; /* when its stream was last seen open */
-    } certificates[PEER_ROLES];
-    int64_t next_redial_at; /* see peer_trust.c */
+    struct peer_certificates {
+        struct trust_peer last[PEER_ROLES]; /* on the newest stream or test of the link */
+        bool are_one;         /* it has shown the same in both roles, so that of its port tells both */
+        int64_t connected_at; /* when a stream was last seen open */
+    } certificates;
     struct {
         bool are_taken, are_checked, has_failed;
         int64_t in_step_since, in_step_at; /* see watch_step; 0: it is not */
@@ -373,10 +377,13 @@ void peer_conditions_stop(struct peer *peer);
 
 /* ---- peer_trust.c ---- */
 
-/* Notes the certificate that the peer has shown on a new connection that works. */
-void peer_trust_note(struct peer *peer, enum peer_role role, struct transport *transport);
-/* Whether a new connection to the peer should find out if it has renewed its certificate. */
-bool peer_trust_wants_test(const struct peer *peer);
+/* These note the certificate that the peer has shown on a new stream, or in a test of the link. */
+void peer_trust_note_stream(struct peer *peer, enum peer_role role, struct transport *transport);
+void peer_trust_note_test(struct peer *peer, enum peer_role role, struct transport *transport);
+/* Call it for each GET /raft/probing, which may be a peer's test of the link. */
+void peer_trust_on_test(struct peers *peers, struct http_exchange *exchange);
+/* Whether its last certificate in this role needs a CA that has left the file. It may have renewed that since. */
+bool peer_trust_holds_back(const struct peer *peer, enum peer_role role);
 /* Call it once a second, and soon after a stream has opened or closed. */
 void peer_trust_update(struct peers *peers, int64_t now);
 void peer_trust_forget(struct peer *peer);

@@ -63,8 +63,7 @@ void peer_writer_attach(struct peer_writer *writer, struct http_exchange *exchan
     }
     writer->exchange = http_exchange_ref(exchange);
     http_exchange_set_context(exchange, writer);
-    if (writer->stream == PEER_STREAM_MESSAGE)
-        peer_trust_note(peer, PEER_AS_CLIENT, http_exchange_transport(exchange));
+    peer_trust_note_stream(peer, PEER_AS_CLIENT, http_exchange_transport(exchange));
     peer_codec_init(&writer->codec, writer->stream, peers->config.member_id, peer->id);
     http_add_header(exchange, PEER_RENEWALS_HEADER, "1");
     http_add_header(exchange, PEER_REPORTS_HEADER, "1");
@@ -244,7 +243,7 @@ static void on_response(struct http1_client_request *request, int status, const 
         peer->takes_renewals = http_find_header(headers, count, PEER_RENEWALS_HEADER, &unused);
         peer->rules.are_taken = http_find_header(headers, count, PEER_RULES_HEADER, &rules);
         peer->rules.are_checked = http_find_header(headers, count, PEER_CONSENT_HEADER, &unused);
-        peer_trust_note(peer, PEER_AS_SERVER, http1_client_transport(request));
+        peer_trust_note_stream(peer, PEER_AS_SERVER, http1_client_transport(request));
         reader_attached(reader);
         peer_report_greeting(peer, election_timeout_in(headers, count),
                              http_find_header(headers, count, PEER_REPORTS_HEADER, &unused),

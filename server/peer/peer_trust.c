@@ -1,67 +1,100 @@
 /* Tells TLS which certificates the other members use, because a CA that has left the CA file is kept only while they
  * need it (tls/trusted_set.h).
  *
- * Streams outlast the renewal of a certificate, so what they have shown may be out of date. While it holds a CA back,
- * new connections find out: this member tests the link, and then ends the peer's streams so that the peer dials again. */
+ * This module only observes, and never ends a stream: a link that works may be impossible to make again, for example
+ * with etcd, which never reloads its CA file. Streams outlast the renewal of a certificate, so they do not tell what a
+ * peer needs now. While a peer seems to hold a CA back, tests of the link find that out on connections of their own. */
 #include "server/peer/peer_internal.h"
 
 #include "base/array.h"
+#include "base/text.h"
 
 #define ABSENCE_LONGEST (5 * MINUTE) /* after this, even the peer's last certificate is refused */
-#define REDIAL_PAUSE    (15 * SECOND)
 
-void peer_trust_note(struct peer *peer, enum peer_role role, struct transport *transport)
+void peer_trust_note_test(struct peer *peer, enum peer_role role, struct transport *transport)
 {
-    trust_peer_note(&peer->certificates[role].last, transport);
-    peer->certificates[role].connected_at = clock_monotonic();
+    struct peer_certificates *known = &peer->certificates;
+    trust_peer_note(&known->last[role], transport);
+    known->are_one |= trust_peer_equal(&known->last[PEER_AS_SERVER], &known->last[PEER_AS_CLIENT]);
 }
 
-static enum trust_reason reason_for(const struct peer *peer, enum peer_role role)
+void peer_trust_note_stream(struct peer *peer, enum peer_role role, struct transport *transport)
 {
-    const struct peers_config *config = &peer->peers->config;
-    return trust_reason_for(config->tls[role], &peer->certificates[role].last);
+    struct peer_certificates *known = &peer->certificates;
+    if (role == PEER_AS_CLIENT) known->are_one = false; /* it may have restarted with other flags */
+    known->connected_at = clock_monotonic();
+    trust_peer_deinit(&known->last[role]);
+    peer_trust_note_test(peer, role, transport);
 }
 
-bool peer_trust_wants_test(const struct peer *peer)
+static bool counts(const struct peer *peer, enum peer_role role)
 {
-    return reason_for(peer, PEER_AS_SERVER) != TRUST_IN_FILE;
+    return role == PEER_AS_SERVER || !peer->certificates.are_one;
 }
 
-/* A peer usually renews both of its certificates together. So that the link breaks only once, this waits for that and for
- * the own certificate, and ends both streams. */
-static void make_redial(struct peer *peer, int64_t now)
+bool peer_trust_holds_back(const struct peer *peer, enum peer_role role)
 {
-    if (peer->writers[PEER_STREAM_MESSAGE].exchange == NULL || now < peer->next_redial_at) return;
-    if (reason_for(peer, PEER_AS_CLIENT) != TRUST_FOR_PEER || peer_trust_wants_test(peer)) return;
-    peer->next_redial_at = now + REDIAL_PAUSE;
-    for (size_t i = 0; i < PEER_STREAMS; i++)
-        if (peer->writers[i].exchange != NULL) http_abort(peer->writers[i].exchange);
+    const struct tls *tls = peer->peers->config.tls[role];
+    return counts(peer, role) && trust_reason_for(tls, &peer->certificates.last[role]) != TRUST_IN_FILE;
+}
+
+void peer_trust_on_test(struct peers *peers, struct http_exchange *exchange)
+{
+    struct bytes from, unused;
+    uint64_t id;
+    if (!http_request_header(exchange, PEER_TEST_HEADER, &from) || !text_parse_hex(from, &id)) return;
+    struct peer *peer = peers_find(peers, id);
+    if (peer == NULL) return;
+
+    peer_trust_note_test(peer, PEER_AS_CLIENT, http_exchange_transport(exchange));
+    peer->link_state.handshake.is_owed |= http_request_header(exchange, PEER_TEST_BACK_HEADER, &unused);
+}
+
+struct sightings {
+    struct trust_peer *items; /* owned */
+    size_t count;
+};
+
+static void add_stream(struct sightings *sightings, struct transport *transport)
+{
+    struct trust_peer stream = {.use = TRUST_ON_STREAM};
+    trust_peer_note(&stream, transport);
+    if (stream.shown != NULL) ARRAY_ADD(sightings->items, sightings->count, stream);
+}
+
+static void add_peer(struct sightings *sightings, struct peer *peer, int64_t now)
+{
+    size_t before = sightings->count;
+    for (size_t i = 0; i < PEER_STREAMS; i++) {
+        if (peer->readers[i].attached)
+            add_stream(sightings, http1_client_transport(peer->readers[i].request));
+        if (peer->writers[i].exchange != NULL)
+            add_stream(sightings, http_exchange_transport(peer->writers[i].exchange));
+    }
+
+    struct peer_certificates *known = &peer->certificates;
+    enum trust_use use = sightings->count > before ? TRUST_OF_CONNECTED : TRUST_OF_ABSENT;
+    if (use == TRUST_OF_CONNECTED) known->connected_at = now;
+    if (now - known->connected_at > ABSENCE_LONGEST) peer_trust_forget(peer);
+    for (enum peer_role role = 0; role < PEER_ROLES; role++)
+        if (counts(peer, role) && known->last[role].shown != NULL)
+            ARRAY_ADD(sightings->items, sightings->count, trust_peer_copy(&known->last[role], use));
 }
 
 void peer_trust_update(struct peers *peers, int64_t now)
 {
-    struct trust_peer *known = NULL;
-    size_t count = 0;
+    struct sightings sightings = {0};
     struct peer *peer;
-    LIST_FOREACH (peer, &peers->list, link) {
-        const bool is_connected[PEER_ROLES] = {[PEER_AS_SERVER] = peer->readers[PEER_STREAM_MESSAGE].attached,
-                                               [PEER_AS_CLIENT] =
-                                                   peer->writers[PEER_STREAM_MESSAGE].exchange != NULL};
-        for (size_t role = 0; role < PEER_ROLES; role++) {
-            struct peer_certificate *certificate = &peer->certificates[role];
-            certificate->last.is_connected = is_connected[role];
-            if (is_connected[role]) certificate->connected_at = now;
-            if (now - certificate->connected_at > ABSENCE_LONGEST) trust_peer_deinit(&certificate->last);
-            if (certificate->last.shown != NULL) ARRAY_ADD(known, count, certificate->last);
-        }
-    }
-    for (size_t role = 0; role < PEER_ROLES; role++) trust_set_peers(peers->config.tls[role], known, count);
-    free(known);
+    LIST_FOREACH (peer, &peers->list, link) add_peer(&sightings, peer, now);
+    for (size_t role = 0; role < PEER_ROLES; role++)
+        trust_set_peers(peers->config.tls[role], sightings.items, sightings.count);
 
-    LIST_FOREACH (peer, &peers->list, link) make_redial(peer, now);
+    for (size_t i = 0; i < sightings.count; i++) trust_peer_deinit(&sightings.items[i]);
+    free(sightings.items);
 }
 
 void peer_trust_forget(struct peer *peer)
 {
-    for (size_t role = 0; role < PEER_ROLES; role++) trust_peer_deinit(&peer->certificates[role].last);
+    for (size_t role = 0; role < PEER_ROLES; role++) trust_peer_deinit(&peer->certificates.last[role]);
+    peer->certificates.are_one = false;
 }

@@ -106,7 +106,8 @@ struct http1_client_request *http1_client_request(struct http1_client *client,
 void *http1_client_request_context(const struct http1_client_request *request);
 /* The response's status; 0 before it arrives. */
 int http1_client_request_status(const struct http1_client_request *request);
-/* The connection on which the response arrives. Call it in on_response. */
+/* The connection on which the response arrives. Call it in on_response or on_done, where it may be
+ * closed already, or NULL. */
 struct transport *http1_client_transport(const struct http1_client_request *request);
 /* The dates of the server's certificate; 0 on a plain-text connection. Call it in
  * on_response. */

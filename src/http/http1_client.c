@@ -47,9 +47,10 @@ struct http1_client {
     struct transport_connect *dialing;
     struct tunnel *tunnel; /* that is being opened */
     struct transport *transport;
-    bool open;     /* the transport is open and in use */
-    bool opened;   /* the current transport has completed its handshake */
-    size_t served; /* number of responses on this connection */
+    struct transport *closed; /* the last one, while its requests are told that it has closed */
+    bool open;                /* the transport is open and in use */
+    bool opened;              /* the current transport has completed its handshake */
+    size_t served;            /* number of responses on this connection */
     TAILQ_HEAD(request_queue, http1_client_request) queue; /* the first request is the current one */
     struct loop_deferred work;
     llhttp_t parser;
@@ -319,11 +320,9 @@ static void connect_failed(struct http1_client *client, const struct error *erro
     while ((request = TAILQ_FIRST(&client->queue)) != NULL) request_done(request, error);
 }
 
-static void on_close(void *context, const struct error *error)
+static void end_requests(struct http1_client *client, const struct error *error)
 {
-    struct http1_client *client = context;
     bool was_open = client->open;
-    client->transport = NULL;
     if (!client->opened && !client->freed) {
         struct error *end = error == NULL ? error_new(ERROR_UNAVAILABLE, "EOF") : NULL;
         connect_failed(client, error == NULL ? end : error);
@@ -349,6 +348,15 @@ static void on_close(void *context, const struct error *error)
     }
     client->served = 0;
     work_later(client);
+}
+
+static void on_close(void *context, const struct error *error)
+{
+    struct http1_client *client = context;
+    client->closed = client->transport;
+    client->transport = NULL;
+    end_requests(client, error);
+    client->closed = NULL;
 }
 
 static const struct transport_handler client_transport_handler = {
@@ -604,7 +612,8 @@ int http1_client_request_status(const struct http1_client_request *request)
 
 struct transport *http1_client_transport(const struct http1_client_request *request)
 {
-    return request->client->transport;
+    const struct http1_client *client = request->client;
+    return client->transport != NULL ? client->transport : client->closed;
 }
 
 struct validity http1_client_certificate_validity(const struct http1_client_request *request)

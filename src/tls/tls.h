@@ -7,8 +7,9 @@
  * The files with the certificate, its key, the trusted authorities and the revocation list are checked for
  * changes at each handshake (tls_files.h). Decisions and error texts match etcd, that is, Go's crypto/tls.
  *
- * When a CA is retired (trusted_set.h), the connections that it has admitted are closed within a few seconds. For that,
- * the owner must have the files looked at about once a second, by tls_refresh or tls_visit_files.
+ * When a CA is retired (trusted_set.h), the connections that it has admitted are closed within a few seconds, except
+ * those of other members (TRUST_ON_STREAM). For that, the owner must have the files looked at about once a second, by
+ * tls_refresh or tls_visit_files.
  *
  * Handshakes: the server allocates state only when the first byte arrives, so a silent connection costs no
  * more than a plain one. Only a few CPU-intensive steps run per turn of the loop, so that a flood of handshakes does not

@@ -588,12 +588,23 @@ uint64_t tls_authorities_retirements(void)
     return retirements;
 }
 
+static bool is_on_stream(const struct trusted_inputs *inputs, const X509 *certificate)
+{
+    for (size_t i = 0; i < inputs->peer_count; i++) {
+        const struct trust_peer *peer = &inputs->peers[i];
+        if (peer->use == TRUST_ON_STREAM && X509_cmp(sk_X509_value(peer->shown, 0), certificate) == 0)
+            return true;
+    }
+    return false;
+}
+
 bool tls_authorities_have_retired(struct tls_authorities_file *authorities, uint64_t id,
                                   const STACK_OF(X509) * shown)
 {
     pthread_mutex_lock(&authorities->lock);
-    bool is_in_doubt =
-        authorities->shrunk_at == 0 && trusted_set_reason(&authorities->set, id) >= TRUST_FOR_ABSENT_PEER;
+    bool is_in_doubt = authorities->shrunk_at == 0 &&
+                       trusted_set_reason(&authorities->set, id) >= TRUST_FOR_ABSENT_PEER &&
+                       !is_on_stream(&authorities->inputs, sk_X509_value(shown, 0));
     STACK_OF(X509) *trusted =
         is_in_doubt ? trusted_set_for(&authorities->set, sk_X509_value(shown, 0)) : NULL;
     pthread_mutex_unlock(&authorities->lock);
@@ -607,12 +618,9 @@ bool tls_authorities_have_retired(struct tls_authorities_file *authorities, uint
 static bool has_peers(const struct trusted_inputs *inputs, const struct trust_peer *peers, size_t count)
 {
     if (inputs->peer_count != count) return false;
-    for (size_t i = 0; i < count; i++) {
-        if (inputs->peers[i].is_connected != peers[i].is_connected) return false;
-        if (X509_cmp(sk_X509_value(inputs->peers[i].shown, 0), sk_X509_value(peers[i].shown, 0)) != 0)
+    for (size_t i = 0; i < count; i++)
+        if (inputs->peers[i].use != peers[i].use || !trust_peer_equal(&inputs->peers[i], &peers[i]))
             return false;
-        if (sk_X509_num(inputs->peers[i].shown) != sk_X509_num(peers[i].shown)) return false;
-    }
     return true;
 }
 
@@ -624,10 +632,10 @@ void tls_authorities_set_peers(struct tls_authorities_file *authorities, const s
     if (!has_peers(inputs, peers, count)) {
         drop_peers(inputs);
         for (size_t i = 0; i < count; i++)
-            ARRAY_ADD(inputs->peers, inputs->peer_count,
-                      (struct trust_peer){X509_chain_up_ref(peers[i].shown), peers[i].is_connected});
+            ARRAY_ADD(inputs->peers, inputs->peer_count, trust_peer_copy(&peers[i], peers[i].use));
         /* Peers can only hold on to a CA, and never bring one in. */
         if (trusted_set_keeps_any(&authorities->set)) update_set(authorities);
+        retirements++; /* a stream may have ended that has kept other connections open */
     }
     pthread_mutex_unlock(&authorities->lock);
 }

@@ -97,8 +97,9 @@ void tls_authorities_leave(struct tls_authorities_file *authorities, size_t tick
 
 /* A number that grows whenever tls_authorities_have_retired may have a new answer, for any file. */
 uint64_t tls_authorities_retirements(void);
-/* Whether certificates that the authority `id` has admitted are no longer trusted. A file that is half written lacks
- * CAs for a moment, so this is said only when the loss has lasted for two seconds. */
+/* Whether to close a connection that the authority `id` has admitted: its certificate is no longer trusted, and is not
+ * that of a member's stream. A file that is half written lacks CAs for a moment, so this is said only when the loss has
+ * lasted for two seconds. */
 bool tls_authorities_have_retired(struct tls_authorities_file *authorities, uint64_t id,
                                   const STACK_OF(X509) * shown);
 

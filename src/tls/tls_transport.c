@@ -718,8 +718,9 @@ struct trust_path trust_path_of_peer(struct transport *transport)
 void trust_peer_note(struct trust_peer *peer, struct transport *transport)
 {
     STACK_OF(X509) *shown = handshake_of(transport)->shown;
+    if (shown == NULL) return;
     sk_X509_pop_free(peer->shown, X509_free);
-    peer->shown = shown == NULL ? NULL : X509_chain_up_ref(shown);
+    peer->shown = X509_chain_up_ref(shown);
 }
 
 static struct transport *transport_new(struct tls *tls, enum tls_alpn alpn, struct transport *inner,

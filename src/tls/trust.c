@@ -119,6 +119,19 @@ static bool has_file(const struct tls *tls)
     return tls != NULL && tls->authorities != NULL;
 }
 
+struct trust_peer trust_peer_copy(const struct trust_peer *peer, enum trust_use use)
+{
+    return (struct trust_peer){X509_chain_up_ref(peer->shown), use};
+}
+
+bool trust_peer_equal(const struct trust_peer *a, const struct trust_peer *b)
+{
+    if (a->shown == NULL || sk_X509_num(a->shown) != sk_X509_num(b->shown)) return false;
+    for (int i = 0; i < sk_X509_num(a->shown); i++)
+        if (X509_cmp(sk_X509_value(a->shown, i), sk_X509_value(b->shown, i)) != 0) return false;
+    return true;
+}
+
 void trust_peer_deinit(struct trust_peer *peer)
 {
     sk_X509_pop_free(peer->shown, X509_free);

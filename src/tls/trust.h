@@ -58,14 +58,25 @@ struct trust_path trust_path_of_peer(struct transport *transport);
 
 /* ---- CAs that have left the file. These functions never wait for a disk, and `tls` may be NULL. ---- */
 
-/* What is known about the certificate of another member. Zero-initialised means nothing. */
-struct trust_peer {
-    struct stack_st_X509 *shown; /* the last one that was accepted, and its intermediates */
-    bool is_connected;
+enum trust_use {
+    TRUST_OF_ABSENT,    /* the newest certificate that is known of a peer that is not connected */
+    TRUST_OF_CONNECTED, /* likewise, of one that is */
+    TRUST_ON_STREAM,    /* an open stream was made with it. It keeps no CA, but its connections stay open */
 };
 
-/* Replaces `shown` by what the other side of this transport has shown. On the transport's loop. */
+/* What is known about the certificate of another member. Zero-initialised means nothing. */
+struct trust_peer {
+    struct stack_st_X509 *shown; /* with its intermediates */
+    enum trust_use use;
+};
+
+/* Replaces `shown` by what the other side of this transport has shown, if that has led to a trusted CA. On the
+ * transport's loop; the transport may be NULL. */
 void trust_peer_note(struct trust_peer *peer, struct transport *transport);
+/* `peer` must have a certificate. Deinitialise the copy. */
+struct trust_peer trust_peer_copy(const struct trust_peer *peer, enum trust_use use);
+/* Whether both have the same certificate and intermediates. */
+bool trust_peer_equal(const struct trust_peer *a, const struct trust_peer *b);
 /* Leaves it zero. */
 void trust_peer_deinit(struct trust_peer *peer);
 /* Replaces the peers whose needs count. They are copied. */

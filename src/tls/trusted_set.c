@@ -75,11 +75,12 @@ bool trusted_set_update(struct trusted_set *set, const struct trusted_inputs *in
 
     keep_for(set, &before, inputs->file, inputs->own, TRUST_FOR_OWN);
     for (size_t i = 0; i < inputs->peer_count; i++)
-        if (inputs->peers[i].is_connected)
+        if (inputs->peers[i].use == TRUST_OF_CONNECTED)
             keep_for(set, &before, inputs->file, inputs->peers[i].shown, TRUST_FOR_PEER);
     for (size_t i = 0; i < inputs->peer_count; i++) {
         const struct trust_peer *peer = &inputs->peers[i];
-        if (!peer->is_connected && keep_for(set, &before, inputs->file, peer->shown, TRUST_FOR_ABSENT_PEER))
+        if (peer->use == TRUST_OF_ABSENT &&
+            keep_for(set, &before, inputs->file, peer->shown, TRUST_FOR_ABSENT_PEER))
             X509_add_cert(set->awaited, sk_X509_value(peer->shown, 0), X509_ADD_FLAG_UP_REF);
     }
 

@@ -4,7 +4,7 @@
  * the file is therefore kept while a certificate is known to need it, that is, while the file alone would refuse
  *
  *   - the port's own certificate, or
- *   - the certificate that a connected peer has shown.
+ *   - the certificate that a connected peer has shown last.
  *
  * Nobody knows what a peer needs that is not connected. For its sake the CA admits only the very certificate that this
  * peer has shown, which a thief of the CA's key cannot make.

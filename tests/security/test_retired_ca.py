@@ -174,11 +174,13 @@ def test_a_ca_is_kept_until_the_last_peer_is_renewed(sandbox, old, new, release)
     wait_for("the warning", lambda: re.search(r"evidence +m1: peer port: CA .* is needed by another member", diagnosis(first)))
     assert at_peer_port(first, third.security.server)
     first.ctl("member", "ok-to-stop", first.name, status=1)
+    connection = first.security.connect(first.peer_url, thief)
+    assert is_answered(connection)
 
     renew(third, new)
     for member in first, second:
         wait_for("the thief is refused", lambda member=member: not at_peer_port(member, thief))
-        member.wait_for_log(CLOSING)
+    wait_for("the thief's connection is closed", lambda: not is_answered(connection))
     wait_for("the end of the warning", lambda: "still trusted" not in diagnosis(first))
     for member in cluster:
         wait_for(f"{member} serves", member.serves)
@@ -219,6 +221,24 @@ def test_a_peers_client_certificate_counts_too(sandbox, old, new):
         wait_for(f"{member} serves", member.serves)
 
 
+def test_a_members_old_certificate_keeps_connections_open_only_as_long_as_its_streams(sandbox, old, new):
+    first, _, third = cluster = start_cluster(sandbox, old, new, [old, new])
+    stolen = Pair(str(sandbox.path("stolen")))
+    stolen.replace(third.security.server)
+    held, other = (first.security.connect(first.peer_url, pair) for pair in (stolen, old.issue("thief", names=HERE)))
+    assert is_answered(held) and is_answered(other)
+    for member in cluster:
+        renew(member, new)
+    first.security.trust(new)
+    wait_for("the other connection is closed", lambda: not is_answered(other))
+    assert is_answered(held)
+    assert not at_peer_port(first, stolen)
+
+    third.stop()
+    third.start()
+    wait_for("the connection is closed", lambda: not is_answered(held))
+
+
 def test_a_file_that_came_first_does_not_split_the_cluster(sandbox, old, new):
     cluster = start_cluster(sandbox, old, new, [old])
     thief = old.issue("thief", names=HERE)
@@ -244,7 +264,7 @@ def test_an_orderly_replacement_ends_healthy_and_without_an_election(sandbox, ol
         member.security.trust(new)
     cluster[0].ctl("cert", "status")
     for member in cluster:
-        member.wait_for_log(CLOSING)
+        member.wait_for_log("only the CAs in the CA file are trusted again", times=2)
     said = wait_for("all is well", lambda: (said := diagnosis(cluster[0])).startswith("HEALTHY") and said)
     assert "TLS failed" not in said
     assert cluster.leader().status().raftTerm == term

@@ -300,12 +300,18 @@ static const struct step {
 
 static void tell_of_peers(const struct world *world)
 {
-    struct trust_peer known[PEERS];
+    struct trust_peer known[PEERS + CAS];
     size_t count = 0;
+    /* What a stream was made with never admits a new connection. */
+    for (enum ca ca = 0; ca < CAS; ca++) {
+        known[count] = (struct trust_peer){sk_X509_new_null(), TRUST_ON_STREAM};
+        X509_add_cert(known[count++].shown, pairs[ca][FIRST_PEER].certificate, X509_ADD_FLAG_UP_REF);
+    }
     for (size_t i = 0; i < PEERS; i++) {
         const struct peer *peer = &world->peers[i];
         if (peer->knowledge == UNKNOWN) continue;
-        known[count] = (struct trust_peer){sk_X509_new_null(), peer->knowledge == KNOWN};
+        known[count] = (struct trust_peer){sk_X509_new_null(),
+                                           peer->knowledge == KNOWN ? TRUST_OF_CONNECTED : TRUST_OF_ABSENT};
         X509_add_cert(known[count++].shown, pairs[peer->has_shown][i].certificate, X509_ADD_FLAG_UP_REF);
     }
     trust_set_peers(world->member, known, count);
