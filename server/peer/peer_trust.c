@@ -64,8 +64,9 @@ static void add_stream(struct sightings *sightings, struct transport *transport)
 
 static void add_peer(struct sightings *sightings, struct peer *peer, int64_t now)
 {
-    size_t before = sightings->count;
+    bool is_heard = false; /* the kernel of a frozen peer still takes what is written to it */
     for (size_t i = 0; i < PEER_STREAMS; i++) {
+        is_heard |= peer->readers[i].attached;
         if (peer->readers[i].attached)
             add_stream(sightings, http1_client_transport(peer->readers[i].request));
         if (peer->writers[i].exchange != NULL)
@@ -73,7 +74,7 @@ static void add_peer(struct sightings *sightings, struct peer *peer, int64_t now
     }
 
     struct peer_certificates *known = &peer->certificates;
-    enum trust_use use = sightings->count > before ? TRUST_OF_CONNECTED : TRUST_OF_ABSENT;
+    enum trust_use use = is_heard ? TRUST_OF_CONNECTED : TRUST_OF_ABSENT;
     if (use == TRUST_OF_CONNECTED) known->connected_at = now;
     if (now - known->connected_at > ABSENCE_LONGEST) peer_trust_forget(peer);
     for (enum peer_role role = 0; role < PEER_ROLES; role++)

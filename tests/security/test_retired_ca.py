@@ -186,10 +186,11 @@ def test_a_ca_is_kept_until_the_last_peer_is_renewed(sandbox, old, new, release)
         wait_for(f"{member} serves", member.serves)
 
 
-def test_for_a_peer_that_is_down_only_its_own_certificate_is_admitted(sandbox, old, new):
+@pytest.mark.parametrize("leave", ["kill", "freeze"])
+def test_for_a_peer_that_is_away_only_its_own_certificate_is_admitted(sandbox, old, new, leave):
     first, second, third = cluster = start_cluster(sandbox, old, new, [old, new])
     thief = old.issue("thief", names=HERE)
-    third.kill()
+    getattr(third, leave)()
     for member in first, second:
         member.security.trust(new)
         renew(member, new)
@@ -197,6 +198,7 @@ def test_for_a_peer_that_is_down_only_its_own_certificate_is_admitted(sandbox, o
         wait_for("the thief is refused", lambda member=member: not at_peer_port(member, thief))
     wait_for("the warning", lambda: "a member that is not connected" in diagnosis(first))
 
+    third.kill()
     third.start().kill()
     cluster.remove(third, on=first, member_id=next(one.ID for one in first.client.member_list_().members if one.name == third.name))
     wait_for("it is refused", lambda: not at_peer_port(first, third.security.server))
