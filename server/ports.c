@@ -8,6 +8,7 @@
 #include "base/log_code.h"
 #include "net/address.h"
 #include "server/process/descriptors.h"
+#include "server/rules/rules.h"
 #include "server/startup.h"
 
 #include <errno.h>
@@ -243,6 +244,7 @@ static void open_ports(struct loop *loop, struct loop_task *task)
 
 void ports_serve_clients(struct server *server)
 {
+    rules_watch_authentication(server->metrics.rules);
     for (size_t i = 0; i < server->io_count; i++) {
         server->io[i].open.run = open_ports;
         loop_post(server->io[i].loop, &server->io[i].open);

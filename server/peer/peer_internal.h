@@ -62,8 +62,6 @@ enum {
 /* Not in etcd. In the same response: the member serves this path. The value "0" says that it has nothing to send. */
 #define PEER_RULES_PATH   "/members/rules"
 #define PEER_RULES_HEADER "x-rules"
-/* Not in etcd, 0.6.0 or 0.7.0. In the same response: the member follows rules/consent.h. */
-#define PEER_CONSENT_HEADER "x-rules-consent"
 /* Not in etcd. In the request that tests a link: the sender's ID in hex, and its wish for a test in return. */
 #define PEER_TEST_HEADER      "x-link-test"
 #define PEER_TEST_BACK_HEADER "x-link-test-back"
@@ -209,9 +207,8 @@ struct peer {
         int64_t connected_at; /* when a stream was last seen open */
     } certificates;
     struct {
-        bool are_taken, are_checked, has_failed;
-        int64_t in_step_since, in_step_at; /* see watch_step; 0: it is not */
-        int64_t contested_since;           /* its news deserve to be overruled; 0: they do not */
+        bool are_taken, has_failed;
+        bool are_doubted; /* its last news were, and that has been logged */
         struct http1_client *client;
     } rules;
     struct http1_client *forward_clients[PEER_FORWARD_CLIENTS]; /* filled from the start */

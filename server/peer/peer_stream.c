@@ -69,7 +69,6 @@ void peer_writer_attach(struct peer_writer *writer, struct http_exchange *exchan
     http_add_header(exchange, PEER_REPORTS_HEADER, "1");
     http_add_header(exchange, PEER_RULES_HEADER,
                     peers->config.rules != NULL && rules_have_news(peers->config.rules) ? "1" : "0");
-    http_add_header(exchange, PEER_CONSENT_HEADER, "1");
     char timeout[PEER_ID_SIZE];
     snprintf(timeout, sizeof(timeout), "%" PRIx64, (uint64_t)(peers->config.election_timeout / MILLISECOND));
     http_add_header(exchange, PEER_ELECTION_HEADER, timeout);
@@ -242,7 +241,6 @@ static void on_response(struct http1_client_request *request, int status, const 
     if (status == 200 && !foreign) {
         peer->takes_renewals = http_find_header(headers, count, PEER_RENEWALS_HEADER, &unused);
         peer->rules.are_taken = http_find_header(headers, count, PEER_RULES_HEADER, &rules);
-        peer->rules.are_checked = http_find_header(headers, count, PEER_CONSENT_HEADER, &unused);
         peer_trust_note_stream(peer, PEER_AS_SERVER, http1_client_transport(request));
         reader_attached(reader);
         peer_report_greeting(peer, election_timeout_in(headers, count),

@@ -63,24 +63,43 @@ static uint64_t database_size(const struct rules *rules)
     return (uint64_t)metric_gauge_read(&engine_node_metrics(rules->engine)->db_size);
 }
 
-static struct error *change(struct rules *rules, const struct rules_request *request, struct arena *arena)
+static struct error *edit(struct rules *rules, struct registers *registers,
+                          const struct rules_request *request, struct arena *arena)
 {
-    int64_t now = clock_monotonic();
     const void *message = request->message;
-    struct registers *registers = request->consent == CONSENT_FINAL
-                                      ? &rules->book.shared
-                                      : rulebook_provisional(&rules->book, request->basis, now);
     switch (request->method) {
     case API_METHOD_RULE_SET:
         return set_rule(rules, registers, message, arena);
     case API_METHOD_RULE_REMOVE:
         return remove_rule(rules, registers, message, arena);
-    case API_METHOD_SETTING_SET:
-        return overrides_set(rules->overrides, message, database_size(rules), registers, arena);
     default:
-        assert(request->method == API_METHOD_RULE_MERGE);
-        return registers_merge(registers, ((const Cetcdpb__RuleMergeRequest *)message)->registers, now);
+        assert(request->method == API_METHOD_SETTING_SET);
+        return overrides_set(rules->overrides, message, database_size(rules), registers, arena);
     }
+}
+
+/* The caller only carries the news, so its login does not vouch for the inherited changes among them. */
+static struct error *merge(struct rulebook *book, const struct rules_request *request, int64_t now)
+{
+    const Cetcdpb__Registers *news = ((const Cetcdpb__RuleMergeRequest *)request->message)->registers;
+    if (request->consent == CONSENT_FINAL) return rulebook_hear(book, news, !request->basis.is_enabled, now);
+    const Cetcdpb__Registers *checked = rulebook_checked_part(news);
+    return checked == NULL ? NULL
+                           : registers_merge(rulebook_provisional(book, request->basis, now), checked, now);
+}
+
+static struct error *change(struct rules *rules, const struct rules_request *request, struct arena *arena)
+{
+    struct rulebook *book = &rules->book;
+    int64_t now = clock_monotonic();
+    if (request->method == API_METHOD_RULE_MERGE) return merge(book, request, now);
+    if (request->consent != CONSENT_FINAL)
+        return edit(rules, rulebook_provisional(book, request->basis, now), request, arena);
+
+    const Cetcdpb__Registers *before = registers_to_message(&book->shared, now, arena);
+    TRY(edit(rules, &book->shared, request, arena));
+    rulebook_confirm(book, before, now);
+    return NULL;
 }
 
 static Cetcdpb__RuleStatus *status_of(const struct rules *rules, struct active_rule *active,
@@ -109,7 +128,7 @@ static void list(const struct rules *rules, struct buf *out, struct arena *arena
     Cetcdpb__RulesResponse response = CETCDPB__RULES_RESPONSE__INIT;
     for (size_t i = 0; i < rules->count; i++)
         ARRAY_ADD_IN(arena, response.rules, response.n_rules, status_of(rules, rules->active[i], arena));
-    response.registers = registers_to_message(&rules->book.shared, clock_monotonic(), arena);
+    response.registers = rulebook_tell(&rules->book, clock_monotonic(), arena);
     response.takes_narrow_rules = true;
     response.unsaved = rules->file.saved_version != rulebook_version(&rules->book);
     response.is_provisional = rules->book.has_provisional;
@@ -123,6 +142,10 @@ static void list(const struct rules *rules, struct buf *out, struct arena *arena
     else if (response.is_provisional)
         response.problem =
             arena_strdup(arena, "its latest changes are provisional until it reaches a quorum");
+    else if (rules_have_authentication(rules) && rulebook_withholds(&rules->book))
+        response.problem =
+            arena_strdup(arena, "it follows changes that an earlier release has accepted, but does "
+                                "not pass them on; repeat or undo them");
     message_pack(out, &response.base);
 }
 
@@ -177,7 +200,7 @@ static Cetcdpb__Share *share_of(const struct active_rule *active, struct arena *
 void rules_tell(struct rules *rules, Cetcdpb__RuleNews *news, struct arena *arena)
 {
     pthread_mutex_lock(&rules->lock);
-    news->registers = registers_to_message(&rules->book.shared, clock_monotonic(), arena);
+    news->registers = rulebook_tell(&rules->book, clock_monotonic(), arena);
     for (size_t i = 0; i < rules->count; i++)
         if (rules->active[i]->rule->action == RULE_CAP && rules->active[i]->rule->prefix.len == 0)
             ARRAY_ADD_IN(arena, news->shares, news->n_shares, share_of(rules->active[i], arena));
@@ -192,22 +215,12 @@ bool rules_have_news(struct rules *rules)
     return has_news;
 }
 
-void rules_were_taken(struct rules *rules)
-{
-    pthread_mutex_lock(&rules->lock);
-    bool was_unchecked = rules->book.shared.is_unchecked;
-    registers_set_checked(&rules->book.shared);
-    pthread_mutex_unlock(&rules->lock);
-    if (was_unchecked) rules_wake(rules);
-}
-
 bool rules_doubt(struct rules *rules, const Cetcdpb__RuleNews *news)
 {
-    if (news->registers == NULL || news->registers->is_checked) return false;
     pthread_mutex_lock(&rules->lock);
-    bool would_change = registers_would_change(&rules->book.shared, news->registers);
+    bool doubts = rulebook_doubts(&rules->book, news->registers);
     pthread_mutex_unlock(&rules->lock);
-    return would_change;
+    return doubts;
 }
 
 /* A new member takes the place of the one that has been silent longest. */
@@ -234,18 +247,12 @@ static void hear_share(struct rules *rules, uint64_t member_id, const Cetcdpb__S
         place->held.of[measure] = rule_find_amount(share->held, share->n_held, measure, 0);
 }
 
-struct error *rules_hear(struct rules *rules, const Cetcdpb__RuleNews *news, enum consent_verdict verdict)
+struct error *rules_hear(struct rules *rules, const Cetcdpb__RuleNews *news, bool is_open)
 {
-    struct registers *shared = &rules->book.shared;
-    assert(verdict != CONSENT_WAIT);
     pthread_mutex_lock(&rules->lock);
-    uint64_t version = shared->version;
-    /* A mark comes from its member's own configuration, not from a client. */
-    struct error *error =
-        verdict == CONSENT_TAKE
-            ? registers_merge(shared, news->registers, clock_monotonic())
-            : registers_overrule(shared, news->registers, OVERRIDES_MARKS, clock_monotonic());
-    bool has_changed = shared->version != version;
+    uint64_t version = rulebook_version(&rules->book);
+    struct error *error = rulebook_hear(&rules->book, news->registers, is_open, clock_monotonic());
+    bool has_changed = rulebook_version(&rules->book) != version;
     for (size_t i = 0; error == NULL && i < news->n_shares; i++)
         hear_share(rules, news->member_id, news->shares[i]);
     pthread_mutex_unlock(&rules->lock);

@@ -1,6 +1,7 @@
 #include "server/rules/rules_internal.h"
 
 #include "api/message.h"
+#include "auth/store.h"
 #include "base/array.h"
 #include "base/container.h"
 #include "base/log_code.h"
@@ -148,6 +149,20 @@ static void log_effects(const struct rules *rules, struct active_rule *active, i
              refuses ? LOG_CODE_RULE_REFUSES : LOG_CODE_RULE_DELAYS);
 }
 
+/* A member that joins begins without authentication, which says nothing of its cluster. */
+static void note_users(struct rules *rules, struct node *node)
+{
+    if (!node_knows_its_users(node)) return;
+    rules->has_seen_users = true;
+    if (auth_is_enabled(node_auth(node))) return;
+
+    /* This alone is no reason to replace a file that could not be read. */
+    bool keeps_file =
+        rules->file.problem != NULL && rules->file.saved_version == rulebook_version(&rules->book);
+    rulebook_note_open(&rules->book);
+    if (keeps_file) rules->file.saved_version = rulebook_version(&rules->book);
+}
+
 void rules_refresh(struct rules *rules, struct node *node)
 {
     struct active_rule **before = rules->active;
@@ -155,6 +170,7 @@ void rules_refresh(struct rules *rules, struct node *node)
     uint64_t last_serial = rules->last_serial;
 
     pthread_mutex_lock(&rules->lock);
+    note_users(rules, node);
     rulebook_update(&rules->book, clock_monotonic());
     bool has_changed = rules->active_version != rulebook_version(&rules->book);
     if (has_changed) {
@@ -198,7 +214,21 @@ bool rules_are_active(const struct rules *rules)
     return atomic_load_explicit(&rules->are_active, memory_order_relaxed);
 }
 
-/* ---- provisional changes ---- */
+/* ---- changes that wait for current users ---- */
+
+bool rules_have_authentication(const struct rules *rules)
+{
+    return metric_gauge_read(&engine_node_metrics(rules->engine)->auth_enabled) != 0;
+}
+
+void rules_watch_authentication(struct rules *rules)
+{
+    pthread_mutex_lock(&rules->lock);
+    bool is_settled = rules->book.was_open && !rulebook_has_inherited(&rules->book);
+    bool is_news = !rules->has_seen_users || (!rules_have_authentication(rules) && !is_settled);
+    pthread_mutex_unlock(&rules->lock);
+    if (is_news) rules_wake(rules);
+}
 
 void rules_settle(struct rules *rules, struct auth_state current)
 {
@@ -235,13 +265,14 @@ static void on_tick(struct loop *loop, struct loop_timer *timer)
     struct rules *rules = CONTAINER(timer, struct rules, tick);
     if (rules->is_stopped) return;
     pthread_mutex_lock(&rules->lock);
-    bool has_provisional = rules->book.has_provisional;
-    bool has_work = has_provisional || rules->count > rules->built_in_count;
+    bool may_settle = rules->book.has_provisional ||
+                      (!rules_have_authentication(rules) && rulebook_has_inherited(&rules->book));
+    bool has_work = may_settle || rules->count > rules->built_in_count;
     for (size_t i = 0; i < rules->book.shared.count; i++)
         has_work |= rules->book.shared.values[i].expires_at != REGISTERS_NEVER;
     pthread_mutex_unlock(&rules->lock);
 
-    if (has_provisional && !rules->is_querying && auth_query_is_promising(rules->engine)) {
+    if (may_settle && !rules->is_querying && auth_query_is_promising(rules->engine)) {
         rules->is_querying = true;
         auth_query_start(&rules->query, rules->engine, loop, on_queried);
     }
@@ -296,10 +327,17 @@ void rules_start(struct rules *rules, struct engine *engine, const char *folder,
 {
     uint64_t writer = (uint64_t)clock_wall(); /* in case the kernel has no random numbers yet */
     (void)!getrandom(&writer, sizeof(writer), GRND_NONBLOCK);
-    rules->book.shared = (struct registers){.cluster_id = cluster_id, .writer = writer};
+    rulebook_init(&rules->book, cluster_id, writer);
     rules->engine = engine;
     rules_file_load(rules, folder);
+
+    /* A mark comes from the member's own configuration, and so needs no consent. */
+    struct arena *arena = arena_new();
+    const Cetcdpb__Registers *before = registers_to_message(&rules->book.shared, clock_monotonic(), arena);
     overrides_mark_edits(rules->overrides, &rules->book.shared, member_id);
+    rulebook_confirm(&rules->book, before, clock_monotonic());
+    arena_free(arena);
+
     /* A start alone is no reason to replace a file that could not be read. */
     if (rules->file.problem != NULL) rules->file.saved_version = rulebook_version(&rules->book);
     on_tick(rules->config.loop, &rules->tick); /* so the node has the rules before its first request */

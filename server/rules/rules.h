@@ -73,14 +73,13 @@ bool rules_refuse_answer(struct rules *rules, uint64_t keys, uint64_t bytes);
 
 /* Whether there has ever been a rule or an override. */
 bool rules_have_news(struct rules *rules);
+/* Notices that authentication is off. Call it before the first client is served, and then about once a second. */
+void rules_watch_authentication(struct rules *rules);
 /* Fills in registers and shares. */
 void rules_tell(struct rules *rules, Cetcdpb__RuleNews *news, struct arena *arena);
-/* Another member has taken this one's news, so they count as checked from now on. */
-void rules_were_taken(struct rules *rules);
-/* Whether the news are unchecked and would change something, so that consent_to_news must decide. */
+/* As rulebook_doubts and rulebook_hear (rules/rulebook.h). */
 bool rules_doubt(struct rules *rules, const Cetcdpb__RuleNews *news);
-/* Takes or overrules the news of another member. */
-struct error *rules_hear(struct rules *rules, const Cetcdpb__RuleNews *news, enum consent_verdict verdict)
+struct error *rules_hear(struct rules *rules, const Cetcdpb__RuleNews *news, bool is_open)
     __attribute__((warn_unused_result));
 
 #endif

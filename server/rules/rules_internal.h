@@ -94,6 +94,7 @@ struct rules {
 
     pthread_mutex_t lock;
     struct rulebook book;
+    bool has_seen_users; /* the node has known them once */
     struct active_rule **active;
     size_t count;
     LIST_HEAD(, rate_limit) streams;
@@ -114,7 +115,7 @@ struct rules {
     struct loop_task wake;
     atomic_bool is_wake_posted;
     bool is_stopped;
-    struct auth_query query; /* for the provisional changes */
+    struct auth_query query; /* for the provisional and inherited changes */
     bool is_querying;
 };
 
@@ -134,9 +135,11 @@ struct attempt {
 
 /* Makes the active rules those of the registers, and measures the caps. Node thread. */
 void rules_refresh(struct rules *rules, struct node *node);
+/* By this member's own users. Any thread. */
+bool rules_have_authentication(const struct rules *rules);
 /* The registers have changed. Any thread. */
 void rules_wake(struct rules *rules);
-/* Shares or drops the provisional changes, given the current users. Any thread, without the lock. */
+/* As rulebook_settle. Any thread, without the lock. */
 void rules_settle(struct rules *rules, struct auth_state current);
 /* Both return NULL if the rule is gone. */
 struct active_rule *rules_find(const struct rules *rules, uint64_t serial);

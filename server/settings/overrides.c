@@ -73,7 +73,7 @@ static struct options options_with(const struct options *own, const struct overr
 
 /* ---- edits of the members' own configurations ---- */
 
-#define MARK_PREFIX OVERRIDES_MARKS "%s/"
+#define MARK_PREFIX "edited/%s/"
 
 static const char *own_mark(const struct overrides *overrides, const struct changeable *changeable)
 {

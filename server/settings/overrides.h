@@ -16,8 +16,6 @@
 #include "rules/registers.h"
 #include "server/options/options.h"
 
-#define OVERRIDES_MARKS "edited/" /* how the names of all marks begin */
-
 struct overrides;
 
 /* Borrows both. `own` is what the member was started with. */

@@ -300,32 +300,35 @@ static void bring(struct shell *shell, struct broadcast *members, size_t from, s
 {
     Cetcdpb__RuleMergeRequest merge = CETCDPB__RULE_MERGE_REQUEST__INIT;
     merge.registers = response_at(members, from)->registers;
-    if (from == to || !rule_may_carry(merge.registers, response_at(members, to))) return;
+    if (from == to) return;
     struct client_error *error = rule_ask_one(shell, members, to, CLIENT_RULE_MERGE, &merge.base);
     if (error != NULL)
         rule_warn(shell, rule_member_name(members, to), "did not take the others' overrides", error->message);
     client_error_free(error);
 }
 
-/* The member at which to make a change: if possible, one whose changes all others take. */
-static size_t choose_origin(const struct broadcast *members)
+static bool has_settings(const Cetcdpb__RulesResponse *response, const Cetcdpb__RulesResponse *rehearsed,
+                         const Cetcdpb__SettingSetRequest *request)
 {
-    for (size_t i = 0; i < members->count; i++) {
-        const Cetcdpb__RulesResponse *response = response_at(members, i);
-        if (!response->lacks_leader && response->registers != NULL && response->registers->is_checked)
-            return i;
+    for (size_t i = 0; i < request->n_changes; i++) {
+        const Cetcdpb__SettingStatus *found = setting_find(response, request->changes[i]->name),
+                                     *wanted = setting_find(rehearsed, request->changes[i]->name);
+        if (found == NULL || wanted == NULL) continue;
+        if (found->source != wanted->source || strcmp(found->value, wanted->value) != 0) return false;
     }
-    return 0;
+    return true;
 }
 
-/* Brings a change to another member. If it cannot be carried there, it is made again. */
+/* Brings a change to another member. It is made again only if it is provisional, and so cannot be carried, or if
+ * that member has an override that the origin did not get. */
 static void spread(struct shell *shell, struct broadcast *members, size_t origin, size_t to,
-                   const Cetcdpb__SettingSetRequest *request)
+                   const Cetcdpb__SettingSetRequest *request, const Cetcdpb__RulesResponse *rehearsed)
 {
-    const Cetcdpb__RulesResponse *made = response_at(members, origin);
-    if (!made->is_provisional && rule_may_carry(made->registers, response_at(members, to))) {
+    if (!response_at(members, origin)->is_provisional) {
         bring(shell, members, origin, to);
-        return;
+        client_error_free(rule_ask_one(shell, members, to, CLIENT_SETTING_LIST, EMPTY_REQUEST));
+        const Cetcdpb__RulesResponse *result = response_at(members, to);
+        if (result->is_provisional || has_settings(result, rehearsed, request)) return;
     }
     struct client_error *error = rule_ask_one(shell, members, to, CLIENT_SETTING_SET, &request->base);
     if (error != NULL)
@@ -347,13 +350,15 @@ static int run_change(struct shell *shell, const struct invocation *line)
     }
 
     /* A change replaces only the overrides that its member has seen. */
-    size_t origin = choose_origin(&members);
+    size_t origin = rule_choose_origin(&members);
+    const Cetcdpb__RulesResponse **rehearsed = arena_alloc(shell->arena, members.count * sizeof(void *));
+    for (size_t i = 0; i < members.count; i++) rehearsed[i] = response_at(&members, i);
     for (size_t i = 0; i < members.count; i++) bring(shell, &members, i, origin);
     struct client_error *error = rule_ask_one(shell, &members, origin, CLIENT_SETTING_SET, &request.base);
     if (error != NULL)
         return fail_at(shell, rule_member_name(&members, origin), "did not confirm the change", error);
     for (size_t i = 0; i < members.count; i++)
-        if (i != origin) spread(shell, &members, origin, i, &request);
+        if (i != origin) spread(shell, &members, origin, i, &request, rehearsed[i]);
 
     rule_wait_until_saved(shell, &members);
     for (size_t i = 0; i < members.count; i++) {

@@ -6,6 +6,7 @@
 #include "base/cstring.h"
 #include "base/duration.h"
 #include "base/quantity.h"
+#include "rules/rulebook.h"
 #include "shell/commands/commands.h"
 
 #define SAVE_TIME  (2 * SECOND)
@@ -103,10 +104,13 @@ void rule_wait_until_saved(struct shell *shell, struct broadcast *members)
 
 /* ---- changing ---- */
 
-bool rule_may_carry(const Cetcdpb__Registers *registers, const Cetcdpb__RulesResponse *to)
+size_t rule_choose_origin(const struct broadcast *members)
 {
-    if (registers == NULL || to->registers == NULL) return false;
-    return registers->is_checked || !to->registers->is_checked;
+    for (size_t i = 0; i < members->count; i++) {
+        const Cetcdpb__RulesResponse *response = members->responses[i];
+        if (!response->lacks_leader && rulebook_checked_part(response->registers) != NULL) return i;
+    }
+    return 0;
 }
 
 struct change {
@@ -123,33 +127,37 @@ static bool has_change(const struct broadcast *members, size_t member, const str
     return found != NULL && rule_is_same(found->rule, change->rule);
 }
 
-/* `news` is what the last member knew after the change, or NULL. A member may know a rule of this name that the
- * earlier ones did not. The change is then made again. */
+/* `made` is the response of the last member that has made the change, or NULL. Carrying its edit over is better than
+ * making another one, which a later removal might not see. But a provisional edit is not among the registers, and a
+ * member may have a rule of this name that the others lack. */
 static struct client_error *change_member(struct shell *shell, struct broadcast *members, size_t member,
-                                          const struct change *change, Cetcdpb__Registers **news)
+                                          const struct change *change, const Cetcdpb__RulesResponse **made)
 {
-    Cetcdpb__RuleMergeRequest merge = CETCDPB__RULE_MERGE_REQUEST__INIT;
-    struct client_error *error = NULL;
-    merge.registers = *news;
-    bool carries = rule_may_carry(*news, members->responses[member]);
-    if (carries) error = rule_ask_one(shell, members, member, CLIENT_RULE_MERGE, &merge.base);
-    /* A provisional change is not among the news. */
-    carries &= !((Cetcdpb__RulesResponse *)members->responses[member])->is_provisional;
-    bool is_first_set = !carries && change->rule != NULL; /* the same rule again gets a new expiry */
-    if (error != NULL || (!is_first_set && has_change(members, member, change))) return error;
+    if (*made != NULL) {
+        Cetcdpb__RuleMergeRequest merge = CETCDPB__RULE_MERGE_REQUEST__INIT;
+        merge.registers = (*made)->registers;
+        struct client_error *error = rule_ask_one(shell, members, member, CLIENT_RULE_MERGE, &merge.base);
+        if (error != NULL) return error;
+    }
+    bool is_carried = *made != NULL && !(*made)->is_provisional;
+    bool is_first_set = !is_carried && change->rule != NULL; /* the same rule again gets a new expiry */
+    if (!is_first_set && has_change(members, member, change)) return NULL;
 
-    error = rule_ask_one(shell, members, member, change->rpc, change->request);
-    if (error == NULL) *news = ((Cetcdpb__RulesResponse *)members->responses[member])->registers;
+    struct client_error *error = rule_ask_one(shell, members, member, change->rpc, change->request);
+    const Cetcdpb__RulesResponse *response = members->responses[member];
+    if (error == NULL && !(is_carried && response->is_provisional)) *made = response;
     return error;
 }
 
 /* Succeeds if any member has made the change, because that one passes it on. */
 static int change_members(struct shell *shell, struct broadcast *members, const struct change *change)
 {
-    Cetcdpb__Registers *news = NULL;
+    const Cetcdpb__RulesResponse *made = NULL;
     struct buf done = {0};
-    for (size_t i = 0; i < members->count; i++) {
-        struct client_error *error = change_member(shell, members, i, change, &news);
+    size_t origin = rule_choose_origin(members);
+    for (size_t turn = 0; turn < members->count; turn++) {
+        size_t i = (origin + turn) % members->count;
+        struct client_error *error = change_member(shell, members, i, change, &made);
         if (error == NULL) {
             buf_printf(&done, "%s%s", done.size > 0 ? ", " : "", rule_member_name(members, i));
             continue;
@@ -158,7 +166,7 @@ static int change_members(struct shell *shell, struct broadcast *members, const 
         client_error_free(error);
     }
     const char *names = arena_take_text(shell->arena, &done);
-    if (news == NULL) return shell_fail(shell, SHELL_FAILED, "no member has confirmed the change");
+    if (made == NULL) return shell_fail(shell, SHELL_FAILED, "no member has confirmed the change");
 
     rule_wait_until_saved(shell, members);
     warn_of_members(shell, members);

@@ -15,9 +15,8 @@ int rule_ask_members(struct shell *shell, const struct invocation *line, enum cl
                      struct broadcast *members);
 struct client_error *rule_ask_one(struct shell *shell, struct broadcast *members, size_t member,
                                   enum client_rpc rpc, const ProtobufCMessage *request);
-/* Whether etcdctl may carry registers to a member. Unchecked ones may have changes that were not permitted
- * (rules/consent.h), and the operator's login must not vouch for those. */
-bool rule_may_carry(const Cetcdpb__Registers *registers, const Cetcdpb__RulesResponse *to);
+/* The member at which to make a change: if possible, one that has a quorum and whose changes all others take. */
+size_t rule_choose_origin(const struct broadcast *members);
 void rule_wait_until_saved(struct shell *shell, struct broadcast *members);
 void rule_warn(struct shell *shell, const char *member, const char *what, const char *why);
 const char *rule_name_at(const struct broadcast *members, const char *endpoint);

@@ -3,7 +3,6 @@
 #include "api/message.h"
 #include "base/array.h"
 #include "base/crc32c.h"
-#include "base/cstring.h"
 #include "base/duration.h"
 #include "base/number.h"
 
@@ -173,12 +172,6 @@ void registers_set_note(struct registers *registers, const char *note)
     registers->version++;
 }
 
-void registers_set_checked(struct registers *registers)
-{
-    registers->version += registers->is_unchecked;
-    registers->is_unchecked = false;
-}
-
 uint64_t registers_milliseconds_left(int64_t expires_at, int64_t now)
 {
     if (expires_at == REGISTERS_NEVER) return 0;
@@ -199,7 +192,6 @@ Cetcdpb__Registers *registers_to_message(const struct registers *registers, int6
 {
     Cetcdpb__Registers *message = (void *)message_new(&cetcdpb__registers__descriptor, arena);
     message->cluster_id = registers->cluster_id;
-    message->is_checked = !registers->is_unchecked;
     for (size_t i = 0; i < registers->seen_count; i++) {
         Cetcdpb__Writer *writer = (void *)message_new(&cetcdpb__writer__descriptor, arena);
         writer->last = register_edit_to_message(registers->seen[i].last, arena);
@@ -300,34 +292,42 @@ bool registers_would_change(const struct registers *registers, const Cetcdpb__Re
     return false;
 }
 
-static void undo_merge(struct registers *registers, const Cetcdpb__Registers *before, const char *spared,
-                       int64_t now)
+static bool has_other_values(const Cetcdpb__Registers *one, const Cetcdpb__Registers *other, const char *name)
+{
+    for (size_t i = 0; i < one->n_registers; i++) {
+        const Cetcdpb__Register *value = one->registers[i];
+        if (strcmp(value->name, name) == 0 && other_value(other, edit_of(value->edit)) == NULL) return true;
+    }
+    return false;
+}
+
+/* Having seen an edit means having seen all earlier ones of its writer, so their values must come along. */
+static void merge_writer(struct registers *registers, const Cetcdpb__Registers *other,
+                         const Cetcdpb__Writer *writer, int64_t now)
+{
+    for (size_t i = 0; i < other->n_registers; i++) {
+        const Cetcdpb__Register *one = other->registers[i];
+        if (one->edit->writer != writer->last->writer || has_seen(registers, edit_of(one->edit))) continue;
+        insert(registers, one->name, message_bytes(one->value), edit_of(one->edit),
+               expiry_after(one->milliseconds_left, now));
+    }
+    see(registers, edit_of(writer->last), writer->rank);
+}
+
+void registers_merge_change(struct registers *registers, const Cetcdpb__Registers *before,
+                            const Cetcdpb__Registers *after, int64_t now)
 {
     for (size_t i = registers->count; i-- > 0;) {
         const struct register_value *value = &registers->values[i];
-        if (other_value(before, value->edit) == NULL && !string_starts_with(value->name, spared))
+        if (!was_removed_by(after, value->edit)) continue;
+        if (has_other_values(before, after, value->name) || has_other_values(after, before, value->name))
             drop(registers, i);
     }
 
-    /* A removed edit stays removed everywhere, so the value that counted comes back as a new one. */
-    for (size_t i = 0; i < before->n_registers; i++) {
-        const Cetcdpb__Register *one = before->registers[i];
-        if (i > 0 && strcmp(before->registers[i - 1]->name, one->name) == 0) continue;
-        const struct register_value *left = registers_find(registers, one->name);
-        if (left == NULL || !register_edit_equal(left->edit, edit_of(one->edit)))
-            registers_set(registers, one->name, message_bytes(one->value), one->milliseconds_left, now);
-    }
-}
-
-struct error *registers_overrule(struct registers *registers, const Cetcdpb__Registers *other,
-                                 const char *spared, int64_t now)
-{
-    struct arena *arena = arena_new();
-    const Cetcdpb__Registers *before = registers_to_message(registers, now, arena);
-    struct error *error = registers_merge(registers, other, now);
-    if (error == NULL) undo_merge(registers, before, spared, now);
-    arena_free(arena);
-    return error;
+    for (size_t i = 0; i < after->n_seen; i++)
+        if (!other_has_seen(before, edit_of(after->seen[i]->last)))
+            merge_writer(registers, after, after->seen[i], now);
+    forget_early_writers(registers);
 }
 
 /* ---- the file ---- */
@@ -368,7 +368,6 @@ struct error *registers_merge_file(struct registers *registers, struct bytes fil
     struct error *error = is_empty ? NULL : registers_merge(registers, other, now - (wall - saved_at));
     if (error == NULL && other->cluster_id == registers->cluster_id) {
         registers_set_note(registers, other->note);
-        registers->is_unchecked |= !is_empty && !other->is_checked;
         buf_clear(&registers->annex);
         buf_append_bytes(&registers->annex, message_bytes(other->annex));
     }

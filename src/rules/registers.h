@@ -54,10 +54,9 @@ struct registers {
             rank; /* the number of that edit, or a later one from when a value of this writer was removed */
     } * seen;
     size_t seen_count;
-    struct buf note;   /* a text that is kept in this copy's file, but does not travel */
-    struct buf annex;  /* bytes that are kept in the same way; changing them does not change the version */
-    bool is_unchecked; /* it was read from the file of a release that did not ask for consent (consent.h) */
-    uint64_t version;  /* grows whenever this copy changes */
+    struct buf note;  /* a text that is kept in this copy's file, but does not travel */
+    struct buf annex; /* bytes that are kept in the same way; changing them does not change the version */
+    uint64_t version; /* grows whenever this copy changes */
 };
 
 void registers_deinit(struct registers *registers);
@@ -70,7 +69,6 @@ void registers_set(struct registers *registers, const char *name, struct bytes v
 void registers_remove(struct registers *registers, const char *name);
 void registers_expire(struct registers *registers, int64_t now);
 void registers_set_note(struct registers *registers, const char *note);
-void registers_set_checked(struct registers *registers);
 /* At least 1, or 0 if it does not expire. */
 uint64_t registers_milliseconds_left(int64_t expires_at, int64_t now);
 
@@ -83,10 +81,9 @@ struct error *registers_merge(struct registers *registers, const Cetcdpb__Regist
     __attribute__((warn_unused_result));
 /* Whether the other copy has an edit or a removal that this one lacks. False if a merge would fail. */
 bool registers_would_change(const struct registers *registers, const Cetcdpb__Registers *other);
-/* Like a merge, followed by edits that undo it. So the other copy loses its changes when it merges this one. Only new
- * values whose names begin with `spared` stay. */
-struct error *registers_overrule(struct registers *registers, const Cetcdpb__Registers *other,
-                                 const char *spared, int64_t now) __attribute__((warn_unused_result));
+/* Takes what has changed in another copy between two of its states, and leaves out what that copy had before. */
+void registers_merge_change(struct registers *registers, const Cetcdpb__Registers *before,
+                            const Cetcdpb__Registers *after, int64_t now);
 
 /* ---- the file ----
  *

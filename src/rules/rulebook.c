@@ -4,6 +4,9 @@
 
 #include <assert.h>
 
+/* Marks news that are checked as a whole. It is the note, since an earlier etcdctl carries no field that it lacks. */
+#define ALL_CHECKED "checked"
+
 static bool is_basis(const struct rulebook *book, struct auth_state state)
 {
     return book->basis.is_enabled == state.is_enabled && book->basis.revision == state.revision;
@@ -37,8 +40,23 @@ static bool merge(struct registers *into, const struct registers *from, int64_t 
     return is_merged;
 }
 
+static bool has_more(const struct registers *one, const struct registers *other)
+{
+    struct arena *arena = arena_new();
+    bool would_change = registers_would_change(other, registers_to_message(one, 0, arena));
+    arena_free(arena);
+    return would_change;
+}
+
+void rulebook_init(struct rulebook *book, uint64_t cluster_id, uint64_t writer)
+{
+    *book = (struct rulebook){.checked.cluster_id = cluster_id,
+                              .shared = {.cluster_id = cluster_id, .writer = writer}};
+}
+
 void rulebook_deinit(struct rulebook *book)
 {
+    registers_deinit(&book->checked);
     end_provisional(book);
     registers_deinit(&book->shared);
 }
@@ -50,7 +68,36 @@ const struct registers *rulebook_in_force(const struct rulebook *book)
 
 uint64_t rulebook_version(const struct rulebook *book)
 {
-    return book->shared.version + book->provisional.version + book->ended_versions;
+    uint64_t of_copies = book->checked.version + book->shared.version + book->provisional.version;
+    return of_copies + book->ended_versions + book->was_open;
+}
+
+bool rulebook_has_inherited(const struct rulebook *book)
+{
+    return has_more(&book->shared, &book->checked);
+}
+
+bool rulebook_withholds(const struct rulebook *book)
+{
+    if (!book->was_open) return false;
+    if (book->shared.count != book->checked.count) return true;
+    for (size_t i = 0; i < book->shared.count; i++)
+        if (!register_edit_equal(book->shared.values[i].edit, book->checked.values[i].edit)) return true;
+    return false;
+}
+
+void rulebook_note_open(struct rulebook *book)
+{
+    book->was_open = true;
+}
+
+/* ---- changes at this member ---- */
+
+void rulebook_confirm(struct rulebook *book, const Cetcdpb__Registers *before, int64_t now)
+{
+    struct arena *arena = arena_new();
+    registers_merge_change(&book->checked, before, registers_to_message(&book->shared, now, arena), now);
+    arena_free(arena);
 }
 
 struct registers *rulebook_provisional(struct rulebook *book, struct auth_state basis, int64_t now)
@@ -63,40 +110,104 @@ struct registers *rulebook_provisional(struct rulebook *book, struct auth_state 
 
 void rulebook_update(struct rulebook *book, int64_t now)
 {
+    registers_expire(&book->checked, now);
     registers_expire(&book->shared, now);
     if (!book->has_provisional) return;
 
-    struct arena *arena = arena_new();
     registers_expire(&book->provisional, now);
     bool follows = merge(&book->provisional, &book->shared, now);
-    if (!follows ||
-        !registers_would_change(&book->shared, registers_to_message(&book->provisional, now, arena)))
-        end_provisional(book);
-    arena_free(arena);
+    if (!follows || !has_more(&book->provisional, &book->shared)) end_provisional(book);
 }
 
 bool rulebook_settle(struct rulebook *book, struct auth_state current, int64_t now)
 {
-    if (!book->has_provisional) return true;
-    bool is_kept = is_basis(book, current) && merge(&book->shared, &book->provisional, now);
-    end_provisional(book);
+    bool is_kept = true;
+    if (book->has_provisional) {
+        struct arena *arena = arena_new();
+        const Cetcdpb__Registers *before = registers_to_message(&book->shared, now, arena);
+        is_kept = is_basis(book, current) && merge(&book->shared, &book->provisional, now);
+        rulebook_confirm(book, before, now);
+        end_provisional(book);
+        arena_free(arena);
+    }
+
+    if (!current.is_enabled) {
+        rulebook_note_open(book);
+        merge(&book->checked, &book->shared, now);
+    }
     return is_kept;
 }
 
-/* ---- the file: that of the shared copy, with a cetcdpb.Provisional as its annex ---- */
+/* ---- other members ---- */
+
+Cetcdpb__Registers *rulebook_tell(const struct rulebook *book, int64_t now, struct arena *arena)
+{
+    Cetcdpb__Registers *checked = registers_to_message(&book->checked, now, arena);
+    if (book->was_open || !rulebook_has_inherited(book)) {
+        checked->note = arena_strdup(arena, ALL_CHECKED);
+        return checked;
+    }
+
+    Cetcdpb__Registers *news = registers_to_message(&book->shared, now, arena);
+    news->checked = checked;
+    return news;
+}
+
+const Cetcdpb__Registers *rulebook_checked_part(const Cetcdpb__Registers *news)
+{
+    if (news == NULL) return NULL;
+    return strcmp(news->note, ALL_CHECKED) == 0 ? news : news->checked;
+}
+
+struct error *rulebook_hear(struct rulebook *book, const Cetcdpb__Registers *news, bool is_open, int64_t now)
+{
+    if (news == NULL) return error_new(ERROR_INVALID, "the content is missing");
+    if (is_open || !book->was_open) TRY(registers_merge(&book->shared, news, now));
+
+    const Cetcdpb__Registers *checked = is_open ? news : rulebook_checked_part(news);
+    if (checked == NULL) return NULL;
+    TRY(registers_merge(&book->shared, checked, now));
+    return registers_merge(&book->checked, checked, now);
+}
+
+bool rulebook_doubts(const struct rulebook *book, const Cetcdpb__Registers *news)
+{
+    if (!book->was_open || news == NULL || !registers_would_change(&book->shared, news)) return false;
+
+    struct registers after = {.cluster_id = book->shared.cluster_id};
+    merge(&after, &book->shared, 0);
+    error_free(registers_merge(&after, rulebook_checked_part(news), 0));
+    bool has_inherited = registers_would_change(&after, news);
+    registers_deinit(&after);
+    return has_inherited;
+}
+
+/* ---- the file: that of the shared copy, with a cetcdpb.Annex ---- */
+
+static ProtobufCBinaryData file_of(const struct registers *registers, int64_t now, int64_t wall,
+                                   struct arena *arena)
+{
+    struct buf file = {0};
+    registers_encode_file(registers, now, wall, &file);
+    return message_binary(arena_take_bytes(arena, &file));
+}
 
 void rulebook_encode_file(struct rulebook *book, int64_t now, int64_t wall, struct buf *out)
 {
-    buf_clear(&book->shared.annex);
+    struct arena *arena = arena_new();
+    Cetcdpb__Annex annex = CETCDPB__ANNEX__INIT;
+    annex.was_open = book->was_open;
+    annex.checked = file_of(&book->checked, now, wall, arena);
     if (book->has_provisional) {
-        Cetcdpb__Provisional annex = CETCDPB__PROVISIONAL__INIT;
-        registers_encode_file(&book->provisional, now, wall, out);
         annex.has_authentication = book->basis.is_enabled;
         annex.auth_revision = book->basis.revision;
-        annex.file = message_binary(buf_bytes(out));
-        message_pack(&book->shared.annex, &annex.base);
+        annex.provisional = file_of(&book->provisional, now, wall, arena);
     }
+
+    buf_clear(&book->shared.annex);
+    message_pack(&book->shared.annex, &annex.base);
     registers_encode_file(&book->shared, now, wall, out);
+    arena_free(arena);
 }
 
 struct error *rulebook_read_file(struct rulebook *book, struct bytes file, int64_t now, int64_t wall)
@@ -105,11 +216,15 @@ struct error *rulebook_read_file(struct rulebook *book, struct bytes file, int64
     if (book->shared.annex.size == 0) return NULL;
 
     struct arena *arena = arena_new();
-    const Cetcdpb__Provisional *annex = (void *)message_unpack(&cetcdpb__provisional__descriptor,
-                                                               buf_bytes(&book->shared.annex), arena, NULL);
+    const Cetcdpb__Annex *annex =
+        (void *)message_unpack(&cetcdpb__annex__descriptor, buf_bytes(&book->shared.annex), arena, NULL);
     if (annex != NULL) {
+        book->was_open = annex->was_open;
+        error_free(registers_merge_file(&book->checked, message_bytes(annex->checked), now, wall));
+    }
+    if (annex != NULL && annex->provisional.len > 0) {
         begin_provisional(book, (struct auth_state){annex->has_authentication, annex->auth_revision});
-        error_free(registers_merge_file(&book->provisional, message_bytes(annex->file), now, wall));
+        error_free(registers_merge_file(&book->provisional, message_bytes(annex->provisional), now, wall));
         rulebook_update(book, now);
     }
     arena_free(arena);

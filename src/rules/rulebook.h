@@ -1,11 +1,19 @@
-/* rulebook: a member's rules and overrides, with the provisional changes kept apart from those that it shares.
+/* rulebook: a member's rules and overrides, kept apart by what is known of the permission for each change.
  *
- *     other members ◀──▶ shared ──▶ provisional ◀── callers with provisional consent (consent.h)
- *                          ▲            │
- *                          └────────────┘ rulebook_settle, if the users and roles have not changed
+ *     checked ──▶ shared ──▶ provisional        each copy of the registers also has the changes of the one before
  *
- * `provisional` is a second copy of the registers. It follows `shared`, but never leaves this member. So dropping it
- * undoes the provisional changes, including removals, without a trace.
+ * `checked` has the changes with final consent (consent.h). Every member takes them from every other.
+ *
+ * `shared` adds the *inherited* changes: those in the file or the news of 0.6.0 and 0.7.0, which asked no quorum and
+ * recorded no author. No member deletes them, and passing them on does not make them checked. They become checked
+ * when a quorum confirms that authentication is off, because anybody may then make them. Otherwise it depends on
+ * whether the member *was open*: whether it has ever had authentication off, from its upgrade on.
+ *
+ *   - If so, it or another member may have missed `auth enable`. It neither takes nor offers inherited changes.
+ *   - If not, it has no sign of that, and exchanges them as the earlier releases do.
+ *
+ * `provisional` adds the changes with provisional consent, and never leaves this member. So dropping it undoes them,
+ * including removals, without a trace.
  *
  * `now` is as in registers.h. One thread at a time may use a rulebook.
  */
@@ -15,31 +23,50 @@
 #include "rules/consent.h"
 #include "rules/registers.h"
 
-/* Set the ids of `shared`, and leave the rest zero. Callers may read all fields. */
+/* Callers may read all fields. */
 struct rulebook {
-    struct registers shared, provisional;
+    struct registers checked, shared, provisional;
+    bool was_open;
     bool has_provisional;
     struct auth_state basis; /* the users and roles that have allowed the provisional changes */
     uint64_t ended_versions; /* of earlier provisional copies */
 };
 
+void rulebook_init(struct rulebook *book, uint64_t cluster_id, uint64_t writer);
 void rulebook_deinit(struct rulebook *book);
 
 /* What counts at this member. */
 const struct registers *rulebook_in_force(const struct rulebook *book);
-/* Grows whenever either copy changes. */
+/* Grows whenever anything changes. */
 uint64_t rulebook_version(const struct rulebook *book);
+bool rulebook_has_inherited(const struct rulebook *book);
+/* Whether inherited changes that it does not offer still make a difference here. */
+bool rulebook_withholds(const struct rulebook *book);
+/* Call it when this member's own users say that authentication is off. */
+void rulebook_note_open(struct rulebook *book);
 
+/* Make a change with final consent in `shared`, and then call this with the state from before. */
+void rulebook_confirm(struct rulebook *book, const Cetcdpb__Registers *before, int64_t now);
 /* Returns the copy in which to make a provisional change that `basis` allows. Earlier provisional changes with another
  * basis are dropped. Call rulebook_update afterwards. */
 struct registers *rulebook_provisional(struct rulebook *book, struct auth_state basis, int64_t now);
-/* Call it after a change to either copy, and from time to time: it also removes the values that have expired. */
+/* Call it after a change to any copy, and from time to time: it also removes the values that have expired. */
 void rulebook_update(struct rulebook *book, int64_t now);
-/* Takes the current users and roles. If they are the basis, the provisional changes become shared; otherwise they are
+/* Takes the current users and roles. If they are the basis, the provisional changes become checked; otherwise they are
  * dropped. Returns false if any were dropped. */
 bool rulebook_settle(struct rulebook *book, struct auth_state current, int64_t now);
 
-/* Like those of registers.h. A release that lacks provisional changes reads only the shared copy. */
+/* What to tell another member, directly or through etcdctl. */
+Cetcdpb__Registers *rulebook_tell(const struct rulebook *book, int64_t now, struct arena *arena);
+/* NULL: the news are missing, or come from 0.6.0 or 0.7.0. */
+const Cetcdpb__Registers *rulebook_checked_part(const Cetcdpb__Registers *news);
+/* Takes what another member tells. `is_open`: a quorum has confirmed since then that authentication is off. */
+struct error *rulebook_hear(struct rulebook *book, const Cetcdpb__Registers *news, bool is_open, int64_t now)
+    __attribute__((warn_unused_result));
+/* Whether the news have inherited changes that this member takes only with `is_open`. */
+bool rulebook_doubts(const struct rulebook *book, const Cetcdpb__Registers *news);
+
+/* Like those of registers.h. 0.6.0 and 0.7.0 read only the shared copy. */
 void rulebook_encode_file(struct rulebook *book, int64_t now, int64_t wall, struct buf *out);
 struct error *rulebook_read_file(struct rulebook *book, struct bytes file, int64_t now, int64_t wall)
     __attribute__((warn_unused_result));

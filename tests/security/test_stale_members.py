@@ -3,8 +3,9 @@ import json
 
 import pytest
 from harness import users
+from harness.certificates import Authority, Security
 from harness.client import grpc, rpc
-from harness.programs import OURS, RELEASES
+from harness.programs import ETCD35, OURS, RELEASES
 from harness.waiting import LIMIT, wait_for
 from harness.wire import message
 
@@ -99,26 +100,80 @@ def test_a_provisional_change_spreads_only_if_the_users_are_unchanged(sandbox, c
     assert not any(member.records("a setting is overridden") for member in cluster)
 
 
-@pytest.mark.soak
-@pytest.mark.parametrize("returns_as", [SEVENTH, OURS], ids=str)
-def test_what_a_stale_earlier_release_has_accepted_is_undone(sandbox, returns_as):
-    cluster = sandbox.cluster([OURS, OURS, SEVENTH], network=sandbox.network()).start()
-    first, second, stale = cluster
-    block(stale, "kept")
-    wait_for("all have the rule", lambda: all(rules_at(member) == {"kept"} for member in cluster))
-    users.enable(cut_off(cluster, stale))
-    block(stale, "anonymous")
-    stale.ctl("rule", "remove", "kept", "--cluster=false")
-    stale.ctl("config", "set", "log-level=warn", "--cluster=false")
+def test_a_rule_that_was_carried_to_a_member_without_a_quorum_stays_removed(sandbox):
+    network, authority = sandbox.network(), Authority(str(sandbox.path("ca")), "ca")
+    names = ",".join(f"IP:{network.prefix}.{host}" for host in range(1, 7))
+    security = Security(authority, authority.issue("server", names=names), authority.issue("root"))
+    cluster = sandbox.cluster(3, network=network, security=security).start()
+    first, _, stale = cluster
+    cluster.move_leader(first)
+    cluster.cut(stale)
+    wait_for("it has no leader", lambda: stale.status().leader == 0)
+    block(first, "incident", "--cluster=true")
+    assert rules_at(stale) == {"incident"}
 
-    first.ctl(ROOT, "config", "set", "auto-defrag-threshold=7", status=None)
     stale.stop()
-    stale.release = returns_as
+    first.ctl("rule", "remove", "incident", "--cluster=false")
     cluster.heal()
-    stale.spawn()
-    wait_for("they are undone", lambda: rules_at(stale, ROOT) == {"kept"})
-    assert all(overrides_at(member, ROOT) == {"auto-defrag-threshold"} for member in cluster)
-    assert not any('"name":"anonymous"' in member.log() for member in (first, second))
+    stale.start()
+    block(stale, "later")
+    wait_for("all agree", lambda: all(rules_at(member) == {"later"} for member in cluster))
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize("upgraded", ["while cut off", "after their return"])
+def test_what_stale_earlier_releases_have_accepted_stays_with_them(sandbox, upgraded):
+    cluster = sandbox.cluster([OURS] * 3 + [SEVENTH] * 2, network=sandbox.network()).start()
+    current, stale = cluster.members[:3], cluster.members[3:]
+    cluster.move_leader(current[0])
+    block(stale[0], "kept")
+    wait_for("all have the rule", lambda: all(rules_at(member) == {"kept"} for member in cluster))
+    for member in stale:
+        cluster.cut(member, current)
+    users.enable(current[0])
+    block(stale[0], "anonymous")
+    stale[0].ctl("rule", "remove", "kept", "--cluster=false")
+    stale[0].ctl("config", "set", "auto-defrag-threshold=7", "--cluster=false")
+    wait_for("both have the changes", lambda: overrides_at(stale[1]) == {"auto-defrag-threshold"})
+
+    if upgraded == "after their return":
+        cluster.heal()
+        current[0].wait_for_log("did not take over changes")
+        serving(stale[1])
+        serving(stale[0]).ctl(ROOT, "config", "set", "auto-defrag-min-bytes=7", release=SEVENTH, status=None)
+    for member in stale:
+        member.stop()
+        member.release = OURS
+        member.spawn()
+    cluster.heal()
+    for member in stale:
+        block(serving(member), member.name, ROOT)
+    later = {member.name for member in stale}
+    wait_for("root's rules arrive", lambda: all(rules_at(member, ROOT) == {"kept"} | later for member in current))
+    assert not any("auto-defrag-threshold" in overrides_at(member, ROOT) for member in current)
+    assert "anonymous" in rules_at(stale[0], ROOT)
+
+    current[0].ctl(ROOT, "rule", "remove", "anonymous")
+    current[0].ctl(ROOT, "config", "reset", "auto-defrag-threshold")
+    block(current[0], "kept", ROOT, "--cluster=true")
+    assert all(rules_at(member, ROOT) == {"kept"} | later for member in cluster)
+    assert not any("auto-defrag-threshold" in overrides_at(member, ROOT) for member in cluster)
+
+
+@pytest.mark.soak
+def test_the_rules_of_the_only_member_that_had_any_reach_all_in_an_upgrade(sandbox):
+    cluster = sandbox.cluster([SEVENTH, ETCD35, ETCD35]).start()
+    users.enable(cluster[0])
+    block(cluster[0], "kept", ROOT)
+    cluster[0].ctl(ROOT, "config", "set", "quota-backend-bytes=8GiB")
+    for member in cluster:
+        member.stop()
+        member.release = OURS
+        block(member.start(), member.name, ROOT)
+    names = {"kept", *(member.name for member in cluster)}
+    wait_for("all have the rules", lambda: all(rules_at(member, ROOT) == names for member in cluster))
+    assert all(overrides_at(member, ROOT) == {"quota-backend-bytes"} for member in cluster)
+    assert not any(member.records("did not take over") for member in cluster)
 
 
 @pytest.mark.soak
@@ -138,11 +193,14 @@ def test_rules_pass_through_a_rolling_upgrade_with_authentication(sandbox, earli
 
 
 @pytest.mark.soak
-def test_an_earlier_release_that_is_in_step_passes_its_changes_on(sandbox):
+def test_without_authentication_an_earlier_release_passes_its_changes_on(sandbox):
     cluster = sandbox.cluster([OURS, OURS, SEVENTH]).start()
-    users.enable(cluster[0])
+    block(cluster[2], "added")
+    wait_for("the rule arrives", lambda: rules_at(cluster[0]) == {"added"})
 
-    def arrives():
-        block(cluster[2], "added", ROOT)
-        return rules_at(cluster[0], ROOT) == {"added"}
-    wait_for("the rule arrives", arrives, pause=12)  # one that came too early is undone, and the five seconds begin anew
+
+@pytest.mark.soak
+def test_an_earlier_etcdctl_carries_a_checked_change(cluster):
+    users.enable(cluster[0])
+    done = cluster[0].ctl(ROOT, "config", "set", "auto-defrag-threshold=7", release=SEVENTH)
+    assert done.stdout.count("7 (override)") == 3
