@@ -8,6 +8,7 @@
  *     a learner with a name has them                 ─▶ promote it
  *     the old member is still there                  ─▶ have it stopped, and remove it
  */
+#include "api/response.h"
 #include "base/arena_text.h"
 #include "base/duration.h"
 #include "base/text.h"
@@ -29,6 +30,8 @@
 #define RETRY_DURATION (20 * SECOND)
 /* A member that runs reports to the others every second. */
 #define REPORT_OVERDUE (3 * SECOND)
+/* How long to wait for a leader that can tell whether a member works. */
+#define LEADER_PATIENCE (8 * SECOND)
 
 /* What distinguishes the three commands. */
 struct job {
@@ -117,33 +120,65 @@ static int check_quorum(struct replacement *replacement, const Etcdserverpb__Mem
                       answering, others, silent);
 }
 
-/* The member's last report, as a working voter has it. NULL: there is none, as with etcd. */
-static const Cetcdpb__Report *relayed_report(struct replacement *replacement, uint64_t id)
+enum condition { CONDITION_UNKNOWN, CONDITION_WORKS, CONDITION_LOST };
+
+/* What the leader's reports say of a member. Only a sign of life from the last `waited` nanoseconds proves that it works. */
+static enum condition condition_in(const Cetcdpb__ConditionsResponse *response, uint64_t id, int64_t waited)
 {
+    const Cetcdpb__Link *link = NULL;
+    for (size_t i = 0; response->report != NULL && i < response->report->n_links; i++)
+        if (response->report->links[i]->peer == id) link = response->report->links[i];
+    const Cetcdpb__Report *report = response->n_others > 0 ? response->others[0] : NULL;
+
+    int64_t silence;
+    if (report != NULL && report->age * MILLISECOND < REPORT_OVERDUE) {
+        if (!report->is_serving || report->is_stopping || report->last_words[0] != 0) return CONDITION_LOST;
+        if (report->is_fenced || report->fitness != CETCDPB__REPORT__FITNESS__FIT) return CONDITION_LOST;
+        silence = report->age * MILLISECOND;
+    } else if (link != NULL) { /* etcd sends no reports */
+        if (link->dial_error[0] != 0 && link->send_error[0] != 0) return CONDITION_LOST;
+        silence = link->silence * MILLISECOND;
+    } else {
+        return CONDITION_UNKNOWN;
+    }
+    if (silence >= REPORT_OVERDUE) return CONDITION_LOST;
+    return silence < waited ? CONDITION_WORKS : CONDITION_UNKNOWN;
+}
+
+static enum condition ask_leader(struct replacement *replacement, uint64_t id, int64_t waited)
+{
+    struct shell *shell = replacement->shell;
+    const char *endpoint = members_leader_endpoint(shell, replacement->endpoint);
+    const Etcdserverpb__StatusResponse *status;
+    struct client_error *error =
+        shell_call(shell, CLIENT_STATUS, EMPTY_REQUEST, SHELL_BOUNDED, endpoint, &status);
+    bool is_leader = error == NULL && status->leader == response_header(&status->base)->member_id;
+    client_error_free(error);
+    if (!is_leader) return CONDITION_UNKNOWN;
+
     Cetcdpb__ConditionsRequest request = CETCDPB__CONDITIONS_REQUEST__INIT;
     const Cetcdpb__ConditionsResponse *response;
     request.others = &id;
     request.n_others = 1;
-    struct client_error *error = shell_call(replacement->shell, CLIENT_CONDITIONS, &request.base,
-                                            SHELL_BOUNDED, replacement->endpoint, &response);
-    const Cetcdpb__Report *report = error == NULL && response->n_others > 0 ? response->others[0] : NULL;
+    error = shell_call(shell, CLIENT_CONDITIONS, &request.base, SHELL_BOUNDED, endpoint, &response);
+    if (error == NULL) return condition_in(response, id, waited);
+
+    /* etcd has no such call, so there the member's silence has to do. */
+    bool is_etcd = error->code == GRPC_UNIMPLEMENTED;
     client_error_free(error);
-    return report;
+    return is_etcd ? CONDITION_LOST : CONDITION_UNKNOWN;
 }
 
-/* Whether the member serves clients. A firewall may hide it from this host, so silence here does not mean that it is
- * down. It then counts as working if it tells the others so after this question was asked. */
-static bool is_working(struct replacement *replacement, const Etcdserverpb__Member *member)
+/* Whether the member serves clients. A broken link may hide it from this host or from any follower, but it cannot
+ * serve without the leader. So only the leader can tell that it is lost. */
+static enum condition condition_of(struct replacement *replacement, const Etcdserverpb__Member *member)
 {
-    if (members_endpoint(replacement->shell, member) != NULL) return true;
+    if (members_endpoint(replacement->shell, member) != NULL) return CONDITION_WORKS;
     for (int64_t asked = client_now();;) {
         int64_t waited = client_now() - asked;
-        const Cetcdpb__Report *report = relayed_report(replacement, member->id);
-        if (report == NULL || report->age * MILLISECOND >= REPORT_OVERDUE) return false;
-        if (!report->is_serving || report->is_stopping || report->last_words[0] != 0) return false;
-        if (report->is_fenced || report->fitness != CETCDPB__REPORT__FITNESS__FIT) return false;
-        if (report->age * MILLISECOND < waited) return true;
-        if (!shell_sleep(replacement->shell, POLL_INTERVAL)) return true;
+        enum condition condition = ask_leader(replacement, member->id, waited);
+        if (condition != CONDITION_UNKNOWN || waited >= LEADER_PATIENCE) return condition;
+        if (!shell_sleep(replacement->shell, POLL_INTERVAL)) return condition;
     }
 }
 
@@ -252,10 +287,18 @@ static int change(struct replacement *replacement, enum client_rpc rpc, const Pr
 
 /* Checks that a working member may be removed: --force must be given, and there must be no other learner. By
  * default a cluster allows only one learner, so the replacement could not be added. */
-static int check_may_remove_live(struct replacement *replacement, const Etcdserverpb__Member *member)
+static int check_may_remove_live(struct replacement *replacement, const Etcdserverpb__Member *member,
+                                 enum condition condition)
 {
     struct shell *shell = replacement->shell;
-    if (!flag_bool(&replacement->line->flags, "force"))
+    bool is_forced = flag_bool(&replacement->line->flags, "force");
+    if (!is_forced && condition == CONDITION_UNKNOWN)
+        return shell_fail(
+            shell, SHELL_FAILED,
+            "%s does not answer here, but the leader could not be asked whether it is lost. Add "
+            "the leader to --endpoints, or use --force",
+            members_title(shell, member));
+    if (!is_forced)
         return shell_fail(shell, SHELL_FAILED,
                           "%s is a voting member and is responding, so either it is healthy or it has "
                           "already been replaced. To replace it anyway, stop it or use --force, which fails "
@@ -291,7 +334,8 @@ static int make_room(struct replacement *replacement)
 {
     struct shell *shell = replacement->shell;
     const Etcdserverpb__Member *old = replacement->old;
-    bool is_live = is_working(replacement, old);
+    enum condition condition = condition_of(replacement, old);
+    bool is_live = condition != CONDITION_LOST;
     if (replacement->job == &moving && is_live)
         return shell_confirm(shell, "Add a new member, and then remove %s from the cluster?",
                              members_title(shell, old))
@@ -304,7 +348,7 @@ static int make_room(struct replacement *replacement)
                           members_title(shell, old));
 
     int status = check_quorum(replacement, old);
-    if (status == SHELL_OK && is_live) status = check_may_remove_live(replacement, old);
+    if (status == SHELL_OK && is_live) status = check_may_remove_live(replacement, old, condition);
     if (status != SHELL_OK) return status;
     if (!shell_confirm(shell, "Remove member %s from the cluster, and add it again?",
                        members_title(shell, old)))
@@ -318,7 +362,8 @@ static int wait_for_stop(struct replacement *replacement, bool *may_remove)
 {
     struct shell *shell = replacement->shell;
     for (bool has_printed = false;; has_printed = true) {
-        *may_remove = replacement->needs_subject || !is_working(replacement, replacement->old);
+        *may_remove =
+            replacement->needs_subject || condition_of(replacement, replacement->old) == CONDITION_LOST;
         if (*may_remove) return SHELL_OK;
         if (!has_printed)
             shell_print(shell,
@@ -509,7 +554,7 @@ static int proceed(struct replacement *replacement)
 static bool is_successor(struct replacement *replacement, const Etcdserverpb__Member *member)
 {
     return member->islearner && has_new_urls(replacement, member) &&
-           (member->name[0] == 0 || is_working(replacement, member));
+           (member->name[0] == 0 || condition_of(replacement, member) != CONDITION_LOST);
 }
 
 static int plan_replacement(struct replacement *replacement)

@@ -8,7 +8,7 @@ from harness import users
 from harness.certificates import Authority, Security
 from harness.client import rpc
 from harness.guides import Reader, blocks_of
-from harness.programs import ETCD35, OURS, RELEASES
+from harness.programs import ETCD35, OURS, RELEASES, run
 from harness.waiting import wait_for
 
 
@@ -151,3 +151,14 @@ def test_replace_does_not_take_a_hidden_member_for_a_lost_one(sandbox):
     third.kill()
     cluster.leader()
     first.ctl("member", "replace", "m3", "--no-wait")
+
+
+def test_replace_does_not_take_one_broken_link_for_a_lost_member(sandbox):
+    cluster = sandbox.cluster(3, network=sandbox.network()).start()
+    first, second, third = cluster
+    cluster.move_leader(second)
+    cluster.cut(first, [third])
+    cut_at = time.monotonic()
+    wait_for("the first member's last report of the third is old", lambda: time.monotonic() > cut_at + 4)
+    refusal = run(*first.place.command, *first.ctl_command("member", "replace", "m3", "--no-wait"), status=1)
+    assert "is responding" in refusal.stderr
