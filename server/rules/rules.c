@@ -1,7 +1,6 @@
 #include "server/rules/rules_internal.h"
 
 #include "api/message.h"
-#include "auth/store.h"
 #include "base/array.h"
 #include "base/container.h"
 #include "base/log_code.h"
@@ -154,7 +153,9 @@ static void note_users(struct rules *rules, struct node *node)
 {
     if (!node_knows_its_users(node)) return;
     rules->has_seen_users = true;
-    if (auth_is_enabled(node_auth(node))) return;
+    struct node_status status;
+    node_status(node, &status);
+    if (status.auth_enabled) return;
 
     /* This alone is no reason to replace a file that could not be read. */
     bool keeps_file =
