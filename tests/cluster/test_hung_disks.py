@@ -2,6 +2,7 @@
 are real."""
 import contextlib
 import queue
+import time
 
 import pytest
 from harness.client import grpc, refusal, rpc
@@ -107,14 +108,18 @@ def test_a_go_client_with_one_endpoint_loses_neither_a_watch_nor_a_patient_read(
 def test_a_connection_that_the_member_has_drained_does_not_count_toward_a_cap(sandbox):
     cluster = with_slow_disks(sandbox, sandbox.cluster(3))
     victim = cluster.followers()[0]
-    victim.ctl("rule", "cap", "address:127.0.0.1", "--connections=1")
-    watch = victim.client.watch([rpc.WatchRequest(create_request=rpc.WatchCreateRequest(key=b"meanwhile"))], 120)
+    watch = victim.client.watch([rpc.WatchRequest(create_request=rpc.WatchCreateRequest(key=b"later"))], 120)
     assert next(watch).created
     hang_until_unfit(cluster, victim)
     assert is_turned_away(victim.client.put, b"key")
     delay_syncs(victim, 0, 0)
-    assert next(watch).events
-    wait_for("the new connection has the slot", lambda: victim.client.put(b"key"))
+    victim.wait_for_log(FIT)
+
+    victim.ctl("rule", "cap", "address:127.0.0.1", "--connections=1")
+    for _ in range(3):  # the cap is reviewed in between
+        wait_for("the new connection has the slot", lambda: victim.client.put(b"later"))
+        assert next(watch).events
+        time.sleep(1)
 
 
 def test_members_whose_disks_hang_together_are_not_ready_but_keep_their_calls(sandbox):

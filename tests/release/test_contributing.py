@@ -159,6 +159,7 @@ def test_the_check_of_a_release_runs_every_tier_and_resumes(tmp_path):
     files = {"quickstart": "#!/bin/sh\necho check >>build/ran; echo 7 passed, 0 failed, 2 skipped\n",
              ".ci/run": "#!/bin/sh\necho ci >>build/ran; test -e build/mended\n", ".gitignore": "/build*\n",
              "tests/tiers/debian.sh": "#!/bin/sh\necho $1-$2 >>build/ran\n",
+             "tests/tiers/newest.sh": "#!/bin/sh\necho newest >>build/ran\n",
              "build/Makefile": "list-soaks: ; @echo soak-a soak-b\nsoak-%: ; echo $@ >>ran\n"}
     for name, text in files.items():
         (tmp_path / name).parent.mkdir(exist_ok=True)
@@ -171,9 +172,9 @@ def test_the_check_of_a_release_runs_every_tier_and_resumes(tmp_path):
     said = run(script, env=OWN_MAKE, status=1).stdout
     assert "optimized: passed, but 2 skipped" in said and "ci: FAILED" in said
     (tmp_path / "build/mended").touch()
-    assert run(script, env=OWN_MAKE).stdout.endswith("tiers: 8 passed, 0 failed\n")
-    assert (tmp_path / "build/ran").read_text().split() == ["check", "ci", "bookworm-user", "bookworm-root", "trixie-user", "trixie-root",
-                                                            "soak-a", "soak-b", "ci"]
+    assert run(script, env=OWN_MAKE).stdout.endswith("tiers: 9 passed, 0 failed\n")
+    assert (tmp_path / "build/ran").read_text().split() == ["check", "ci", "newest", "bookworm-user", "bookworm-root", "trixie-user",
+                                                            "trixie-root", "soak-a", "soak-b", "ci"]
 
 
 def test_no_soak_is_left_out_of_a_release():

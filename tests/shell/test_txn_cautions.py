@@ -72,5 +72,5 @@ def test_so_does_one_that_was_typed_into_the_editor(sandbox, server):
     editor.wait("hunter9")
     editor.send("\x03").ended()
     history = sandbox.path(".etcdctl_history").read_text()
-    assert "mod(a)" in history
+    assert 'mod("a")' in history
     assert "hunter9" not in history
