@@ -1,8 +1,8 @@
 /* A filter and two values, separated by zero bytes. The values are coloured, compared, searched and drawn. */
 #include "tests/fuzz/fuzz.h"
+#include "tui/app/short_names.h"
 #include "tui/data/filter.h"
 #include "tui/data/value_paint.h"
-#include "tui/views/short_names.h"
 #include "tui/views/text_box.h"
 
 enum { TYPED_MAX = 24, WIDTH = 20, HEIGHT = 5 };

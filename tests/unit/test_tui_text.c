@@ -1,8 +1,8 @@
 /* Filters, shortened names, and the colours and differences of values. */
 #include "base/rng.h"
+#include "tui/app/short_names.h"
 #include "tui/data/filter.h"
 #include "tui/data/value_paint.h"
-#include "tui/views/short_names.h"
 
 #include <locale.h>
 #include <setjmp.h>

@@ -9,11 +9,6 @@
 
 #define NOTE_TIME (8 * SECOND)
 
-struct view *app_current(const struct app *app)
-{
-    return app->stack[app->depth - 1];
-}
-
 /* ---- For views ---- */
 
 struct arena *app_scratch(struct app *app)
@@ -91,45 +86,9 @@ bool app_can_show(const struct app *app, const struct view_type *type)
     return works_with(type, app_is_past(app) ? VIEW_PAST : app->stored != NULL ? VIEW_STORED : VIEW_LIVE);
 }
 
-void app_open(struct app *app, const struct view_type *type)
+bool app_takes_commands(const struct app *app)
 {
-    if (!works_with(type, VIEW_PAST) && app_refuses_in_past(app, "that view")) return;
-    if (!app_can_show(app, type)) {
-        app_message(app, MODEL_NOTE, "the view %s needs a running cluster, but this is stored data",
-                    type->name);
-        return;
-    }
-    struct view *view = app_view(app, type);
-    if (app_current(app) == view) return;
-    /* A view is never in the history twice: opening it again moves it to the top, and leaving it returns to
-     * the present view. The overview always stays at the bottom. */
-    size_t kept = 1;
-    for (size_t i = 1; i < app->depth; i++)
-        if (app->stack[i] != view) app->stack[kept++] = app->stack[i];
-    app->depth = view == app->stack[0] ? 1 : kept;
-    assert(app->depth < VIEW_COUNT);
-    if (view != app->stack[0]) app->stack[app->depth++] = view;
-    if (type->enter != NULL) type->enter(view, app);
-}
-
-bool app_has_open(const struct app *app, const struct view_type *type)
-{
-    for (size_t i = 0; i < app->depth; i++)
-        if (app->stack[i]->type == type) return true;
-    return false;
-}
-
-void app_leave(struct app *app)
-{
-    if (app->depth > 1) app->depth--;
-}
-
-void app_switch(struct app *app, const struct view_type *type)
-{
-    /* Nothing leads back to a command's page once it is replaced. */
-    if (app_can_show(app, type) && app_shows(app, &view_pager)) app_stop_command(app);
-    if (app_can_show(app, type) && app->depth > 1) app->depth--;
-    app_open(app, type);
+    return !app_is_past(app) && app->stored == NULL;
 }
 
 void app_remember(struct app *app, const char *name, const char *value)
@@ -197,8 +156,7 @@ static void make_views(struct app *app)
         if (view_types[i]->recall != NULL) view_types[i]->recall(app->views[i], app->settings);
     }
 
-    app->stack[0] = app_view(app, &view_overview);
-    app->depth = 1;
+    app_begin_trail(app, &view_overview);
 }
 
 struct app *app_new(const struct model *model, const struct app_edges *edges, const struct glyphs *glyphs,
@@ -219,6 +177,7 @@ struct app *app_new(const struct model *model, const struct app_edges *edges, co
 
 static void deinit(struct app *app)
 {
+    app_begin_trail(app, NULL);
     for (size_t i = 0; i < VIEW_COUNT; i++) view_free(app->views[i]);
     for (size_t i = 0; i < app->streams.count; i++) stream_free(app->streams.items[i]);
     prompt_deinit(&app->prompt);
@@ -319,16 +278,10 @@ void app_tick(struct app *app)
     if (app_current(app)->type->tick != NULL) app_current(app)->type->tick(app_current(app), app);
 }
 
-bool app_shows(const struct app *app, const struct view_type *type)
-{
-    return app_current(app)->type == type;
-}
-
 void app_set_stored(struct app *app, const char *title)
 {
     app->stored = title;
-    app->stack[0] = app_view(app, &view_keys);
-    app->depth = 1;
+    app_begin_trail(app, &view_keys);
 }
 
 void app_set_place(struct app *app, const char *place, bool is_paused)

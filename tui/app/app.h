@@ -191,13 +191,23 @@ const struct glyphs *app_glyphs(const struct app *app);
 struct stream_list *app_streams(struct app *app);
 const struct feed_source *app_feeds(const struct app *app);
 struct view *app_view(struct app *app, const struct view_type *type);
-/* Opens the view. app_leave returns to the present one. */
+/* Whether the view works with the present source of data. */
+bool app_can_show(const struct app *app, const struct view_type *type);
+/* Whether there is a cluster to run commands on. */
+bool app_takes_commands(const struct app *app);
+/* Opens the view as it is. app_leave returns to the present one, at the present place. */
 void app_open(struct app *app, const struct view_type *type);
+/* Like app_open, and sends the view to the place. */
+void app_follow(struct app *app, struct place place);
 void app_leave(struct app *app);
 /* Whether the view is shown, or app_leave will return to it. */
 bool app_has_open(const struct app *app, const struct view_type *type);
-/* Replaces the present view, unless that is the overview. */
+/* Begins a new trail with this view, as a tab does. */
 void app_switch(struct app *app, const struct view_type *type);
+/* Where the visible view is. */
+struct place app_place(const struct app *app);
+/* Does what this key does in the visible view. */
+void app_press(struct app *app, uint32_t key);
 /* Runs an etcdctl command line: as a job if it writes, else on a page. */
 void app_command(struct app *app, const char *line);
 bool app_run(struct app *app, const struct app_job *job); /* false: it was refused, with a message */

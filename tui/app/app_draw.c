@@ -14,25 +14,12 @@ static void draw_button(struct canvas *canvas, int y, const struct button *butto
 
 enum { BUTTON_GAP = 2 }; /* wider than the blank between a key and its label */
 
-/* Returns the key to show in a binding's hint. Skips a character key if the view takes text input. */
-static struct bytes shown_key(const struct view *view, const struct binding *binding)
-{
-    struct bytes shown = bytes_from_string(binding->shown);
-    size_t size = strcspn(binding->shown, " ");
-    if (view->type->take_key != NULL && size == 1) {
-        size_t next = size < shown.size ? size + 1 : size;
-        return bytes_of(shown.data + next, strcspn(binding->shown + next, " "));
-    }
-    return bytes_of(shown.data, size);
-}
-
 /* Adds a key hint to the bottom line if it fits into *room, and subtracts its width. */
 static void add_button(struct app *app, const struct binding *binding, const char *label, int *room)
 {
-    struct bytes key = shown_key(app_current(app), binding);
-    int width = label == NULL ? 0 : (int)key.size + 1 + (int)strlen(label);
-    if (label == NULL || key.size == 0 || width + BUTTON_GAP > *room || app->button_count == BUTTONS_MAX)
-        return;
+    struct bytes key = app_shown_key(app, binding);
+    int width = (int)key.size + 1 + (int)strlen(label);
+    if (key.size == 0 || width + BUTTON_GAP > *room || app->button_count == BUTTONS_MAX) return;
     app->buttons[app->button_count++] =
         (struct button){.y = app->height - 1, .end = width, .key = key, .label = label, .binding = binding};
     *room -= width + BUTTON_GAP;
@@ -40,7 +27,7 @@ static void add_button(struct app *app, const struct binding *binding, const cha
 
 static void add_key(struct app *app, const struct binding *binding, int *room)
 {
-    if (binding == NULL || (binding->flags & BINDING_BOTTOM) == 0 || app_is_disabled(app, binding)) return;
+    if (binding == NULL || (binding->flags & BINDING_BOTTOM) == 0 || !app_can_run(app, binding)) return;
     for (size_t i = 0; i < app->button_count; i++)
         if (app->buttons[i].binding == binding) return;
     add_button(app, binding, app_label(app, binding), room);
@@ -55,8 +42,8 @@ static const char *state_text(const struct app *app)
 /* Lays out the key hints. Back, help and menu are always at the right; the common list keys come first at the left. */
 static void layout_buttons(struct app *app)
 {
-    static const uint32_t at_right[] = {'q', '?', ':'}, of_lists[] = {'a', 'e', 'x', 'y', '/'},
-                          at_last[] = {'Z', ']', '@'};
+    static const uint32_t at_right[] = {'q', '?', ':'}, of_lists[] = {INPUT_ENTER, 'a', 'e', 'x', 'y', '/'},
+                          at_last[] = {INPUT_TAB, INPUT_BACK_TAB, 'Z', ']', '@'};
     const struct view *view = app_current(app);
     app->button_count = 0;
     if (app->mode != MODE_VIEW) return;
@@ -189,6 +176,7 @@ static void draw_view(struct app *app, struct canvas *canvas)
     memmove(canvas->cells + (BAR_ROW + 1) * width, canvas->cells + BAR_ROW * width,
             body * width * sizeof(*canvas->cells));
     canvas->cursor_y += canvas->cursor_y > BAR_ROW;
+    for (size_t i = 0; i < canvas->live_count; i++) canvas->live[i].y += canvas->live[i].y > BAR_ROW;
 }
 
 void app_draw(struct app *app, struct canvas *canvas, int width, int height)
@@ -200,6 +188,7 @@ void app_draw(struct app *app, struct canvas *canvas, int width, int height)
     layout_buttons(app);
 
     draw_view(app, canvas);
+    app_draw_trail(app, canvas);
     if (app->model != app->present) app_draw_past(app, canvas);
     if (app->stored != NULL)
         view_draw_stored(canvas, app->stored);

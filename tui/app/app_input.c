@@ -253,33 +253,6 @@ static void handle_question(struct app *app, uint32_t key)
 
 /* ---- Keys of views ---- */
 
-void app_run_binding(struct app *app, const struct binding *binding)
-{
-    struct view *view = app_current(app);
-    if (app_lacks_root_for(app, binding)) {
-        app_message(app, MODEL_NOTE, "%s needs a user with the root role", binding->label);
-        return;
-    }
-    if (app_is_disabled(app, binding) && app_refuses_in_past(app, binding->label)) return;
-    if (app_is_disabled(app, binding) && app->stored != NULL) {
-        app_message(
-            app, MODEL_WARNING,
-            "stored data cannot be changed; etcdctl revert KEY --from PATH copies a key to a cluster");
-        return;
-    }
-    if (app_is_disabled(app, binding)) {
-        app_message(app, MODEL_WARNING, "%s is disabled by --read-only", binding->label);
-        return;
-    }
-
-    if (binding->keys[0] == INPUT_F(5) && app->edges.reload != NULL) app->edges.reload(app->edges.context);
-    bool applies = app_only_moves(binding) || app_label(app, binding) != NULL;
-    binding->run(view, app);
-    if (!applies && app_label(app, binding) == NULL && app->message[0] == 0 && app_may_ask(app, view) &&
-        !app->run.is_running)
-        app_message(app, MODEL_NOTE, "%s: it does not apply to what is selected", binding->label);
-}
-
 static const struct view_type *view_of_key(const struct app *app, uint32_t key)
 {
     for (size_t i = 0; i < VIEW_COUNT; i++)
@@ -311,17 +284,27 @@ static const struct button *button_at(const struct button *buttons, size_t count
     return NULL;
 }
 
-static void handle_click(struct app *app, int x, int y)
+static void click_in_view(struct app *app, int x, int y)
 {
     struct view *view = app_current(app);
+    if (view->pane != NULL && pane_click(view->pane, x, y)) {
+        if (pane_line_leads_on(pane_current(view->pane))) app_follow_line(view, app);
+        return;
+    }
+    app_leave_pane(view);
+    if (view->type->click != NULL) view->type->click(view, app, x, y);
+}
+
+static void handle_click(struct app *app, int x, int y)
+{
     const struct button *button = y == app->height - 1 ? button_at(app->buttons, app->button_count, x, y)
                                                        : button_at(app->tabs, app->tab_count, x, y);
     if (button != NULL && button->view != NULL)
         app_switch(app, button->view);
     else if (button != NULL)
         app_run_binding(app, button->binding);
-    else if (y != app->height - 1 && view->type->click != NULL)
-        view->type->click(view, app, x, y - app_sibling_rows(app));
+    else if (y != app->height - 1)
+        click_in_view(app, x, y - app_sibling_rows(app));
 }
 
 static void paste_into_prompt(struct app *app, const char *text)
@@ -371,7 +354,7 @@ void app_handle(struct app *app, const struct input *input)
     arena_reset(app->scratch);
     app->message[0] = 0;
     /* Redo the layout, because the previous key may have changed the rows since the last frame. */
-    if (app->width > 0 && app->mode == MODE_VIEW) app_layout(app);
+    if (app->width > 0) app_layout(app);
     if (key == INPUT_PASTE)
         handle_paste(app, input->pasted);
     else if (app->mode == MODE_PROMPT)
@@ -385,5 +368,5 @@ void app_handle(struct app *app, const struct input *input)
     else if (key != INPUT_WHEEL_UP && key != INPUT_WHEEL_DOWN)
         handle_key(app, key);
     else if (view->type->move != NULL)
-        view->type->move(view, key == INPUT_WHEEL_UP ? -view->type->wheel_rows : view->type->wheel_rows);
+        view_move(view, key == INPUT_WHEEL_UP ? -view->type->wheel_rows : view->type->wheel_rows);
 }

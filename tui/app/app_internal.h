@@ -1,10 +1,9 @@
-/* The internals of the app, shared by app.c (lifetime, views, incoming answers), app_keys.c (keys that work
- * in all views, the help page), app_input.c (dispatch, prompts), app_command.c, app_menu.c, app_complete.c,
- * app_past.c, app_streams.c, app_tabs.c and app_draw.c. */
+/* The internals of the app, which app.c and the files app_*.c share. */
 #ifndef TUI_APP_APP_INTERNAL_H
 #define TUI_APP_APP_INTERNAL_H
 
 #include "tui/app/app.h"
+#include "tui/app/pane.h"
 #include "tui/app/settings.h"
 
 /* A button is a clickable key hint in the bottom line, or a tab in the bar of views. */
@@ -72,6 +71,20 @@ struct completion {
     struct completeness completeness; /* whether the list of choices is complete */
 };
 
+enum { TRAIL_MAX = 64 }; /* beyond this, the earliest steps are forgotten */
+
+/* A view on the trail. */
+struct step {
+    struct view *view;
+    bool is_followed;    /* a reference has led here */
+    struct arena *arena; /* for the rest; NULL while that is empty */
+    const char *crumb;   /* the object whose reference has led on from here */
+    /* Where the view was when a later step took it over. */
+    struct place place;
+    const char *filter;
+    struct pane_position pane;
+};
+
 struct app {
     const struct model *model; /* the model on the screen: `present`, or one of the past */
     const struct model *present;
@@ -91,7 +104,7 @@ struct app {
     struct stream_list streams;
     struct stream *asked_stream;    /* the stream that the open prompt is about; may have been freed */
     struct view *views[VIEW_COUNT]; /* in the order of view_types */
-    struct view *stack[VIEW_COUNT];
+    struct step trail[TRAIL_MAX];
     size_t depth;
 
     enum mode mode;
@@ -135,7 +148,12 @@ struct view *app_current(const struct app *app);
 /* Lays out the visible view for the size of the last frame. */
 void app_layout(struct app *app);
 
-bool app_can_show(const struct app *app, const struct view_type *type);
+/* Leaves only this view on the trail, or none for NULL. */
+void app_begin_trail(struct app *app, const struct view_type *home);
+/* Drops the views that cannot be shown any more. */
+void app_prune_trail(struct app *app);
+/* Puts the breadcrumbs before the view's name in the top line. */
+void app_draw_trail(const struct app *app, struct canvas *canvas);
 
 /* The view that the bar highlights: the visible one, or the one that it was opened from. */
 const struct view_type *app_marked_view(const struct app *app);
@@ -149,20 +167,54 @@ int app_sibling_rows(const struct app *app);
 /* Also notes where the tabs are, for clicks. */
 void app_draw_tabs(struct app *app, struct canvas *canvas);
 
-/* Returns the key bindings that all views share. A key is looked up in the view's own bindings first, then in
- * these, and last among the shortcuts that open views. */
+/* Returns the key bindings that all views share. A key is looked up in those of a pane that has the focus, the view's own,
+ * those of all lists, these, and last among the shortcuts that open views. */
 const struct binding *app_common_bindings(size_t *count);
+bool app_is_common(const struct binding *binding);
 /* Returns the binding of the key, or NULL if it has none. */
 const struct binding *app_find_binding(const struct binding *bindings, size_t count, uint32_t key);
-/* The visible view's binding of the key, or else the common one, or NULL. */
+/* The binding that the key has in the visible view, or NULL. */
 const struct binding *app_binding_of(const struct app *app, uint32_t key);
-/* Whether the binding is disabled: by --read-only, while the past is shown, or because it needs the root role. */
-bool app_is_disabled(const struct app *app, const struct binding *binding);
-bool app_lacks_root_for(const struct app *app, const struct binding *binding);
-/* The label of a binding in the visible view's current state, or NULL if its key would do nothing. */
-const char *app_label(const struct app *app, const struct binding *binding);
+enum { APP_BINDINGS_MAX = 128 };
+/* Collects the bindings of the visible view, except those whose keys are all taken. Returns their number. */
+size_t app_bindings(const struct app *app, const struct binding *bindings[APP_BINDINGS_MAX]);
+/* The name of a key that runs the binding in the visible view; may be empty. */
+struct bytes app_shown_key(const struct app *app, const struct binding *binding);
 bool app_only_moves(const struct binding *binding);
+
+/* Why an action cannot run. */
+struct obstacle {
+    const char *brief;    /* NULL: it can */
+    const char *sentence; /* follows the action's label in the status line; NULL: `brief` does */
+    enum model_severity severity;
+};
+
+/* What forbids an action in any view and on any row: the user's role, the past, stored data or --read-only. */
+struct obstacle app_ban_of(const struct app *app, const struct binding *binding);
+/* That, or what the visible view has against it now. */
+struct obstacle app_obstacle(const struct app *app, const struct binding *binding);
+bool app_can_run(const struct app *app, const struct binding *binding);
+/* The label of a binding of the visible view, as things are. */
+const char *app_label(const struct app *app, const struct binding *binding);
+/* Runs the binding, or says why it cannot. */
 void app_run_binding(struct app *app, const struct binding *binding);
+
+/* The parts of the bindings that follow a reference and that move into the pane. */
+void app_follow_line(struct view *view, struct app *app);
+const char *app_why_not_follow(const struct view *view);
+const char *app_follow_label(const struct view *view);
+void app_enter_pane(struct view *view, struct app *app);
+const char *app_why_not_enter_pane(const struct view *view);
+/* Gives the focus back to the table. Returns false if the pane did not have it. */
+bool app_leave_pane(struct view *view);
+#define BINDING_FOLLOW                                                                                       \
+    {                                                                                                        \
+        {INPUT_ENTER, INPUT_RIGHT}, "Enter Right", "open",                                                   \
+            "follow the reference that the highlighted arrow marks", BINDING_BOTTOM, app_follow_line,        \
+            app_why_not_follow, app_follow_label                                                             \
+    }
+
+void app_show_help(struct view *view, struct app *app);
 /* Sets the theme with this name; "": the next one. */
 void app_change_theme(struct app *app, const char *name);
 
@@ -176,6 +228,8 @@ void app_enter_line(struct app *app, const char *line);
 void app_command_answered(struct app *app, bool goes_on);
 
 bool app_is_past(const struct app *app);
+/* What follows the name of something that is not available in the past. */
+const char *app_past_refusal(const struct app *app);
 /* If the past is shown, tells the user that `what` is not available, and returns true. */
 bool app_refuses_in_past(struct app *app, const char *what);
 /* Moves the shown time by `steps`; negative steps go back. */

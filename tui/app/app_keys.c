@@ -1,21 +1,15 @@
-/* Keys that work in all views, and the help page. */
+/* Keys that work in all views. */
 #include "tui/app/app_internal.h"
 
 #include "base/duration.h"
 #include "base/memory.h"
 #include "base/quantity.h"
 #include "base/text.h"
-#include "base/wrap.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
-enum {
-    LEAP = 30, /* steps per jump in the past or in a recording */
-    HELP_WIDTH = 63,
-};
-
-static void run_help(struct view *view, struct app *app);
+enum { LEAP = 30 }; /* steps per jump in the past or in a recording */
 
 static void run_command(struct view *view, struct app *app)
 {
@@ -23,20 +17,33 @@ static void run_command(struct view *view, struct app *app)
     app_begin_command(app, BYTES_EMPTY);
 }
 
+static const char *why_not_filter(const struct view *view)
+{
+    bool is_page = view->pane != NULL && view->pane->is_page;
+    return view->type->filter == NULL || is_page ? "nothing to filter here" : NULL;
+}
+
+static const char *filter_label(const struct view *view)
+{
+    return view->type->only_searches ? "search" : "filter";
+}
+
 static void run_filter(struct view *view, struct app *app)
 {
-    if (view->type->filter == NULL) {
-        app_message(app, MODEL_NOTE, "nothing to filter here");
-        return;
-    }
+    app_leave_pane(view);
     free(app->filter_before);
     app->filter_before = mem_strdup(view->type->filter_text(view));
     app_start_prompt(app, USE_FILTER, "/", bytes_from_string(app->filter_before));
 }
 
+static bool closes_something(struct view *view)
+{
+    return app_leave_pane(view) || (view->type->back != NULL && view->type->back(view));
+}
+
 static void run_back(struct view *view, struct app *app)
 {
-    if (view->type->back != NULL && view->type->back(view)) return;
+    if (closes_something(view)) return;
     if (view->type->filter != NULL && view->type->filter_text(view)[0] != 0)
         view->type->filter(view, "");
     else
@@ -57,9 +64,14 @@ static void quit(struct view *view, struct app *app)
         run_quit_at_once(view, app);
 }
 
+static const char *quit_label(const struct view *view)
+{
+    return view->app->depth == 1 && (view->pane == NULL || !view->pane->at.has_focus) ? "quit" : "back";
+}
+
 static void run_quit(struct view *view, struct app *app)
 {
-    if (view->type->back != NULL && view->type->back(view)) return;
+    if (closes_something(view)) return;
     if (app->depth > 1)
         app_leave(app);
     else
@@ -74,6 +86,11 @@ static void run_interrupt(struct view *view, struct app *app)
         app_leave(app);
     else
         quit(view, app);
+}
+
+static const char *why_not_undo(const struct view *view)
+{
+    return view->app->can_undo ? NULL : "the last change cannot be undone; :undo tries an earlier one";
 }
 
 static void run_undo(struct view *view, struct app *app)
@@ -135,6 +152,12 @@ static void step(struct app *app, long refreshes)
         app_step_in_past(app, refreshes);
     else
         app->edges.step(app->edges.context, refreshes);
+}
+
+static const char *why_not_go_back(const struct view *view)
+{
+    bool has_recorders = view->app->edges.go_back != NULL && view->app->stored == NULL;
+    return has_recorders ? NULL : "only a running cluster and its flight recorders have a past to go to";
 }
 
 static void run_step_back(struct view *view, struct app *app)
@@ -232,67 +255,90 @@ static const struct binding common[] = {
      "help",
      "show the keyboard shortcuts for this view",
      BINDING_BOTTOM,
-     run_help},
+     .run = app_show_help},
+    BINDING_FOLLOW,
+    {{INPUT_TAB, INPUT_BACK_TAB},
+     "Tab S-Tab",
+     "details",
+     "move into the details, to scroll, follow or copy any line",
+     BINDING_BOTTOM,
+     app_enter_pane,
+     .why_not = app_why_not_enter_pane},
     {{':'},
      ":",
      "menu",
      "find a view or an action by part of its name, or run an etcdctl command; Tab completes, Up recalls",
      BINDING_BOTTOM,
-     run_command},
+     .run = run_command},
     {{'/', INPUT_F(3), INPUT_F(4)},
      "/ F3",
      "filter",
      "search: show only rows with all these words; !word leaves rows out, and regular expressions work",
      BINDING_BOTTOM,
-     run_filter},
+     run_filter,
+     why_not_filter,
+     filter_label},
     {{'Z'},
      "Z",
      "undo",
      "undo the last change to keys; shows it and asks first",
      BINDING_BOTTOM | BINDING_CHANGES,
-     run_undo},
-    {{']'}, "]", "next view", "the next view in the bar", BINDING_BOTTOM, run_next_view},
-    {{'['}, "[", "previous view", "the previous view in the bar", 0, run_previous_view},
+     run_undo,
+     .why_not = why_not_undo},
+    {{']'}, "]", "next view", "the next view in the bar", BINDING_BOTTOM, .run = run_next_view},
+    {{'['}, "[", "previous view", "the previous view in the bar", 0, .run = run_previous_view},
     {{'!'},
      "!",
      "shell",
      "open etcdctl's shell with the same connection; exit it to return here",
      BINDING_CHANGES,
-     run_shell},
+     .run = run_shell},
     {{INPUT_ESCAPE},
      "Esc",
      "back",
      "close what is open, clear the filter, or go back to the previous view",
      0,
-     run_back},
-    {{'n'}, "n", "find next", "the next match of the last search", 0, run_find_next},
-    {{'N'}, "N", "find previous", "the previous match", 0, run_find_previous},
+     .run = run_back},
+    {{'n'}, "n", "find next", "the next match of the last search", 0, .run = run_find_next},
+    {{'N'}, "N", "find previous", "the previous match", 0, .run = run_find_previous},
     {{'z'},
      "z",
      "pause",
      "pause the display; press again to resume. In the past: return to now",
      0,
-     run_pause},
-    {{'i'}, "i", "interval", "set the time between refreshes, or between steps in the past", 0, run_interval},
+     .run = run_pause},
+    {{'i'},
+     "i",
+     "interval",
+     "set the time between refreshes, or between steps in the past",
+     0,
+     .run = run_interval},
     {{'@'},
      "@",
      "past",
      "go back to a time of the last week, such as 03:12",
      BINDING_BOTTOM,
-     app_ask_for_time},
-    {{','}, ", <", "step back", "go one step back in time; < goes back 30", 0, run_step_back},
-    {{'.'}, ". >", "step on", "go one step forward in time; > goes forward 30", 0, run_step_on},
-    {{'<'}, NULL, "leap back", NULL, 0, run_leap_back},
-    {{'>'}, NULL, "leap on", NULL, 0, run_leap_on},
-    {{INPUT_CONTROL('L')}, "^L", "redraw", "redraw the screen", 0, run_redraw},
-    {{'q'}, "q", "back", "close what is open, or go back; in the overview, quit", BINDING_BOTTOM, run_quit},
-    {{INPUT_F(10)}, "F10", "quit", "exit from any view", 0, quit},
+     app_ask_for_time,
+     .why_not = why_not_go_back},
+    {{','}, ", <", "step back", "go one step back in time; < goes back 30", 0, .run = run_step_back},
+    {{'.'}, ". >", "step on", "go one step forward in time; > goes forward 30", 0, .run = run_step_on},
+    {{'<'}, NULL, "leap back", NULL, 0, .run = run_leap_back},
+    {{'>'}, NULL, "leap on", NULL, 0, .run = run_leap_on},
+    {{INPUT_CONTROL('L')}, "^L", "redraw", "redraw the screen", 0, .run = run_redraw},
+    {{'q'},
+     "q",
+     "back",
+     "close what is open, or go back; in the overview, quit",
+     BINDING_BOTTOM,
+     run_quit,
+     .relabel = quit_label},
+    {{INPUT_F(10)}, "F10", "quit", "exit from any view", 0, .run = quit},
     {{INPUT_CONTROL('C')},
      "^C",
      "stop",
      "stop the running command; if there is none, leave a form, or quit",
      0,
-     run_interrupt},
+     .run = run_interrupt},
 };
 
 enum { COMMON = sizeof(common) / sizeof(common[0]) };
@@ -301,108 +347,4 @@ const struct binding *app_common_bindings(size_t *count)
 {
     *count = COMMON;
     return common;
-}
-
-const char *app_label(const struct app *app, const struct binding *binding)
-{
-    const struct view *view = app_current(app);
-    if (binding->run == run_filter && view->type->filter == NULL) return NULL;
-    if (binding->run == run_filter && view->type->only_searches) return "search";
-    if (binding->run == app_ask_for_time && (app->edges.go_back == NULL || app->stored != NULL)) return NULL;
-    if (binding->run == run_undo && !app->can_undo) return NULL;
-    if (binding->run == run_quit && app->depth == 1) return "quit";
-    for (size_t i = 0; i < COMMON; i++)
-        if (binding == &common[i]) return binding->label;
-    return view->type->hint != NULL ? view->type->hint(view, app->model, binding) : binding->label;
-}
-
-const struct binding *app_find_binding(const struct binding *bindings, size_t count, uint32_t key)
-{
-    for (size_t i = 0; i < count; i++)
-        for (size_t k = 0; k < BINDING_KEYS_MAX && bindings[i].keys[k] != INPUT_NONE; k++)
-            if (bindings[i].keys[k] == key) return &bindings[i];
-    return NULL;
-}
-
-const struct binding *app_binding_of(const struct app *app, uint32_t key)
-{
-    const struct view_type *type = app_current(app)->type;
-    const struct binding *own = app_find_binding(type->bindings, type->binding_count, key);
-    return own != NULL ? own : app_find_binding(common, COMMON, key);
-}
-
-bool app_lacks_root_for(const struct app *app, const struct binding *binding)
-{
-    return app->model->access.is_limited && (binding->flags & BINDING_ROOT) != 0;
-}
-
-bool app_is_disabled(const struct app *app, const struct binding *binding)
-{
-    return app_lacks_root_for(app, binding) ||
-           ((app->read_only || app_is_past(app)) && (binding->flags & BINDING_CHANGES) != 0);
-}
-
-bool app_only_moves(const struct binding *binding)
-{
-    return binding->run == view_up || binding->run == view_down || binding->run == view_page_up ||
-           binding->run == view_page_down || binding->run == view_first || binding->run == view_last;
-}
-
-/* ---- The help page ---- */
-
-static void append_bindings(const struct app *app, const struct binding *bindings, size_t count,
-                            struct buf *out)
-{
-    for (size_t i = 0; i < count; i++) {
-        /* Skip the movement keys. They are the same in all views, so the help lists them only once. */
-        if (app_only_moves(&bindings[i]) || bindings[i].help == NULL) continue;
-        if (bindings[i].shown != NULL)
-            buf_printf(out, "  %-*s", VIEW_HELP_INDENT - 2, bindings[i].shown);
-        else
-            buf_printf(out, "  :%-*s", VIEW_HELP_INDENT - 3, bindings[i].label);
-        wrap_append(out, bindings[i].help, VIEW_HELP_INDENT, (struct wrap){.columns = HELP_WIDTH});
-        if (app_is_disabled(app, &bindings[i]))
-            buf_append_string(out, app_lacks_root_for(app, &bindings[i]) ? " (off: needs root)"
-                                   : app_is_past(app)                    ? " (off: in the past)"
-                                                                         : " (off: --read-only)");
-        buf_append_byte(out, '\n');
-    }
-}
-
-static void run_help(struct view *view, struct app *app)
-{
-    struct view *page = app_view(app, &view_help);
-    if (view == page) return;
-
-    struct buf text = {0};
-    buf_printf(&text, "Keys of this view (%s)\n\n", view->type->name);
-    append_bindings(app, view->type->bindings, view->type->binding_count, &text);
-
-    buf_append_string(&text, "\nViews: the digit of their tab, a shortcut, and their name\n\n");
-    for (size_t i = 0; i < VIEW_COUNT; i++) {
-        const struct view_type *type = view_types[i];
-        if (!type->is_unlisted && app_can_show(app, type))
-            buf_printf(&text, "  %-3s%-*s:%-10s%s\n", app_digit_of(app, type), VIEW_HELP_INDENT - 5,
-                       type->shown != NULL ? type->shown : "", type->name, type->help);
-    }
-
-    buf_append_string(&text, "\nEverywhere\n\n");
-    append_bindings(app, common, COMMON, &text);
-    buf_append_string(&text, "  Up Down k j  a row up or down\n"
-                             "  PgUp PgDn    a page up or down\n"
-                             "  Home End g G first row, last row\n"
-                             "  ^Z           suspend; fg resumes\n"
-                             "  :login       log in, or change the user\n"
-                             "  :\\?          the shell's own commands, which work here too\n"
-                             "  :theme NAME  colour theme: auto, dark, light, mono, colour-blind\n"
-                             "  :picture F   save a screenshot (SVG) to the file F\n");
-    buf_append_string(&text,
-                      "\nReading the screen\n\n"
-                      "  ?            a value that could not be fetched, with the age of the last one\n"
-                      "  bold         has changed since the last refresh\n");
-
-    view_pager_start(page, "help", false);
-    view_pager_append(page, buf_bytes(&text));
-    buf_deinit(&text);
-    app_open(app, &view_help);
 }

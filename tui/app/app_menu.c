@@ -18,6 +18,7 @@ enum rank {
     RANK_HELP,
     RANK_HELP_ELSEWHERE,
     RANK_TYPO,
+    RANK_CANNOT_RUN, /* such an action is listed with the reason */
     RANK_INCOMPLETE, /* a command line that will fail */
     RANK_NONE,
 };
@@ -85,8 +86,8 @@ static void add_action(struct app *app, const struct view_type *type, const stru
 {
     struct menu *menu = &app->menu;
     bool is_here = type == NULL || type == app_current(app)->type;
-    if (binding->help == NULL || app_only_moves(binding) || app_is_disabled(app, binding)) return;
-    if (is_here && app_label(app, binding) == NULL) return;
+    if (binding->help == NULL || app_only_moves(binding) || app_ban_of(app, binding).brief != NULL) return;
+    const char *why_not = is_here ? app_obstacle(app, binding).brief : NULL;
     /* Leave out the navigation keys of other views. */
     if (!is_here && (binding->flags == 0 || (binding->keys[0] != INPUT_NONE &&
                                              (binding->keys[0] < ' ' || binding->keys[0] >= INPUT_UP))))
@@ -96,8 +97,12 @@ static void add_action(struct app *app, const struct view_type *type, const stru
     enum rank rank = has_words(name, typed)                                                      ? RANK_NAME
                      : has_words(arena_printf(menu->arena, "%s %s", name, binding->help), typed) ? RANK_HELP
                                                                                                  : RANK_NONE;
-    add(menu, (struct menu_item){type, binding, NULL, name, binding->help,
-                                 (int)rank + (rank != RANK_NONE && !is_here)});
+    if (why_not != NULL && rank == RANK_NAME && typed[0] != 0)
+        add(menu, (struct menu_item){type, binding, NULL, name,
+                                     arena_printf(menu->arena, "(off: %s)", why_not), RANK_CANNOT_RUN});
+    else if (why_not == NULL)
+        add(menu, (struct menu_item){type, binding, NULL, name, binding->help,
+                                     (int)rank + (rank != RANK_NONE && !is_here)});
 }
 
 static void add_builtin_commands(struct menu *menu, const char *typed)
@@ -132,7 +137,7 @@ void app_menu_match(struct app *app)
     clear(menu);
     const char *line = arena_string(menu->arena, buf_bytes(&app->prompt.text));
     line += strspn(line, " ");
-    size_t size = bytes_trim_end(bytes_from_string(line), " ").size, count;
+    size_t size = bytes_trim_end(bytes_from_string(line), " ").size;
     const char *typed = arena_string(menu->arena, bytes_of(line, size));
     menu->has_selection = size > 0;
     if (size > 0) add_line(app, line, typed);
@@ -140,11 +145,12 @@ void app_menu_match(struct app *app)
         const struct view_type *type = view_types[i];
         if (!app_can_show(app, type)) continue;
         if (!type->is_unlisted) add_view(menu, type, typed);
-        for (size_t k = 0; k < type->binding_count && (!type->is_unlisted || app_shows(app, type)); k++)
+        for (size_t k = 0; k < type->binding_count && !type->is_unlisted && !app_shows(app, type); k++)
             add_action(app, type, &type->bindings[k], typed);
     }
-    const struct binding *common = app_common_bindings(&count);
-    for (size_t i = 0; i < count; i++) add_action(app, NULL, &common[i], typed);
+    const struct binding *here[APP_BINDINGS_MAX];
+    for (size_t i = 0, count = app_bindings(app, here); i < count; i++)
+        add_action(app, app_is_common(here[i]) ? NULL : app_current(app)->type, here[i], typed);
     add_builtin_commands(menu, typed);
 }
 
@@ -154,7 +160,7 @@ void app_offer_edits(struct view *view, struct app *app)
     clear(menu);
     for (size_t i = 0; i < view->type->binding_count; i++) {
         const struct binding *binding = &view->type->bindings[i];
-        if ((binding->flags & BINDING_EDITS) != 0 && app_label(app, binding) != NULL)
+        if ((binding->flags & BINDING_EDITS) != 0 && app_can_run(app, binding))
             add(menu, (struct menu_item){view->type, binding, .name = binding->label, .help = binding->help});
     }
     menu->has_selection = true;
@@ -178,6 +184,7 @@ static void choose_action(struct app *app, const struct menu_item *item)
     const struct binding *binding = item->binding;
     bool is_here = item->view == NULL || app_shows(app, item->view);
     if (!is_here) app_switch(app, item->view);
+    if (app->width > 0) app_layout(app);
     if (is_here || (binding->flags & BINDING_ANYWHERE) != 0)
         app_run_binding(app, binding);
     else if (binding->shown != NULL) /* the action needs a row, and the user has not chosen one yet */

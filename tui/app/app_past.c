@@ -17,12 +17,15 @@ const struct model *app_present(const struct app *app)
     return app->present;
 }
 
+const char *app_past_refusal(const struct app *app)
+{
+    return app->edges.has_no_present ? " needs a running cluster, but these are files"
+                                     : " is not available in the past: z returns to now";
+}
+
 bool app_refuses_in_past(struct app *app, const char *what)
 {
-    if (app->edges.has_no_present)
-        app_message(app, MODEL_WARNING, "%s needs a running cluster, but these are files", what);
-    else if (app_is_past(app))
-        app_message(app, MODEL_WARNING, "%s is not available in the past: z returns to now", what);
+    if (app_is_past(app)) app_message(app, MODEL_WARNING, "%s%s", what, app_past_refusal(app));
     return app_is_past(app);
 }
 
@@ -42,10 +45,7 @@ bool app_show_past(struct app *app, const struct model *model)
     else
         app->past_step = 0;
 
-    size_t kept = 1;
-    for (size_t i = 1; i < app->depth; i++)
-        if (app_can_show(app, app->stack[i]->type)) app->stack[kept++] = app->stack[i];
-    app->depth = kept;
+    app_prune_trail(app);
     if (app_current(app)->type->tick != NULL) app_current(app)->type->tick(app_current(app), app);
     return true;
 }
@@ -118,11 +118,7 @@ void app_draw_past(const struct app *app, struct canvas *canvas)
         1 + snprintf(text, sizeof(text), " PAST %s ",
                      moment_brief(app->model->wall, app->edges.has_no_present ? 0 : app->present->wall).text);
 
-    /* Shift the view's title to the right, to make room for the time. */
-    for (int x = canvas->width - 1; x >= width; x--)
-        *canvas_cell(canvas, x, 0) = *canvas_cell(canvas, x - width + 1, 0);
-    for (size_t i = 0; i < canvas->live_count; i++)
-        if (canvas->live[i].y == 0) canvas->live[i].width = 0;
+    canvas_insert(canvas, 1, 0, width - 1);
     canvas_fill(canvas, canvas->width - 1, 0, 1, STYLE_NORMAL, " ");
     canvas_fill(canvas, 0, 0, width, STYLE_NORMAL, " ");
     canvas_text(canvas, 0, 0, STYLE_CURRENT, text);

@@ -3,20 +3,26 @@
 
 #include "base/array.h"
 
-enum { TAB_VIEWS = 4 };
+enum {
+    TAB_VIEWS = 4,
+    WIDTH_FOR_NAMES = 80,
+    WIDTH_FOR_GAPS = 90, /* of two blanks between the tabs */
+};
 
-/* A tab has the name of its first view. */
 static const struct view_type *const tabs[][TAB_VIEWS] = {
     {&view_overview},
     {&view_triage, &view_timeline, &view_log},
-    {&view_keys, &view_sizes, &view_leases},
+    {&view_keys, &view_sizes},
     {&view_watches},
     {&view_clients, &view_requests, &view_slow_log, &view_rules},
     {&view_members, &view_maintenance, &view_config, &view_metrics},
     {&view_raft},
     {&view_auth, &view_contexts},
+    {&view_leases},
 };
-static const char digits[] = "12345678";
+static const char *const names[] = {"overview", "triage", "keys",  "watch", "clients",
+                                    "members",  "raft",   "users", "leases"};
+static const char digits[] = "123456789";
 
 /* A slot is a position in that table, counted row by row. */
 enum { TABS = ARRAY_COUNT(tabs), SLOTS = TABS * TAB_VIEWS };
@@ -48,8 +54,9 @@ static const struct view_type *view_from(const struct app *app, size_t tab, size
 const struct view_type *app_marked_view(const struct app *app)
 {
     size_t at = app->depth - 1;
-    while (at > 0 && slot_of(app->stack[at]->type) == SLOTS && app->stack[at]->type->parent == NULL) at--;
-    const struct view_type *type = app->stack[at]->type;
+    while (at > 0 && slot_of(app->trail[at].view->type) == SLOTS && app->trail[at].view->type->parent == NULL)
+        at--;
+    const struct view_type *type = app->trail[at].view->type;
     return type->parent != NULL ? type->parent : type;
 }
 
@@ -94,7 +101,7 @@ static int draw_tab(struct app *app, struct canvas *canvas, struct button tab, b
     tab.end += canvas_text(canvas, tab.end, tab.y, STYLE_KEY_LABEL, tab.label);
     if (is_current) canvas_restyle(canvas, tab.x - 1, tab.y, tab.end - tab.x + 2, STYLE_CURRENT);
     app->tabs[app->tab_count++] = tab;
-    return tab.end + 2;
+    return tab.end + (tab.y == BAR_ROW && canvas->width < WIDTH_FOR_GAPS ? 1 : 2);
 }
 
 static void draw_siblings(struct app *app, struct canvas *canvas, size_t tab)
@@ -112,7 +119,6 @@ static void draw_siblings(struct app *app, struct canvas *canvas, size_t tab)
 
 void app_draw_tabs(struct app *app, struct canvas *canvas)
 {
-    enum { WIDTH_FOR_NAMES = 80 };
     size_t current = slot_of(app_marked_view(app)) / TAB_VIEWS;
     int x = 1;
     app->tab_count = 0;
@@ -120,7 +126,7 @@ void app_draw_tabs(struct app *app, struct canvas *canvas)
     for (size_t tab = 0; tab < TABS; tab++) {
         const struct view_type *first = view_from(app, tab, 0);
         if (first == NULL) continue;
-        const char *label = canvas->width >= WIDTH_FOR_NAMES || tab == current ? first->name : "";
+        const char *label = canvas->width >= WIDTH_FOR_NAMES || tab == current ? names[tab] : "";
         x = draw_tab(app, canvas,
                      (struct button){x, BAR_ROW, .key = bytes_of(digits + tab, 1), .label = label,
                                      .view = first},

@@ -378,8 +378,7 @@ void sheet_open_member(struct sheet *sheet, struct app *app)
 {
     const struct model_member *member = sheet_selected_member(sheet, app_model(app));
     if (member == NULL) return;
-    view_member_set(app_view(app, &view_member), member->serial);
-    app_open(app, &view_member);
+    app_follow(app, place_of_member(member->serial, app_scratch(app)));
 }
 
 /* ---- sorting and choosing columns ---- */

@@ -130,27 +130,17 @@ const struct model_member *sheet_commanded_member(struct view *view, struct app 
 /* For a binding that calls `choose`. */
 void sheet_choose(struct view *view, struct app *app);
 
-#define SHEET_MOVES                                                                                          \
-    {{INPUT_UP, 'k', INPUT_CONTROL('P')}, "Up k", "up", "up", 0, view_up},                                   \
-        {{INPUT_DOWN, 'j', INPUT_CONTROL('N')}, "Down j", "down", "down", 0, view_down},                     \
-        {{INPUT_PAGE_UP, INPUT_CONTROL('B')}, "PgUp ^B", "page up", "a page up", 0, view_page_up},           \
-        {{INPUT_PAGE_DOWN, INPUT_CONTROL('F')}, "PgDn ^F", "page down", "a page down", 0, view_page_down},   \
-        {{INPUT_HOME, 'g'}, "Home g", "start", "to the start", 0, view_first},                               \
-    {                                                                                                        \
-        {INPUT_END, 'G'}, "End G", "end", "to the end", 0, view_last                                         \
-    }
-
 #define SHEET_BINDINGS                                                                                       \
-    SHEET_MOVES,                                                                                             \
+    VIEW_MOVES,                                                                                              \
     {                                                                                                        \
-        {INPUT_LEFT}, "Left", "back", "back to the previous view", 0, view_leave                             \
+        {INPUT_LEFT}, "Left", "back", "back to the previous view", 0, .run = view_leave                      \
     }
 
 #define SHEET_TABLE                                                                                          \
-    {{'s'}, "s", "sort", "sort by the next column", 0, sheet_sort_next},                                     \
-        {{'S'}, "S", "reverse", "reverse the sort order", 0, sheet_sort_reverse},                            \
+    {{'s'}, "s", "sort", "sort by the next column", 0, .run = sheet_sort_next},                              \
+        {{'S'}, "S", "reverse", "reverse the sort order", 0, .run = sheet_sort_reverse},                     \
     {                                                                                                        \
-        {'C'}, "C", "columns", "choose the columns", 0, sheet_choose_columns                                 \
+        {'C'}, "C", "columns", "choose the columns", 0, .run = sheet_choose_columns                          \
     }
 
 void sheet_sort_next(struct view *view, struct app *app);

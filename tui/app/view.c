@@ -3,6 +3,7 @@
 #include "base/buf.h"
 #include "base/memory.h"
 #include "base/number.h"
+#include "tui/app/list.h"
 #include "tui/app/sheet.h"
 #include "tui/data/fetch_status.h"
 #include "tui/screen/bar.h"
@@ -27,6 +28,8 @@ struct view *view_new(const struct view_type *type, struct app *app)
 {
     assert(type->completeness != NULL && type->layout != NULL && type->draw != NULL);
     assert(type->size >= (type->write != NULL ? sizeof(struct sheet) : sizeof(struct view)));
+    assert(type->list == NULL || type->size >= sizeof(struct list));
+    assert((type->where == NULL) == (type->go == NULL));
     assert(type->is_unlisted || type->help != NULL);
 
     struct view *view = mem_zalloc(1, type->size);
@@ -41,6 +44,7 @@ void view_free(struct view *view)
 {
     if (view == NULL) return;
     if (view->type->deinit != NULL) view->type->deinit(view);
+    if (view->type->list != NULL) list_deinit((struct list *)view);
     free(view->filter);
     filter_free(view->matcher);
     free(view);
@@ -87,7 +91,7 @@ struct completeness view_members_completeness(const struct view *view, const str
 
 void view_reload(struct view *view, struct app *app)
 {
-    view->type->reload(view, app);
+    if (view->type->reload != NULL) view->type->reload(view, app);
 }
 
 /* The end of the text names the key that goes on, so a long text loses what stands before that. */
@@ -133,40 +137,58 @@ void view_leave(struct view *view, struct app *app)
     app_leave(app);
 }
 
+static bool is_in_pane(const struct view *view)
+{
+    return view->pane != NULL && view->pane->at.has_focus;
+}
+
+void view_move(struct view *view, long rows)
+{
+    if (is_in_pane(view))
+        selection_move(&view->pane->at.rows, rows);
+    else
+        view->type->move(view, rows);
+}
+
+static long page_of(const struct view *view)
+{
+    return is_in_pane(view) ? (long)view->pane->at.rows.height : view->type->page(view);
+}
+
 void view_up(struct view *view, struct app *app)
 {
     (void)app;
-    view->type->move(view, -1);
+    view_move(view, -1);
 }
 
 void view_down(struct view *view, struct app *app)
 {
     (void)app;
-    view->type->move(view, 1);
+    view_move(view, 1);
 }
 
 void view_page_up(struct view *view, struct app *app)
 {
     (void)app;
-    view->type->move(view, -view->type->page(view));
+    view_move(view, -page_of(view));
 }
 
 void view_page_down(struct view *view, struct app *app)
 {
     (void)app;
-    view->type->move(view, view->type->page(view));
+    view_move(view, page_of(view));
 }
 
 void view_first(struct view *view, struct app *app)
 {
     (void)app;
-    view->type->move(view, -FAR);
+    view_move(view, -FAR);
 }
 
 void view_last(struct view *view, struct app *app)
 {
     (void)app;
-    view->type->move(view, FAR);
+    view_move(view, FAR);
 }
 
 void selection_fit(struct selection *selection, size_t count, size_t height)

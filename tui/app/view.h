@@ -5,13 +5,14 @@
  * through the app (app.h).
  *
  * A view is one `const struct view_type` at the end of its file in tui/views/, and one row in views.def. Most
- * views are sheets (sheet.h). Drawing changes nothing: what depends on size and model, such as order,
+ * views are lists (list.h). Drawing changes nothing: what depends on size and model, such as order,
  * selection and scrolling, is settled in `layout`. */
 #ifndef TUI_APP_VIEW_H
 #define TUI_APP_VIEW_H
 
 #include "tools/triage/collect/model.h"
 #include "tools/triage/units.h"
+#include "tui/app/place.h"
 #include "tui/data/completeness.h"
 #include "tui/data/filter.h"
 #include "tui/data/key_request.h"
@@ -19,8 +20,10 @@
 #include "tui/screen/input.h"
 
 struct app;
+struct list_type;
 struct local_log;
 struct page;
+struct pane;
 struct settings;
 struct sheet;
 struct table_column;
@@ -32,10 +35,12 @@ enum binding_flag {
     BINDING_ANYWHERE = 4, /* needs no selected row, so the : menu runs it from other views, too */
     BINDING_EDITS = 8,    /* is offered by app_offer_edits */
     BINDING_ROOT = 16,    /* needs the root role, so it is not offered to a limited user */
+    BINDING_ROW = 32,     /* needs a selected row of a list */
 };
 
 enum { BINDING_KEYS_MAX = 4 };
 
+/* An action of a view, and its keys. */
 struct binding {
     uint32_t keys[BINDING_KEYS_MAX]; /* unused ones are INPUT_NONE; without any, only menus have it */
     const char *shown;               /* the keys as text: "F1 ?" */
@@ -43,29 +48,50 @@ struct binding {
     const char *help;                /* a sentence for the help page; NULL: another binding explains it */
     unsigned flags;
     void (*run)(struct view *view, struct app *app);
+    /* Optional: why it cannot run now, as a static text such as "this member is not a learner"; NULL if it can. That
+     * answer governs the footer, the menu, the help page and the key, so `run` need not check again. It is only asked
+     * if the flags allow the action. */
+    const char *(*why_not)(const struct view *view);
+    /* Optional: the label as things are, such as "resume" for "pause". */
+    const char *(*relabel)(const struct view *view);
 };
 
-/* Rows for the bindings of a list. They give the same keys to what all lists do; / filters (VIEW_FILTER). */
-#define LIST_ADD(help, flags, run)                                                                           \
+/* Rows for tables of bindings. They give the same keys to what all views do. Arguments after the flags are `run` and
+ * further fields of the binding. */
+#define LIST_ADD(help, flags, ...)                                                                           \
     {                                                                                                        \
-        {'a'}, "a", "add", help, BINDING_BOTTOM | BINDING_ANYWHERE | (flags), run                            \
+        {'a'}, "a", "add", help, BINDING_BOTTOM | BINDING_ANYWHERE | (flags), .run = __VA_ARGS__             \
     }
-#define LIST_EDIT(help, flags, run)                                                                          \
+#define LIST_EDIT(help, flags, ...)                                                                          \
     {                                                                                                        \
-        {'e'}, "e", "edit", help, BINDING_BOTTOM | (flags), run                                              \
+        {'e'}, "e", "edit", help, BINDING_BOTTOM | (flags), .run = __VA_ARGS__                               \
     }
-#define LIST_DELETE(label, help, flags, run)                                                                 \
+#define LIST_DELETE(label, help, flags, ...)                                                                 \
     {                                                                                                        \
-        {'x', INPUT_DELETE}, "x Del", label, help, BINDING_BOTTOM | (flags), run                             \
+        {'x', INPUT_DELETE}, "x Del", label, help, BINDING_BOTTOM | (flags), .run = __VA_ARGS__              \
     }
-#define LIST_COPY(help, run)                                                                                 \
+#define LIST_COPY(help, ...)                                                                                 \
     {                                                                                                        \
-        {'y'}, "y", "copy", help, BINDING_BOTTOM, run                                                        \
+        {'y'}, "y", "copy", help, BINDING_BOTTOM, .run = __VA_ARGS__                                         \
     }
-/* Calls the view's `reload`. Any binding of F5 also lets refused requests try again. */
+/* Calls the view's `reload`, if it has one. Any binding of F5 also lets refused requests try again. */
 #define LIST_RELOAD                                                                                          \
     {                                                                                                        \
-        {INPUT_F(5), INPUT_CONTROL('R')}, "F5 ^R", "reload", "read the list again", 0, view_reload           \
+        {INPUT_F(5), INPUT_CONTROL('R')}, "F5 ^R", "reload", "read the list again", 0, .run = view_reload    \
+    }
+#define VIEW_MOVES                                                                                           \
+    {{INPUT_UP, 'k', INPUT_CONTROL('P')}, "Up k", "up", "up", 0, .run = view_up},                            \
+        {{INPUT_DOWN, 'j', INPUT_CONTROL('N')}, "Down j", "down", "down", 0, .run = view_down},              \
+        {{INPUT_PAGE_UP, INPUT_CONTROL('B')}, "PgUp ^B", "page up", "a page up", 0, .run = view_page_up},    \
+        {{INPUT_PAGE_DOWN, INPUT_CONTROL('F')},                                                              \
+         "PgDn ^F",                                                                                          \
+         "page down",                                                                                        \
+         "a page down",                                                                                      \
+         0,                                                                                                  \
+         .run = view_page_down},                                                                             \
+        {{INPUT_HOME, 'g'}, "Home g", "start", "to the start", 0, .run = view_first},                        \
+    {                                                                                                        \
+        {INPUT_END, 'G'}, "End G", "end", "to the end", 0, .run = view_last                                  \
     }
 
 struct view_type {
@@ -81,6 +107,9 @@ struct view_type {
     size_t size; /* of its state, which begins with a struct view and starts as zeros */
     const struct binding *bindings;
     size_t binding_count;
+    /* For the help page: what its signs and colours mean, as lines of a sign, a tab and a sentence; or NULL. */
+    const char *legend;
+    const struct list_type *list; /* set by LIST */
 
     /* How complete its lists are. The app shows this below the view, unless the view has said it itself. */
     struct completeness (*completeness)(const struct view *view, const struct model *model);
@@ -109,6 +138,10 @@ struct view_type {
     /* The number of rows that view_page_up and view_page_down move by. */
     long (*page)(const struct view *view);
     int wheel_rows; /* rows per step of the mouse wheel */
+    /* Tells where the view is, and sends it there or to an object that a reference names. The app sets the filter before
+     * `go`, and calls `enter` after it. A view has both functions or neither. */
+    struct place (*where)(const struct view *view);
+    void (*go)(struct view *view, struct app *app, struct place place);
     /* Esc: closes what is open inside the view. Returns false if nothing is. */
     bool (*back)(struct view *view);
     /* "" ends the filter. */
@@ -159,6 +192,7 @@ struct view {
     struct app *app;         /* NULL in the laboratory, which uses only the pager */
     char *filter;            /* "": none */
     struct filter *matcher;  /* the same, for filter_passes */
+    struct pane *pane;       /* set by `layout` if the view has one; the app gives it its keys */
     bool tells_completeness; /* set by `layout` if `draw` is going to show it */
 };
 
@@ -182,7 +216,9 @@ static inline const char *view_saved_name(const struct view_type *type)
     return type->saved_name != NULL ? type->saved_name : type->name;
 }
 
-/* Functions for bindings that call the view's `move`. */
+/* Moves in the pane if that has the focus, and otherwise calls the view's `move`. */
+void view_move(struct view *view, long rows);
+/* Functions for bindings that call view_move. */
 void view_up(struct view *view, struct app *app);
 void view_down(struct view *view, struct app *app);
 void view_page_up(struct view *view, struct app *app);
@@ -206,9 +242,6 @@ void selection_move(struct selection *selection, long rows);
 
 /* Sets the line that says how the cluster was found. It is borrowed. */
 void view_overview_set_origin(struct view *view, const char *origin);
-
-/* Sets the member that the member page shows. */
-void view_member_set(struct view *view, uint64_t serial);
 
 /* The log view has no source until view_log_await. Then it wants a log by its number, and takes it (tui/data/host_reader.h). */
 void view_log_await(struct view *view);

@@ -135,16 +135,26 @@ static void set_cell(struct canvas *canvas, int x, int y, struct character chara
     }
 }
 
-int canvas_text_width(const struct canvas *canvas, struct bytes text)
+static int text_width(const struct glyphs *glyphs, struct bytes text)
 {
     int width = 0;
     while (text.size > 0) {
-        struct character character = character_at(canvas->glyphs, text);
+        struct character character = character_at(glyphs, text);
         width += character.width;
         if (width > CANVAS_SIZE_MAX) return CANVAS_SIZE_MAX + 1;
         text = bytes_skip(text, character.size);
     }
     return width;
+}
+
+int canvas_text_width(const struct canvas *canvas, struct bytes text)
+{
+    return text_width(canvas->glyphs, text);
+}
+
+int canvas_measure(struct bytes text)
+{
+    return text_width(glyphs_get(false), text);
 }
 
 /* Draws as much as fits and returns the number of columns used. */
@@ -245,6 +255,16 @@ void canvas_middle(struct canvas *canvas, int x, int y, int columns, enum style 
 void canvas_fill(struct canvas *canvas, int x, int y, int columns, enum style style, const char *glyph)
 {
     for (int i = 0; i < columns; i++) canvas_put(canvas, x + i, y, 1, style, bytes_from_string(glyph));
+}
+
+void canvas_insert(struct canvas *canvas, int x, int y, int columns)
+{
+    for (int to = canvas->width - 1; to >= x + columns; to--)
+        *canvas_cell(canvas, to, y) = *canvas_cell(canvas, to - columns, y);
+    for (int blank = x; blank < x + columns && blank < canvas->width; blank++)
+        *canvas_cell(canvas, blank, y) = (struct canvas_cell){.characters = {' '}, .width = 1};
+    for (size_t i = 0; i < canvas->live_count; i++)
+        if (canvas->live[i].y == y) canvas->live[i].width = 0;
 }
 
 void canvas_restyle(struct canvas *canvas, int x, int y, int columns, enum style style)

@@ -76,6 +76,8 @@ void canvas_right(struct canvas *canvas, int x, int y, int columns, enum style s
  * told apart. */
 void canvas_middle(struct canvas *canvas, int x, int y, int columns, enum style style, struct bytes text);
 void canvas_fill(struct canvas *canvas, int x, int y, int columns, enum style style, const char *glyph);
+/* Moves the rest of a row to the right, and leaves so many blanks. */
+void canvas_insert(struct canvas *canvas, int x, int y, int columns);
 void canvas_restyle(struct canvas *canvas, int x, int y, int columns, enum style style);
 /* Lays a band behind what has been drawn. */
 void canvas_band(struct canvas *canvas, int x, int y, int columns, enum ground ground);
@@ -88,6 +90,8 @@ void canvas_copy(struct canvas *to, const struct canvas *from);
 size_t canvas_fitting_size(const struct glyphs *glyphs, struct bytes text, int columns);
 /* The number of columns that a text takes. */
 int canvas_text_width(const struct canvas *canvas, struct bytes text);
+/* The same on a terminal that shows all characters. */
+int canvas_measure(struct bytes text);
 /* Writes the content of a cell as UTF-8; nothing for the right half of a wide character. */
 void canvas_cell_text(const struct canvas_cell *cell, struct buf *out);
 /* Writes one row as UTF-8, without trailing blanks. */

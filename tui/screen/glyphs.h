@@ -13,7 +13,7 @@ struct glyphs {
     const char *good, *bad, *warning, *note, *unknown; /* a state is never shown by colour alone */
     const char *mark, *rising, *tick, *shade, *track;
     const char *leader, *cursor, *opened, *closed;
-    const char *horizontal, *vertical, *ellipsis, *arrow, *none;
+    const char *horizontal, *vertical, *ellipsis, *arrow, *crumb, *none;
     const char *dashed, *dashed_vertical;
     const char *no_value; /* in a chart */
     const char *corners[GLYPHS_CORNERS];

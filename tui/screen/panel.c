@@ -57,3 +57,12 @@ int panel_remark(struct canvas *canvas, struct panel panel, int x, enum style st
     x += canvas_put(canvas, x, panel.y, room, style, bytes_from_string(text));
     return x + canvas_text(canvas, x, panel.y, STYLE_NORMAL, " ");
 }
+
+int panel_remark_right(struct canvas *canvas, struct panel panel, int x, enum style style, const char *text)
+{
+    int corner = panel.x + panel.width - 1,
+        start = corner - canvas_text_width(canvas, bytes_from_string(text)) - 2;
+    if (text[0] == 0 || start < x) return corner;
+    canvas_printf(canvas, start, panel.y, style, " %s ", text);
+    return start;
+}

@@ -22,5 +22,7 @@ struct panel panel_take_columns(struct panel *rest, int columns);
 int panel_draw(struct canvas *canvas, struct panel panel, enum style style, const char *title);
 /* Writes into the top edge at column x, as much as fits. Returns the column for the next remark. */
 int panel_remark(struct canvas *canvas, struct panel panel, int x, enum style style, const char *text);
+/* The same at the right end, if all of it fits behind column x. Returns the column before which other remarks must end. */
+int panel_remark_right(struct canvas *canvas, struct panel panel, int x, enum style style, const char *text);
 
 #endif

@@ -6,11 +6,11 @@
 #include "tools/triage/load_text.h"
 #include "tools/triage/remedy.h"
 #include "tui/app/sheet.h"
+#include "tui/app/short_names.h"
 #include "tui/data/fetch_status.h"
 #include "tui/data/member_poll.h"
 #include "tui/views/field.h"
 #include "tui/views/panels.h"
-#include "tui/views/short_names.h"
 
 #include <inttypes.h>
 #include <math.h>
@@ -746,7 +746,8 @@ static const char *hint(const struct view *view, const struct model *model, cons
 #define BINDING_OPEN                                                                                         \
     {                                                                                                        \
         {INPUT_ENTER, INPUT_RIGHT}, "Enter", "client",                                                       \
-            "show the client's requests, connections, watchers and leases", BINDING_BOTTOM, sheet_choose     \
+            "show the client's requests, connections, watchers and leases", BINDING_BOTTOM,                  \
+            .run = sheet_choose                                                                              \
     }
 #define BINDING_KILL                                                                                         \
     LIST_DELETE("disconnect", "close the client's connections; asks first", BINDING_CHANGES | BINDING_ROOT,  \
@@ -754,13 +755,13 @@ static const char *hint(const struct view *view, const struct model *model, cons
 #define BINDING_RULE                                                                                         \
     {                                                                                                        \
         {'Q'}, "Q", "limit", "make a rule for the client or prefix; previews, and asks",                     \
-            BINDING_BOTTOM | BINDING_CHANGES | BINDING_ROOT, run_rule                                        \
+            BINDING_BOTTOM | BINDING_CHANGES | BINDING_ROOT, .run = run_rule                                 \
     }
 #define BINDING_COPY LIST_COPY("copy the client's id, or the connection's address", run_copy)
 #define BINDING_NEXT                                                                                         \
     {                                                                                                        \
         {INPUT_TAB}, "Tab", "next", "cycle through clients, requests and slow requests", BINDING_BOTTOM,     \
-            run_next                                                                                         \
+            .run = run_next                                                                                  \
     }
 
 static const struct binding clients_bindings[] = {BINDING_OPEN, BINDING_KILL, BINDING_RULE, BINDING_COPY,

@@ -181,7 +181,7 @@ static void run_reset(struct view *view, struct app *app)
 }
 
 static const struct binding bindings[] = {
-    {{INPUT_ENTER}, "Enter", "open", "show the values in full", BINDING_BOTTOM, run_show},
+    {{INPUT_ENTER}, "Enter", "open", "show the values in full", BINDING_BOTTOM, .run = run_show},
     LIST_EDIT("change the setting at all members; asks first", BINDING_CHANGES | BINDING_ROOT, run_set),
     LIST_DELETE("remove", "remove the override; asks first", BINDING_CHANGES | BINDING_ROOT, run_reset),
     SHEET_BINDINGS,

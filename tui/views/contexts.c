@@ -121,13 +121,13 @@ static const char *hint(const struct view *view, const struct model *model, cons
 }
 
 static const struct binding bindings[] = {
-    {{INPUT_ENTER}, "Enter", "open", "move to this cluster", BINDING_BOTTOM, sheet_choose},
+    {{INPUT_ENTER}, "Enter", "open", "move to this cluster", BINDING_BOTTOM, .run = sheet_choose},
     {{'e'},
      "e",
      "edit",
      "log in to the present cluster as another user",
      BINDING_BOTTOM | BINDING_ANYWHERE,
-     app_log_in},
+     .run = app_log_in},
     SHEET_BINDINGS,
 };
 

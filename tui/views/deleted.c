@@ -2,9 +2,9 @@
 #include "tui/views/deleted.h"
 
 #include "tui/app/sheet.h"
+#include "tui/app/short_names.h"
 #include "tui/data/deleted_keys.h"
 #include "tui/data/fetch_status.h"
-#include "tui/views/short_names.h"
 #include "tui/views/value_viewer.h"
 
 #include <inttypes.h>
@@ -140,14 +140,14 @@ static const struct binding bindings[] = {
      "bring back",
      "restore the key with its last value; asks first",
      BINDING_BOTTOM | BINDING_CHANGES,
-     run_revert},
+     .run = run_revert},
     {{INPUT_ENTER},
      "Enter",
      "open",
      "show the key's last value, and step through its versions",
      BINDING_BOTTOM,
-     sheet_choose},
-    {{INPUT_F(5), INPUT_CONTROL('R')}, "F5 ^R", "reload", "read the history again", 0, run_reload},
+     .run = sheet_choose},
+    {{INPUT_F(5), INPUT_CONTROL('R')}, "F5 ^R", "reload", "read the history again", 0, .run = run_reload},
     SHEET_BINDINGS,
 };
 

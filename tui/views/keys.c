@@ -161,6 +161,21 @@ void view_keys_show(struct view *view, struct bytes key)
     want(keys, key, false, true);
 }
 
+static struct place where(const struct view *view)
+{
+    const struct keys_view *keys = (const struct keys_view *)view;
+    const struct key_node *node = keys_selected_node(keys);
+    return (struct place){&view_keys, buf_bytes(&keys->prefix),
+                          node != NULL ? key_node_path(node) : BYTES_EMPTY, keys->rows.top};
+}
+
+static void go(struct view *view, struct app *app, struct place place)
+{
+    (void)app;
+    if (!bytes_equal(place.scope, buf_bytes(&keys_of(view)->prefix))) open_prefix(keys_of(view), place.scope);
+    if (place.id.size > 0) view_keys_show(view, place.id);
+}
+
 /* ---- Layout ---- */
 
 /* What was listed with other permissions, or is being listed, is void. */
@@ -545,13 +560,11 @@ static const char *hint(const struct view *view, const struct model *model, cons
     (void)model;
     if (binding->run == run_reveal)
         return keys->revealed.size > 0 ? "mask" : keys->lines.is_masked ? binding->label : NULL;
-    bool needs_key = binding->run == run_history || binding->run == keys_revert ||
-                     binding->run == keys_edit || binding->run == run_enter;
-    if (binding->run == run_history && keys->with_history)
-        return NULL; /* q closes it, and b needs the room */
+    bool needs_key = binding->run == run_history || binding->run == keys_revert || binding->run == keys_edit;
     if (needs_key && (node == NULL || node->is_directory)) return NULL;
-    bool needs_row = binding->run == keys_delete || binding->run == keys_rename ||
-                     binding->run == keys_duplicate || binding->run == run_copy || binding->run == run_mark;
+    bool needs_row = binding->run == run_enter || binding->run == keys_delete ||
+                     binding->run == keys_rename || binding->run == keys_duplicate ||
+                     binding->run == run_copy || binding->run == run_mark;
     return node == NULL && needs_row ? NULL : binding->label;
 }
 
@@ -561,13 +574,13 @@ static const struct binding bindings[] = {
      "reveal",
      "show the values of this Secret, until another key is selected",
      BINDING_BOTTOM,
-     run_reveal},
+     .run = run_reveal},
     {{'h'},
      "h",
      "history",
      "show the key's earlier values instead of its value",
      BINDING_BOTTOM,
-     run_history},
+     .run = run_history},
     LIST_ADD("create a new key with a value (put)", BINDING_CHANGES, keys_add),
     LIST_EDIT("edit the value in $EDITOR; shows the diff and asks first", BINDING_CHANGES, keys_edit),
     LIST_DELETE("delete", "delete the key, the whole prefix, or the marked keys; asks first", BINDING_CHANGES,
@@ -586,57 +599,67 @@ static const struct binding bindings[] = {
      "revert",
      "restore an earlier value of the key; shows the diff and asks first",
      BINDING_BOTTOM | BINDING_CHANGES,
-     keys_revert},
+     .run = keys_revert},
     {{INPUT_ENTER},
      "Enter",
      "open",
      "open or close a prefix; show a value on the whole screen; in a history, pick a version",
      BINDING_BOTTOM,
-     run_enter},
+     .run = run_enter},
     {{'='},
      "=",
      "search values",
      "find the keys whose value contains some text (grep)",
      BINDING_BOTTOM | BINDING_ANYWHERE,
-     run_search},
+     .run = run_search},
     {{'w'},
      "w",
      "watch",
      "watch changes to the key, or to all keys with the prefix",
      BINDING_BOTTOM,
-     run_watch},
+     .run = run_watch},
     {{'T'},
      "T",
      "txn",
      "write a transaction, prefilled from the marked keys or the selected one",
      BINDING_BOTTOM | BINDING_CHANGES,
-     run_transaction},
-    {{' ', INPUT_INSERT}, "Space", "mark", "mark it, for x and T", BINDING_BOTTOM, run_mark},
+     .run = run_transaction},
+    {{' ', INPUT_INSERT}, "Space", "mark", "mark it, for x and T", BINDING_BOTTOM, .run = run_mark},
     {{'U'},
      "U",
      "sizes",
      "list this level by size, with history and growth, as ncdu does",
      BINDING_BOTTOM,
-     run_sizes},
-    {{INPUT_TAB}, "Tab", "next", "switch between the tree and the value", BINDING_BOTTOM, run_pane},
+     .run = run_sizes},
+    {{INPUT_TAB}, "Tab", "next", "switch between the tree and the value", BINDING_BOTTOM, .run = run_pane},
     {{'o'},
      "o",
      "prefix",
      "show only the keys with one prefix (empty: all)",
      BINDING_BOTTOM | BINDING_ANYWHERE,
-     run_open_prefix},
+     .run = run_open_prefix},
     {{'X'},
      "X",
      "deleted",
      "list the deleted keys, to restore one (bring back)",
      BINDING_BOTTOM | BINDING_ANYWHERE,
-     run_deleted},
-    {{INPUT_F(5), INPUT_CONTROL('R')}, "F5 ^R", "reload", "reload the keys and their counts", 0, run_reload},
-    {{'F'}, "F", "fold", "show or fold the managed fields of Kubernetes objects", 0, run_fold},
-    {{'Y'}, "Y", "copy key", "copy the key itself", 0, run_copy_key},
-    {{INPUT_RIGHT}, "Right", "open", "open a prefix, or go into it", 0, run_right},
-    {{INPUT_LEFT}, "Left", "close", "close a prefix, go to its parent, or leave the value", 0, run_left},
-    SHEET_MOVES,
+     .run = run_deleted},
+    {{INPUT_F(5), INPUT_CONTROL('R')},
+     "F5 ^R",
+     "reload",
+     "reload the keys and their counts",
+     0,
+     .run = run_reload},
+    {{'F'}, "F", "fold", "show or fold the managed fields of Kubernetes objects", 0, .run = run_fold},
+    {{'Y'}, "Y", "copy key", "copy the key itself", 0, .run = run_copy_key},
+    {{INPUT_RIGHT}, "Right", "open", "open a prefix, or go into it", 0, .run = run_right},
+    {{INPUT_LEFT},
+     "Left",
+     "close",
+     "close a prefix, go to its parent, or leave the value",
+     0,
+     .run = run_left},
+    VIEW_MOVES,
 };
 
 void view_keys_press(struct view *view, struct app *app, struct bytes key, uint32_t pressed)
@@ -803,6 +826,8 @@ const struct view_type view_keys = {
     .move = move_by,
     .page = page_size,
     .wheel_rows = 3,
+    .where = where,
+    .go = go,
     .back = keys_back,
     .filter = keys_filter,
     .filter_text = keys_filter_text,

@@ -1,8 +1,8 @@
 /* Draws the keys view: the tree, the value pane beside it, and the panels of client activity below them. */
 #include "tools/triage/units.h"
+#include "tui/app/short_names.h"
 #include "tui/views/keys_internal.h"
 #include "tui/views/panels.h"
-#include "tui/views/short_names.h"
 #include "tui/views/sizes.h"
 
 #include <stdio.h>

@@ -5,7 +5,7 @@
 #include "base/text.h"
 #include "shell/commands/kv_request.h"
 #include "tools/triage/units.h"
-#include "tui/app/sheet.h"
+#include "tui/app/list.h"
 #include "tui/data/fetch_status.h"
 #include "tui/views/field.h"
 #include "tui/views/panels.h"
@@ -14,6 +14,7 @@
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 enum { KEYS_SHOWN = 200, ASKED_MAX = 64, REFUSAL_PAUSE_SECONDS = 3 };
 
@@ -26,24 +27,21 @@ struct lease {
     char *failure;
     int64_t left, granted, at; /* seconds; at: monotonic time of the answer */
     size_t key_count;
-    struct buf keys; /* as written by write_key */
+    struct arena *arena;          /* for the first KEYS_SHOWN keys */
+    struct bytes *keys, searched; /* the latter has them as lines of text */
 };
 
 struct leases {
-    struct sheet sheet;
+    struct list list;
     struct lease *known; /* those of the model, sorted by id */
     size_t known_count;
-    int64_t listed_at;                 /* when the model got that list */
-    int64_t searched_at;               /* when the first answer for the filter came; 0: none has */
-    int64_t asked[ASKED_MAX];          /* the lease of each request under way, by its id less one; 0: none */
-    int64_t rows[MODEL_LEASE_IDS_MAX]; /* the ids that pass the filter, in order */
-    size_t row_count;
+    int64_t listed_at;        /* when the model got that list */
+    int64_t searched_at;      /* when the first answer for the filter came; 0: none has */
+    int64_t asked[ASKED_MAX]; /* the lease of each request under way, by its id less one; 0: none */
+    bool is_filtered;
     int64_t now, refused_at; /* of the last refresh, and of the last refusal; 0: there was none */
     uint64_t access_generation;
-    int64_t wanted;      /* the lease to select as soon as it is listed; 0: none */
-    int64_t asked_about; /* the lease of a prompt or a question */
-    struct buf key;      /* and its key, quoted */
-    struct panel pane;
+    struct buf key; /* that is being attached, quoted */
 };
 
 static struct leases *leases_of(struct view *view)
@@ -65,16 +63,15 @@ static struct lease *find(const struct leases *leases, int64_t id)
                    compare_ids);
 }
 
-/* 0: none is selected. */
-static int64_t selected_id(const struct leases *leases)
+static const struct lease *selected(const struct leases *leases)
 {
-    return leases->sheet.selected < leases->row_count ? leases->rows[leases->sheet.selected] : 0;
+    return list_item(&leases->list.view);
 }
 
 static void free_known(struct leases *leases)
 {
     for (size_t i = 0; i < leases->known_count; i++) {
-        buf_deinit(&leases->known[i].keys);
+        arena_free(leases->known[i].arena);
         free(leases->known[i].failure);
     }
     free(leases->known);
@@ -86,7 +83,7 @@ static void reload(struct view *view, struct app *app);
 static void follow_list(struct leases *leases, const struct model *model)
 {
     leases->now = model->now;
-    if (leases->access_generation != model->access.generation) reload(&leases->sheet.view, NULL);
+    if (leases->access_generation != model->access.generation) reload(&leases->list.view, NULL);
     leases->access_generation = model->access.generation;
     if (leases->listed_at == model->lease_list.answered && leases->known_count == model->lease_id_count)
         return;
@@ -121,18 +118,17 @@ static bool may_ask(const struct leases *leases, const struct lease *lease)
 {
     if (place_of(leases, lease->id) != ASKED_MAX) return false;
     if (leases->refused_at == 0 || lease->answered) return true;
-    return lease->id == selected_id(leases) && !lease->is_refused &&
+    return lease == selected(leases) && !lease->is_refused &&
            leases->now - leases->refused_at >= REFUSAL_PAUSE_SECONDS * SECOND;
 }
 
 static struct lease *next_due(const struct leases *leases)
 {
-    for (size_t line = 0; line < leases->sheet.height; line++) {
-        size_t row = leases->sheet.row_at[line];
-        struct lease *lease = row < leases->row_count ? find(leases, leases->rows[row]) : NULL;
-        if (lease != NULL && lease->is_due && may_ask(leases, lease)) return lease;
+    for (size_t nth = 0; list_visible(&leases->list.view, nth) != NULL; nth++) {
+        const struct lease *lease = list_visible(&leases->list.view, nth)->item;
+        if (lease->is_due && may_ask(leases, lease)) return find(leases, lease->id);
     }
-    for (size_t i = 0; leases->sheet.view.matcher != NULL && i < leases->known_count; i++)
+    for (size_t i = 0; leases->list.view.matcher != NULL && i < leases->known_count; i++)
         if (!leases->known[i].is_searched && may_ask(leases, &leases->known[i])) return &leases->known[i];
     return NULL;
 }
@@ -150,14 +146,19 @@ static bool next_request(struct view *view, struct key_request *request)
     return true;
 }
 
-/* Writes one key per line, quoted if it is not plain text. */
-static void write_key(struct bytes key, struct buf *out)
+static void keep_keys(struct lease *lease, const struct key_answer *answer)
 {
-    struct buf quoted = {0};
-    text_go_quote(&quoted, key);
-    buf_append_bytes(out, quoted.size == key.size + 2 ? key : buf_bytes(&quoted));
-    buf_append_byte(out, '\n');
-    buf_deinit(&quoted);
+    struct buf lines = {0};
+    arena_free(lease->arena);
+    lease->arena = arena_new_sized(256);
+    lease->key_count = answer->key_count;
+    lease->keys = arena_alloc(lease->arena, MIN(answer->key_count, KEYS_SHOWN) * sizeof(*lease->keys));
+    for (size_t i = 0; i < answer->key_count && i < KEYS_SHOWN; i++) {
+        lease->keys[i] = arena_copy(lease->arena, bytes_of(answer->keys[i].data, answer->keys[i].len));
+        value_format_line(lease->keys[i], &lines);
+        buf_append_byte(&lines, '\n');
+    }
+    lease->searched = arena_take_bytes(lease->arena, &lines);
 }
 
 static void answer(struct view *view, const struct key_answer *answer)
@@ -177,10 +178,7 @@ static void answer(struct view *view, const struct key_answer *answer)
     lease->left = answer->left;
     lease->granted = answer->granted;
     lease->at = answer->now;
-    lease->key_count = answer->key_count;
-    buf_clear(&lease->keys);
-    for (size_t i = 0; i < answer->key_count && i < KEYS_SHOWN; i++)
-        write_key(bytes_of(answer->keys[i].data, answer->keys[i].len), &lease->keys);
+    keep_keys(lease, answer);
 }
 
 static void tick(struct view *view, struct app *app)
@@ -189,8 +187,8 @@ static void tick(struct view *view, struct app *app)
     /* Their clients may have renewed them. */
     for (size_t i = 0; i < leases->known_count; i++) {
         struct lease *lease = &leases->known[i];
-        lease->is_due |= lease->id == selected_id(leases) ||
-                         app_model(app)->now - lease->at > MODEL_LEASES_SECONDS * SECOND;
+        lease->is_due |=
+            lease == selected(leases) || app_model(app)->now - lease->at > MODEL_LEASES_SECONDS * SECOND;
     }
 }
 
@@ -208,12 +206,6 @@ static void reload(struct view *view, struct app *app)
     (void)app;
     leases_of(view)->refused_at = 0;
     read_again(leases_of(view));
-}
-
-static void set_filter(struct view *view, const char *text)
-{
-    if (view->matcher == NULL) read_again(leases_of(view));
-    view_set_filter(view, text);
 }
 
 /* ---- how much is known ---- */
@@ -253,173 +245,124 @@ static struct completeness completeness(const struct view *view, const struct mo
     return completeness_within("their keys as of %s ago; F5 reloads", units_age(age).text);
 }
 
-/* ---- the page ---- */
+/* ---- the list ---- */
+
+enum { LEASE, LEFT, TTL, KEYS, FIRST_KEY };
+
+static const struct column columns[] = {
+    [LEASE] = {"LEASE", COLUMN_NAME, .help = "its id"},
+    [LEFT] = {"LEFT", COLUMN_GAUGE,
+              .help = "the time until it ends unless it is renewed; the bar is that share of its TTL"},
+    [TTL] = {"TTL", COLUMN_NUMBER, .help = "the time that it was granted, and gets again with each renewal",
+             .former_title = "GRANTED"},
+    [KEYS] = {"KEYS", COLUMN_NUMBER, .help = "the keys that are deleted when it ends"},
+    [FIRST_KEY] = {"FIRST KEY", COLUMN_KEY, .help = "one of these keys"},
+};
+
+static struct completeness fill(struct list *list, const struct model *model)
+{
+    struct leases *leases = leases_of(&list->view);
+    follow_list(leases, model);
+    if (list->view.matcher != NULL && !leases->is_filtered) read_again(leases);
+    leases->is_filtered = list->view.matcher != NULL;
+    if (fetch_status_of_leases(model).state == COMPLETENESS_REFUSED) return completeness(&list->view, model);
+
+    for (size_t i = 0; i < model->lease_id_count; i++) {
+        const struct lease *lease = find(leases, model->lease_ids[i]);
+        list_add(list,
+                 (struct row){place_of_lease(lease->id, list->arena).id, lease, .more = lease->searched});
+    }
+    if (model->lease_list.answered != 0)
+        list_remark(list, "%s in total, fetched %s ago", units_count(model->leases).text,
+                    units_age(model_age(model, &model->lease_list)).text);
+    else
+        list_remark(list, "%s in total", units_count(model->leases).text);
+    return completeness(&list->view, model);
+}
 
 static int64_t left_now(const struct lease *lease, const struct model *model)
 {
-    int64_t passed = (model->now - lease->at) / SECOND;
-    return lease->left - (passed > 0 ? passed : 0);
+    return MAX(lease->left - MAX((model->now - lease->at) / SECOND, 0), 0);
 }
 
-static void write_lease(const struct leases *leases, struct page *page, const struct model *model, int64_t id)
+static void cell(const struct list *list, const void *item, size_t column, struct cell *cell)
 {
-    int y = page_row(page, NULL);
-    if (y < 0) return;
-    const struct lease *lease = find(leases, id);
-    canvas_printf(page->canvas, 2, y, STYLE_ACCENT, "%016" PRIx64, (uint64_t)id);
-    if (lease == NULL || !lease->answered) {
-        canvas_right(page->canvas, 20, y, 8, STYLE_DIM, "?");
-        if (lease != NULL && lease->failure != NULL)
-            canvas_left(page->canvas, 45, y, page->width - 46, STYLE_DIM,
-                        completeness_of_keys(lease, model).text);
+    const struct lease *lease = item;
+    int64_t left = left_now(lease, list->model);
+    if (column == LEASE) {
+        cell_text(cell, STYLE_ACCENT, "%016" PRIx64, (uint64_t)lease->id);
+    } else if (lease->is_refused) {
+        cell_refused(cell);
+    } else if (!lease->answered) {
+        cell_unknown(cell);
     } else if (lease->left < 0) {
-        canvas_text(page->canvas, 20, y, STYLE_WARNING, "has ended");
-    } else {
-        char text[64];
-        canvas_right(page->canvas, 20, y, 8, STYLE_NORMAL, units_age(left_now(lease, model) * SECOND).text);
-        canvas_right(page->canvas, 29, y, 8, STYLE_DIM, units_age(lease->granted * SECOND).text);
-        snprintf(text, sizeof(text), "%zu", lease->key_count);
-        canvas_right(page->canvas, 38, y, 6, STYLE_NORMAL, text);
-        canvas_middle(page->canvas, 45, y, page->width - 46, STYLE_DIM,
-                      bytes_before(buf_bytes(&lease->keys), '\n'));
+        if (column == LEFT) cell_text(cell, STYLE_WARNING, "has ended");
+    } else if (column == LEFT) {
+        cell_number(cell, (double)left, units_age(left * SECOND));
+        cell->fraction = (double)left / (double)MAX(lease->granted, 1);
+    } else if (column == TTL) {
+        cell_number(cell, (double)lease->granted, units_age(lease->granted * SECOND));
+    } else if (column == KEYS) {
+        cell_number(cell, (double)lease->key_count, units_grouped((int64_t)lease->key_count));
+    } else if (lease->key_count > 0) {
+        cell_key(cell, lease->keys[0]);
     }
 }
 
-static const struct table_column columns[] = {{"LEASE", 16, 0, TABLE_LEFT, 0},
-                                              {"LEFT", 9, 0, TABLE_RIGHT, 0},
-                                              {"GRANTED", 8, 0, TABLE_RIGHT, 0},
-                                              {"KEYS", 6, 0, TABLE_RIGHT, 0},
-                                              {"FIRST KEY", 10, 1000, TABLE_LEFT, 0}};
-
-enum { COLUMNS = sizeof(columns) / sizeof(columns[0]) };
-
-/* Leases without an answer are sorted to the end. */
-struct lease_source {
-    const struct leases *leases;
-    const struct model *model;
-};
-
-static struct sheet_value sort_value(const void *context, size_t item, size_t column)
+static void describe(const struct list *list, const void *item, struct pane *pane)
 {
-    const struct lease_source *source = context;
-    int64_t id = source->model->lease_ids[item];
-    const struct lease *lease = find(source->leases, id);
-    struct sheet_value value = {.number = NAN};
-    if (column == 0) {
-        snprintf(value.text, sizeof(value.text), "%016" PRIx64, (uint64_t)id);
-    } else if (lease != NULL && lease->answered) {
-        const double numbers[] = {NAN, (double)lease->left, (double)lease->granted, (double)lease->key_count,
-                                  NAN};
-        struct bytes first = bytes_before(buf_bytes(&lease->keys), '\n');
-        value.number = numbers[column];
-        if (column == 4)
-            snprintf(value.text, sizeof(value.text), "%.*s", (int)first.size, (const char *)first.data);
-    }
-    return value;
+    const struct lease *lease = item;
+    pane_title(pane, "lease %016" PRIx64, (uint64_t)lease->id);
+    for (size_t i = 0; i < lease->key_count && i < KEYS_SHOWN; i++)
+        pane_key(pane, i > 0 ? "" : lease->key_count == 1 ? "key" : "keys", lease->keys[i]);
+    if (lease->key_count > KEYS_SHOWN)
+        pane_say(pane, "", STYLE_DIM, "and %s more",
+                 units_grouped((int64_t)lease->key_count - KEYS_SHOWN).text);
+    if (lease->key_count > 0) return;
+
+    struct completeness keys = completeness_of_keys(lease, list->model);
+    struct buf why = {0};
+    completeness_write_empty(&keys, "none", &why);
+    pane_say(pane, "keys", STYLE_DIM, "%s", buf_string(&why));
+    buf_deinit(&why);
 }
 
-/* By its id, or by its keys once they are known. */
-static bool passes(const struct leases *leases, int64_t id)
+static void draw_charts(const struct list *list, struct canvas *canvas, struct panel area)
 {
-    char text[24];
-    snprintf(text, sizeof(text), "%016" PRIx64, (uint64_t)id);
-    const struct bytes fields[] = {bytes_from_string(text), buf_bytes(&find(leases, id)->keys)};
-    return filter_passes_fields(leases->sheet.view.matcher, fields, 2);
-}
-
-static void leases_layout(struct view *view, const struct model *model, int width, int height)
-{
-    struct leases *leases = leases_of(view);
-    follow_list(leases, model);
-    size_t *order = mem_alloc((model->lease_id_count + 1) * sizeof(*order));
-    sheet_order(&leases->sheet, order, model->lease_id_count, sort_value,
-                &(struct lease_source){leases, model});
-    /* The selection stays on its lease while others come and go. */
-    int64_t selected = selected_id(leases);
-    bool is_refused = fetch_status_of_leases(model).state == COMPLETENESS_REFUSED;
-    leases->row_count = 0;
-    for (size_t i = 0; i < model->lease_id_count; i++) {
-        int64_t id = model->lease_ids[order[i]];
-        if (is_refused || !passes(leases, id)) continue;
-        if (id == leases->wanted) selected = id;
-        if (id == selected) leases->sheet.selected = leases->row_count;
-        leases->rows[leases->row_count++] = id;
-    }
-    if (selected == leases->wanted) leases->wanted = 0;
-    free(order);
-    leases->pane = panel_layout_sheet(view, model, width, height);
-}
-
-static void write_page(const struct sheet *sheet, struct page *page, const struct model *model)
-{
-    const struct leases *leases = (const struct leases *)sheet;
-    struct table_layout layout;
-    page_own_table(page, sheet, &layout);
-    for (size_t i = 0; i < leases->row_count; i++) write_lease(leases, page, model, leases->rows[i]);
-    if (page->row_count == 0)
-        page_empty(page, sheet, completeness(&sheet->view, model),
-                   "no leases: none were granted, or all have expired or been revoked");
-}
-
-static void draw(const struct view *view, const struct model *model, struct canvas *canvas)
-{
-    enum { CHARTS_LEAST = 15 };
     static const enum panel_chart charts[] = {CHART_LEASES, CHART_GRANTS, CHARTS};
-    const struct leases *leases = (const struct leases *)view;
-    const struct lease *lease = find(leases, selected_id(leases));
-    struct panel rest = leases->pane;
-    sheet_draw(view, model, canvas);
-    bool has_charts = model->begun != 0 && rest.height >= CHARTS_LEAST;
-    if (rest.height == 0) return;
-
-    if (lease != NULL) {
-        struct panel pane = panel_take_rows(&rest, has_charts ? rest.height / 3 : rest.height),
-                     inside = panel_inside(pane);
-        struct completeness keys = completeness_of_keys(lease, model);
-        panel_draw_lines(canvas, pane, "keys of the selected lease", buf_bytes(&lease->keys),
-                         lease->key_count > KEYS_SHOWN ? lease->key_count - KEYS_SHOWN : 0);
-        if (lease->key_count == 0 && inside.height > 0)
-            view_draw_empty(canvas, inside.x, inside.y, inside.width, &keys, "none");
-    }
-    if (has_charts) panel_draw_charts(canvas, rest, model, charts, 0);
+    if (list->model->begun != 0) panel_draw_charts(canvas, area, list->model, charts, 0);
 }
 
-static void headline(const struct sheet *sheet, const struct model *model, struct buf *out)
-{
-    (void)sheet;
-    if (fetch_status_of_leases(model).state == COMPLETENESS_REFUSED) return;
-    buf_printf(out, "%s in total", units_count(model->leases).text);
-    if (model->lease_list.answered != 0)
-        buf_printf(out, ", fetched %s ago", units_age(model_age(model, &model->lease_list)).text);
-}
+static const struct list_type leases_list = {
+    .none = "no leases: none were granted, or all have expired or been revoked",
+    LIST_COLUMNS(columns),
+    .fill = fill,
+    .cell = cell,
+    .describe = describe,
+    .draw_figure = draw_charts,
+};
 
 /* ---- keys ---- */
 
-/* Runs an etcdctl command for the selected lease. Commands that lose data ask for confirmation themselves. */
-static void command_on_selected(struct view *view, struct app *app, const char *command)
-{
-    uint64_t id = (uint64_t)selected_id(leases_of(view));
-    if (id != 0) app_command(app, app_format(app, "%s %" PRIx64, command, id));
-}
-
+/* The command asks for confirmation itself. */
 static void run_revoke(struct view *view, struct app *app)
 {
-    command_on_selected(view, app, "lease revoke");
+    (void)app;
+    list_command(view, "lease revoke");
 }
 
 static void run_keep_alive(struct view *view, struct app *app)
 {
-    command_on_selected(view, app, "lease keep-alive --once");
+    (void)app;
+    list_command(view, "lease keep-alive --once");
 }
 
 static void select_granted(struct view *view, struct app *app, const struct app_outcome *outcome)
 {
     const char *output = arena_string(app_scratch(app), outcome->output);
     const char *id = strchr(output, ' '); /* etcd's format: "lease ID granted ..." */
-    if (outcome->status == 0 && id != NULL) {
-        leases_of(view)->wanted = (int64_t)strtoull(id, NULL, 16);
-        view_set_filter(view, "");
-    }
+    if (outcome->status == 0 && id != NULL)
+        list_select(view, place_of_lease((int64_t)strtoull(id, NULL, 16), app_scratch(app)).id);
 }
 
 /* In whole seconds; 0 if it is neither a number nor a duration. */
@@ -458,8 +401,8 @@ static void run_grant(struct view *view, struct app *app)
 static void attach_existing(struct view *view, struct app *app)
 {
     struct leases *leases = leases_of(view);
-    const char *line = app_format(app, "put --ignore-value --lease=%" PRIx64 " -- %s",
-                                  (uint64_t)leases->asked_about, buf_string(&leases->key));
+    const char *line = app_format(app, "put --ignore-value --lease=%s -- %s",
+                                  buf_string(&leases->list.subject), buf_string(&leases->key));
     app_run(app, &(struct app_job){.line = line, .done = "the key now expires with this lease"});
 }
 
@@ -468,8 +411,8 @@ static void attach_new(struct view *view, struct app *app, const char *const *an
     struct leases *leases = leases_of(view);
     const char *key = buf_string(&leases->key);
     const char *text =
-        app_format(app, "create(%s) = \"0\"\n\nput --lease=%" PRIx64 " -- %s %s\n\n\n", key,
-                   (uint64_t)leases->asked_about, key, field_quoted(app, field_bytes(app, answers[0])));
+        app_format(app, "create(%s) = \"0\"\n\nput --lease=%s -- %s %s\n\n\n", key,
+                   buf_string(&leases->list.subject), key, field_quoted(app, field_bytes(app, answers[0])));
     app_run(app, &(struct app_job){.line = "txn",
                                    .title = app_format(app, "add %s", key),
                                    .input = bytes_from_string(text),
@@ -513,45 +456,27 @@ static void run_attach(struct view *view, struct app *app)
                                          .hint = "New or existing, it will expire with this lease.",
                                          .takes = WORD_KEY,
                                          .check = value_check_line};
-    leases_of(view)->asked_about = selected_id(leases_of(view));
-    if (leases_of(view)->asked_about != 0) app_prompt(app, &key, 1, look_for_key);
-}
-
-static void run_copy(struct view *view, struct app *app)
-{
-    if (selected_id(leases_of(view)) == 0) return;
-    const char *text = app_format(app, "%" PRIx64, (uint64_t)selected_id(leases_of(view)));
-    app_copy(app, bytes_from_string(text), "%s", text);
-}
-
-static const char *hint(const struct view *view, const struct model *model, const struct binding *binding)
-{
-    (void)model;
-    bool needs_lease = (binding->flags & (BINDING_BOTTOM | BINDING_EDITS)) != 0 && binding->run != run_grant;
-    return needs_lease && selected_id((const struct leases *)view) == 0 ? NULL : binding->label;
+    (void)view;
+    app_prompt(app, &key, 1, look_for_key);
 }
 
 static const struct binding bindings[] = {
     LIST_ADD("grant a new lease with a TTL", BINDING_CHANGES, run_grant),
-    LIST_EDIT("attach a key to the lease, or renew it", BINDING_CHANGES, app_offer_edits),
-    LIST_DELETE("revoke", "revoke the selected lease, which deletes its keys", BINDING_CHANGES, run_revoke),
-    LIST_COPY("copy its id", run_copy),
+    LIST_EDIT("attach a key to the lease, or renew it", BINDING_CHANGES | BINDING_ROW, app_offer_edits),
+    LIST_DELETE("revoke", "revoke the selected lease, which deletes its keys", BINDING_CHANGES | BINDING_ROW,
+                run_revoke),
     {{'+'},
      "+",
      "attach",
      "attach a new or an existing key to the lease",
-     BINDING_BOTTOM | BINDING_CHANGES | BINDING_EDITS,
-     run_attach},
+     BINDING_BOTTOM | BINDING_CHANGES | BINDING_EDITS | BINDING_ROW,
+     .run = run_attach},
     {{'R'},
      "R",
      "renew",
      "renew the selected lease once (keep alive)",
-     BINDING_BOTTOM | BINDING_CHANGES | BINDING_EDITS,
-     run_keep_alive},
-    {{'s'}, "s", "sort", "sort by the next column", 0, sheet_sort_next},
-    {{'S'}, "S", "reverse", "reverse the sort order", 0, sheet_sort_reverse},
-    LIST_RELOAD,
-    SHEET_BINDINGS,
+     BINDING_BOTTOM | BINDING_CHANGES | BINDING_EDITS | BINDING_ROW,
+     .run = run_keep_alive},
 };
 
 static void deinit(struct view *view)
@@ -568,19 +493,10 @@ const struct view_type view_leases = {
     .help = "the leases and their keys",
     .size = sizeof(struct leases),
     VIEW_BINDINGS(bindings),
-    SHEET_FUNCTIONS,
-    SHEET_COLUMNS(columns),
-    .filter = set_filter,
-    .filter_text = view_filter_text,
+    LIST(leases_list),
     .deinit = deinit,
     .tick = tick,
     .reload = reload,
-    .completeness = completeness,
-    .layout = leases_layout,
-    .draw = draw,
-    .write = write_page,
-    .headline = headline,
-    .hint = hint,
     .next_request = next_request,
     .answer = answer,
 };

@@ -282,9 +282,9 @@ static const struct binding bindings[] = {
      "warnings",
      "toggle between all lines and only warnings and errors",
      BINDING_BOTTOM,
-     run_warnings},
-    {{'F'}, "F", "fold", "toggle folding of repeated lines", BINDING_BOTTOM, run_fold},
-    {{INPUT_TAB}, "Tab", "next", "the log of the next member on this host", BINDING_BOTTOM, run_next},
+     .run = run_warnings},
+    {{'F'}, "F", "fold", "toggle folding of repeated lines", BINDING_BOTTOM, .run = run_fold},
+    {{INPUT_TAB}, "Tab", "next", "the log of the next member on this host", BINDING_BOTTOM, .run = run_next},
     LIST_COPY("copy the selected line", run_copy),
     SHEET_BINDINGS,
 };

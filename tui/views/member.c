@@ -6,6 +6,7 @@
 #include <inttypes.h>
 #include <math.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 enum { SPLIT_WIDTH = 110 };
 
@@ -19,9 +20,14 @@ static struct member_view *member_view_of(struct view *view)
     return (struct member_view *)view;
 }
 
-void view_member_set(struct view *view, uint64_t serial)
+static struct place where(const struct view *view)
 {
-    member_view_of(view)->serial = serial;
+    return place_of_member(((const struct member_view *)view)->serial, app_scratch(view->app));
+}
+
+static void go(struct view *view, struct app *app, struct place place)
+{
+    member_view_of(view)->serial = strtoull(arena_string(app_scratch(app), place.scope), NULL, 10);
     member_view_of(view)->sheet.top = 0;
 }
 
@@ -142,5 +148,7 @@ const struct view_type view_member = {
     .completeness = view_members_completeness,
     .layout = sheet_layout,
     .draw = draw,
+    .where = where,
+    .go = go,
     .write = write_page,
 };

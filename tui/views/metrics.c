@@ -262,9 +262,9 @@ static void run_next_member(struct view *view, struct app *app)
 }
 
 static const struct binding bindings[] = {
-    {{INPUT_TAB}, "Tab", "next", "the next member", BINDING_BOTTOM, run_next_member},
-    {{'s'}, "s", "sort", "sort by the next column", 0, sheet_sort_next},
-    {{'S'}, "S", "reverse", "reverse the sort order", 0, sheet_sort_reverse},
+    {{INPUT_TAB}, "Tab", "next", "the next member", BINDING_BOTTOM, .run = run_next_member},
+    {{'s'}, "s", "sort", "sort by the next column", 0, .run = sheet_sort_next},
+    {{'S'}, "S", "reverse", "reverse the sort order", 0, .run = sheet_sort_reverse},
     SHEET_BINDINGS,
 };
 

@@ -444,10 +444,10 @@ static const struct binding bindings[] = {
      "member",
      "open the page of the selected member",
      BINDING_BOTTOM,
-     sheet_choose},
+     .run = sheet_choose},
     LIST_COPY("copy the selected member's endpoint to the terminal's clipboard", run_copy),
     SHEET_TABLE,
-    SHEET_MOVES,
+    VIEW_MOVES,
 };
 
 static void overview_click(struct view *view, struct app *app, int x, int y)

@@ -5,9 +5,9 @@
 
 #include "accounting/load.h"
 #include "tui/app/sheet.h"
+#include "tui/app/short_names.h"
 #include "tui/data/latest_changes.h"
 #include "tui/screen/panel.h"
-#include "tui/views/short_names.h"
 
 /* ---- panel_charts.c ---- */
 

@@ -370,7 +370,12 @@ static void answer(struct view *view, const struct key_answer *answer)
 }
 
 static const struct binding bindings[] = {
-    {{INPUT_ENTER, INPUT_RIGHT}, "Enter", "member", "open the member's page", BINDING_BOTTOM, sheet_choose},
+    {{INPUT_ENTER, INPUT_RIGHT},
+     "Enter",
+     "member",
+     "open the member's page",
+     BINDING_BOTTOM,
+     .run = sheet_choose},
     SHEET_TABLE,
     SHEET_BINDINGS,
 };

@@ -60,7 +60,7 @@ static void run_next(struct view *view, struct app *app)
 
 static const struct binding bindings[] = {
     LIST_DELETE("remove", "remove the rule; Enter confirms", BINDING_CHANGES | BINDING_ROOT, run_remove),
-    {{INPUT_TAB}, "Tab", "next", "go on to the requests", BINDING_BOTTOM, run_next},
+    {{INPUT_TAB}, "Tab", "next", "go on to the requests", BINDING_BOTTOM, .run = run_next},
     SHEET_BINDINGS,
 };
 

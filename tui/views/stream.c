@@ -7,12 +7,12 @@
 #include "tools/triage/units.h"
 #include "tui/app/app.h"
 #include "tui/app/sheet.h"
+#include "tui/app/short_names.h"
 #include "tui/data/diff.h"
 #include "tui/data/fetch_status.h"
 #include "tui/data/member_poll.h"
 #include "tui/data/value_paint.h"
 #include "tui/screen/table.h"
-#include "tui/views/short_names.h"
 #include "tui/views/text_box.h"
 #include "tui/views/value_viewer.h"
 
@@ -550,21 +550,26 @@ static const char *hint(const struct view *view, const struct model *model, cons
 }
 
 static const struct binding bindings[] = {
-    {{INPUT_ENTER}, "Enter", "key", "show the key in the keys view", BINDING_BOTTOM, run_key},
+    {{INPUT_ENTER}, "Enter", "key", "show the key in the keys view", BINDING_BOTTOM, .run = run_key},
     {{INPUT_RIGHT},
      "Right",
      "open",
      "show the change on the whole screen, and step through the key's versions",
      BINDING_BOTTOM,
-     run_view},
-    {{'z'}, "z", "pause", "hold the stream still; nothing is lost meanwhile", BINDING_BOTTOM, run_pause},
+     .run = run_view},
+    {{'z'},
+     "z",
+     "pause",
+     "hold the stream still; nothing is lost meanwhile",
+     BINDING_BOTTOM,
+     .run = run_pause},
     {{'f'},
      "f",
      "file",
      "save recent and future events to a file; press again to stop",
      BINDING_BOTTOM,
-     run_save},
-    {{INPUT_TAB}, "Tab", "next", "the next stream", BINDING_BOTTOM, run_next},
+     .run = run_save},
+    {{INPUT_TAB}, "Tab", "next", "the next stream", BINDING_BOTTOM, .run = run_next},
     LIST_ADD("watch a key or a prefix in another stream", 0, run_add),
     LIST_EDIT("change what this stream watches", 0, run_edit),
     LIST_DELETE("end", "close this stream", 0, run_end),
@@ -573,18 +578,23 @@ static const struct binding bindings[] = {
      "reveal",
      "show the values of this event's Secret, until another one is selected",
      0,
-     run_reveal},
+     .run = run_reveal},
     LIST_COPY("copy the event's value", run_copy),
-    {{INPUT_LEFT}, "Left", "back", "back to the previous view", 0, view_leave},
+    {{INPUT_LEFT}, "Left", "back", "back to the previous view", 0, .run = view_leave},
     {{INPUT_HOME, 'g'},
      "Home g",
      "start",
      "the stream's first event; from there, the oldest one that the server has",
      0,
-     run_start},
-    {{INPUT_END, 'G'}, "End G", "end", "the newest event, and follow", 0, run_follow},
-    {{INPUT_F(5), INPUT_CONTROL('R')}, "F5 ^R", "reload", "continue a stream that has failed", 0, run_retry},
-    SHEET_MOVES, /* Home and End above take precedence */
+     .run = run_start},
+    {{INPUT_END, 'G'}, "End G", "end", "the newest event, and follow", 0, .run = run_follow},
+    {{INPUT_F(5), INPUT_CONTROL('R')},
+     "F5 ^R",
+     "reload",
+     "continue a stream that has failed",
+     0,
+     .run = run_retry},
+    VIEW_MOVES, /* Home and End above take precedence */
 };
 
 static void click(struct view *view, struct app *app, int x, int y)

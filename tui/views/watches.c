@@ -205,8 +205,7 @@ static void choose(struct sheet *sheet, struct app *app)
     const struct model *model = app_model(app);
     size_t member = sheet->selected - watches->shown_count;
     if (member >= model->member_count) return;
-    view_member_set(app_view(app, &view_member), model->members[watches->order[member]]->serial);
-    app_open(app, &view_member);
+    app_follow(app, place_of_member(model->members[watches->order[member]]->serial, app_scratch(app)));
 }
 
 static void run_add(struct view *view, struct app *app)
@@ -260,12 +259,17 @@ static const struct binding bindings[] = {
      "open",
      "show the events of the selected stream, or the member's page",
      BINDING_BOTTOM,
-     sheet_choose},
+     .run = sheet_choose},
     LIST_ADD("watch a key or a prefix in a new stream, optionally from the past", 0, run_add),
     LIST_EDIT("change what the selected stream watches", 0, run_edit),
     LIST_DELETE("end", "close the selected stream", 0, run_end),
     LIST_COPY("copy the key that it watches", run_copy),
-    {{'f'}, "f", "file", "save the stream's events to a file; press again to stop", BINDING_BOTTOM, run_save},
+    {{'f'},
+     "f",
+     "file",
+     "save the stream's events to a file; press again to stop",
+     BINDING_BOTTOM,
+     .run = run_save},
     SHEET_TABLE,
     SHEET_BINDINGS,
 };

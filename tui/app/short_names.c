@@ -1,8 +1,9 @@
-#include "tui/views/short_names.h"
+#include "tui/app/short_names.h"
 
 #include "shell/present/value_text.h"
 
 #include <assert.h>
+#include <sys/param.h>
 
 enum { PARTS_MAX = 8 };
 
@@ -27,10 +28,73 @@ void short_names_add(struct short_names *names, struct bytes key)
     names->ends[names->count++] = names->text.size;
 }
 
+void short_names_add_text(struct short_names *names, struct bytes text)
+{
+    assert(names->count < CANVAS_SIZE_MAX);
+    buf_reserve(&names->text, 1);
+    buf_append_bytes(&names->text, text);
+    names->ends[names->count++] = names->text.size;
+}
+
 static struct bytes name_at(const struct short_names *names, size_t index)
 {
     size_t start = index == 0 ? 0 : names->ends[index - 1];
     return bytes_of(names->text.data + start, names->ends[index] - start);
+}
+
+int short_names_width(const struct short_names *names)
+{
+    int most = 0;
+    for (size_t i = 0; i < names->count; i++) most = MAX(most, canvas_measure(name_at(names, i)));
+    return most;
+}
+
+/* Where a key's own name begins, with the slash before it. A slash at the end belongs to the name. */
+static size_t own_name_start(struct bytes key)
+{
+    size_t at = key.size > 1 ? key.size - 2 : 0;
+    while (at > 0 && key.data[at] != '/') at--;
+    return at;
+}
+
+/* The directories that all keys share, without the last slash. */
+static struct bytes shared_directories(const struct short_names *names)
+{
+    if (!names->are_keys || names->count == 0) return BYTES_EMPTY;
+    struct bytes first = name_at(names, 0);
+    size_t size = first.size;
+    for (size_t i = 0; i < names->count; i++) {
+        struct bytes key = name_at(names, i);
+        if (key.size > 0) size = MIN(size, MIN(bytes_common_prefix(first, key), own_name_start(key) + 1));
+    }
+    while (size > 0 && first.data[size - 1] != '/') size--;
+    return bytes_of(first.data, size > 0 ? size - 1 : 0);
+}
+
+int short_names_least_width(const struct short_names *names)
+{
+    return short_names_width(names) - MAX(canvas_measure(shared_directories(names)) - 1, 0);
+}
+
+void short_names_fit(struct short_names *names, const struct glyphs *glyphs, int width)
+{
+    struct bytes shared = shared_directories(names);
+    int excess = short_names_width(names) - width;
+    if (excess <= 0 || shared.size == 0) return;
+
+    size_t dropped = 1;
+    while (dropped < shared.size &&
+           (shared.data[dropped] != '/' || canvas_measure(bytes_of(shared.data, dropped)) <= excess))
+        dropped++;
+
+    struct short_names rest = {.are_keys = true};
+    for (size_t i = 0; i < names->count; i++) {
+        struct bytes key = name_at(names, i);
+        if (key.size > 0) buf_append_string(&rest.text, glyphs->ellipsis);
+        short_names_add_text(&rest, bytes_skip(key, MIN(dropped, key.size)));
+    }
+    short_names_deinit(names);
+    *names = rest;
 }
 
 static size_t character_start(struct bytes name, size_t at)
@@ -110,7 +174,9 @@ void short_names_draw(const struct short_names *names, size_t index, struct canv
         return;
     }
 
-    struct parts seeds = {{{0, 0}, {name.size, name.size}}, 2};
+    size_t own = own_name_start(name);
+    bool keeps_own_name = names->are_keys && canvas_text_width(canvas, bytes_skip(name, own)) < width;
+    struct parts seeds = {{{0, 0}, {keeps_own_name ? own : name.size, name.size}}, 2};
     struct buf shown = {0};
     for (;;) {
         struct parts parts = seeds;
@@ -120,6 +186,12 @@ void short_names_draw(const struct short_names *names, size_t index, struct canv
         for (; seeds.items[place - 1].start > at; place--) seeds.items[place] = seeds.items[place - 1];
         seeds.items[place] = (struct part){at, character_end(name, at)};
         seeds.count++;
+
+        struct buf least = {0};
+        write_parts(name, &seeds, canvas->glyphs, &least);
+        bool fits = canvas_text_width(canvas, buf_bytes(&least)) <= width;
+        buf_deinit(&least);
+        if (!fits) break;
     }
     canvas_put(canvas, x, y, width, style, buf_bytes(&shown));
     buf_deinit(&shown);

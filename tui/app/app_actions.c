@@ -1,0 +1,242 @@
+/* Decides which binding a key has, and whether it can run. The footer, the menus, the help page and the key itself all
+ * ask here. The keys of a pane are here, too. */
+#include "tui/app/app_internal.h"
+
+#include "base/array.h"
+#include "tui/app/list.h"
+
+/* ---- The keys of a pane ---- */
+
+static bool is_in_pane(const struct view *view)
+{
+    return view->pane != NULL && view->pane->at.has_focus;
+}
+
+const char *app_why_not_follow(const struct view *view)
+{
+    return view->pane != NULL && pane_line_leads_on(pane_current(view->pane)) ? NULL
+                                                                              : "this refers to nothing";
+}
+
+const char *app_follow_label(const struct view *view)
+{
+    return app_why_not_follow(view) == NULL && pane_current(view->pane)->is_command ? "run" : "open";
+}
+
+void app_follow_line(struct view *view, struct app *app)
+{
+    const struct pane_line *line = pane_current(view->pane);
+    if (line->is_command)
+        app_begin_command(app, bytes_from_string(line->text));
+    else
+        app_follow(app, line->target);
+}
+
+const char *app_why_not_enter_pane(const struct view *view)
+{
+    bool has_lines = view->pane != NULL && view->pane->rows != NULL && view->pane->panel.height > PANEL_FRAME;
+    return has_lines && !view->pane->is_page ? NULL : "there are no details to move through";
+}
+
+void app_enter_pane(struct view *view, struct app *app)
+{
+    (void)app;
+    pane_focus(view->pane);
+}
+
+bool app_leave_pane(struct view *view)
+{
+    if (!is_in_pane(view) || view->pane->is_page) return false;
+    view->pane->at.has_focus = false;
+    return true;
+}
+
+static void run_leave_pane(struct view *view, struct app *app)
+{
+    if (!app_leave_pane(view)) app_leave(app);
+}
+
+static void run_copy_line(struct view *view, struct app *app)
+{
+    const char *text = pane_current(view->pane)->text;
+    app_copy(app, bytes_from_string(text), "%s", text);
+}
+
+/* They come before all others while the pane has the focus. */
+static const struct binding in_pane[] = {
+    BINDING_FOLLOW,
+    {{'y'}, "y", "copy", "copy the selected line", BINDING_BOTTOM, .run = run_copy_line},
+    {{INPUT_TAB, INPUT_BACK_TAB},
+     "Tab S-Tab",
+     "table",
+     "go back to the table",
+     BINDING_BOTTOM,
+     run_leave_pane,
+     .why_not = app_why_not_enter_pane},
+    {{INPUT_LEFT}, "Left", "back", NULL, 0, .run = run_leave_pane},
+    VIEW_MOVES,
+};
+
+/* ---- Finding a binding ---- */
+
+enum { TABLES_MAX = 4 };
+
+struct table {
+    const struct binding *bindings;
+    size_t count;
+};
+
+/* The tables of the visible view, in the order in which a key is looked up. */
+static size_t tables_of(const struct app *app, struct table tables[TABLES_MAX])
+{
+    const struct view *view = app_current(app);
+    size_t count = 0, size;
+    if (is_in_pane(view)) tables[count++] = (struct table){in_pane, ARRAY_COUNT(in_pane)};
+    tables[count++] = (struct table){view->type->bindings, view->type->binding_count};
+    if (view->type->list != NULL) {
+        const struct binding *of_lists = list_bindings(&size);
+        tables[count++] = (struct table){of_lists, size};
+    }
+    const struct binding *common = app_common_bindings(&size);
+    tables[count++] = (struct table){common, size};
+    return count;
+}
+
+const struct binding *app_find_binding(const struct binding *bindings, size_t count, uint32_t key)
+{
+    for (size_t i = 0; i < count; i++)
+        for (size_t k = 0; k < BINDING_KEYS_MAX && bindings[i].keys[k] != INPUT_NONE; k++)
+            if (bindings[i].keys[k] == key) return &bindings[i];
+    return NULL;
+}
+
+const struct binding *app_binding_of(const struct app *app, uint32_t key)
+{
+    struct table tables[TABLES_MAX];
+    const struct binding *binding = NULL;
+    for (size_t i = 0, count = tables_of(app, tables); i < count && binding == NULL; i++)
+        binding = app_find_binding(tables[i].bindings, tables[i].count, key);
+    return binding;
+}
+
+/* The first of its keys that no other binding has taken, as an index; BINDING_KEYS_MAX if there is none. */
+static size_t first_free_key(const struct app *app, const struct binding *binding)
+{
+    bool takes_text = app_current(app)->type->take_key != NULL;
+    for (size_t k = 0; k < BINDING_KEYS_MAX && binding->keys[k] != INPUT_NONE; k++) {
+        bool is_text = takes_text && binding->keys[k] >= ' ' && binding->keys[k] < INPUT_UP;
+        if (!is_text && app_binding_of(app, binding->keys[k]) == binding) return k;
+    }
+    return BINDING_KEYS_MAX;
+}
+
+struct bytes app_shown_key(const struct app *app, const struct binding *binding)
+{
+    struct bytes rest = bytes_from_string(binding->shown != NULL ? binding->shown : ""), key = BYTES_EMPTY;
+    size_t wanted = first_free_key(app, binding);
+    for (size_t k = 0; k <= wanted; k++) key = bytes_split(&rest, ' ');
+    return key;
+}
+
+size_t app_bindings(const struct app *app, const struct binding *bindings[APP_BINDINGS_MAX])
+{
+    struct table tables[TABLES_MAX];
+    size_t found = 0;
+    for (size_t i = 0, count = tables_of(app, tables); i < count; i++)
+        for (size_t k = 0; k < tables[i].count && found < APP_BINDINGS_MAX; k++) {
+            const struct binding *binding = &tables[i].bindings[k];
+            bool is_reached = binding->keys[0] == INPUT_NONE;
+            for (size_t n = 0; n < BINDING_KEYS_MAX && binding->keys[n] != INPUT_NONE; n++)
+                is_reached |= app_binding_of(app, binding->keys[n]) == binding;
+            if (is_reached) bindings[found++] = binding;
+        }
+    return found;
+}
+
+bool app_is_common(const struct binding *binding)
+{
+    size_t count;
+    const struct binding *common = app_common_bindings(&count);
+    for (size_t i = 0; i < count; i++)
+        if (binding == &common[i]) return true;
+    return false;
+}
+
+bool app_only_moves(const struct binding *binding)
+{
+    return binding->run == view_up || binding->run == view_down || binding->run == view_page_up ||
+           binding->run == view_page_down || binding->run == view_first || binding->run == view_last;
+}
+
+/* ---- Whether it can run ---- */
+
+struct obstacle app_ban_of(const struct app *app, const struct binding *binding)
+{
+    if (app->model->access.is_limited && (binding->flags & BINDING_ROOT) != 0)
+        return (struct obstacle){"needs root", " needs a user with the root role", MODEL_NOTE};
+    if ((binding->flags & BINDING_CHANGES) == 0) return (struct obstacle){.brief = NULL};
+    if (app_is_past(app)) return (struct obstacle){"in the past", app_past_refusal(app), MODEL_WARNING};
+    if (app->stored != NULL)
+        return (struct obstacle){
+            "stored data",
+            ": stored data cannot be changed; etcdctl revert KEY --from PATH copies a key to a cluster",
+            MODEL_WARNING};
+    if (app->read_only) return (struct obstacle){"--read-only", " is disabled by --read-only", MODEL_WARNING};
+    return (struct obstacle){.brief = NULL};
+}
+
+static bool has_old_hint(const struct app *app, const struct binding *binding)
+{
+    const struct view_type *type = app_current(app)->type;
+    return type->hint != NULL && binding >= type->bindings &&
+           binding < type->bindings + type->binding_count && !app_only_moves(binding);
+}
+
+struct obstacle app_obstacle(const struct app *app, const struct binding *binding)
+{
+    const struct view *view = app_current(app);
+    struct obstacle ban = app_ban_of(app, binding);
+    if (ban.brief != NULL) return ban;
+    if ((binding->flags & BINDING_ROW) != 0 && list_selected(view) == NULL)
+        return (struct obstacle){.brief = "no row is selected"};
+    if (has_old_hint(app, binding) && view->type->hint(view, app->model, binding) == NULL)
+        return (struct obstacle){.brief = "it does not apply to what is selected"};
+    return (struct obstacle){.brief = binding->why_not != NULL ? binding->why_not(view) : NULL};
+}
+
+bool app_can_run(const struct app *app, const struct binding *binding)
+{
+    return app_obstacle(app, binding).brief == NULL;
+}
+
+const char *app_label(const struct app *app, const struct binding *binding)
+{
+    const struct view *view = app_current(app);
+    if (!app_can_run(app, binding)) return binding->label;
+    if (has_old_hint(app, binding)) return view->type->hint(view, app->model, binding);
+    return binding->relabel != NULL ? binding->relabel(view) : binding->label;
+}
+
+void app_run_binding(struct app *app, const struct binding *binding)
+{
+    struct view *view = app_current(app);
+    struct obstacle obstacle = app_obstacle(app, binding);
+    if (obstacle.sentence != NULL) {
+        app_message(app, obstacle.severity, "%s%s", binding->label, obstacle.sentence);
+        return;
+    }
+    if (obstacle.brief != NULL) {
+        app_message(app, MODEL_NOTE, "%s: %s", binding->label, obstacle.brief);
+        return;
+    }
+
+    if ((binding->flags & BINDING_ROW) != 0) list_hold_subject(view);
+    if (binding->keys[0] == INPUT_F(5) && app->edges.reload != NULL) app->edges.reload(app->edges.context);
+    binding->run(view, app);
+}
+
+void app_press(struct app *app, uint32_t key)
+{
+    const struct binding *binding = app_binding_of(app, key);
+    if (binding != NULL) app_run_binding(app, binding);
+}

@@ -1,0 +1,180 @@
+/* The trail: the views that lead to the visible one. The top line shows it as breadcrumbs, and q goes back along it.
+ *
+ * Each view exists once. If it is opened while it is on the trail, the earlier step notes where the view was. */
+#include "tui/app/app_internal.h"
+
+#include "tui/app/pane.h"
+
+struct view *app_current(const struct app *app)
+{
+    return app->trail[app->depth - 1].view;
+}
+
+bool app_shows(const struct app *app, const struct view_type *type)
+{
+    return app_current(app)->type == type;
+}
+
+bool app_has_open(const struct app *app, const struct view_type *type)
+{
+    for (size_t i = 0; i < app->depth; i++)
+        if (app->trail[i].view->type == type) return true;
+    return false;
+}
+
+struct place app_place(const struct app *app)
+{
+    const struct view *view = app_current(app);
+    return view->type->where != NULL ? view->type->where(view) : (struct place){.view = view->type};
+}
+
+/* ---- Steps ---- */
+
+static void remove_step(struct app *app, size_t index)
+{
+    arena_free(app->trail[index].arena);
+    memmove(&app->trail[index], &app->trail[index + 1], (--app->depth - index) * sizeof(app->trail[0]));
+}
+
+void app_begin_trail(struct app *app, const struct view_type *home)
+{
+    while (app->depth > 0) remove_step(app, app->depth - 1);
+    if (home != NULL) app->trail[app->depth++] = (struct step){.view = app_view(app, home)};
+}
+
+static struct arena *arena_of(struct step *step)
+{
+    if (step->arena == NULL) step->arena = arena_new();
+    return step->arena;
+}
+
+static void save_place(struct step *step)
+{
+    const struct view *view = step->view;
+    if (step->place.view != NULL) return;
+    step->place = place_copy(view->type->where(view), arena_of(step));
+    step->filter =
+        arena_strdup(step->arena, view->type->filter_text != NULL ? view->type->filter_text(view) : "");
+    if (view->pane != NULL) step->pane = view->pane->at;
+}
+
+static void send_view(struct app *app, struct view *view, struct place place, const char *filter)
+{
+    if (view->type->filter != NULL) view->type->filter(view, filter);
+    view->type->go(view, app, place);
+}
+
+/* Makes the top step the visible view again. */
+static void return_to_top(struct app *app)
+{
+    struct step *step = &app->trail[app->depth - 1];
+    struct view *view = step->view;
+    if (step->place.view != NULL) {
+        send_view(app, view, step->place, step->filter);
+        if (view->pane != NULL) view->pane->at = step->pane;
+        if (view->type->enter != NULL) view->type->enter(view, app);
+    }
+    arena_free(step->arena);
+    *step = (struct step){.view = view, .is_followed = step->is_followed};
+}
+
+/* A view that cannot be sent back to a place is on the trail only once. */
+static void add_step(struct app *app, struct view *view, bool is_followed)
+{
+    for (size_t i = app->depth; i-- > 0;)
+        if (app->trail[i].view == view && view->type->go != NULL)
+            save_place(&app->trail[i]);
+        else if (app->trail[i].view == view && i > 0)
+            remove_step(app, i);
+    if (app->depth == TRAIL_MAX) remove_step(app, 1);
+    app->trail[app->depth++] = (struct step){.view = view, .is_followed = is_followed};
+}
+
+static bool may_open(struct app *app, const struct view_type *type)
+{
+    if (app_can_show(app, type)) return true;
+    if (!app_refuses_in_past(app, "that view"))
+        app_message(app, MODEL_NOTE, "the view %s needs a running cluster, but this is stored data",
+                    type->name);
+    return false;
+}
+
+void app_open(struct app *app, const struct view_type *type)
+{
+    struct view *view = app_view(app, type);
+    if (!may_open(app, type) || app_current(app) == view) return;
+    if (view == app->trail[0].view)
+        app_begin_trail(app, type);
+    else
+        add_step(app, view, false);
+    if (type->enter != NULL) type->enter(view, app);
+}
+
+void app_follow(struct app *app, struct place place)
+{
+    struct view *view = app_view(app, place.view);
+    struct step *from = &app->trail[app->depth - 1];
+    if (!may_open(app, place.view)) return;
+    if (from->view->pane != NULL && from->view->pane->title != NULL)
+        from->crumb = arena_strdup(arena_of(from), from->view->pane->title);
+
+    place = place_copy(place, app->scratch); /* it may be part of the view that is about to change */
+    add_step(app, view, true);
+    if (view->type->go != NULL) send_view(app, view, place, "");
+    if (view->pane != NULL) view->pane->at.has_focus = false;
+    if (view->type->enter != NULL) view->type->enter(view, app);
+}
+
+void app_leave(struct app *app)
+{
+    if (app->depth == 1) return;
+    remove_step(app, app->depth - 1);
+    return_to_top(app);
+}
+
+void app_switch(struct app *app, const struct view_type *type)
+{
+    if (!may_open(app, type)) return;
+    /* Nothing leads back to a command's page once it is replaced. */
+    if (app_shows(app, &view_pager)) app_stop_command(app);
+    app_begin_trail(app, app->trail[0].view->type);
+    app_open(app, type);
+}
+
+void app_prune_trail(struct app *app)
+{
+    const struct view *before = app_current(app);
+    for (size_t i = app->depth; i-- > 1;)
+        if (!app_can_show(app, app->trail[i].view->type)) remove_step(app, i);
+    if (app_current(app) != before) return_to_top(app);
+}
+
+/* ---- Breadcrumbs ---- */
+
+/* Writes the way from this step on. The visible view writes its own name. */
+static void write_crumbs(const struct app *app, size_t first, struct buf *out)
+{
+    for (const struct step *step = &app->trail[first]; step < &app->trail[app->depth - 1]; step++) {
+        const char *separator = app->glyphs->crumb;
+        if (step == &app->trail[first] || step->crumb == NULL)
+            buf_printf(out, "%s %s ", step->view->type->name, separator);
+        if (step->crumb != NULL) buf_printf(out, "%s %s ", step->crumb, separator);
+    }
+}
+
+void app_draw_trail(const struct app *app, struct canvas *canvas)
+{
+    enum { NAME_LEAST = 12 }; /* columns for the name of the visible view */
+    struct buf crumbs = {0};
+    /* The first view is always there, and is only worth naming if a reference has led away from it. */
+    write_crumbs(app, app->depth > 1 && !app->trail[1].is_followed, &crumbs);
+
+    int room = canvas->width - VIEW_VERDICT_WIDTH - NAME_LEAST;
+    int width = canvas_text_width(canvas, buf_bytes(&crumbs));
+    if (width > room) width = room;
+    if (width > 0) {
+        canvas_insert(canvas, 1, 0, width);
+        canvas_middle(canvas, 1, 0, width, STYLE_DIM, buf_bytes(&crumbs));
+    }
+    buf_deinit(&crumbs);
+}

@@ -1,0 +1,34 @@
+/* frame: divides the body of a view among its table, the pane of the selected row, and charts.
+ *
+ * The table gets its width first. The pane stands beside it if enough is left, and otherwise below it. Charts get the
+ * rows that neither needs. */
+#ifndef TUI_APP_FRAME_H
+#define TUI_APP_FRAME_H
+
+#include "tui/app/pane.h"
+
+enum { FRAME_TOP = 2 }; /* the rows of the top line and the bar of tabs */
+
+/* What a view would like to have. Sizes include the frames. */
+struct frame_wish {
+    int table_width, table_height;
+    int value_height; /* rows below the pane's lines, for pane_rest */
+    bool has_charts;
+};
+
+/* Zero-initialised is valid. A part of height 0 is not shown. */
+struct frame {
+    struct panel table, charts;
+    int pane_height; /* the most that was needed at this size, so that moving through the rows moves no frame */
+    struct panel body;
+};
+
+/* The width that frame_layout gives to a table. */
+int frame_table_width(struct panel body, int wish, const struct pane *pane);
+/* Also lays out the pane. */
+void frame_layout(struct frame *frame, struct panel body, struct frame_wish wish, struct pane *pane);
+/* Draws the view's name and filter in the top line, and the table's frame with its remarks, which may be "". */
+void frame_draw(const struct frame *frame, const struct view *view, struct canvas *canvas, const char *title,
+                const char *remark, const char *at_right);
+
+#endif

@@ -1,0 +1,187 @@
+/* list: the browser that shows every list of etcdtop.
+ *
+ * A list says which rows there are (`fill`), what is in a cell (`cell`), and what else is known about a row
+ * (`describe`). The browser does the rest: it filters, sorts, sizes and hides columns, keeps the selection on its row,
+ * marks and copies, and shows the pane and how complete the list is. A list without columns is a page about one object,
+ * and has only the pane.
+ *
+ * The view's state begins with a struct list, and its view_type has LIST. See "Adding a view" in doc/CONTRIBUTING.md. */
+#ifndef TUI_APP_LIST_H
+#define TUI_APP_LIST_H
+
+#include "tui/app/app.h"
+#include "tui/app/frame.h"
+#include "tui/screen/table.h"
+
+/* ---- Columns and cells ---- */
+
+/* How a column is aligned, and what it gives up if it is too wide. */
+enum column_kind {
+    COLUMN_TEXT,   /* loses its end */
+    COLUMN_NAME,   /* loses its middle, but still differs from the other rows */
+    COLUMN_KEY,    /* first loses the prefix that all rows share, and its own name last */
+    COLUMN_NUMBER, /* is aligned to the right, and never cut */
+    COLUMN_GAUGE,  /* a number, with a bar behind it if there is room */
+};
+
+struct column {
+    const char *title;
+    enum column_kind kind;
+    int rank;                 /* on a narrow screen, the highest ranks are left out first; 0: never */
+    const char *help;         /* for the help page */
+    const char *former_title; /* which older settings have; or NULL */
+};
+
+enum cell_state { CELL_VALUE, CELL_UNKNOWN, CELL_REFUSED };
+
+/* A cell begins empty. The functions below fill it; a list may also write to `text` and set the rest itself. */
+struct cell {
+    enum cell_state state;
+    struct buf text;
+    enum style style;
+    double number;   /* to sort by; NAN: sort by the text */
+    double fraction; /* of a gauge; NAN: no bar */
+};
+
+void cell_text(struct cell *cell, enum style style, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+/* A NAN is unknown. */
+void cell_number(struct cell *cell, double number, struct unit_text text);
+/* Any bytes. */
+void cell_key(struct cell *cell, struct bytes key);
+/* The value could not be fetched, or not yet. */
+void cell_unknown(struct cell *cell);
+/* The user may not see the value. */
+void cell_refused(struct cell *cell);
+
+/* ---- Rows ---- */
+
+struct row {
+    struct bytes id;   /* tells it from the other rows, also after a refresh; places refer to it */
+    const void *item;  /* for the list's own functions. It is valid during a layout, a draw and a key */
+    struct bytes name; /* what y copies, and what commands get; empty: the id */
+    struct bytes more; /* further text that the filter searches; may be empty */
+    bool is_child;     /* it stays below the row before it, and passes the filter with that one */
+};
+
+struct list;
+
+struct list_type {
+    const char *title; /* of the table; NULL: the view's name */
+    const char *none;  /* what a complete list without rows says */
+    const struct column *columns;
+    size_t column_count;
+    /* For a ranking: the selection stays on the top row, whichever that is, until the user moves it. */
+    bool starts_at_top;
+
+    /* Adds all rows, in their natural order, and says whether they are complete. Called before each draw and key. */
+    struct completeness (*fill)(struct list *list, const struct model *model);
+    void (*cell)(const struct list *list, const void *item, size_t column, struct cell *cell);
+    /* Gives the pane a title and lines. For a page, `item` is NULL. */
+    void (*describe)(const struct list *list, const void *item, struct pane *pane);
+    /* Optional: draws charts into the room that is left, or into list.figure_height rows above the table. */
+    void (*draw_figure)(const struct list *list, struct canvas *canvas, struct panel area);
+};
+
+enum { LIST_NOTES_MAX = 8 };
+
+struct list {
+    struct view view;
+
+    /* For the list's own functions. */
+    const struct model *model;
+    struct arena *arena; /* is emptied before `fill` */
+    struct buf scope;    /* of the place that the view was sent to, such as the client of a page */
+    struct buf subject;  /* the name of the row on which the last action began, for use after a prompt */
+
+    /* `fill` may set these. They begin as the list_type says, or as zero. */
+    const char *title, *none;
+    const struct column *columns;
+    size_t column_count;
+    int figure_height;
+
+    /* The browser's own. */
+    struct completeness completeness;
+    const char *remark;
+    struct list_note {
+        enum style style;
+        const char *text;
+    } notes[LIST_NOTES_MAX];
+    size_t note_count;
+    struct row *rows; /* those that pass the filter, in the order on the screen */
+    size_t row_count, row_capacity, unfiltered_count;
+    struct selection window;
+    struct buf selected; /* the id that the selection follows */
+    bool is_awaited;     /* that row has not been listed yet */
+    bool has_moved;
+    struct list_mark *marks;
+    size_t sort; /* column + 1; 0: the natural order */
+    bool descends;
+    uint32_t hidden; /* columns, a bit for each */
+    struct list_width {
+        int whole, least;
+        bool has_content;
+    } widths[TABLE_COLUMNS_MAX]; /* they only grow while the list is shown, so that columns do not jump */
+    struct table_layout table;
+    struct panel figure;
+    struct frame frame;
+    struct pane pane;
+};
+
+/* ---- For `fill`. Texts and bytes are copied. ---- */
+
+void list_add(struct list *list, struct row row);
+/* Sets the text beside the table's title. */
+void list_remark(struct list *list, const char *format, ...) __attribute__((format(printf, 2, 3)));
+/* Adds a sentence below the rows. */
+void list_note(struct list *list, enum style style, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+
+/* ---- For actions and requests ---- */
+
+/* NULL if there are no rows. An action with BINDING_ROW always has one. */
+const struct row *list_selected(const struct view *view);
+/* The item of that row, or NULL. */
+const void *list_item(const struct view *view);
+/* The nth row on the screen, or NULL. */
+const struct row *list_visible(const struct view *view, size_t nth);
+/* Selects this row as soon as it is listed, and ends the filter. */
+void list_select(struct view *view, struct bytes id);
+/* Runs "COMMAND -- NAME" for each marked row or, if there is none, for the selected one. */
+void list_command(struct view *view, const char *command);
+
+/* ---- For a view_type ---- */
+
+#define LIST_COLUMNS(array) .columns = (array), .column_count = sizeof(array) / sizeof((array)[0])
+#define LIST(type)                                                                                           \
+    .list = &(type), .layout = list_layout, .draw = list_draw, .click = list_click, .move = list_move,       \
+    .page = list_page, .wheel_rows = 3, .find = list_find, .recall = list_recall, .where = list_where,       \
+    .go = list_go, .back = list_unmark, .completeness = list_completeness, VIEW_FILTER
+
+void list_layout(struct view *view, const struct model *model, int width, int height);
+void list_draw(const struct view *view, const struct model *model, struct canvas *canvas);
+void list_click(struct view *view, struct app *app, int x, int y);
+void list_move(struct view *view, long rows);
+long list_page(const struct view *view);
+bool list_find(struct view *view, const struct model *model, const char *text, bool forward);
+void list_recall(struct view *view, struct settings *settings);
+struct place list_where(const struct view *view);
+void list_go(struct view *view, struct app *app, struct place place);
+bool list_unmark(struct view *view);
+struct completeness list_completeness(const struct view *view, const struct model *model);
+
+/* The first half of list_layout, for a view that draws its rows itself: fills, filters and sorts them. */
+void list_arrange(struct list *list, const struct model *model);
+/* Empties the cell, and has the list fill it. The caller frees cell->text. */
+void list_read_cell(const struct list *list, const struct row *row, size_t column, struct cell *cell);
+bool list_is_marked(const struct list *list, const struct row *row);
+
+/* ---- For the app ---- */
+
+/* The keys that all lists have. */
+const struct binding *list_bindings(size_t *count);
+/* Sets list.subject, before an action with BINDING_ROW runs. */
+void list_hold_subject(struct view *view);
+void list_deinit(struct list *list);
+
+#endif
