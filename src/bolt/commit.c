@@ -175,10 +175,21 @@ static int by_page(const void *a, const void *b)
 struct page_writer {
     struct bolt *db;
     uint64_t offset; /* in the file, of what is gathered */
-    uint64_t unsynced;
+    uint64_t unsynced, portion;
 };
 
-/* Syncs a large commit in portions, so that a sync of the log does not have to wait for all of it. */
+/* A large commit is synced in portions, so that a sync of the log does not have to wait for all of it. But their number
+ * is limited: a commit is large because the disk has fallen behind, writes may be waiting for it, and on a network volume
+ * each sync takes long however little it has to do. */
+static uint64_t portion_of(const struct bolt_tx *tx)
+{
+    enum { PORTIONS_MAX = 8 };
+    uint64_t pages = 0;
+    for (size_t i = 0; i < tx->dirty_count; i++) pages += tx->dirty[i].pages;
+    uint64_t share = pages * tx->db->page_size / PORTIONS_MAX + 1;
+    return share > FS_PORTION ? share : FS_PORTION;
+}
+
 static struct error *write_run(struct page_writer *writer, struct bytes pages)
 {
     if (pages.size == 0) return NULL;
@@ -187,7 +198,7 @@ static struct error *write_run(struct page_writer *writer, struct bytes pages)
     TRY(fs_file_pwrite(writer->db->file, pages.data, pages.size, writer->offset));
     writer->offset += pages.size;
     writer->unsynced += pages.size;
-    if (writer->unsynced < FS_PORTION) return NULL;
+    if (writer->unsynced < writer->portion) return NULL;
     writer->unsynced = 0;
     return fail_for_good(writer->db, sync_file(writer->db));
 }
@@ -241,7 +252,7 @@ static struct error *add_node(struct page_writer *writer, const struct dirty_nod
 static struct error *write_pages(struct bolt_tx *tx)
 {
     struct bolt *db = tx->db;
-    struct page_writer writer = {.db = db};
+    struct page_writer writer = {.db = db, .portion = portion_of(tx)};
     if (tx->dirty_count > 1) qsort(tx->dirty, tx->dirty_count, sizeof(*tx->dirty), by_page);
     buf_clear(&db->staging);
     for (size_t i = 0; i < tx->dirty_count; i++) {

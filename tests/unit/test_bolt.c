@@ -949,6 +949,39 @@ static void after_a_failed_sync_nothing_is_written_any_more(void **state)
     }
 }
 
+struct syncs {
+    struct fs_sim *sim;
+    uint64_t count, most_sectors;
+};
+
+static bool note_sync(void *context, enum fs_sim_operation operation, const char *file)
+{
+    struct syncs *syncs = context;
+    (void)file;
+    if (operation != FS_SIM_SYNC) return true;
+    uint64_t sectors = fs_sim_unsynced(syncs->sim);
+    syncs->count++;
+    if (sectors > syncs->most_sectors) syncs->most_sectors = sectors;
+    return true;
+}
+
+static void a_large_commit_is_synced_in_a_few_portions(void **state)
+{
+    enum { VALUES = 200, VALUE_SIZE = 200 << 10 };
+    struct bolt *db = two_buckets(*state, 100, 100);
+    struct syncs syncs = {.sim = *state};
+    struct bolt_tx *tx;
+    must(bolt_begin_write(db, &tx));
+    struct bolt_bucket bucket = must_open_bucket(tx, "key");
+    fill(&bucket, 100, 100 + VALUES, VALUE_SIZE);
+    fs_sim_set_hook(*state, note_sync, &syncs);
+    must(bolt_commit(tx));
+    fs_sim_set_hook(*state, NULL, NULL);
+    assert_in_range(syncs.count, 1, 12);
+    assert_in_range(syncs.most_sectors * FS_SIM_SECTOR, 1, VALUES * VALUE_SIZE / 6);
+    must(bolt_close(db));
+}
+
 /* The number of resident pages of mapped files in this process. */
 static long resident_file_pages(void)
 {
@@ -1106,6 +1139,7 @@ int main(void)
         test(nested_buckets_are_read_kept_copied_and_deleted),
         test(a_full_disk_fails_the_commit_and_keeps_the_state),
         test(after_a_failed_sync_nothing_is_written_any_more),
+        test(a_large_commit_is_synced_in_a_few_portions),
         test(forgotten_pages_leave_memory_and_come_back),
         test(readers_do_not_wait_while_pages_are_forgotten),
     };
