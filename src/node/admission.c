@@ -17,7 +17,9 @@ enum lane {
     LANES,
 };
 
-enum { EXPRESS_SHARE = 8 }; /* the express lane holds this fraction of the backlog's limit */
+enum { EXPRESS_SHARE = 8 };   /* the express lane holds this fraction of the backlog's limit */
+enum { SMALL_WRITES = 4096 }; /* a write is small if the database's memory has room for so many like it */
+enum { ROW_OVERHEAD = 512 };  /* roughly, the bytes that a write takes there in addition to its own */
 
 struct proposal {
     uint64_t id;
@@ -28,11 +30,12 @@ struct proposal {
 struct admission {
     struct admission_limits limits;
     struct fair_queue waiting;
-    struct proposal *proposals; /* those from `first` to `end` are in flight */
+    struct fair_queue held_back; /* until a commit; among the others, they would block the queue */
+    struct proposal *proposals;  /* those from `first` to `end` are in flight */
     size_t first, end, capacity;
     int64_t in_flight[LANES]; /* the sums of their work */
     int64_t backlog;
-    bool database_lags;
+    uint64_t uncommitted, uncommitted_limit; /* bytes that wait for the database */
 };
 
 static void check_counters(const struct admission *admission)
@@ -58,7 +61,7 @@ struct admission *admission_new(struct admission_limits limits)
 void admission_free(struct admission *admission)
 {
     if (admission == NULL) return;
-    assert(admission->waiting.count == 0);
+    assert(admission_waiting(admission) == 0);
     free(admission->proposals);
     free(admission);
 }
@@ -70,18 +73,78 @@ static bool fits_in_flight(const struct admission *admission, uint32_t work)
     return admission->in_flight[LANE_SHARED] + work <= admission->limits.in_flight;
 }
 
-static enum lane lane_for_first(const struct admission *admission, uint32_t work)
+bool admission_database_lags(const struct admission *admission)
 {
-    if (admission->database_lags) return LANE_NONE;
+    return admission->uncommitted > admission->uncommitted_limit / 3;
+}
+
+static int64_t express_limit(const struct admission *admission)
+{
+    return admission->limits.backlog / EXPRESS_SHARE;
+}
+
+/* Whether the database lags, and this write is not one of the small ones, which go on as usual. */
+static bool is_restricted(const struct admission *admission, const struct admission_ticket *ticket)
+{
+    uint64_t needed = ((uint64_t)ticket->bytes + ROW_OVERHEAD) * SMALL_WRITES;
+    bool is_small = ticket->work <= express_limit(admission) &&
+                    admission->uncommitted + needed <= admission->uncommitted_limit;
+    return admission_database_lags(admission) && !is_small;
+}
+
+/* Whether only a commit of the database can make room for this write. */
+static bool needs_commit(const struct admission *admission, const struct admission_ticket *ticket)
+{
+    bool is_memory_short = admission->uncommitted > admission->uncommitted_limit / 3 * 2;
+    return is_restricted(admission, ticket) && (is_memory_short || ticket->work > express_limit(admission));
+}
+
+static bool fits_express(const struct admission *admission, const struct admission_ticket *ticket)
+{
+    return admission->in_flight[LANE_EXPRESS] + ticket->work <= express_limit(admission) &&
+           !needs_commit(admission, ticket);
+}
+
+static enum lane lane_for_first(const struct admission *admission, const struct admission_ticket *ticket)
+{
+    if (is_restricted(admission, ticket)) return fits_express(admission, ticket) ? LANE_EXPRESS : LANE_NONE;
+
+    uint32_t work = ticket->work;
     if (work > admission->limits.backlog && admission->in_flight[LANE_OVERSIZE] == 0) return LANE_OVERSIZE;
     bool has_room = admission->backlog < admission->limits.backlog && fits_in_flight(admission, work);
     return has_room ? LANE_SHARED : LANE_NONE;
 }
 
+static struct fair_queue *queue_of(struct admission *admission, const struct admission_ticket *ticket)
+{
+    return ticket->is_held_back ? &admission->held_back : &admission->waiting;
+}
+
+static void put(struct admission *admission, struct admission_ticket *ticket, uint32_t cost)
+{
+    ticket->is_held_back = needs_commit(admission, ticket);
+    fair_queue_put(queue_of(admission, ticket), &ticket->item, ticket->flow.path, ADMISSION_LEVELS, cost);
+}
+
+static struct admission_ticket *first_of(const struct fair_queue *queue)
+{
+    return queue->count == 0 ? NULL : CONTAINER(fair_queue_first(queue), struct admission_ticket, item);
+}
+
+/* Moves writes from the front of this queue for as long as they belong into the other one. */
+static void sort_out(struct admission *admission, const struct fair_queue *queue)
+{
+    struct admission_ticket *ticket;
+    while ((ticket = first_of(queue)) != NULL && ticket->is_held_back != needs_commit(admission, ticket)) {
+        admission_withdraw(admission, ticket);
+        put(admission, ticket, ticket->work);
+    }
+}
+
 bool admission_admit_at_once(struct admission *admission, struct admission_ticket *ticket)
 {
     if (admission->waiting.count > 0) return false;
-    ticket->lane = (uint8_t)lane_for_first(admission, ticket->work);
+    ticket->lane = (uint8_t)lane_for_first(admission, ticket);
     return ticket->lane != LANE_NONE;
 }
 
@@ -89,11 +152,10 @@ bool admission_queue(struct admission *admission, struct admission_ticket *ticke
 {
     /* The write that begins a queue is usually one of the flood, which must not fill the express lane. But a database
      * also lags because of a flood at another member. */
-    bool is_of_flood = admission->waiting.count == 0 && !admission->database_lags;
-    fair_queue_put(&admission->waiting, &ticket->item, flow.path, ADMISSION_LEVELS, ticket->work);
-    bool fits =
-        admission->in_flight[LANE_EXPRESS] + ticket->work <= admission->limits.backlog / EXPRESS_SHARE;
-    if (is_of_flood || !fits || !fair_item_leads(&ticket->item)) return false;
+    bool is_of_flood = admission->waiting.count == 0 && !admission_database_lags(admission);
+    ticket->flow = flow;
+    put(admission, ticket, ticket->work);
+    if (is_of_flood || !fits_express(admission, ticket) || !fair_item_leads(&ticket->item)) return false;
 
     admission_withdraw(admission, ticket);
     ticket->lane = LANE_EXPRESS;
@@ -103,20 +165,22 @@ bool admission_queue(struct admission *admission, struct admission_ticket *ticke
 void admission_requeue(struct admission *admission, struct admission_ticket *ticket,
                        struct admission_flow flow)
 {
-    fair_queue_put(&admission->waiting, &ticket->item, flow.path, ADMISSION_LEVELS, 1);
+    ticket->flow = flow;
+    put(admission, ticket, 1);
 }
 
-struct admission_ticket *admission_first(const struct admission *admission)
+struct admission_ticket *admission_first(struct admission *admission)
 {
-    if (admission->waiting.count == 0) return NULL;
-    return CONTAINER(fair_queue_first(&admission->waiting), struct admission_ticket, item);
+    sort_out(admission, &admission->held_back);
+    sort_out(admission, &admission->waiting);
+    return first_of(&admission->waiting);
 }
 
 bool admission_admit_first(struct admission *admission)
 {
-    struct admission_ticket *ticket = admission_first(admission);
+    struct admission_ticket *ticket = first_of(&admission->waiting);
     assert(ticket != NULL);
-    ticket->lane = (uint8_t)lane_for_first(admission, ticket->work);
+    ticket->lane = (uint8_t)lane_for_first(admission, ticket);
     if (ticket->lane == LANE_NONE) return false;
     fair_queue_take(&admission->waiting);
     return true;
@@ -124,12 +188,18 @@ bool admission_admit_first(struct admission *admission)
 
 void admission_withdraw(struct admission *admission, struct admission_ticket *ticket)
 {
-    fair_queue_remove(&admission->waiting, &ticket->item);
+    fair_queue_remove(queue_of(admission, ticket), &ticket->item);
+    ticket->is_held_back = false;
 }
 
 size_t admission_waiting(const struct admission *admission)
 {
-    return admission->waiting.count;
+    return admission->waiting.count + admission->held_back.count;
+}
+
+size_t admission_held_back(const struct admission *admission)
+{
+    return admission->held_back.count;
 }
 
 /* ---- what the member has done ---- */
@@ -172,16 +242,17 @@ void admission_idled(struct admission *admission, int64_t time)
     admission->backlog = max_int64(admission->backlog - time, 0);
 }
 
-void admission_set_database_lags(struct admission *admission, bool lags)
+void admission_set_uncommitted(struct admission *admission, uint64_t bytes, uint64_t limit)
 {
-    admission->database_lags = lags;
+    admission->uncommitted = bytes;
+    admission->uncommitted_limit = limit;
 }
 
 /* It waits until half of the limit is free, so that writes are admitted in batches. */
 int64_t admission_retry_after(const struct admission *admission)
 {
-    const struct admission_ticket *first = admission_first(admission);
-    if (first == NULL || admission->database_lags || !fits_in_flight(admission, first->work))
+    const struct admission_ticket *first = first_of(&admission->waiting);
+    if (first == NULL || is_restricted(admission, first) || !fits_in_flight(admission, first->work))
         return INT64_MAX;
     int64_t excess = admission->backlog - admission->limits.backlog / 2;
     return excess > 0 ? excess : INT64_MAX;

@@ -8,6 +8,11 @@
  * can wait with it. So distance and slow syncs do not limit the rate, up to a fixed amount of work in flight. Nothing is
  * learned, so a member that has just started admits as much as any other.
  *
+ * Applied writes stay in memory until the database has committed them. When that memory is full, applying pauses, and
+ * with it all writes, linearizable reads and lease renewals. So once it is a third full, large writes are admitted only
+ * a few at a time, and the largest not at all. From two thirds on, all large ones are held back until a commit. A write
+ * is small while thousands like it would still fit, so the rest of the memory goes to ever smaller ones.
+ *
  * It reads no clock and knows nothing of requests. Not thread-safe.
  */
 #ifndef NODE_ADMISSION_H
@@ -32,8 +37,11 @@ struct admission_flow {
 /* Embed it, zeroed, in a write. */
 struct admission_ticket {
     struct fair_item item;
-    uint32_t work; /* set by the caller, who may revise it while the write waits; not 0 */
-    uint8_t lane;  /* private */
+    uint32_t work;              /* set by the caller, who may revise it while the write waits; not 0 */
+    uint32_t bytes;             /* of the request; set by the caller */
+    bool is_held_back;          /* read-only: it waits for a commit of the database, and others pass it */
+    uint8_t lane;               /* private */
+    struct admission_flow flow; /* private */
 };
 
 struct admission *admission_new(struct admission_limits limits)
@@ -53,11 +61,13 @@ bool admission_queue(struct admission *admission, struct admission_ticket *ticke
 void admission_requeue(struct admission *admission, struct admission_ticket *ticket,
                        struct admission_flow flow);
 /* The waiting write that is next, or NULL. */
-struct admission_ticket *admission_first(const struct admission *admission);
+struct admission_ticket *admission_first(struct admission *admission);
 /* Admits that write if there is room for it. */
 bool admission_admit_first(struct admission *admission) __attribute__((warn_unused_result));
 void admission_withdraw(struct admission *admission, struct admission_ticket *ticket);
+/* How many writes wait, and how many of those are held back. */
 size_t admission_waiting(const struct admission *admission);
+size_t admission_held_back(const struct admission *admission);
 
 /* ---- what the member has done ---- */
 
@@ -68,8 +78,10 @@ void admission_settled(struct admission *admission, uint64_t id);
 bool admission_has_in_flight(const struct admission *admission);
 /* It had nothing to apply for so many nanoseconds. */
 void admission_idled(struct admission *admission, int64_t time);
-/* While the database lags, only a few cheap writes are admitted. */
-void admission_set_database_lags(struct admission *admission, bool lags);
+/* So many bytes wait for the database, of at most `limit`. */
+void admission_set_uncommitted(struct admission *admission, uint64_t bytes, uint64_t limit);
+/* Whether that holds writes back. */
+bool admission_database_lags(const struct admission *admission);
 /* After how much idle time to try admission_admit_first again; INT64_MAX if time alone will not help. */
 int64_t admission_retry_after(const struct admission *admission);
 

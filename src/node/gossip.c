@@ -37,6 +37,7 @@ enum {
     DIGEST,
     HAS_AGREED,
     CANNOT_DONATE,
+    HOLDS_WRITES_BACK,
     FIELDS
 };
 enum { DIGEST_SIZE = 16 };
@@ -49,6 +50,7 @@ void node_report_encode(const struct node_report *report, struct buf *out)
     wire_uint_field_nonzero(out, WANTS_ANSWER, report->wants_answer);
     wire_uint_field_nonzero(out, HAS_AGREED, report->has_agreed);
     wire_uint_field_nonzero(out, CANNOT_DONATE, report->cannot_donate);
+    wire_uint_field_nonzero(out, HOLDS_WRITES_BACK, report->holds_writes_back);
     wire_uint_field_nonzero(out, INDEX, report->index);
     /* Only 0.6.0 reads these two. It would withdraw for a slow database if this one claimed to be faster. */
     wire_uint_field_nonzero(out, IS_COPY, !report->has_agreed);
@@ -83,6 +85,7 @@ bool node_report_decode(struct bytes encoded, struct node_report *report)
     report->wants_answer = numbers[WANTS_ANSWER] != 0;
     report->has_agreed = numbers[HAS_AGREED] != 0;
     report->cannot_donate = numbers[CANNOT_DONATE] != 0;
+    report->holds_writes_back = numbers[HOLDS_WRITES_BACK] != 0;
     report->index = numbers[INDEX];
     return true;
 }
@@ -113,6 +116,7 @@ static void send_report(struct node *node, uint64_t to, bool wants_answer)
 {
     struct node_report report = {.fitness = fitness_cause(&node->fitness),
                                  .cannot_donate = !node_may(node, MAY_DONATE),
+                                 .holds_writes_back = node_holds_writes_back(node),
                                  .wants_database = node_wants_database(node),
                                  .has_database =
                                      node_is(node, FITNESS_REPAIR_RECEIVED) || node_is_installing(node),

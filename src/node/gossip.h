@@ -11,6 +11,7 @@ enum { NODE_HURRY_ELECTIONS = 2 }; /* election timeouts for which node_hurry_rep
 struct node_report {
     enum node_fitness fitness; /* NODE_HUNG also if node_is_held_up */
     bool cannot_donate;
+    bool holds_writes_back;            /* see node_holds_writes_back */
     bool wants_database, has_database; /* for its repair: from the leader; received, and not yet installed */
     bool wants_answer;
     bool has_agreed; /* see node_has_agreed */

@@ -40,7 +40,7 @@ struct node_limits node_limits_default(void)
         .admission = {.backlog = 8 * MILLISECOND, .in_flight = 40 * MILLISECOND},
         .log_compact_step = 100,
         .max_message_bytes = 1 << 20,
-        .backend_memory_bytes = 64 << 20,
+        .backend_memory_bytes = 96 << 20,
         .batch_bytes = 4 << 20,
         .compaction_rows = 1000,
         .compaction_pause = 10 * MILLISECOND,

@@ -182,6 +182,7 @@ void node_admit_write(struct node *node, struct node_request *request)
     report_idle_time(node);
     request->node.demand = node_demand_of(node, request);
     request->node.ticket.work = node_write_cost(node, request->node.demand);
+    request->node.ticket.bytes = (uint32_t)request->raw.size;
     if (admission_admit_at_once(node->queuing->admission, &request->node.ticket) ||
         admission_queue(node->queuing->admission, &request->node.ticket, flow_of(node, request)))
         propose(node, request);
@@ -189,11 +190,16 @@ void node_admit_write(struct node *node, struct node_request *request)
         node_queue_put(&node->queues[QUEUE_FAIR_WRITES], request);
 }
 
-/* Applying stops altogether when twice as much waits for the database. */
-static bool database_lags(const struct node *node)
+/* Without a commit in flight, there is nothing that a write could wait for. */
+static uint64_t uncommitted_bytes(const struct node *node)
 {
-    return !node_backend_is_away(node) && backend_in_flight(node->backend) &&
-           backend_pending_bytes(node->backend) > node->config.limits.backend_memory_bytes / 2;
+    bool is_committing = !node_backend_is_away(node) && backend_in_flight(node->backend);
+    return is_committing ? backend_pending_bytes(node->backend) : 0;
+}
+
+bool node_database_lags(const struct node *node)
+{
+    return admission_database_lags(node->queuing->admission);
 }
 
 bool node_admit_waiting_writes(struct node *node)
@@ -201,7 +207,7 @@ bool node_admit_waiting_writes(struct node *node)
     struct admission *admission = node->queuing->admission;
     struct admission_ticket *ticket;
     bool has_admitted = false;
-    admission_set_database_lags(admission, database_lags(node));
+    admission_set_uncommitted(admission, uncommitted_bytes(node), node->config.limits.backend_memory_bytes);
     while ((ticket = admission_first(admission)) != NULL && !node_cannot_propose(node)) {
         struct node_request *request = CONTAINER(ticket, struct node_request, node.ticket);
         if (expire(node, request)) continue; /* one that has waited for memory is behind younger ones */
@@ -209,7 +215,6 @@ bool node_admit_waiting_writes(struct node *node)
         if (node_refuses_proposals(node, request) || !admission_admit_first(admission)) break;
         node_queue_remove(request);
         propose(node, request);
-        node_stall_admitted(node);
         has_admitted = true;
     }
     return has_admitted;
@@ -269,6 +274,11 @@ void node_queuing_deinit(struct node *node)
 size_t node_queued_writes(const struct node *node)
 {
     return admission_waiting(node->queuing->admission);
+}
+
+size_t node_held_back_writes(const struct node *node)
+{
+    return admission_held_back(node->queuing->admission);
 }
 
 size_t node_queued_reads(const struct node *node)

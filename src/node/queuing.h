@@ -8,6 +8,8 @@
 void node_admit_write(struct node *node, struct node_request *request);
 /* Returns true if any has had its turn. */
 bool node_admit_waiting_writes(struct node *node);
+/* Whether so much waits for the database that large writes are held back. */
+bool node_database_lags(const struct node *node);
 /* Returns false if the read must not be served now, and waits in QUEUE_FAIR_READS. */
 bool node_admit_read(struct node *node, struct node_request *request);
 /* NULL: nobody waits. node_take_next_read removes this request from the queue. */
@@ -27,6 +29,8 @@ void node_queuing_run(struct node *node);
 int64_t node_queuing_wake_at(const struct node *node);
 void node_queuing_deinit(struct node *node);
 size_t node_queued_writes(const struct node *node);
+/* Those of them that wait for a commit of the database. */
+size_t node_held_back_writes(const struct node *node);
 size_t node_queued_reads(const struct node *node);
 
 #endif

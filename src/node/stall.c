@@ -5,13 +5,14 @@
 #include "node/page_fetch.h"
 #include "node/peers.h"
 #include "node/persist.h"
+#include "node/queuing.h"
 #include "node/snapshot.h"
 
 #include <sys/param.h>
 
 enum {
     STALL_ELECTIONS = 3, /* election timeouts until another member should lead */
-    COMMIT_TIMEOUTS = 2, /* request timeouts until a commit is worth a warning */
+    COMMIT_TIMEOUTS = 2, /* request timeouts until a commit is not expected to end soon */
 };
 
 /* How long something has made no progress. Ticks are counted instead of time, so that a paused process does not blame
@@ -29,9 +30,10 @@ struct node_stall {
 
     struct standstill
         apply;            /* the next entry waits for a disk, and with it all writes and linearizable reads */
-    uint64_t write_ticks; /* of the current commit, in which a write has waited and none was admitted */
+    uint64_t write_ticks; /* of the current commit, since a write was first held back for it */
     uint64_t read_ticks;  /* of the current fetch, since a read began to wait for pages */
     uint64_t timed_out_ticks; /* for which a call that has timed out still counts */
+    uint64_t held_back_ticks; /* for which node_holds_writes_back remains true */
 
     bool has_warned; /* of the current commit */
     int64_t hung_since;
@@ -65,6 +67,11 @@ static uint64_t timeout_ticks(const struct node *node)
     return (uint64_t)howmany(node->request_timeout, node->config.tick);
 }
 
+static uint64_t long_commit_ticks(const struct node *node)
+{
+    return COMMIT_TIMEOUTS * timeout_ticks(node);
+}
+
 /* If others have stalled as well, they need a moment to report it. */
 static uint64_t hang_ticks(const struct node *node)
 {
@@ -84,8 +91,29 @@ bool node_is_held_up(const struct node *node)
     return !node_is(node, FITNESS_DISK_SOUND) || log_hangs(node);
 }
 
+bool node_holds_writes_back(const struct node *node)
+{
+    return node->stall->held_back_ticks > 0;
+}
+
+static bool only_holds_writes_back(const struct node *node)
+{
+    const struct node_stall *stall = node->stall;
+    uint64_t other_waits = MAX(longer(stall->apply), MAX(stall->read_ticks, stall->stand_in_ticks));
+    return node_holds_writes_back(node) && node_may(node, MAY_APPLY) && !log_hangs(node) &&
+           other_waits < stall_ticks(node);
+}
+
+static bool another_takes_all_writes(struct node *node)
+{
+    for (const struct node_peer *peer = node->peers; peer < node->peers + node->peer_count; peer++)
+        if (node_peer_serves(node, peer) && !peer->report.holds_writes_back) return true;
+    return false;
+}
+
 bool node_can_be_succeeded(struct node *node)
 {
+    if (only_holds_writes_back(node)) return another_takes_all_writes(node);
     return !log_hangs(node) || node_majority_serves(node);
 }
 
@@ -101,11 +129,6 @@ void node_stall_fetched(struct node *node)
 {
     count(&node->stall->fetch, false);
     node->stall->read_ticks = 0;
-}
-
-void node_stall_admitted(struct node *node)
-{
-    node->stall->write_ticks = 0;
 }
 
 static bool disk_is_slow(const struct node *node)
@@ -176,12 +199,14 @@ static bool has_client_in(const struct node *node, enum node_queue queue)
     return false;
 }
 
-/* A wait goes on counting after its client has given up, because the next call would fare no better. */
+/* A wait goes on counting after its client has given up, because the next call would fare no better. And if
+ * a commit has long been stuck, no client has to sit out its timeout to prove it. */
 static void time_calls(struct node *node)
 {
     struct node_stall *stall = node->stall;
-    if (stall->write_ticks > 0 || has_client_in(node, QUEUE_FAIR_WRITES))
-        stall->write_ticks = MIN(stall->write_ticks + 1, stall->commit.ticks);
+    uint64_t commit = stall->commit.ticks;
+    if (stall->write_ticks > 0 || node_held_back_writes(node) > 0)
+        stall->write_ticks = commit >= long_commit_ticks(node) ? commit : MIN(stall->write_ticks + 1, commit);
 
     bool reads_wait = has_client_in(node, QUEUE_READS_MISSED) || has_client_in(node, QUEUE_READS_FETCHING);
     if (stall->read_ticks > 0 || reads_wait)
@@ -191,12 +216,25 @@ static void time_calls(struct node *node)
         stall->timed_out_ticks = disk_is_slow(node) ? stall->timed_out_ticks - 1 : 0;
 }
 
+/* Members whose disks hang together do not stall and recover at quite the same moment. So this begins an election timeout
+ * before a stall can, and ends as much later. */
+static void time_holding_back(struct node *node)
+{
+    struct node_stall *stall = node->stall;
+    uint64_t margin = node->config.election_ticks;
+    uint64_t enough = node_database_lags(node) ? stall_ticks(node) : long_commit_ticks(node);
+    if (node->config.repairs && longer(stall->commit) + margin >= enough)
+        stall->held_back_ticks = margin;
+    else if (stall->held_back_ticks > 0)
+        stall->held_back_ticks--;
+}
+
 /* No client may notice it for a long time, but snapshots and backups wait, and memory fills. */
 static void warn_of_long_commit(struct node *node)
 {
     struct node_stall *stall = node->stall;
     uint64_t ticks = stall->commit.ticks;
-    bool is_long = ticks >= COMMIT_TIMEOUTS * timeout_ticks(node);
+    bool is_long = ticks >= long_commit_ticks(node);
     if (is_long && ticks % timeout_ticks(node) == 0)
         log_warn(node->logger, "the disk does not finish a commit of the database",
                  LOG_STRING("path", backend_path(node->backend)),
@@ -261,10 +299,20 @@ static void turn_away_from(struct node *node, enum node_queue queue)
     }
 }
 
+static void turn_away_held_back(struct node *node)
+{
+    struct node_request *request = TAILQ_FIRST(&node->queues[QUEUE_FAIR_WRITES]), *next;
+    for (; request != NULL && node_held_back_writes(node) > 0; request = next) {
+        next = TAILQ_NEXT(request, node.link);
+        if (request->node.ticket.is_held_back) node_abandon(node, request, API_ERROR_UNFIT);
+    }
+}
+
 void node_stall_turn_away(struct node *node)
 {
     const struct node_stall *stall = node->stall;
-    if (node_stall_blocks_writes(node) || is_hopeless(node, stall->write_ticks)) {
+    if (is_hopeless(node, stall->write_ticks)) turn_away_held_back(node);
+    if (node_stall_blocks_writes(node)) {
         turn_away_from(node, QUEUE_FAIR_WRITES);
         turn_away_from(node, QUEUE_WRITES_WITHOUT_MEMORY);
     }
@@ -288,8 +336,9 @@ void node_stall_tick(struct node *node)
     time_disks(node);
     time_applying(node);
     time_calls(node);
+    time_holding_back(node);
     warn_of_long_commit(node);
-    if (log_hangs(node)) node_hurry_reports(node);
+    if (log_hangs(node) || node_holds_writes_back(node)) node_hurry_reports(node);
 
     uint64_t ticks = MAX(longer(stall->apply), MAX(stall->write_ticks, stall->read_ticks));
     judge(node, ticks,

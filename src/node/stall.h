@@ -19,16 +19,16 @@ void node_stall_stand_in_tick(struct node *node);
 /* Whether the others must not count on this member, as a leader or for their clients. That is so even before it stalls if
  * its log hangs: while a majority's logs do, nothing is committed that it could wait for. */
 bool node_is_held_up(const struct node *node);
-/* Whether another leader could be elected, for which a majority must sync their votes. Otherwise this one should stay,
- * because it still confirms reads and renews leases. */
+/* Whether a commit of the database takes so long that large writes would wait for it, now or once enough have come. */
+bool node_holds_writes_back(const struct node *node);
+/* Whether another leader could be elected, for which a majority must sync their votes, and could do more than this one.
+ * Otherwise this one should stay, because it still confirms reads and renews leases. */
 bool node_can_be_succeeded(struct node *node);
 
 /* ---- what happens to calls ---- */
 
 /* A fetch of pages has ended. */
 void node_stall_fetched(struct node *node);
-/* A write has left the fair queue for the log. */
-void node_stall_admitted(struct node *node);
 /* The request is about to be answered. */
 void node_stall_answered(struct node *node, const struct node_request *request);
 

@@ -12,7 +12,8 @@ static void check_round_trip(const struct node_report *sent)
 
     FUZZ_CHECK(heard.fitness == sent->fitness && heard.has_agreed == sent->has_agreed);
     FUZZ_CHECK(heard.wants_database == sent->wants_database && heard.has_database == sent->has_database);
-    FUZZ_CHECK(heard.wants_answer == sent->wants_answer);
+    FUZZ_CHECK(heard.wants_answer == sent->wants_answer &&
+               heard.holds_writes_back == sent->holds_writes_back);
     FUZZ_CHECK(heard.index == sent->index && heard.cannot_donate == sent->cannot_donate);
     for (size_t i = 0; i < NODE_DIGESTS && sent->digests[i].index != 0; i++) {
         FUZZ_CHECK(heard.digests[i].index == sent->digests[i].index);
@@ -38,7 +39,8 @@ bool fuzz_seed(size_t number, struct buf *out)
                                  .wants_answer = (number & 4) != 0,
                                  .has_agreed = (number & 8) != 0,
                                  .index = 1000 + number,
-                                 .cannot_donate = number % 3 == 0};
+                                 .cannot_donate = number % 3 == 0,
+                                 .holds_writes_back = number % 5 == 0};
     for (size_t i = 0; i < number; i++) report.digests[i] = (struct node_digest){1000 - i, UINT64_MAX - i};
     check_round_trip(&report);
     node_report_encode(&report, out);

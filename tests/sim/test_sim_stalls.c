@@ -3,7 +3,8 @@
 #include "story.h"
 #include "tests/unit/expect.h"
 
-enum { MEMBERS = 3, ALL = (1 << MEMBERS) - 1, VALUE_SIZE = 16 << 10 };
+enum { MEMBERS = 3, ALL = (1 << MEMBERS) - 1, VALUE_SIZE = 32 << 10 };
+enum { MEMORY = 7 << 20 }; /* for uncommitted writes; enough that some count as small */
 
 #define HANG (40 * SECOND) /* of a database */
 
@@ -21,6 +22,7 @@ struct trial {
     bool is_impatient;  /* they give up before the request timeout */
     bool loses_another; /* the member before the first victim is down */
     bool heals;
+    uint64_t memory; /* for HUNG_DATABASE_WITHOUT_MEMORY; 0: enough for a few values */
 };
 
 static bool serves(struct story *story, size_t member)
@@ -32,7 +34,8 @@ static struct story *begin(uint64_t seed, struct trial trial)
 {
     static struct node_limits limits;
     limits = node_limits_default();
-    if (trial.fault == HUNG_DATABASE_WITHOUT_MEMORY) limits.backend_memory_bytes = 8 * VALUE_SIZE;
+    if (trial.fault == HUNG_DATABASE_WITHOUT_MEMORY)
+        limits.backend_memory_bytes = trial.memory != 0 ? trial.memory : 8 * VALUE_SIZE;
     struct story *story = story_of(&(const struct sim_cluster_options){
         .seed = seed, .members = MEMBERS, .shortcuts = true, .repairs = trial.heals, .limits = &limits});
     story->identity.origin.client = 1; /* so that its writes need admission */
@@ -132,7 +135,7 @@ static void a_member_turns_calls_away_only_if_they_would_time_out_and_another_se
         for (unsigned victims = 1; victims <= ALL; victims++)
             for (unsigned with = 0; with < COMBINATIONS; with++)
                 run(1 + fault + with, (struct trial){fault, victims, with & HAS_CLIENTS, with & IS_IMPATIENT,
-                                                     with & LOSES_ANOTHER, with & HEALS});
+                                                     with & LOSES_ANOTHER, with & HEALS, 0});
 }
 
 static void a_stalled_leader_stays_if_no_other_could_be_elected(void **state)
@@ -149,6 +152,51 @@ static void a_stalled_leader_stays_if_no_other_could_be_elected(void **state)
         assert_non_null(story_get(story, follower, "committed", false));
         story_free(story);
     }
+}
+
+static void large_writes_harm_no_other_client_while_all_databases_hang(void **state)
+{
+    (void)state;
+    for (size_t writer = 0; writer < MEMBERS; writer++) {
+        struct story *story = begin(1, (struct trial){.fault = HUNG_DATABASE_WITHOUT_MEMORY,
+                                                      .victims = ALL,
+                                                      .heals = true,
+                                                      .memory = MEMORY});
+        int64_t hang_ends = sim_cluster_now(story->cluster) + HANG;
+        uint64_t term = story_status(story, writer).term;
+        size_t failed = 0;
+        while (sim_cluster_now(story->cluster) < hang_ends + 2 * SECOND) {
+            enum api_error error = write_once(story, writer, "large", MINUTE);
+            assert_int_not_equal(error, API_ERROR_UNFIT); /* no other member would take it */
+            if (error == API_OK) continue;
+            failed++;
+            for (size_t i = 0; i < MEMBERS; i++) {
+                story_put(story, i, "small", "value", 0);
+                assert_string_equal(story_get(story, i, "small", false), "value");
+                assert_true(serves(story, i));
+            }
+        }
+        assert_true(failed > 0);
+        assert_int_equal(story_status(story, writer).term, term);
+        story_free(story);
+    }
+}
+
+static void a_write_does_not_wait_for_a_commit_that_has_long_been_stuck(void **state)
+{
+    (void)state;
+    struct story *story = begin(1, (struct trial){.fault = HUNG_DATABASE_WITHOUT_MEMORY,
+                                                  .victims = 1,
+                                                  .heals = true,
+                                                  .memory = MEMORY});
+    story_put(story, 0, "small", "value", 0);
+    story_run(story, 15 * SECOND);
+    enum api_error error = API_OK;
+    for (size_t i = 0; i < MEMORY / VALUE_SIZE && error == API_OK; i++)
+        error = write_once(story, 0, "large", SECOND);
+    assert_int_equal(error, API_ERROR_UNFIT);
+    story_put(story, 0, "small", "value", 0);
+    story_free(story);
 }
 
 /* The hung followers still answer heartbeats, so there is no election that would extend the lease. */
@@ -183,6 +231,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_member_turns_calls_away_only_if_they_would_time_out_and_another_serves),
         cmocka_unit_test(a_stalled_leader_stays_if_no_other_could_be_elected),
+        cmocka_unit_test(large_writes_harm_no_other_client_while_all_databases_hang),
+        cmocka_unit_test(a_write_does_not_wait_for_a_commit_that_has_long_been_stuck),
         cmocka_unit_test(renewals_that_time_out_keep_the_lease),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -76,12 +76,86 @@ static void a_huge_write_does_not_shut_out_small_ones(void **state)
     admission_free(admission);
 }
 
+enum { MEMORY = 96 << 20 };
+
+/* Whether a write is admitted when it arrives. If not, it waits. */
+static bool arrives(struct admission *admission, struct admission_ticket *ticket, uint64_t connection)
+{
+    return admission_admit_at_once(admission, ticket) ||
+           admission_queue(admission, ticket, (struct admission_flow){{0, connection}});
+}
+
+static void while_the_database_hangs_larger_writes_leave_memory_for_smaller_ones(void **state)
+{
+    static const uint32_t sizes[] = {100000, 2000, 100};
+    struct admission *admission = admission_new(limits);
+    uint64_t uncommitted = 0;
+    (void)state;
+    for (size_t i = 0; i < sizeof(sizes) / sizeof(sizes[0]); i++) {
+        struct admission_ticket ticket = {.work = WORK, .bytes = sizes[i]};
+        uint64_t admitted = 0;
+        for (; arrives(admission, &ticket, i); admitted++) {
+            uncommitted += sizes[i];
+            assert_true(uncommitted < MEMORY);
+            admission_set_uncommitted(admission, uncommitted, MEMORY);
+        }
+        admission_withdraw(admission, &ticket);
+        assert_true(admitted > 500);
+    }
+    admission_free(admission);
+}
+
+static void a_small_write_waits_only_for_its_turn_and_not_for_the_database(void **state)
+{
+    struct admission *admission = admission_new(limits);
+    struct admission_ticket large = {.work = 5 * WORK, .bytes = 250000}, next = large;
+    struct admission_ticket small[20];
+    (void)state;
+    admission_set_uncommitted(admission, MEMORY / 2, MEMORY);
+    assert_true(arrives(admission, &large, 1));
+    admission_proposed(admission, &large, 1);
+    assert_false(arrives(admission, &next, 1));
+    for (size_t i = 0; i < 20; i++) {
+        small[i] = (struct admission_ticket){.work = WORK, .bytes = 100};
+        assert_false(arrives(admission, &small[i], 2));
+    }
+
+    admission_settled(admission, 1);
+    admission_set_uncommitted(admission, MEMORY / 4 * 3, MEMORY);
+    for (size_t i = 0; i < 20; i++) {
+        assert_ptr_equal(admission_first(admission), &small[i]);
+        assert_true(admission_admit_first(admission));
+    }
+    assert_null(admission_first(admission));
+    assert_int_equal(admission_held_back(admission), 1);
+
+    admission_set_uncommitted(admission, 0, MEMORY);
+    assert_ptr_equal(admission_first(admission), &next);
+    assert_true(admission_admit_first(admission));
+    admission_free(admission);
+}
+
+static void a_lagging_database_does_not_slow_small_writes(void **state)
+{
+    struct admission *admission = admission_new(limits);
+    struct admission_ticket small = {.work = WORK, .bytes = 100};
+    uint64_t admitted = 0;
+    (void)state;
+    admission_set_uncommitted(admission, MEMORY / 4 * 3, MEMORY);
+    while (admission_admit_at_once(admission, &small)) admission_proposed(admission, &small, admitted++);
+    assert_int_equal(admitted, limits.backlog / WORK);
+    admission_free(admission);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(at_any_distance_a_flood_gets_a_good_part_of_what_the_member_can_do),
         cmocka_unit_test(a_busy_member_admits_no_more_than_the_backlog),
         cmocka_unit_test(a_huge_write_does_not_shut_out_small_ones),
+        cmocka_unit_test(while_the_database_hangs_larger_writes_leave_memory_for_smaller_ones),
+        cmocka_unit_test(a_small_write_waits_only_for_its_turn_and_not_for_the_database),
+        cmocka_unit_test(a_lagging_database_does_not_slow_small_writes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
