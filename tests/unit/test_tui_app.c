@@ -229,8 +229,9 @@ static void check_frame(void)
     for (int i = 0; canvas->glyphs->ascii && i < canvas->width * canvas->height; i++)
         assert_true(canvas->cells[i].characters[0] < 0x7f);
     if (bench.width < 80 || bench.height < 24) return;
-    assert_true(
-        row_has(BAR_ROW, "1 overview  2 triage  3 keys  4 watches  5 clients  6 members  7 raft  8 users"));
+    static const char *const tabs[] = {"1 overview", "2 triage", "3 keys",  "4 watch", "5 clients",
+                                       "6 members",  "7 raft",   "8 users", "9 leases"};
+    for (size_t i = 0; i < COUNT(tabs); i++) assert_true(row_has(BAR_ROW, tabs[i]));
     if (bench.app->mode == MODE_VIEW) assert_true(row_has(bench.height - 1, " help"));
 }
 
@@ -315,11 +316,14 @@ static void all_lists_have_the_same_keys_and_a_tab_begins_with_its_key(void **st
     static const struct view_type *const lists[] = {&view_keys,    &view_leases,  &view_auth,
                                                     &view_members, &view_watches, &view_stream};
     (void)state;
+    begin(true, false);
     for (size_t i = 0; i < COUNT(lists); i++) {
         assert_non_null(lists[i]->filter);
+        app_switch(bench.app, lists[i]);
         for (const char *key = "aexy"; *key != 0; key++)
-            assert_non_null(app_find_binding(lists[i]->bindings, lists[i]->binding_count, (uint32_t)*key));
+            assert_non_null(app_binding_of(bench.app, (uint32_t)*key));
     }
+    end();
     for (size_t i = 0; i < VIEW_COUNT; i++)
         if (view_types[i]->shown != NULL) assert_int_equal(view_types[i]->shown[0], view_types[i]->keys[0]);
 }

@@ -59,8 +59,6 @@ static void append_views(struct app *app, struct buf *out)
 void app_show_help(struct view *view, struct app *app)
 {
     struct view *page = app_view(app, &view_help);
-    if (view == page) return;
-
     struct buf text = {0};
     buf_printf(&text, "Keys of this view (%s)\n\n", view->type->name);
     append_bindings(app, false, &text);

@@ -88,11 +88,6 @@ static void run_interrupt(struct view *view, struct app *app)
         quit(view, app);
 }
 
-static const char *why_not_undo(const struct view *view)
-{
-    return view->app->can_undo ? NULL : "the last change cannot be undone; :undo tries an earlier one";
-}
-
 static void run_undo(struct view *view, struct app *app)
 {
     (void)view;
@@ -113,13 +108,16 @@ static void run_previous_view(struct view *view, struct app *app)
 
 /* ---- Next and previous match ---- */
 
+static const char *why_not_find(const struct view *view)
+{
+    if (view->app->sought == NULL)
+        return "n and N jump between matches of /, so search first; a adds an item";
+    return view->type->find == NULL ? "nothing to search here" : NULL;
+}
+
 static void find(struct view *view, struct app *app, bool forward)
 {
-    if (app->sought == NULL)
-        app_message(app, MODEL_NOTE, "n and N jump between matches of /, so search first; a adds an item");
-    else if (view->type->find == NULL)
-        app_message(app, MODEL_NOTE, "nothing to search here");
-    else if (!view->type->find(view, app->model, app->sought, forward))
+    if (!view->type->find(view, app->model, app->sought, forward))
         app_message(app, MODEL_NOTE, "nothing here contains %s", app->sought);
 }
 
@@ -154,10 +152,15 @@ static void step(struct app *app, long refreshes)
         app->edges.step(app->edges.context, refreshes);
 }
 
-static const char *why_not_go_back(const struct view *view)
+static const char *why_not_step_back(const struct view *view)
 {
-    bool has_recorders = view->app->edges.go_back != NULL && view->app->stored == NULL;
-    return has_recorders ? NULL : "only a running cluster and its flight recorders have a past to go to";
+    return view->app->edges.step != NULL ? NULL : app_why_not_go_back(view);
+}
+
+static const char *why_not_step_on(const struct view *view)
+{
+    if (view->app->edges.step != NULL || app_is_past(view->app)) return why_not_step_back(view);
+    return "this is now: , and < step back, and @ goes to a time";
 }
 
 static void run_step_back(struct view *view, struct app *app)
@@ -233,14 +236,21 @@ void app_change_theme(struct app *app, const char *name)
     app_message(app, MODEL_NOTE, "theme %s: %s", theme->name, theme->description);
 }
 
+static const char *why_not_shell(const struct view *view)
+{
+    return view->app->is_dry ? "the shell would make real changes: end the dry run first, with :\\dry-run off"
+                             : NULL;
+}
+
 static void run_shell(struct view *view, struct app *app)
 {
     (void)view;
-    if (app->is_dry)
-        app_message(app, MODEL_WARNING,
-                    "the shell would make real changes: end the dry run first, with :\\dry-run off");
-    else
-        app->edges.terminal(app->edges.context);
+    app->edges.terminal(app->edges.context);
+}
+
+static const char *why_not_help(const struct view *view)
+{
+    return view->type == &view_help ? "this is the help" : NULL;
 }
 
 static void run_redraw(struct view *view, struct app *app)
@@ -255,7 +265,8 @@ static const struct binding common[] = {
      "help",
      "show the keyboard shortcuts for this view",
      BINDING_BOTTOM,
-     .run = app_show_help},
+     app_show_help,
+     .why_not = why_not_help},
     BINDING_FOLLOW,
     {{INPUT_TAB, INPUT_BACK_TAB},
      "Tab S-Tab",
@@ -282,9 +293,8 @@ static const struct binding common[] = {
      "Z",
      "undo",
      "undo the last change to keys; shows it and asks first",
-     BINDING_BOTTOM | BINDING_CHANGES,
-     run_undo,
-     .why_not = why_not_undo},
+     BINDING_CHANGES,
+     .run = run_undo},
     {{']'}, "]", "next view", "the next view in the bar", BINDING_BOTTOM, .run = run_next_view},
     {{'['}, "[", "previous view", "the previous view in the bar", 0, .run = run_previous_view},
     {{'!'},
@@ -292,15 +302,16 @@ static const struct binding common[] = {
      "shell",
      "open etcdctl's shell with the same connection; exit it to return here",
      BINDING_CHANGES,
-     .run = run_shell},
+     run_shell,
+     .why_not = why_not_shell},
     {{INPUT_ESCAPE},
      "Esc",
      "back",
      "close what is open, clear the filter, or go back to the previous view",
      0,
      .run = run_back},
-    {{'n'}, "n", "find next", "the next match of the last search", 0, .run = run_find_next},
-    {{'N'}, "N", "find previous", "the previous match", 0, .run = run_find_previous},
+    {{'n'}, "n", "find next", "the next match of the last search", 0, run_find_next, .why_not = why_not_find},
+    {{'N'}, "N", "find previous", "the previous match", 0, run_find_previous, .why_not = why_not_find},
     {{'z'},
      "z",
      "pause",
@@ -319,11 +330,23 @@ static const struct binding common[] = {
      "go back to a time of the last week, such as 03:12",
      BINDING_BOTTOM,
      app_ask_for_time,
-     .why_not = why_not_go_back},
-    {{','}, ", <", "step back", "go one step back in time; < goes back 30", 0, .run = run_step_back},
-    {{'.'}, ". >", "step on", "go one step forward in time; > goes forward 30", 0, .run = run_step_on},
-    {{'<'}, NULL, "leap back", NULL, 0, .run = run_leap_back},
-    {{'>'}, NULL, "leap on", NULL, 0, .run = run_leap_on},
+     .why_not = app_why_not_go_back},
+    {{','},
+     ", <",
+     "step back",
+     "go one step back in time; < goes back 30",
+     0,
+     run_step_back,
+     .why_not = why_not_step_back},
+    {{'.'},
+     ". >",
+     "step on",
+     "go one step forward in time; > goes forward 30",
+     0,
+     run_step_on,
+     .why_not = why_not_step_on},
+    {{'<'}, NULL, "leap back", NULL, 0, run_leap_back, .why_not = why_not_step_back},
+    {{'>'}, NULL, "leap on", NULL, 0, run_leap_on, .why_not = why_not_step_on},
     {{INPUT_CONTROL('L')}, "^L", "redraw", "redraw the screen", 0, .run = run_redraw},
     {{'q'},
      "q",

@@ -60,17 +60,16 @@ const struct app_history *app_history(const struct app *app, int64_t since)
     return has_recorders(app) ? app->edges.history(app->edges.context, since) : NULL;
 }
 
-static bool may_go_back(struct app *app)
+const char *app_why_not_go_back(const struct view *view)
 {
-    if (!has_recorders(app))
-        app_message(app, MODEL_NOTE,
-                    "going to a time needs a cluster, or etcdtop PATH with a data directory or a bundle");
-    return has_recorders(app);
+    return has_recorders(view->app)
+               ? NULL
+               : "going to a time needs a cluster, or etcdtop PATH with a data directory or a bundle";
 }
 
 void app_go_back(struct app *app, int64_t wall)
 {
-    if (!may_go_back(app)) return;
+    if (!has_recorders(app)) return;
     if (app->is_paused) app->edges.pause(app->edges.context, false);
     app->is_paused = false;
     app->edges.go_back(app->edges.context, wall, app->past_step);
@@ -78,10 +77,7 @@ void app_go_back(struct app *app, int64_t wall)
 
 void app_step_in_past(struct app *app, long steps)
 {
-    if (!app_is_past(app) && steps > 0)
-        app_message(app, MODEL_NOTE, "this is now: , and < step back, and @ goes to a time");
-    else
-        app_go_back(app, app->model->wall + steps * (app_is_past(app) ? app->model->interval : SECOND));
+    app_go_back(app, app->model->wall + steps * (app_is_past(app) ? app->model->interval : SECOND));
 }
 
 static void take_time(struct view *view, struct app *app, const char *const *answers)
@@ -107,8 +103,7 @@ void app_ask_for_time(struct view *view, struct app *app)
             ? "Such as 03:12, 2026-01-02 03:12:30, or 10m for ten minutes before the end."
             : "Such as 03:12, yesterday 22:00, 2026-01-02 03:12:30, or 10m for ten minutes ago.";
     (void)view;
-    if (may_go_back(app))
-        app_prompt(app, &(struct app_field){.label = "go back to", .hint = hint}, 1, take_time);
+    app_prompt(app, &(struct app_field){.label = "go back to", .hint = hint}, 1, take_time);
 }
 
 void app_draw_past(const struct app *app, struct canvas *canvas)
