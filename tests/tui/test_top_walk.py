@@ -1,0 +1,68 @@
+"""Walks every view, row and action of etcdtop. walker.c says what is checked. WALK_VIEW=leases walks only that view."""
+import re
+import threading
+
+import pytest
+from harness import users
+from harness.programs import ETCD35, OURS, built, run
+from harness.sandbox import Sandbox
+from harness.waiting import wait_for
+
+LONG = "/app/services/checkout-europe-west/instances/"
+KEYS = {"/app/color": "blue", LONG + "10.0.2.2:8080": '{"weight": 5}', LONG + "10.0.2.3:8080": "{}",
+        "/secret/plan": "x", "plain": "text"}
+WALK_LIMIT = 600
+
+
+def furnish(sandbox, cluster):
+    """Gives every list some rows: keys with a history, leases, a lock with a waiter, a watch, users, and a finding."""
+    root = users.enable(cluster[0], "pw")
+    root.add_role("app", (users.READWRITE, b"/app/", b"/app0"), (users.READ, b"plain", b""))
+    root.add_user("alice", "pw", "app")
+    as_root = (OURS.etcdctl, f"--endpoints={cluster[0].endpoint}", "--user=root:pw")
+    lease = run(*as_root, "lease", "grant", 3600).stdout.split()[1]
+    run(*as_root, "lease", "grant", 7200)
+    for key, value in KEYS.items():
+        run(*as_root, "put", key, "first")
+        run(*as_root, "put", key, value, *([f"--lease={lease}"] if key.startswith(LONG) else []))
+    root.put(b"/app/gone", b"soon")
+    run(*as_root, "del", "/app/gone")
+
+    for _ in range(2):
+        sandbox.spawn(*as_root, "lock", "/app/locks/billing", "--ttl=600")
+    sandbox.spawn(*as_root, "watch", "--prefix", "/app/")
+    wait_for("one waits for the lock", lambda: run(*as_root, "get", "--prefix", "--keys-only", "/app/locks/").stdout.count("billing") == 2)
+    return root
+
+
+@pytest.fixture(scope="module", params=[OURS, ETCD35])
+def furnished(request):
+    with Sandbox(in_memory=True) as sandbox:
+        cluster = sandbox.cluster([request.param] * 3, "--bcrypt-cost=4", "--auth-token-ttl=3600").start()
+        root, ended = furnish(sandbox, cluster), threading.Event()
+
+        def keep_writing():
+            while not ended.wait(2):
+                root.put(b"/app/color", b"green")
+        writer = threading.Thread(target=keep_writing)
+        writer.start()
+        yield cluster
+        ended.set()
+        writer.join()
+
+
+@pytest.mark.long
+@pytest.mark.timeout(WALK_LIMIT + 60)
+@pytest.mark.parametrize("user", ["root", "alice"])
+@pytest.mark.parametrize("width, height", [(80, 24), (120, 36)])
+def test_every_view_row_and_action(sandbox, furnished, user, width, height):
+    report = sandbox.path("report")
+    walker = sandbox.terminal(built("tests/tui/walker"), f"--endpoints={furnished[0].endpoint}", f"--user={user}:pw", "--interval=100ms",
+                              width=width, height=height, XDG_CONFIG_HOME=sandbox.folder, WALK_REPORT=report)
+    wait_for("the walk ends", lambda: not walker.read(0.2) and not walker.child.isalive(), WALK_LIMIT, pause=0)
+    text = report.read_text()
+    assert "fault in " not in text, text
+    assert walker.ended() == 0, text
+
+    rows = {name: int(count) for name, count in re.findall(r"^visited (.+), (\d+) rows$", text, re.M)}
+    assert rows["members"] == 3 and rows["keys"] > 0 and rows["leases"] == 4, text

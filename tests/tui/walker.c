@@ -1,0 +1,560 @@
+/* walker: etcdtop, but instead of waiting for a user it visits every view, row and action, and checks what must hold
+ * for all of them. test_top_walk.py gives it a terminal and a cluster.
+ *
+ * It knows no view by name, so a new view needs no code here. It writes each view that it has visited and each fault to
+ * the file $WALK_REPORT, a line for each.
+ *
+ * The event loop only runs in `await`, so nothing else changes the screen between a key and the look at it. A key that
+ * is offered is pressed in a child process, in which the app's edges only note that they were called. */
+#include "base/duration.h"
+#include "base/memory.h"
+#include "net/loop.h"
+#include "tui/app/app_internal.h"
+#include "tui/app/list.h"
+#include "tui/frontend.h"
+#include "tui/lab/stage/linker_wrap.h"
+
+#include <ctype.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+enum {
+    ROWS_MAX = 12,   /* of a view; only lists such as the metrics have more */
+    LINKS_MAX = 6,   /* of a row */
+    EMPTY_WIDTH = 8, /* so many blank columns in a table are room that a key could have had */
+};
+
+static struct frontend *frontend;
+static struct app *app;
+static FILE *report;
+static bool visited[VIEW_COUNT];
+static struct canvas screen;
+static int64_t patience =
+    20 * SECOND; /* less after the first fault, so that a broken view is reported soon */
+
+static struct view *view(void)
+{
+    return app_current(app);
+}
+
+static size_t index_of(const struct view_type *type)
+{
+    size_t index = 0;
+    while (view_types[index] != type) index++;
+    return index;
+}
+
+static void draw(void)
+{
+    frontend_draw(frontend, &screen);
+}
+
+static void press(uint32_t key)
+{
+    app_handle(app, &(struct input){.key = key});
+}
+
+/* The screen without a message, which the next key would remove. The caller frees it. */
+static char *picture(void)
+{
+    struct buf text = {0};
+    app->message[0] = 0;
+    draw();
+    for (int y = 0; y < screen.height; y++) {
+        canvas_row_text(&screen, y, &text);
+        buf_append_string(&text, "\n");
+    }
+    char *copy = mem_strdup(buf_string(&text));
+    buf_deinit(&text);
+    return copy;
+}
+
+__attribute__((format(printf, 1, 2))) static void fault(const char *format, ...)
+{
+    va_list arguments;
+    char *shown = picture();
+    va_start(arguments, format);
+    fprintf(report, "fault in %s: ", view()->type->name);
+    vfprintf(report, format, arguments);
+    fprintf(report, "\n%s", shown);
+    va_end(arguments);
+    fflush(report);
+    free(shown);
+    patience = SECOND;
+}
+
+/* ---- Waiting ---- */
+
+static void run_for(int64_t time)
+{
+    for (int64_t end = clock_monotonic() + time, now; (now = clock_monotonic()) < end;)
+        loop_run_once(frontend->loop, end - now);
+}
+
+/* Lets etcdtop work until the condition holds. Returns false if it never does. */
+static bool await(bool (*holds)(const void *context), const void *context)
+{
+    for (int64_t end = clock_monotonic() + patience; clock_monotonic() < end; run_for(20 * MILLISECOND)) {
+        frontend->terminal.handler.draw(frontend); /* this also sends the view's requests */
+        if (holds(context)) return true;
+    }
+    return false;
+}
+
+static bool is_read(const void *context)
+{
+    (void)context;
+    return view()->type->completeness(view(), app->model).state != COMPLETENESS_READING;
+}
+
+/* Also waits for a refresh, after which the answers about the selected row have come. */
+static void settle(void)
+{
+    frontend->terminal.handler.draw(frontend);
+    for (int64_t ticked = app->ticked; app->ticked == ticked;) run_for(20 * MILLISECOND);
+    if (!await(is_read, NULL)) fault("it is read for ever");
+}
+
+static bool is_at(const void *context)
+{
+    const struct place *wanted = context;
+    struct place place = app_place(app);
+    bool is_awaited = view()->type->list != NULL && ((const struct list *)view())->is_awaited;
+    if (place.view != wanted->view || is_awaited) return false;
+    return wanted->id.size > 0 ? bytes_equal(place.id, wanted->id) : bytes_equal(place.scope, wanted->scope);
+}
+
+/* ---- Each offered key acts, and each other key changes nothing ---- */
+
+static bool has_reached_edge;
+
+static void note(void *context)
+{
+    (void)context;
+    has_reached_edge = true;
+}
+
+static void note_flag(void *context, bool flag)
+{
+    (void)flag;
+    note(context);
+}
+
+static void note_text(struct bytes text)
+{
+    (void)text;
+    note(NULL);
+}
+
+static void note_redraw(void)
+{
+    note(NULL);
+}
+
+static void note_command(void *context, const struct app_job *job, size_t columns)
+{
+    (void)job, (void)columns;
+    note(context);
+}
+
+static void note_time(void *context, int64_t wall, int64_t step)
+{
+    (void)wall, (void)step;
+    note(context);
+}
+
+static void note_feed(void *context, struct feed *feed)
+{
+    (void)context, (void)feed;
+}
+
+static void cut_edges(void)
+{
+    struct app_edges *edges = &app->edges;
+    edges->quit = edges->stop_command = edges->terminal = edges->reload = edges->keep_settings = note;
+    edges->pause = note_flag;
+    edges->copy = note_text;
+    edges->redraw = note_redraw;
+    edges->command = note_command;
+    edges->go_back = note_time;
+    edges->follow = edges->drop = note_feed;
+    app->feeds = (struct feed_source){NULL, note_feed, note_feed};
+    has_reached_edge = false;
+}
+
+enum { NO_EFFECT = 100, EFFECT, OPENS_VIEW /* plus the view's index */ };
+
+static int effect_of(const struct binding *binding, uint32_t key)
+{
+    const struct view *from = view();
+    struct key_request request;
+    char *before = picture();
+    cut_edges();
+    while (app_next_request(app, &request)) continue;
+    if (key != INPUT_NONE)
+        press(key);
+    else
+        app_run_binding(app, binding);
+
+    if (has_reached_edge || app->mode != MODE_VIEW) return EFFECT;
+    if (view() != from) return OPENS_VIEW + (int)index_of(view()->type);
+    return strcmp(before, picture()) != 0 || app_next_request(app, &request) ? EFFECT : NO_EFFECT;
+}
+
+static int effect_in_child(const struct binding *binding, uint32_t key)
+{
+    int status = 0;
+    pid_t child = fork();
+    if (child == 0) _exit(effect_of(binding, key));
+    if (child < 0 || waitpid(child, &status, 0) != child) abort();
+    return WIFEXITED(status) ? WEXITSTATUS(status) : 0;
+}
+
+/* A key that runs the binding; INPUT_NONE if only the menus have it. */
+static uint32_t key_of(const struct binding *binding)
+{
+    for (size_t k = 0; k < BINDING_KEYS_MAX && binding->keys[k] != INPUT_NONE; k++) {
+        bool is_text =
+            view()->type->take_key != NULL && binding->keys[k] >= ' ' && binding->keys[k] < INPUT_UP;
+        if (!is_text && app_binding_of(app, binding->keys[k]) == binding) return binding->keys[k];
+    }
+    return INPUT_NONE;
+}
+
+static void walk_view(void);
+
+/* Views that no tab lists are found behind keys and references. */
+static bool is_new(const struct view_type *type)
+{
+    return type->is_unlisted && !visited[index_of(type)];
+}
+
+static void return_to(size_t depth, const struct place *place)
+{
+    while (app->depth > depth) app_leave(app);
+    if (!await(is_at, place)) fault("going back does not lead to %.*s", (int)place->id.size, place->id.data);
+}
+
+static void check_offered_key(const struct binding *binding)
+{
+    uint32_t key = key_of(binding);
+    int effect = effect_in_child(binding, key);
+    if (effect < NO_EFFECT) fault("%s crashes", binding->label);
+    if (effect == NO_EFFECT) fault("%s is offered, but does nothing", binding->label);
+    if (effect < OPENS_VIEW || !is_new(view_types[effect - OPENS_VIEW])) return;
+
+    struct arena *arena = arena_new();
+    struct place place = place_copy(app_place(app), arena);
+    size_t depth = app->depth;
+    app_run_binding(app, binding);
+    walk_view();
+    return_to(depth, &place);
+    arena_free(arena);
+}
+
+/* Moving stops at the ends, and Esc at the start of the trail. */
+static bool may_be_idle(const struct binding *binding)
+{
+    uint32_t key = binding->keys[0];
+    return (key >= INPUT_UP && key <= INPUT_PAGE_DOWN) || key == INPUT_ESCAPE;
+}
+
+static void check_offered_keys(bool with_common)
+{
+    const struct binding *bindings[APP_BINDINGS_MAX];
+    draw();
+    for (size_t i = 0, count = app_bindings(app, bindings); i < count; i++) {
+        draw();
+        bool depends_on_row = !app_is_common(bindings[i]) || bindings[i]->why_not != NULL;
+        if ((with_common || depends_on_row) && app_can_run(app, bindings[i]) && !may_be_idle(bindings[i]))
+            check_offered_key(bindings[i]);
+    }
+}
+
+static bool opens_a_view(uint32_t key)
+{
+    for (size_t i = 0; i < VIEW_COUNT; i++)
+        for (size_t k = 0; k < BINDING_KEYS_MAX; k++)
+            if (view_types[i]->keys[k] == key) return true;
+    return app_view_of_digit(app, key) != NULL;
+}
+
+static void check_other_keys(void)
+{
+    const struct app_edges edges = app->edges;
+    const struct feed_source feeds = app->feeds;
+    struct buf pressed = {0};
+    if (view()->type->take_key != NULL) return; /* they are text there */
+
+    char *before = picture();
+    cut_edges();
+    for (uint32_t key = 1; key <= INPUT_F12; key = key == '~' ? INPUT_UP : key + 1) {
+        const struct binding *binding = app_binding_of(app, key);
+        if (binding != NULL ? app_can_run(app, binding) : opens_a_view(key)) continue;
+        press(key);
+        if (binding != NULL && app->message[0] == 0)
+            fault("%s does not say why it cannot run", binding->label);
+        if (binding != NULL) buf_printf(&pressed, " %s", binding->label);
+    }
+
+    char *after = picture();
+    if (has_reached_edge || strcmp(before, after) != 0)
+        fault("a key that is not offered has changed something, perhaps:%s. Before:\n%s",
+              buf_string(&pressed), before);
+    app->edges = edges;
+    app->feeds = feeds;
+    buf_deinit(&pressed);
+    free(before);
+    free(after);
+}
+
+static void check_footer(void)
+{
+    draw();
+    for (size_t i = 0; i < app->button_count; i++)
+        if (!app_can_run(app, app->buttons[i].binding))
+            fault("the footer has %s, which cannot run", app->buttons[i].label);
+}
+
+/* ---- The selected row on the screen ---- */
+
+/* The band of the first selected row; its height is 0 if there is none. */
+static struct panel selected_band(void)
+{
+    struct panel band = {0};
+    for (int y = 0; y < screen.height && band.height == 0; y++)
+        for (int x = 0; x < screen.width; x++) {
+            if (canvas_cell(&screen, x, y)->ground != GROUND_SELECTED) continue;
+            if (band.height == 0) band = (struct panel){x, y, 0, 1};
+            band.width = x + 1 - band.x;
+        }
+    return band;
+}
+
+static bool is_chart(const struct canvas_cell *cell)
+{
+    return (cell->style == STYLE_GRAPH || cell->style >= STYLE_AREA) && cell->characters[0] >= U'▁' &&
+           cell->characters[0] <= U'▏';
+}
+
+static const char *text_of(struct panel band, struct arena *arena)
+{
+    struct buf text = {0};
+    for (int x = band.x; x < band.x + band.width; x++)
+        canvas_cell_text(canvas_cell(&screen, x, band.y), &text);
+    return arena_take_text(arena, &text);
+}
+
+static bool is_edge(int x, int y)
+{
+    return canvas_cell(&screen, x, y)->style == STYLE_BORDER;
+}
+
+/* The widest run of columns that are blank in all rows of the band's table. */
+static int empty_columns(struct panel band)
+{
+    int top = band.y, bottom = band.y, run = 0, most = 0;
+    while (top > 0 && !is_edge(band.x - 1, top - 1)) top--;
+    while (bottom + 2 < screen.height && !is_edge(band.x - 1, bottom + 1)) bottom++;
+    for (int x = band.x; x < band.x + band.width; x++) {
+        bool is_blank = true;
+        for (int y = top; y <= bottom; y++) is_blank &= canvas_cell(&screen, x, y)->characters[0] == ' ';
+        run = is_blank ? run + 1 : 0;
+        if (run > most) most = run;
+    }
+    return most;
+}
+
+static void check_cut_key(const char *word, struct panel band)
+{
+    bool has_chart = false;
+    for (int x = 0; x < screen.width; x++) has_chart |= is_chart(canvas_cell(&screen, x, band.y));
+    if (has_chart) fault("%s is cut beside a chart", word);
+    if (empty_columns(band) >= EMPTY_WIDTH) fault("%s is cut beside empty columns", word);
+}
+
+/* ---- Each visible cell can be found by the filter ---- */
+
+static bool lists_row(const void *context)
+{
+    const struct place *row = context;
+    view()->type->move(view(), -CANVAS_SIZE_MAX * 100L);
+    for (size_t i = 0; i < CANVAS_SIZE_MAX; i++) {
+        struct arena *arena = arena_new();
+        app_layout(app);
+        struct place here = place_copy(app_place(app), arena);
+        bool is_found = bytes_equal(here.id, row->id);
+        if (!is_found) view()->type->move(view(), 1);
+        bool is_last = bytes_equal(app_place(app).id, here.id);
+        arena_free(arena);
+        if (is_last) return is_found;
+    }
+    return false;
+}
+
+static void return_to_row(const struct place *row)
+{
+    view()->type->filter(view(), "");
+    view()->type->go(view(), app, *row);
+    if (!await(is_at, row)) fault("the row %.*s is gone", (int)row->id.size, row->id.data);
+    draw();
+}
+
+static bool has_letter_or_digit(const char *word)
+{
+    while (*word != 0 && !isalnum((unsigned char)*word)) word++;
+    return *word != 0;
+}
+
+/* Takes the nth word of the selected row as it is now, since a cell such as the time left keeps changing. Returns false if
+ * there is no such word. */
+static bool check_word(const struct place *row, size_t nth, struct arena *arena)
+{
+    draw();
+    struct panel band = selected_band();
+    char *rest = arena_strdup(arena, text_of(band, arena)), *word = NULL;
+    for (size_t i = 0; i <= nth; i++) word = strtok_r(i == 0 ? rest : NULL, " \"", &rest);
+    if (word == NULL) return false;
+
+    bool is_cut = strstr(word, screen.glyphs->ellipsis) != NULL;
+    if (is_cut && strchr(word, '/') != NULL) check_cut_key(word, band);
+    if (is_cut || !has_letter_or_digit(word) || view()->type->filter == NULL) return true;
+
+    view()->type->filter(view(), arena_printf(arena, "\"%s\"", word));
+    if (!lists_row(row) && !await(lists_row, row))
+        fault("the filter does not find %s in %.*s", word, (int)row->id.size, row->id.data);
+    return_to_row(row);
+    return true;
+}
+
+/* ---- Each reference opens its object and leads back ---- */
+
+/* Moves to the nth reference of the pane and presses Enter. Returns false if there is no such reference. */
+static bool follow(size_t nth, struct arena *arena)
+{
+    draw();
+    const struct pane *pane = view()->pane;
+    if (pane == NULL || pane->rows == NULL || pane->panel.height <= PANEL_FRAME) return false;
+    size_t row = 0;
+    for (; row < pane->at.rows.count; row++) {
+        const struct pane_line *line = pane->rows[row].line;
+        if (line->target.view != NULL && (row == 0 || pane->rows[row - 1].line != line) && nth-- == 0) break;
+    }
+    if (row == pane->at.rows.count) return false;
+
+    struct place target = place_copy(pane->rows[row].line->target, arena);
+    if (!pane->at.has_focus) press(INPUT_BACK_TAB);
+    press(INPUT_HOME);
+    while (row-- > 0) press(INPUT_DOWN);
+    press(INPUT_ENTER);
+    /* A limited user is told that an object cannot be read, instead of seeing it. */
+    if (app->model->access.is_limited && app_shows(app, target.view))
+        settle();
+    else if (!await(is_at, &target))
+        fault("a reference does not lead to %.*s%.*s in %s", (int)target.scope.size, target.scope.data,
+              (int)target.id.size, target.id.data, target.view->name);
+    return true;
+}
+
+static void go_back(const struct place *place, size_t depth)
+{
+    app_leave_pane(view());
+    if (app->depth > depth) press('q');
+    if (app->depth != depth) fault("q does not go one step back");
+    return_to(depth, place);
+    app_leave_pane(view());
+}
+
+/* The second step often leads to the first view again, which is then on the trail twice. */
+static void check_references(const struct place *row, struct arena *arena)
+{
+    size_t depth = app->depth;
+    for (size_t nth = 0; nth < LINKS_MAX && follow(nth, arena); nth++) {
+        if (is_new(view()->type)) walk_view();
+        settle();
+        struct place between = place_copy(app_place(app), arena);
+        if (is_at(&between) && follow(0, arena)) go_back(&between, depth + 1);
+        go_back(row, depth);
+    }
+}
+
+/* ---- The walk ---- */
+
+static void check_row(bool is_first, struct arena *arena)
+{
+    struct place row = place_copy(app_place(app), arena);
+    check_footer();
+    check_other_keys();
+    check_offered_keys(is_first);
+    for (size_t nth = 0; row.id.size > 0 && check_word(&row, nth, arena); nth++) continue;
+    check_references(&row, arena);
+}
+
+static void walk_view(void)
+{
+    struct arena *arena = arena_new();
+    size_t rows = 0;
+    visited[index_of(view()->type)] = true;
+    settle();
+    if (view()->type->move != NULL) view()->type->move(view(), -CANVAS_SIZE_MAX * 100L);
+
+    for (bool has_moved = true; has_moved && rows < ROWS_MAX; rows++) {
+        settle();
+        check_row(rows == 0, arena);
+        struct place before = place_copy(app_place(app), arena);
+        if (before.id.size == 0) break;
+        press(INPUT_DOWN);
+        draw();
+        has_moved = !bytes_equal(app_place(app).id, before.id);
+    }
+    fprintf(report, "visited %s, %zu rows\n", view()->type->name, rows);
+    fflush(report);
+    arena_free(arena);
+}
+
+static bool has_verdict(const void *context)
+{
+    (void)context;
+    return app->model->verdict.health != MODEL_UNKNOWN;
+}
+
+static bool command_has_ended(const void *context)
+{
+    (void)context;
+    return view_pager_text(app_view(app, &view_pager)).size > 0;
+}
+
+static void walk(void)
+{
+    if (!await(has_verdict, NULL)) fault("the cluster does not answer");
+    app_enter_line(app, "version");
+    if (!await(command_has_ended, NULL)) fault("a command prints nothing");
+    walk_view();
+
+    const char *only = getenv("WALK_VIEW");
+    for (size_t i = 0; i < VIEW_COUNT; i++) {
+        if (view_types[i]->is_unlisted || (only != NULL && strcmp(only, view_types[i]->name) != 0)) continue;
+        app_switch(app, view_types[i]);
+        walk_view();
+    }
+    for (size_t i = 0; i < VIEW_COUNT; i++)
+        if (!visited[i]) fprintf(report, "missed %s\n", view_types[i]->name);
+}
+
+HOOK(frontend_run);
+
+int hook_frontend_run(struct frontend *running)
+{
+    frontend = running;
+    app = running->app;
+    report = fopen(getenv("WALK_REPORT"), "we");
+    if (report == NULL) abort();
+    walk();
+    if (fclose(report) != 0) abort();
+    canvas_deinit(&screen);
+    loop_stop(running->loop);
+    return real_frontend_run(running);
+}
