@@ -322,7 +322,8 @@ bool list_find(struct view *view, const struct model *model, const char *text, b
 struct place list_where(const struct view *view)
 {
     const struct list *list = (const struct list *)view;
-    return (struct place){view->type, buf_bytes(&list->scope), buf_bytes(&list->selected), list->window.top};
+    return (struct place){view->type, buf_bytes(&list->scope), buf_bytes(&list->selected),
+                          .top = list->window.top};
 }
 
 void list_go(struct view *view, struct app *app, struct place place)

@@ -34,6 +34,7 @@ void pane_begin(struct pane *pane, const struct app *app, struct bytes id)
     pane->app = app;
     pane->title = pane->remark = "";
     pane->line_count = 0;
+    pane->keeps_enter = false;
     pane->panel = (struct panel){0};
     pane->rows = NULL;
 }
@@ -195,7 +196,7 @@ struct panel pane_rest(const struct pane *pane)
 const struct pane_line *pane_current(const struct pane *pane)
 {
     if (pane->at.has_focus && pane->rows != NULL) return pane->rows[pane->at.rows.selected].line;
-    for (size_t i = 0; i < pane->line_count; i++)
+    for (size_t i = 0; i < pane->line_count && !pane->keeps_enter; i++)
         if (pane_line_leads_on(&pane->lines[i])) return &pane->lines[i];
     return NULL;
 }

@@ -36,7 +36,8 @@ struct pane {
     struct pane_line *lines;
     size_t line_count, line_capacity;
     struct pane_position at;
-    bool is_page; /* there is no table, so the focus cannot leave the pane */
+    bool is_page;     /* there is no table, so the focus cannot leave the pane */
+    bool keeps_enter; /* set by a description: Enter has another use in this row, and follows nothing */
 
     /* Set by pane_layout. A row is a line, or a part of a wrapped one. */
     struct panel panel;

@@ -8,6 +8,7 @@ struct place place_copy(struct place place, struct arena *arena)
 {
     place.scope = arena_copy(arena, place.scope);
     place.id = arena_copy(arena, place.id);
+    place.memo = arena_copy(arena, place.memo);
     return place;
 }
 

@@ -13,7 +13,9 @@ struct place {
     const struct view_type *view; /* NULL: nowhere */
     struct bytes scope;           /* what the view is limited to, such as a prefix; may be empty */
     struct bytes id;              /* of the selected row; empty: the first one */
-    size_t top; /* the first visible row; the view corrects it if that hides the selected one */
+    size_t top;        /* the first visible row; the view corrects it if that hides the selected one */
+    bool is_prefix;    /* the row stands for all keys that begin with its id */
+    struct bytes memo; /* what else the view needs to come back here; only that view can read it */
 };
 
 struct place place_copy(struct place place, struct arena *arena);

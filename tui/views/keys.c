@@ -166,7 +166,8 @@ static struct place where(const struct view *view)
     const struct keys_view *keys = (const struct keys_view *)view;
     const struct key_node *node = keys_selected_node(keys);
     return (struct place){&view_keys, buf_bytes(&keys->prefix),
-                          node != NULL ? key_node_path(node) : BYTES_EMPTY, keys->rows.top};
+                          node != NULL ? key_node_path(node) : BYTES_EMPTY, .top = keys->rows.top,
+                          .is_prefix = node != NULL && node->is_directory};
 }
 
 static void go(struct view *view, struct app *app, struct place place)
