@@ -1,4 +1,5 @@
 """Walks every view, row and action of etcdtop. walker.c says what is checked. WALK_VIEW=leases walks only that view."""
+import os
 import re
 import threading
 
@@ -65,4 +66,5 @@ def test_every_view_row_and_action(sandbox, furnished, user, width, height):
     assert walker.ended() == 0, text
 
     rows = {name: int(count) for name, count in re.findall(r"^visited (.+), (\d+) rows$", text, re.M)}
-    assert rows["members"] == 3 and rows["keys"] > 0 and rows["leases"] == 4, text
+    if "WALK_VIEW" not in os.environ:
+        assert rows["members"] == 3 and rows["keys"] > 0 and rows["leases"] == 4, text

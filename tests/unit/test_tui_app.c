@@ -232,7 +232,8 @@ static void check_frame(void)
     static const char *const tabs[] = {"1 overview", "2 triage", "3 keys",  "4 watch", "5 clients",
                                        "6 members",  "7 raft",   "8 users", "9 leases"};
     for (size_t i = 0; i < COUNT(tabs); i++) assert_true(row_has(BAR_ROW, tabs[i]));
-    if (bench.app->mode == MODE_VIEW) assert_true(row_has(bench.height - 1, " help"));
+    if (bench.app->mode == MODE_VIEW)
+        assert_true(row_has(bench.height - 1, app_shows(bench.app, &view_help) ? " back" : " help"));
 }
 
 static void no_keys_delete_without_a_question_or_leave_no_way_out(void **state)
