@@ -101,6 +101,8 @@ static void choose_columns(struct list *list, struct panel inside)
         fitted[column] = (struct table_column){spec->title, list->widths[column].least, 0,
                                                spec->kind >= COLUMN_NUMBER ? TABLE_RIGHT : TABLE_LEFT,
                                                is_out ? INT_MAX : spec->rank};
+        /* A gauge that may be left out is worth more with its bar than the columns that rank after it. */
+        if (spec->kind == COLUMN_GAUGE && spec->rank > 0) fitted[column].width += BAR_LEAST + 1;
         if (fitted[column].rank > 0) continue;
         room -= fitted[column].width + 1;
         names += spec->kind < COLUMN_NUMBER;
@@ -178,15 +180,20 @@ static void describe(struct list *list)
         type->describe(list, list_item(&list->view), &list->pane);
 }
 
-/* A page has no table, so its pane always has the focus. */
+/* A page has no table, so its pane always has the focus. On a wide screen, charts stand beside a long page. */
 static void layout_page(struct list *list, struct panel body)
 {
-    enum { CHARTS_LEAST = 6 };
+    enum { CHARTS_LEAST = 6, PAGE_WIDTH = 72, CHARTS_WIDTH_LEAST = 38 };
     int needed = pane_height(&list->pane, body.width);
-    bool has_charts = list->view.type->list->draw_figure != NULL && body.height - needed >= CHARTS_LEAST;
+    bool has_charts = list->view.type->list->draw_figure != NULL && list->figure_height == 0;
     list->pane.at.has_focus = true;
     list->pane.is_page = true;
-    pane_layout(&list->pane, panel_take_rows(&body, has_charts ? needed : body.height));
+    if (has_charts && needed > body.height / 2 && body.width >= PAGE_WIDTH + CHARTS_WIDTH_LEAST)
+        pane_layout(&list->pane, panel_take_columns(&body, PAGE_WIDTH));
+    else if (has_charts && body.height - needed >= CHARTS_LEAST)
+        pane_layout(&list->pane, panel_take_rows(&body, needed));
+    else
+        pane_layout(&list->pane, panel_take_rows(&body, body.height));
     list->frame = (struct frame){.charts = body};
 }
 

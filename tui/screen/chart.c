@@ -330,3 +330,46 @@ void chart_draw_stacked(struct canvas *canvas, struct panel panel, const struct 
     for (int column = 0; column < plot.area.width; column++) draw_stack(&plot, column, fills);
     draw_legend(&plot, fills);
 }
+
+/* ---- Flat charts ---- */
+
+static bool is_flat(const struct chart *chart, const struct ring *ring)
+{
+    double least = NAN, most = NAN;
+    for (size_t age = ring->count; age-- > 0;) {
+        double value = ring_at(ring, age);
+        if (isnan(value) && !isnan(most)) return false; /* a gap is worth seeing */
+        least = fmin(least, value);
+        most = fmax(most, value);
+    }
+    return strcmp(chart->format(least).text, chart->format(most).text) == 0;
+}
+
+bool chart_is_flat(const struct chart *chart)
+{
+    for (size_t i = 0; i < chart->series_count; i++)
+        if (!is_flat(chart, chart->series[i].ring)) return false;
+    return true;
+}
+
+static struct unit_text newest_text(const struct chart *chart, size_t series)
+{
+    return chart->format(ring_at(chart->series[series].ring, 0));
+}
+
+void chart_write_flat(const struct chart *chart, struct buf *out)
+{
+    bool has_value = false, are_alike = true;
+    for (size_t i = 0; i < chart->series_count; i++) {
+        has_value |= !isnan(ring_at(chart->series[i].ring, 0));
+        are_alike &= strcmp(newest_text(chart, i).text, newest_text(chart, 0).text) == 0;
+    }
+
+    if (!has_value)
+        buf_append_string(out, chart->if_empty);
+    else if (are_alike)
+        buf_append_string(out, newest_text(chart, 0).text);
+    else
+        for (size_t i = 0; i < chart->series_count; i++)
+            buf_printf(out, "%s%s %s", i > 0 ? ", " : "", chart->series[i].name, newest_text(chart, i).text);
+}

@@ -47,4 +47,9 @@ void chart_draw(struct canvas *canvas, struct panel panel, const struct chart *c
 void chart_draw_stacked(struct canvas *canvas, struct panel panel, const struct chart *chart,
                         const char *const *fills);
 
+/* Whether a graph would show nothing: since its first value, each series has always read the same. */
+bool chart_is_flat(const struct chart *chart);
+/* Appends what a flat chart says, as one line: the value of each series, or one for all. */
+void chart_write_flat(const struct chart *chart, struct buf *out);
+
 #endif

@@ -1,36 +1,33 @@
 /* Space and alarms, and the commands for them. */
 #include "base/moment.h"
 #include "tools/triage/units.h"
-#include "tui/app/sheet.h"
 #include "tui/data/fetch_status.h"
 #include "tui/data/hash_verdict.h"
-#include "tui/screen/bar.h"
 #include "tui/views/field.h"
+#include "tui/views/member_rows.h"
 #include "tui/views/panels.h"
 
 #include <inttypes.h>
 #include <math.h>
-#include <stdio.h>
+#include <stdlib.h>
 
-enum { MEMBER, DB, IN_USE, FREE, QUOTA, BAR, PART, FULL_IN };
+enum { MEMBER, DB, IN_USE, FREE, QUOTA, USED, FULL_IN };
 
-static const struct table_column columns[] = {
-    {"MEMBER", 12, 20, TABLE_LEFT, 0}, {"DB", 6, 0, TABLE_RIGHT, 1},      {"IN-USE", 6, 0, TABLE_RIGHT, 2},
-    {"FREE", 5, 0, TABLE_RIGHT, 3},    {"QUOTA", 6, 0, TABLE_RIGHT, 5},   {"USED", 10, 24, TABLE_LEFT, 6},
-    {"%", 4, 0, TABLE_RIGHT, 4},       {"FULL IN", 7, 0, TABLE_RIGHT, 7},
+static const struct column columns[] = {
+    [MEMBER] = {"MEMBER", COLUMN_NAME, .help = "its name"},
+    [DB] = {"DB", COLUMN_NUMBER, 1, "the size of its database file"},
+    [IN_USE] = {"IN-USE", COLUMN_NUMBER, 2, "the part of the file that holds data; compaction lowers it"},
+    [FREE] = {"FREE", COLUMN_NUMBER, 3, "the share of the file that defragmentation would give back"},
+    [QUOTA] = {"QUOTA", COLUMN_NUMBER, 5, "the size at which the cluster refuses writes"},
+    [USED] = {"USED", COLUMN_GAUGE, 4, "the file as a share of the quota; yellow from 80%", "%"},
+    [FULL_IN] = {"FULL IN", COLUMN_NUMBER, 6,
+                 "when the quota is reached, if the file goes on growing as it does"},
 };
-
-enum { COLUMNS = sizeof(columns) / sizeof(columns[0]) };
 
 static double free_part(const struct model_member *member)
 {
     if (!member->is_fresh || member->db_size <= 0) return NAN;
     return 1 - (double)member->db_in_use / (double)member->db_size;
-}
-
-static double bytes_of_member(const struct model_member *member, int64_t bytes)
-{
-    return member->is_fresh && bytes > 0 ? (double)bytes : NAN;
 }
 
 /* Releases before 3.6 report the quota only in their metrics. */
@@ -41,68 +38,58 @@ static double quota_of(const struct model_member *member)
     return model_scrape(member, 0)->quota;
 }
 
-static struct sheet_value sort_value(const void *context, size_t item, size_t column)
+static void write_cell(const struct list *list, const void *item, size_t column, struct cell *cell)
 {
-    const struct model *model = context;
-    const struct model_member *member = model->members[item];
+    const struct model_member *member = item;
     int64_t left = model_quota_full_in(member);
-    const double numbers[COLUMNS] = {0,
-                                     bytes_of_member(member, member->db_size),
-                                     bytes_of_member(member, member->db_in_use),
-                                     free_part(member),
-                                     quota_of(member),
-                                     member->quota_used,
-                                     member->quota_used,
-                                     left > 0 ? (double)left : NAN};
-    struct sheet_value value = {.number = numbers[column]};
-    if (column == 0) snprintf(value.text, sizeof(value.text), "%s", model_member_label(member).text);
-    return value;
+    if (column == MEMBER) member_cell_name(list->model, member, cell);
+    if (column == DB) member_cell_size(member, member->db_size, cell);
+    if (column == IN_USE) member_cell_size(member, member->db_in_use, cell);
+    if (column == FREE) cell_number(cell, free_part(member), units_percent(free_part(member)));
+    if (column == QUOTA) cell_number(cell, quota_of(member), units_bytes(quota_of(member)));
+    if (column == USED) member_cell_quota(member, cell);
+    if (column != FULL_IN) return;
+
+    if (!member->is_fresh)
+        cell_unknown(cell);
+    else if (left > 0)
+        cell_number(cell, (double)left, units_age(left));
+    else
+        cell_text(cell, STYLE_NORMAL, "%s", app_glyphs(list->view.app)->none);
 }
 
-static void write_row(struct page *page, const struct table_layout *layout, const struct model_member *member)
+/* ---- What holds for the whole cluster ---- */
+
+static void note_alarms(struct list *list, const struct model *model)
 {
-    const struct table_row row = {page->canvas, layout, page_row(page, NULL), .is_live = true};
-    if (row.y < 0) return;
-
-    int64_t left = model_quota_full_in(member);
-    bool is_full = member->quota_used >= MODEL_QUOTA_HIGH;
-    table_put(&row, MEMBER, STYLE_ACCENT, model_member_label(member).text);
-    table_put(&row, DB, STYLE_NORMAL, units_bytes(bytes_of_member(member, member->db_size)).text);
-    table_put(&row, IN_USE, STYLE_NORMAL, units_bytes(bytes_of_member(member, member->db_in_use)).text);
-    table_put(&row, FREE, STYLE_NORMAL, units_percent(free_part(member)).text);
-    table_put(&row, QUOTA, STYLE_NORMAL, units_bytes(quota_of(member)).text);
-    table_put(&row, PART, is_full ? STYLE_WARNING : STYLE_NORMAL, units_percent(member->quota_used).text);
-    table_put(&row, FULL_IN, STYLE_NORMAL, left > 0 ? units_age(left).text : page->glyphs->none);
-
-    struct table_slot bar = table_slot(layout, BAR);
-    bar_draw_gauge(page->canvas, bar.x, row.y, bar.width, is_full ? STYLE_WARNING : STYLE_GRAPH,
-                   member->quota_used);
-    canvas_live(page->canvas, bar.x, row.y, bar.width);
-}
-
-static void write_alarms(const struct sheet *sheet, struct page *page, const struct model *model)
-{
-    page_heading(page, "alarms");
+    const struct glyphs *glyphs = app_glyphs(list->view.app);
+    struct completeness known = model->alarms_are_known
+                                    ? fetch_status_replicated(model, completeness_complete())
+                                    : fetch_status_of(model, &(struct model_fetch){0}, "the alarms");
+    struct buf text = {0};
     for (size_t i = 0; i < model->alarm_count; i++) {
         const struct model_member *member = model_member_by_id(model, model->alarms[i].member);
         const ProtobufCEnumValue *kind =
             protobuf_c_enum_descriptor_get_value(&etcdserverpb__alarm_type__descriptor,
                                                  model->alarms[i].kind);
-        page_note(page, STYLE_BAD, "%s %s of %s", page->glyphs->bad, kind == NULL ? "unknown" : kind->name,
-                  member == NULL ? "a removed member" : model_member_label(member).text);
+        buf_printf(&text, "%s%s of %s", i > 0 ? ", " : "", kind == NULL ? "unknown" : kind->name,
+                   member == NULL ? "a removed member" : model_member_label(member).text);
     }
-    if (model->alarm_count > 0) return;
-    struct completeness alarms = model->alarms_are_known
-                                     ? fetch_status_replicated(model, completeness_complete())
-                                     : fetch_status_of(model, &(struct model_fetch){0}, "the alarms");
-    if (alarms.state == COMPLETENESS_COMPLETE)
-        page_note(page, STYLE_GOOD, "%s none", page->glyphs->good);
-    else
-        page_empty(page, sheet, alarms, "none");
+
+    if (model->alarm_count > 0) {
+        list_note(list, STYLE_BAD, "alarms: %s %s", glyphs->bad, buf_string(&text));
+    } else if (known.state == COMPLETENESS_COMPLETE) {
+        list_note(list, STYLE_GOOD, "alarms: %s none", glyphs->good);
+    } else {
+        completeness_write(&known, &text);
+        list_note(list, STYLE_WARNING, "alarms: %s", buf_string(&text));
+    }
+    buf_deinit(&text);
 }
 
-/* Writes the member's newest backup, and what is wrong with its backups. Writes nothing if it has neither. */
-static void write_backup(struct page *page, const struct model *model, const struct model_member *member)
+/* The age of the member's newest backup, and what is wrong with its backups; "" if it has neither. */
+static const char *backup_text(const struct model *model, const struct model_member *member,
+                               struct arena *arena)
 {
     const struct scrape *scrape = model_scrape(member, 0);
     struct buf text = {0};
@@ -113,90 +100,111 @@ static void write_backup(struct page *page, const struct model *model, const str
                              : scrape->ship_trial_failed == 1 ? ", the remote copy failed its test"
                              : scrape->ship_proved_at == 0    ? ", the remote copy is untested"
                                                               : "");
-    if (text.size > 0) page_say(page, model_member_label(member).text, buf_string(&text) + strlen(", "));
-    buf_deinit(&text);
+    const char *whole = arena_take_text(arena, &text);
+    return whole[0] != 0 ? whole + strlen(", ") : whole;
 }
 
-/* Shows the automatic backups. Only one member makes each, so it is normal for the others to have none. */
-static void write_backups(struct page *page, const struct model *model)
+/* Only one member makes each automatic backup, so it is normal for the others to have none. */
+static void note_backups(struct list *list, const struct model *model)
 {
     bool has_backup = false, is_known = true;
     double interval = NAN, restorable_age = NAN;
-    page_heading(page, "backups");
+    struct buf each = {0};
     for (size_t i = 0; i < model->member_count; i++) {
         const struct model_member *member = model->members[i];
         const struct scrape *scrape = model_scrape(member, 0);
         is_known &= member->has_metrics;
         if (!member->has_metrics || isnan(scrape->backup_interval)) continue;
-        write_backup(page, model, member);
+        const char *own = backup_text(model, member, list->arena);
+        if (own[0] != 0) buf_printf(&each, " %s: %s.", model_member_label(member).text, own);
         has_backup |= scrape->backup_at > 0;
         interval = fmin(interval, scrape->backup_interval);
         restorable_age = fmin(restorable_age, scrape->restorable_age);
     }
 
     if (!is_known && !has_backup)
-        page_note(page, STYLE_DIM, "? not all members answer");
+        list_note(list, STYLE_DIM, "backups: ? not all members answer.%s", buf_string(&each));
     else if (view_lacks_our_server(model))
-        page_note(page, STYLE_DIM, "%s", VIEW_NEEDS_OURS);
+        list_note(list, STYLE_DIM, "backups: the original etcd makes none by itself; f saves one.");
     else if (isnan(interval))
-        page_note(page, STYLE_DIM, "No member makes automatic backups (--backup-dir).");
+        list_note(list, STYLE_DIM, "backups: No member makes automatic backups (--backup-dir); f saves one.");
     else
-        page_note(page, STYLE_DIM, "%sOne member backs up the cluster every %s.",
-                  has_backup ? "" : "There is no backup yet. ", units_age((int64_t)(interval * 1e9)).text);
+        list_note(list, STYLE_NORMAL, "backups: %sOne member backs up the cluster every %s.%s",
+                  has_backup ? "" : "There is no backup yet. ", units_age((int64_t)(interval * 1e9)).text,
+                  buf_string(&each));
+    buf_deinit(&each);
+
     if (isinf(restorable_age))
-        page_note(page, STYLE_NORMAL, "Nothing can be restored.");
+        list_note(list, STYLE_NORMAL, "Nothing can be restored.");
     else if (!isnan(restorable_age))
-        page_note(page, STYLE_NORMAL, "The newest point that can be restored is %s old.",
+        list_note(list, STYLE_NORMAL, "The newest point that can be restored is %s old.",
                   units_age((int64_t)(restorable_age * 1e9)).text);
 }
 
-static void write_archives(struct page *page, const struct model *model)
+static struct completeness fill(struct list *list, const struct model *model)
 {
-    bool any = false;
-    for (size_t i = 0; i < model->member_count; i++) {
-        const struct model_member *member = model->members[i];
-        const struct scrape *scrape = model_scrape(member, 0);
-        if (!member->has_metrics || isnan(scrape->archive_lag)) continue;
-        char text[MODEL_TEXT];
-        struct moment_text since = moment_brief((int64_t)(scrape->archive_since * 1e9), model->wall);
-        snprintf(text, sizeof(text), "%s%s, lag %s, %s%s",
-                 scrape->archive_since > 0 ? "restorable since " : "nothing restorable",
-                 scrape->archive_since > 0 ? since.text : "",
-                 units_age((int64_t)(scrape->archive_lag * 1e9)).text, units_bytes(scrape->archive_size).text,
-                 scrape->archive_failing == 1 ? ", cannot be written" : "");
-        if (!any) page_heading(page, "archive of changes");
-        page_say(page, model_member_label(member).text, text);
-        any = true;
+    list_remark(list, "revision %s", model->revision == 0 ? "?" : units_grouped(model->revision).text);
+    note_alarms(list, model);
+    note_backups(list, model);
+    return member_rows_fill(list, model);
+}
+
+/* ---- The selected member ---- */
+
+static void describe(const struct list *list, const void *item, struct pane *pane)
+{
+    const struct model_member *member = item;
+    const struct scrape *scrape = model_scrape(member, 0);
+    member_describe(member, pane);
+    if (!isnan(free_part(member))) {
+        pane_say(pane, "in use", STYLE_NORMAL, "%s; compaction (c) discards the old revisions in it",
+                 units_bytes((double)member->db_in_use).text);
+        pane_say(pane, "free", STYLE_NORMAL, "%s; defragmentation (D) gives it back to the disk",
+                 units_bytes(fdim((double)member->db_size, (double)member->db_in_use)).text);
     }
+    if (!member->has_metrics || isnan(scrape->archive_lag)) return;
+
+    struct moment_text since = moment_brief((int64_t)(scrape->archive_since * 1e9), list->model->wall);
+    pane_say(pane, "archive of changes", scrape->archive_failing == 1 ? STYLE_WARNING : STYLE_NORMAL,
+             "%s%s, lag %s, %s%s", scrape->archive_since > 0 ? "restorable since " : "nothing restorable",
+             scrape->archive_since > 0 ? since.text : "",
+             units_age((int64_t)(scrape->archive_lag * 1e9)).text, units_bytes(scrape->archive_size).text,
+             scrape->archive_failing == 1 ? ", cannot be written" : "");
 }
 
-static void maintenance_layout(struct view *view, const struct model *model, int width, int height)
+static void draw_charts(const struct list *list, struct canvas *canvas, struct panel area)
 {
-    sheet_order_members((struct sheet *)view, model, sort_value, model);
-    sheet_layout(view, model, width, height);
+    static const enum panel_chart charts[] = {CHART_DB, CHART_IN_USE, CHART_COMMIT, CHART_REQUESTS, CHARTS};
+    panel_draw_charts(canvas, area, list->model, charts, 0);
 }
 
-static void write_page(const struct sheet *sheet, struct page *page, const struct model *model)
-{
-    struct table_layout layout;
-    page_own_table(page, sheet, &layout);
-    for (size_t i = 0; i < model->member_count; i++)
-        write_row(page, &layout, model->members[sheet->order[i]]);
-    write_alarms(sheet, page, model);
-    write_backups(page, model);
-    write_archives(page, model);
-    page_heading(page, "history");
-    page_say(page, "revision", model->revision == 0 ? "?" : units_grouped(model->revision).text);
-    page_note(page, STYLE_DIM, "Compaction discards old revisions; defragmentation frees their disk space.");
-}
+static const struct list_type database_list = {
+    .none = "no member is known",
+    LIST_COLUMNS(columns),
+    .fill = fill,
+    .cell = write_cell,
+    .describe = describe,
+    .draw_figure = draw_charts,
+};
 
 /* ---- keys ---- */
+
+static const char *why_not_at_cluster(const struct view *view)
+{
+    if (!app_takes_commands(view->app)) return "no command runs in the past";
+    return app_model(view->app)->members_up == 0 ? "no member answers" : NULL;
+}
+
+static const char *why_not_at_member(const struct view *view)
+{
+    if (member_rows_why_not(view) != NULL) return member_rows_why_not(view);
+    return member_rows_selected(view)->is_up ? NULL : "this member does not answer";
+}
 
 /* Commands that lose data or stop a member ask for confirmation themselves. */
 static void run_defragment(struct view *view, struct app *app)
 {
-    const struct model_member *member = sheet_commanded_member(view, app);
-    if (member != NULL) app_command(app, app_format(app, "--endpoints=%s defrag", member->endpoint));
+    app_command(app, app_format(app, "--endpoints=%s defrag", member_rows_selected(view)->endpoint));
 }
 
 static void compare_hashes(struct view *view, struct app *app, const struct app_outcome *outcome)
@@ -216,14 +224,17 @@ static void run_hash(struct view *view, struct app *app)
                                    .then = compare_hashes});
 }
 
+static const char *why_not_disarm(const struct view *view)
+{
+    const struct model *model = app_model(view->app);
+    if (model->alarm_count > 0) return NULL;
+    return model->alarms_are_known ? "there are no alarms" : "the alarms are not known";
+}
+
 static void run_disarm(struct view *view, struct app *app)
 {
     (void)view;
-    if (app_model(app)->alarm_count == 0)
-        app_message(app, MODEL_NOTE,
-                    app_model(app)->alarms_are_known ? "there are no alarms" : "the alarms are not known");
-    else
-        app_command(app, "alarm disarm");
+    app_command(app, "alarm disarm");
 }
 
 static void compact(struct view *view, struct app *app, const char *const *answers)
@@ -243,8 +254,12 @@ static void run_compact(struct view *view, struct app *app)
 
 static void save(struct view *view, struct app *app, const char *const *answers)
 {
-    const struct model_member *member = sheet_commanded_member(view, app);
-    if (member == NULL) return;
+    uint64_t id = strtoull(buf_string(&((struct list *)view)->subject), NULL, 16);
+    const struct model_member *member = model_member_by_id(app_model(app), id);
+    if (member == NULL) {
+        app_message(app, MODEL_WARNING, "not done: that member has left the cluster");
+        return;
+    }
     if (app_file_exists(app, answers[0])) {
         app_message(app, MODEL_WARNING, "not done: %s already exists", answers[0]);
         return;
@@ -263,52 +278,43 @@ static void run_save(struct view *view, struct app *app)
                1, save);
 }
 
-static const char *hint(const struct view *view, const struct model *model, const struct binding *binding)
-{
-    (void)view;
-    return binding->run == run_disarm && model->alarm_count == 0 ? NULL : binding->label;
-}
-
 static const struct binding bindings[] = {
     {{'D'},
      "D",
      "defrag",
      "defragment the selected member",
      BINDING_BOTTOM | BINDING_CHANGES | BINDING_ROOT,
-     .run = run_defragment},
+     run_defragment,
+     .why_not = why_not_at_member},
     {{'H'},
      "H",
      "hash",
      "compare the members' hashes of the keys",
      BINDING_BOTTOM | BINDING_ANYWHERE | BINDING_ROOT,
-     .run = run_hash},
+     run_hash,
+     .why_not = why_not_at_cluster},
     {{'c'},
      "c",
      "compact",
-     "discard old revisions",
+     "discard old revisions (compaction); defragmentation then frees their disk space",
      BINDING_ANYWHERE | BINDING_BOTTOM | BINDING_CHANGES | BINDING_ROOT,
-     .run = run_compact},
+     run_compact,
+     .why_not = why_not_at_cluster},
     {{'f'},
      "f",
      "snapshot",
      "save a backup of the selected member to a file",
-     BINDING_BOTTOM | BINDING_ROOT,
-     .run = run_save},
+     BINDING_BOTTOM | BINDING_ROOT | BINDING_ROW,
+     run_save,
+     .why_not = why_not_at_member},
     {{'x'},
      "x",
      "disarm",
      "disarm all alarms",
      BINDING_BOTTOM | BINDING_CHANGES | BINDING_ROOT,
-     .run = run_disarm},
-    SHEET_TABLE,
-    SHEET_BINDINGS,
+     run_disarm,
+     .why_not = why_not_disarm},
 };
-
-static void draw(const struct view *view, const struct model *model, struct canvas *canvas)
-{
-    static const enum panel_chart charts[] = {CHART_DB, CHART_IN_USE, CHART_COMMIT, CHART_REQUESTS, CHARTS};
-    panel_draw_sheet(view, model, canvas, charts, 0);
-}
 
 const struct view_type view_maintenance = {
     .name = "database",
@@ -316,13 +322,8 @@ const struct view_type view_maintenance = {
     .keys = {'d'},
     .shown = "d",
     .help = "space, alarms, defragmentation",
-    .size = sizeof(struct sheet),
+    .size = sizeof(struct list),
     VIEW_BINDINGS(bindings),
-    SHEET_FUNCTIONS,
-    SHEET_COLUMNS(columns),
-    .completeness = view_members_completeness,
-    .layout = maintenance_layout,
-    .draw = draw,
-    .write = write_page,
-    .hint = hint,
+    LIST(database_list),
+    .legend = MEMBER_LEGEND,
 };

@@ -3,27 +3,14 @@
 #include "base/cstring.h"
 #include "tools/triage/units.h"
 #include "tui/screen/bar.h"
+#include "tui/views/member_rows.h"
 #include "tui/views/panels.h"
 
 #include <inttypes.h>
 #include <math.h>
-#include <stdio.h>
 #include <string.h>
 
 enum { BAR_WIDTH = 3 };
-
-struct cell {
-    char text[MODEL_TEXT];
-    enum style style;
-    bool is_live;
-};
-
-#define SET_TEXT(cell, ...) snprintf((cell)->text, sizeof((cell)->text), __VA_ARGS__)
-
-static bool is_leader(const struct model *model, const struct model_member *member)
-{
-    return member->has_id && member->id == model->leader && model->leader != 0;
-}
 
 struct source {
     const struct model *model;
@@ -39,26 +26,26 @@ static void cell_role(const struct source *from, struct cell *cell)
         bool is_asked =
             !from->member->is_unseen && (from->member->status.asked || from->member->endpoint[0] == 0);
         int64_t age = from->is_report ? -1 : model_age(from->model, &from->member->status);
-        SET_TEXT(cell, "%s %s%s%s", is_asked ? from->glyphs->bad : from->glyphs->unknown,
-                 model_member_state(from->model, from->member), age < 0 ? "" : " ",
-                 age < 0 ? "" : units_age(age).text);
+        buf_printf(&cell->text, "%s %s%s%s", is_asked ? from->glyphs->bad : from->glyphs->unknown,
+                   model_member_state(from->model, from->member), age < 0 ? "" : " ",
+                   age < 0 ? "" : units_age(age).text);
         cell->style = is_asked ? STYLE_BAD : STYLE_DIM;
         return;
     }
     const char *state = model_member_state(from->model, from->member);
     if (from->member->leader == 0) {
-        SET_TEXT(cell, "%s %s", from->glyphs->warning, state);
+        buf_printf(&cell->text, "%s %s", from->glyphs->warning, state);
         cell->style = STYLE_BAD;
     } else if (from->member->leader == from->member->id) {
-        SET_TEXT(cell, "%s %s", from->glyphs->leader, state);
+        buf_printf(&cell->text, "%s %s", from->glyphs->leader, state);
         cell->style = STYLE_ACCENT;
     } else {
-        SET_TEXT(cell, "  %s", state);
+        buf_printf(&cell->text, "  %s", state);
     }
 }
 
 enum {
-    COLUMN_NAME,
+    COLUMN_MEMBER,
     COLUMN_ENDPOINT,
     COLUMN_ROLE,
     COLUMN_VERSION,
@@ -86,35 +73,85 @@ enum {
     COLUMN_CPU,
 };
 
-/* Each entry has the title, width, maximum width, alignment and rank. A narrow screen shows only the lowest ranks. */
-const struct table_column member_table_columns[MEMBER_TABLE_COLUMNS] = {
-    {"MEMBER", 7, 24, TABLE_LEFT, 0},
-    {"ENDPOINT", 18, 32, TABLE_LEFT, 2},
-    {"  ROLE", 10, 0, TABLE_LEFT, 1},
-    {"VER", 6, 0, TABLE_LEFT, 10},
-    {"TERM", 6, 0, TABLE_RIGHT, 5},
-    {"INDEX", 11, 0, TABLE_RIGHT, 4},
-    {"LAG", 4, 0, TABLE_RIGHT, 9},
-    {"READ", 5, 0, TABLE_RIGHT, 7},
-    {"WRITE", 5, 0, TABLE_RIGHT, 11},
-    {"ERR", 4, 0, TABLE_RIGHT, 12},
-    {"FSYNC", 6, 0, TABLE_RIGHT, 8},
-    {"DB", 5, 0, TABLE_RIGHT, 3},
-    {"USE", BAR_WIDTH + 5, 0, TABLE_RIGHT, 6},
-    {"ID", 16, 0, TABLE_LEFT, 15},
-    {"PEER", 18, 32, TABLE_LEFT, 16},
-    {"RTT", 5, 0, TABLE_RIGHT, 18},
-    {"APPLIED", 11, 0, TABLE_RIGHT, 17},
-    {"IN-USE", 6, 0, TABLE_RIGHT, 19},
-    {"FILES", 5, 0, TABLE_RIGHT, 22},
-    {"SLOW", 5, 0, TABLE_RIGHT, 24},
-    {"PUT/s", 5, 0, TABLE_RIGHT, 25},
-    {"RANGE/s", 7, 0, TABLE_RIGHT, 20},
-    {"COMMIT", 6, 0, TABLE_RIGHT, 23},
-    {"WATCH", 5, 0, TABLE_RIGHT, 21},
-    {"RSS", 5, 0, TABLE_RIGHT, 14},
-    {"CPU", 4, 0, TABLE_RIGHT, 13},
+/* A narrow screen shows only the lowest ranks. */
+const struct column member_table_columns[MEMBER_TABLE_COLUMNS] = {
+    [COLUMN_MEMBER] = {"MEMBER", COLUMN_NAME, 0, "its name, in the colour that it has in the charts"},
+    [COLUMN_ENDPOINT] = {"ENDPOINT", COLUMN_TEXT, 2, "the address at which etcdtop asks it"},
+    [COLUMN_ROLE] = {"ROLE", COLUMN_TEXT, 1, "its role or, if it does not answer, why not and since when"},
+    [COLUMN_VERSION] = {"VER", COLUMN_TEXT, 10, "the version of etcd that it reports"},
+    [COLUMN_TERM] = {"TERM", COLUMN_NUMBER, 5, "its raft term, which each election raises"},
+    [COLUMN_INDEX] = {"INDEX", COLUMN_NUMBER, 4, "the last entry of the log that it knows to be committed"},
+    [COLUMN_LAG] = {"LAG", COLUMN_NUMBER, 9, "the entries by which it is behind the leader"},
+    [COLUMN_READ] = {"READ", COLUMN_NUMBER, 7, "the time that etcdtop's last linearizable read took there"},
+    [COLUMN_WRITE] = {"WRITE", COLUMN_NUMBER, 11, "the time that 99 of 100 writes stay below"},
+    [COLUMN_ERRORS] = {"ERR", COLUMN_NUMBER, 12, "the share of its clients' calls that fail"},
+    [COLUMN_FSYNC] = {"FSYNC", COLUMN_NUMBER, 8,
+                      "the time that 99 of 100 syncs of its log stay below; ! marks a slow disk"},
+    [COLUMN_DB] = {"DB", COLUMN_NUMBER, 3, "the size of its database file"},
+    [COLUMN_USE] = {"USE", COLUMN_NUMBER, 6,
+                    "that size as a share of the quota, also as a bar; yellow from 80%"},
+    [COLUMN_ID] = {"ID", COLUMN_TEXT, 15, "its id"},
+    [COLUMN_PEER] = {"PEER", COLUMN_TEXT, 16, "the address at which the other members reach it"},
+    [COLUMN_RTT] = {"RTT", COLUMN_NUMBER, 18,
+                    "the time that it took to answer etcdtop's last request for its status"},
+    [COLUMN_APPLIED] = {"APPLIED", COLUMN_NUMBER, 17, "the last entry that it has applied to its database"},
+    [COLUMN_IN_USE] = {"IN-USE", COLUMN_NUMBER, 19, "the part of its database file that holds data"},
+    [COLUMN_FILES] = {"FILES", COLUMN_NUMBER, 22, "its open files and connections"},
+    [COLUMN_SLOW] = {"SLOW", COLUMN_NUMBER, 24, "the entries that were slow to apply, since its start"},
+    [COLUMN_PUTS] = {"PUT/s", COLUMN_NUMBER, 25, "keys written per second"},
+    [COLUMN_RANGES] = {"RANGE/s", COLUMN_NUMBER, 20, "reads per second"},
+    [COLUMN_COMMIT] = {"COMMIT", COLUMN_NUMBER, 23,
+                       "the time that 99 of 100 commits to its database stay below"},
+    [COLUMN_WATCH] = {"WATCH", COLUMN_NUMBER, 21, "its watchers"},
+    [COLUMN_RSS] = {"RSS", COLUMN_NUMBER, 14, "the memory that its process occupies"},
+    [COLUMN_CPU] = {"CPU", COLUMN_NUMBER, 13, "its processor time, as a share of one core"},
 };
+
+/* The least width of each column and, if it may stretch, the most. */
+static const struct {
+    int least, most;
+} widths[MEMBER_TABLE_COLUMNS] = {
+    [COLUMN_MEMBER] = {7, 24},
+    [COLUMN_ENDPOINT] = {18, 32},
+    [COLUMN_ROLE] = {10, 0},
+    [COLUMN_VERSION] = {6, 0},
+    [COLUMN_TERM] = {6, 0},
+    [COLUMN_INDEX] = {11, 0},
+    [COLUMN_LAG] = {4, 0},
+    [COLUMN_READ] = {5, 0},
+    [COLUMN_WRITE] = {5, 0},
+    [COLUMN_ERRORS] = {4, 0},
+    [COLUMN_FSYNC] = {6, 0},
+    [COLUMN_DB] = {5, 0},
+    [COLUMN_USE] = {BAR_WIDTH + 5, 0},
+    [COLUMN_ID] = {16, 0},
+    [COLUMN_PEER] = {18, 32},
+    [COLUMN_RTT] = {5, 0},
+    [COLUMN_APPLIED] = {11, 0},
+    [COLUMN_IN_USE] = {6, 0},
+    [COLUMN_FILES] = {5, 0},
+    [COLUMN_SLOW] = {5, 0},
+    [COLUMN_PUTS] = {5, 0},
+    [COLUMN_RANGES] = {7, 0},
+    [COLUMN_COMMIT] = {6, 0},
+    [COLUMN_WATCH] = {5, 0},
+    [COLUMN_RSS] = {5, 0},
+    [COLUMN_CPU] = {4, 0},
+};
+
+static bool is_number(size_t column)
+{
+    return member_table_columns[column].kind == COLUMN_NUMBER;
+}
+
+static struct table_column shape_of(size_t column)
+{
+    /* The roles are indented, to leave room for a sign. */
+    const char *title = column == COLUMN_ROLE ? "  ROLE" : member_table_columns[column].title;
+    return (struct table_column){title, widths[column].least, widths[column].most,
+                                 is_number(column) ? TABLE_RIGHT : TABLE_LEFT,
+                                 member_table_columns[column].rank};
+}
 
 /* The value of a numeric column, for sorting and for the cell. NAN: nothing was observed. */
 static double number_in(const struct model_member *member, size_t column)
@@ -173,16 +210,26 @@ static struct unit_text number_text(const struct source *from, size_t column)
 }
 
 /* Writes a number, a dash if there is nothing to measure, or "?" if the member has not answered. */
-static void cell_number(const struct source *from, size_t column, struct cell *cell)
+static void cell_measure(const struct source *from, size_t column, struct cell *cell)
 {
     bool is_metric = number_formats[column].is_metric;
     bool is_known = is_metric ? from->member->has_metrics : from->member->is_fresh;
     bool is_absent = column == COLUMN_LAG
-                         ? is_leader(from->model, from->member)
+                         ? member_is_leader(from->model, from->member)
                          : (is_metric || column == COLUMN_READ) && isnan(number_in(from->member, column));
-    SET_TEXT(cell, "%s", !is_known ? "?" : is_absent ? from->glyphs->none : number_text(from, column).text);
+    buf_printf(&cell->text, "%s",
+               !is_known   ? "?"
+               : is_absent ? from->glyphs->none
+                           : number_text(from, column).text);
     cell->style = is_known ? STYLE_NORMAL : STYLE_DIM;
-    cell->is_live = true;
+    cell->state = is_known ? CELL_VALUE : CELL_UNKNOWN;
+    cell->number = number_in(from->member, column);
+}
+
+static void replace_by_word(struct cell *cell, const char *word)
+{
+    buf_clear(&cell->text);
+    cell_text(cell, STYLE_BAD, "%s", word);
 }
 
 /* Colours a number that shows a problem, or replaces it with a word. */
@@ -191,60 +238,72 @@ static void mark_problem(const struct model_member *member, size_t column, struc
     const struct experience *experience = &member->experience;
     if (column == COLUMN_READ && member->is_fresh) {
         if (experience->reads_are_bad) cell->style = STYLE_WARNING;
-        if (experience->cannot_read) *cell = (struct cell){"fails", STYLE_BAD, .is_live = true};
+        if (experience->cannot_read) replace_by_word(cell, "fails");
     } else if (column == COLUMN_WRITE) {
         if (experience->writes_are_slow) cell->style = STYLE_WARNING;
-        if (experience->writes_are_stuck) *cell = (struct cell){"stuck", STYLE_BAD, .is_live = true};
+        if (experience->writes_are_stuck) replace_by_word(cell, "stuck");
     } else if (column == COLUMN_ERRORS && experience->calls_fail) {
         cell->style = STYLE_BAD;
     } else if (column == COLUMN_FSYNC && member->has_metrics && member->fsync_typical > MODEL_FSYNC_SLOW) {
         cell->style = STYLE_WARNING;
-        strncat(cell->text, "!", sizeof(cell->text) - strlen(cell->text) - 1);
+        buf_append_byte(&cell->text, '!');
     } else if (column == COLUMN_USE && member->quota_used >= MODEL_QUOTA_HIGH) {
         cell->style = STYLE_WARNING;
     }
 }
 
-/* The text and style of one cell. The bar in the column USE is drawn separately. */
-static struct cell cell_of(const struct source *from, size_t column)
+/* Fills an empty cell. The bar in the column USE is drawn separately. */
+static void write_cell(const struct source *from, size_t column, struct cell *cell)
 {
     const struct model_member *member = from->member;
-    struct cell cell = {"?", .style = STYLE_NORMAL};
-
     switch (column) {
-    case COLUMN_NAME:
-        cell.style = panel_member_style(from->model, member);
-        if (member->name[0] != 0 || member->has_id) SET_TEXT(&cell, "%s", model_member_label(member).text);
+    case COLUMN_MEMBER:
+        if (member->name[0] != 0 || member->has_id)
+            member_cell_name(from->model, member, cell);
+        else
+            cell_text(cell, panel_member_style(from->model, member), "?");
         break;
     case COLUMN_ENDPOINT:
-        SET_TEXT(&cell, "%s", url_without_scheme(member->endpoint));
+        cell_text(cell, STYLE_NORMAL, "%s", url_without_scheme(member->endpoint));
         break;
     case COLUMN_PEER:
-        if (member->peer_url[0] != 0) SET_TEXT(&cell, "%s", url_without_scheme(member->peer_url));
+        cell_text(cell, STYLE_NORMAL, "%s",
+                  member->peer_url[0] != 0 ? url_without_scheme(member->peer_url) : "?");
         break;
     case COLUMN_ROLE:
-        cell_role(from, &cell);
+        cell_role(from, cell);
         break;
     case COLUMN_VERSION:
-        cell.style = member->is_fresh ? STYLE_NORMAL : STYLE_DIM;
-        if (member->is_fresh) SET_TEXT(&cell, "%s", member->version);
+        if (member->is_fresh)
+            cell_text(cell, STYLE_NORMAL, "%s", member->version);
+        else
+            cell_unknown(cell);
         break;
     case COLUMN_ID:
-        if (member->has_id) SET_TEXT(&cell, "%" PRIx64, member->id);
+        if (member->has_id)
+            cell_text(cell, STYLE_NORMAL, "%" PRIx64, member->id);
+        else
+            cell_text(cell, STYLE_NORMAL, "?");
         break;
     default:
-        cell_number(from, column, &cell);
-        mark_problem(member, column, &cell);
+        cell_measure(from, column, cell);
+        mark_problem(member, column, cell);
     }
-    return cell;
+}
+
+void member_table_cell(const struct list *list, const void *item, size_t column, struct cell *cell)
+{
+    write_cell(&(struct source){list->model, item, app_glyphs(list->view.app), false}, column, cell);
 }
 
 static int widest(const struct model *model, const struct canvas *canvas, size_t column, int least)
 {
     for (size_t i = 0; i < model->member_count; i++) {
-        struct cell cell = cell_of(&(struct source){model, model->members[i], canvas->glyphs, false}, column);
-        int own = canvas_text_width(canvas, bytes_from_string(cell.text));
+        struct cell cell = {.style = STYLE_NORMAL};
+        write_cell(&(struct source){model, model->members[i], canvas->glyphs, false}, column, &cell);
+        int own = canvas_text_width(canvas, buf_bytes(&cell.text));
         if (own > least) least = own;
+        buf_deinit(&cell.text);
     }
     return least;
 }
@@ -255,9 +314,9 @@ void member_table_layout(struct table_layout *layout, const struct model *model,
                          uint32_t hidden, int x, int width)
 {
     enum { WIDE = 100 };
-    static const size_t fitted[] = {COLUMN_NAME, COLUMN_ENDPOINT, COLUMN_PEER};
+    static const size_t fitted[] = {COLUMN_MEMBER, COLUMN_ENDPOINT, COLUMN_PEER};
     struct table_column columns[MEMBER_TABLE_COLUMNS];
-    memcpy(columns, member_table_columns, sizeof(columns));
+    for (size_t i = 0; i < MEMBER_TABLE_COLUMNS; i++) columns[i] = shape_of(i);
     for (size_t i = 0; i < sizeof(fitted) / sizeof(fitted[0]); i++) {
         struct table_column *column = &columns[fitted[i]];
         int needed = widest(model, canvas, fitted[i], (int)strlen(column->title) + 1);
@@ -282,14 +341,14 @@ void member_table_layout_report(struct table_layout *layout, int x, int width)
 {
     enum { RANKED = 9 }; /* this many columns keep their ranks; later ones are ranked by position */
     static const size_t order[MEMBER_TABLE_COLUMNS] = {
-        COLUMN_NAME,   COLUMN_ENDPOINT, COLUMN_ROLE,  COLUMN_VERSION, COLUMN_LAG,  COLUMN_RTT,
+        COLUMN_MEMBER, COLUMN_ENDPOINT, COLUMN_ROLE,  COLUMN_VERSION, COLUMN_LAG,  COLUMN_RTT,
         COLUMN_FSYNC,  COLUMN_DB,       COLUMN_USE,   COLUMN_ID,      COLUMN_PEER, COLUMN_APPLIED,
         COLUMN_INDEX,  COLUMN_IN_USE,   COLUMN_FILES, COLUMN_SLOW,    COLUMN_TERM, COLUMN_PUTS,
         COLUMN_RANGES, COLUMN_COMMIT,   COLUMN_WATCH, COLUMN_RSS,     COLUMN_CPU,  COLUMN_READ,
         COLUMN_WRITE,  COLUMN_ERRORS};
     struct table_column columns[MEMBER_TABLE_COLUMNS];
     for (int i = 0; i < MEMBER_TABLE_COLUMNS; i++) {
-        columns[i] = member_table_columns[order[i]];
+        columns[i] = shape_of(order[i]);
         if (order[i] == COLUMN_RTT) columns[i].rank = member_table_columns[COLUMN_READ].rank;
         if (columns[i].rank > member_table_columns[COLUMN_TERM].rank)
             columns[i].rank -= 2; /* no TERM and INDEX */
@@ -299,36 +358,25 @@ void member_table_layout_report(struct table_layout *layout, int x, int width)
     for (size_t i = 0; i < layout->count; i++) layout->shown[i].column = order[layout->shown[i].column];
 }
 
-struct sheet_value member_table_value(const void *context, size_t item, size_t column)
-{
-    const struct model *model = context;
-    const struct model_member *member = model->members[item];
-    struct sheet_value value = {.number = NAN};
-    if (member_table_columns[column].align == TABLE_RIGHT) {
-        value.number = member->is_fresh ? number_in(member, column) : NAN;
-    } else {
-        struct cell cell = cell_of(&(struct source){model, member, glyphs_get(true), true}, column);
-        snprintf(value.text, sizeof(value.text), "%.63s", cell.text);
-    }
-    return value;
-}
-
 void member_table_draw(const struct model *model, const struct model_member *member,
                        const struct table_layout *layout, struct canvas *canvas, int y, bool is_report)
 {
     const struct source source = {model, member, canvas->glyphs, is_report};
     for (size_t place = 0; place < layout->count; place++) {
         size_t column = layout->shown[place].column;
-        struct cell cell = cell_of(&source, column);
+        struct cell cell = {.style = STYLE_NORMAL};
+        write_cell(&source, column, &cell);
         int x = layout->shown[place].x, width = layout->shown[place].width;
-        if (column == COLUMN_NAME) /* cut the middle, because host names differ at their end */
-            canvas_middle(canvas, x, y, width, cell.style, bytes_from_string(cell.text));
+        if (column == COLUMN_MEMBER) /* cut the middle, because host names differ at their end */
+            canvas_middle(canvas, x, y, width, cell.style, buf_bytes(&cell.text));
         else
-            table_put(&(struct table_row){canvas, layout, y, cell.is_live}, column, cell.style, cell.text);
+            table_put(&(struct table_row){canvas, layout, y, is_number(column)}, column, cell.style,
+                      buf_string(&cell.text));
         /* A report omits the empty part of the gauge, which scripts would count as another field. */
         if (column == COLUMN_USE && member->is_fresh)
             (is_report ? bar_draw : bar_draw_gauge)(canvas, x, y, BAR_WIDTH,
                                                     cell.style == STYLE_NORMAL ? STYLE_GRAPH : cell.style,
                                                     member->quota_used);
+        buf_deinit(&cell.text);
     }
 }

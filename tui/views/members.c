@@ -1,267 +1,141 @@
-/* The members in the cluster's own list, and commands that change it. Each change is an etcdctl command that
- * needs confirmation. */
-#include "tools/triage/units.h"
-#include "tui/app/sheet.h"
-#include "tui/views/field.h"
+/* The members in the cluster's own list: how each is doing, and whether it may be stopped. */
+#include "tui/views/member_actions.h"
+#include "tui/views/member_rows.h"
 #include "tui/views/panels.h"
 
 #include <inttypes.h>
-#include <stdio.h>
-#include <sys/param.h>
 
-enum { COLUMN_ID, COLUMN_NAME, COLUMN_ROLE, COLUMN_PEER, COLUMN_CLIENT, COLUMN_VERSION, COLUMNS };
-enum { ID_SIZE = 17 };
+enum { NAME, ROLE, STATE, LAG, DB, OF_QUOTA, MAY_STOP, RELEASE, ID, PEER, CLIENT };
 
-/* These widths are the least. Each column is as wide as its content. */
-static const struct table_column columns[COLUMNS] = {
-    {"ID", 16, 0, TABLE_LEFT, 0},  {"NAME", 5, 0, TABLE_NAME, 0},   {"ROLE", 9, 0, TABLE_LEFT, 1},
-    {"PEER", 5, 0, TABLE_LEFT, 3}, {"CLIENT", 7, 0, TABLE_LEFT, 3}, {"VERSION", 7, 0, TABLE_LEFT, 2},
+static const struct column columns[] = {
+    [NAME] = {"NAME", COLUMN_NAME, .help = "its name or, until it has started, its id"},
+    [ROLE] = {"ROLE", COLUMN_TEXT, 1, "leader, follower or learner; voter, if it does not answer"},
+    [STATE] = {"STATE", COLUMN_TEXT,
+               .help = "ok, its worst finding, or why it does not answer and since when"},
+    [LAG] = {"LAG", COLUMN_NUMBER, 3, "the entries by which its log is behind the leader's"},
+    [DB] = {"DB", COLUMN_NUMBER, 4, "the size of its database file"},
+    [OF_QUOTA] = {"OF QUOTA", COLUMN_GAUGE, 5,
+                  "that size as a share of the quota, at which writes are refused"},
+    [MAY_STOP] = {"MAY STOP", COLUMN_TEXT, 2,
+                  "whether it may be stopped or restarted now, by the rules of `member ok-to-stop`. That "
+                  "command (o) also looks for another host's reservation"},
+    [RELEASE] = {"VERSION", COLUMN_TEXT, 6, "the version of etcd that it reports"},
+    [ID] = {"ID", COLUMN_NAME, 7, "its id, which y copies"},
+    [PEER] = {"PEER", COLUMN_NAME, 8, "the URL at which the other members reach it"},
+    [CLIENT] = {"CLIENT", COLUMN_NAME, 9, "the URL that it advertises to clients"},
 };
 
-struct members {
-    struct sheet sheet;
-    /* What a question is about. The selection may move meanwhile, if its member leaves. */
-    char line[MODEL_TEXT * 8];
-};
-
-/* `id` receives the text of the first column. */
-static const char *cell_text(const struct model *model, const struct model_member *member, size_t column,
-                             char id[ID_SIZE])
+static struct completeness fill(struct list *list, const struct model *model)
 {
-    snprintf(id, ID_SIZE, "%" PRIx64, member->id);
-    const char *const cells[COLUMNS] = {
-        member->has_id ? id : "?",
-        member->name[0] == 0 ? "?" : member->name,
-        model_member_state(model, member),
-        member->peer_url[0] == 0 ? "?" : member->peer_url,
-        member->client_url[0] != 0 ? member->client_url
-        : member->listed           ? "none"
-                                   : "?",
-        member->is_fresh ? member->version : "?",
-    };
-    return cells[column];
-}
-
-static struct sheet_value sort_value(const void *context, size_t item, size_t column)
-{
-    const struct model *model = context;
-    struct sheet_value value = {.number = 0};
-    char id[ID_SIZE];
-    snprintf(value.text, sizeof(value.text), "%.*s", (int)sizeof(value.text) - 1,
-             cell_text(model, model->members[item], column, id));
-    return value;
-}
-
-static void write_header(const struct sheet *sheet, struct page *page, const struct model *model,
-                         struct table_layout *layout)
-{
-    const struct canvas ruler = {.glyphs = glyphs_get(false)};
-    struct table_column fitted[COLUMNS];
-    char id[ID_SIZE];
-    for (size_t column = 0; column < COLUMNS; column++) {
-        fitted[column] = columns[column];
-        for (size_t i = 0; i < model->member_count; i++) {
-            struct bytes text = bytes_from_string(cell_text(model, model->members[i], column, id));
-            fitted[column].width = MAX(fitted[column].width, canvas_text_width(&ruler, text));
-        }
-    }
-    fitted[COLUMN_NAME].width = MIN(fitted[COLUMN_NAME].width, page->width / 2);
-    table_layout_without(layout, fitted, COLUMNS, sheet->hidden, 2, page->width - 3);
-    sheet_draw_header(sheet, layout, page->canvas, page_line(page));
-}
-
-/* URLs are never cut: if their columns do not fit, they get lines of their own. */
-static void write_row(const struct sheet *sheet, struct page *page, const struct table_layout *layout,
-                      const struct model *model, const struct model_member *member)
-{
-    char id[ID_SIZE];
-    const struct table_row row = {page->canvas, layout, .y = page_row(page, NULL)};
-    enum style styles[COLUMNS] = {[COLUMN_NAME] = panel_member_style(model, member)};
-    if (member->id == model->leader) styles[COLUMN_ROLE] = STYLE_ACCENT;
-    if (!member->is_up) styles[COLUMN_ROLE] = view_absence_style(member);
-    for (size_t column = 0; column < COLUMNS; column++)
-        table_put(&row, column, styles[column], cell_text(model, member, column, id));
-
-    for (size_t column = COLUMN_PEER; column <= COLUMN_CLIENT; column++)
-        if (table_slot(layout, column).width == 0 && (sheet->hidden >> column & 1) == 0)
-            page_paragraph(page, column == COLUMN_PEER ? "peer" : "client", STYLE_NORMAL,
-                           cell_text(model, member, column, id));
-    page_end_row(page);
-}
-
-static void members_layout(struct view *view, const struct model *model, int width, int height)
-{
-    sheet_order_members((struct sheet *)view, model, sort_value, model);
-    sheet_layout(view, model, width, height);
-}
-
-static void write_page(const struct sheet *sheet, struct page *page, const struct model *model)
-{
-    struct table_layout layout;
     size_t learners = 0;
-    write_header(sheet, page, model, &layout);
-    for (size_t i = 0; i < sheet->serial_count; i++)
-        write_row(sheet, page, &layout, model, model->members[sheet->order[i]]);
-    if (sheet->serial_count == 0)
-        page_empty(page, sheet, view_members_completeness(&sheet->view, model), "no member is known");
     for (size_t i = 0; i < model->member_count; i++) learners += model->members[i]->is_learner;
-    char text[96];
-    page_heading(page, "membership");
-    page_since(page, model, "list received", &model->member_list);
-    if (model->member_list.answered == 0) return;
-    snprintf(text, sizeof(text), "voters %zu, answering %zu; learners %zu", model->voters, model->voters_up,
-             learners);
-    page_say(page, "members", text);
-    snprintf(text, sizeof(text), "%zu of the voters must agree", model->voters / 2 + 1);
-    page_say(page, "quorum", text);
+    if (model->member_list.answered != 0)
+        list_remark(list, "voters %zu, answering %zu; learners %zu; quorum %zu", model->voters,
+                    model->voters_up, learners, model->voters / 2 + 1);
+
+    for (size_t i = 0; i < model->member_count && app_takes_commands(list->view.app); i++)
+        if (member_seems_lost(model->members[i]) && model->verdict.reads == MODEL_YES)
+            list_note(list, STYLE_WARNING, "%s does not answer. If it will not come back, R replaces it.",
+                      model->members[i]->name);
+    return member_rows_fill(list, model);
 }
 
-/* ---- keys ---- */
-
-static void run_line(struct view *view, struct app *app)
+static void cell_role(const struct list *list, const struct model_member *member, struct cell *cell)
 {
-    app_command(app, ((struct members *)view)->line);
-}
-
-/* Returns NULL if the selected member cannot be the subject of a command. */
-static const struct model_member *prepare(struct view *view, struct app *app, const char *command)
-{
-    struct members *own = (struct members *)view;
-    const struct model_member *member = sheet_commanded_member(view, app);
-    if (member != NULL) snprintf(own->line, sizeof(own->line), "%s %" PRIx64, command, member->id);
-    return member;
-}
-
-/* The command itself asks for confirmation. */
-static void run_remove(struct view *view, struct app *app)
-{
-    if (prepare(view, app, "member remove") != NULL) run_line(view, app);
-}
-
-static void run_promote(struct view *view, struct app *app)
-{
-    const struct model_member *member = prepare(view, app, "member promote");
-    if (member == NULL) return;
-    if (member->is_learner)
-        app_ask(app, run_line, "make the learner %s a voter?", model_member_label(member).text);
+    if (member_is_leader(list->model, member))
+        cell_text(cell, STYLE_ACCENT, "%s leader", app_glyphs(list->view.app)->leader);
+    else if (!member->listed)
+        cell_unknown(cell);
     else
-        app_message(app, MODEL_NOTE, "%s is not a learner", model_member_label(member).text);
+        cell_text(cell, STYLE_NORMAL, "%s",
+                  member->is_learner                     ? "learner"
+                  : member->is_up && member->leader != 0 ? "follower"
+                                                         : "voter");
 }
 
-static void run_lead(struct view *view, struct app *app)
+static void cell_state(const struct list *list, const struct model_member *member, struct cell *cell)
 {
-    const struct model_member *member = prepare(view, app, "move-leader");
-    if (member == NULL) return;
-    if (member->id == app_model(app)->leader)
-        app_message(app, MODEL_NOTE, "%s is already the leader; select the member that should take over",
-                    model_member_label(member).text);
+    const struct model *model = list->model;
+    const struct glyphs *glyphs = app_glyphs(list->view.app);
+    const struct model_finding *worst = model->findings, *end = model->findings + model->finding_count;
+    while (worst < end && (worst->member != member->serial || worst->severity == MODEL_NOTE)) worst++;
+    bool is_deposed = member->leader == member->id && member->term < model->term;
+    int64_t age = model_age(model, &member->status);
+
+    if (member_is_unstarted(member))
+        cell_text(cell, STYLE_WARNING, "not started");
+    else if (!member->is_up)
+        cell_text(cell, view_absence_style(member), "%s %s%s%s", view_absence_glyph(glyphs, member),
+                  model_member_state(model, member), age < 0 ? "" : " ", age < 0 ? "" : units_age(age).text);
+    else if (member->leader == 0 || is_deposed)
+        cell_text(cell, STYLE_BAD, "%s %s", glyphs->warning, model_member_state(model, member));
+    else if (worst < end)
+        cell_text(cell, view_severity_style(worst->severity), "%s %s",
+                  view_severity_glyph(glyphs, worst->severity), worst->id);
     else
-        app_ask(app, run_line, "transfer leadership to %s?", model_member_label(member).text);
+        cell_text(cell, STYLE_GOOD, "ok");
 }
 
-static const char *check_urls(struct bytes answer)
+static void cell_may_stop(const struct list *list, const struct model_member *member, struct cell *cell)
 {
-    if (answer.size > MODEL_TEXT) return "this is too long for a field; use :member instead";
-    return bytes_find(answer, BYTES_LITERAL("://")) != NULL ? NULL
-                                                            : "not a valid URL, such as http://10.0.0.4:2380";
+    struct tolerance_answer answer = member_may_stop(list->model, member, list->arena);
+    if (answer.may_stop == MODEL_NOT_KNOWN)
+        cell_unknown(cell);
+    else if (answer.may_stop == MODEL_YES)
+        cell_text(cell, STYLE_NORMAL, "yes");
+    else if (answer.quorum == 0)
+        cell_text(cell, STYLE_WARNING, "no: no quorum now");
+    else if (mask_count(answer.remaining) < answer.quorum)
+        cell_text(cell, STYLE_WARNING, "no: quorum needs it");
+    else
+        cell_text(cell, STYLE_WARNING, "no: cannot come back");
 }
 
-static void update(struct view *view, struct app *app, const char *const *answers)
+static void cell_if_known(struct cell *cell, bool is_known, const char *text)
 {
-    struct members *own = (struct members *)view;
-    size_t size = strlen(own->line);
-    snprintf(own->line + size, sizeof(own->line) - size, " --peer-urls %s", field_word(app, answers[0]));
-    app_ask(app, run_line, "change this member's peer URLs to %s?", answers[0]);
+    if (is_known)
+        cell_text(cell, STYLE_NORMAL, "%s", text);
+    else
+        cell_unknown(cell);
 }
 
-static void run_update(struct view *view, struct app *app)
+static void write_cell(const struct list *list, const void *item, size_t column, struct cell *cell)
 {
-    const struct model_member *member = prepare(view, app, "member update");
-    if (member != NULL)
-        app_prompt(app,
-                   &(struct app_field){.label = "peer URLs",
-                                       .text = bytes_from_string(member->peer_url),
-                                       .check = check_urls},
-                   1, update);
+    const struct model_member *member = item;
+    if (column == NAME) member_cell_name(list->model, member, cell);
+    if (column == ROLE) cell_role(list, member, cell);
+    if (column == STATE) cell_state(list, member, cell);
+    if (column == LAG) member_cell_lag(list, member, cell);
+    if (column == DB) member_cell_size(member, member->db_size, cell);
+    if (column == OF_QUOTA) member_cell_quota(member, cell);
+    if (column == MAY_STOP) cell_may_stop(list, member, cell);
+    if (column == RELEASE) cell_if_known(cell, member->is_fresh, member->version);
+    if (column == ID) cell_if_known(cell, member->has_id, arena_printf(list->arena, "%" PRIx64, member->id));
+    if (column == PEER) cell_if_known(cell, member->listed, member->peer_url);
+    if (column == CLIENT) cell_if_known(cell, member->listed, member->client_url);
 }
 
-static const char *check_role(struct bytes answer)
+static void describe(const struct list *list, const void *item, struct pane *pane)
 {
-    return bytes_equal(answer, BYTES_LITERAL("learner")) || bytes_equal(answer, BYTES_LITERAL("voter"))
-               ? NULL
-               : "type learner or voter";
+    member_describe(item, pane);
+    member_describe_trouble(list->model, item, pane);
+    member_describe_identity(item, pane);
+    member_describe_stopping(list->model, item, pane);
 }
 
-/* Its output has the settings for the new member, so it gets a page. */
-static void add(struct view *view, struct app *app, const char *const *answers)
+static void draw_charts(const struct list *list, struct canvas *canvas, struct panel area)
 {
-    (void)view;
-    app_command(app, app_format(app, "member add%s --peer-urls %s -- %s",
-                                strcmp(answers[2], "learner") == 0 ? " --learner" : "",
-                                field_word(app, answers[1]), field_word(app, answers[0])));
+    static const enum panel_chart charts[] = {CHART_LAG, CHART_CPU, CHART_DB, CHART_MEMORY, CHARTS};
+    panel_draw_charts(canvas, area, list->model, charts, 0);
 }
 
-static void run_add(struct view *view, struct app *app)
-{
-    const struct app_field fields[] = {{.label = "name of the new member"},
-                                       {.label = "peer URLs",
-                                        .hint = "Its peer URL, such as http://10.0.0.4:2380",
-                                        .check = check_urls},
-                                       {.label = "learner or voter",
-                                        .hint = "A voter counts towards the quorum even before it starts.",
-                                        .text = BYTES_LITERAL("learner"),
-                                        .check = check_role}};
-    (void)view;
-    app_prompt(app, fields, 3, add);
-}
-
-static void run_copy(struct view *view, struct app *app)
-{
-    char id[ID_SIZE];
-    const struct model_member *member = sheet_commanded_member(view, app);
-    if (member != NULL) app_copy(app, bytes_from_string(cell_text(app_model(app), member, 0, id)), "%s", id);
-}
-
-static const char *hint(const struct view *view, const struct model *model, const struct binding *binding)
-{
-    const struct model_member *member = sheet_selected_member((const struct sheet *)view, model);
-    if (member == NULL) return binding->flags == 0 || binding->run == run_add ? binding->label : NULL;
-    bool can_lead = member->is_up && !member->is_learner && member->id != model->leader;
-    if (binding->run == run_promote && !member->is_learner) return NULL;
-    return binding->run == run_lead && !can_lead ? NULL : binding->label;
-}
-
-static const struct binding bindings[] = {
-    LIST_ADD("add a new member, as a learner or a voter", BINDING_CHANGES | BINDING_ROOT, run_add),
-    LIST_EDIT("change its peer URLs, promote it, or make it the leader", BINDING_CHANGES | BINDING_ROOT,
-              app_offer_edits),
-    LIST_DELETE("remove", "remove the selected member from the cluster; asks first",
-                BINDING_CHANGES | BINDING_ROOT, run_remove),
-    LIST_COPY("copy its id", run_copy),
-    {{'p'},
-     "p",
-     "promote",
-     "make a learner a voter",
-     BINDING_BOTTOM | BINDING_CHANGES | BINDING_ROOT | BINDING_EDITS,
-     .run = run_promote},
-    {{'L'},
-     "L",
-     "lead",
-     "transfer leadership to the selected member",
-     BINDING_BOTTOM | BINDING_CHANGES | BINDING_ROOT | BINDING_EDITS,
-     .run = run_lead},
-    {.label = "update",
-     .help = "change its peer URLs",
-     .flags = BINDING_CHANGES | BINDING_ROOT | BINDING_EDITS,
-     .run = run_update},
-    {{INPUT_ENTER, INPUT_RIGHT},
-     "Enter",
-     "page",
-     "open the member's page",
-     BINDING_BOTTOM,
-     .run = sheet_choose},
-    SHEET_TABLE,
-    SHEET_BINDINGS,
+static const struct list_type members_list = {
+    .none = "no member is known",
+    LIST_COLUMNS(columns),
+    .fill = fill,
+    .cell = write_cell,
+    .describe = describe,
+    .draw_figure = draw_charts,
 };
 
 const struct view_type view_members = {
@@ -269,15 +143,8 @@ const struct view_type view_members = {
     .keys = {'m'},
     .shown = "m",
     .help = "view and change the members",
-    .size = sizeof(struct members),
-    VIEW_BINDINGS(bindings),
-    SHEET_FUNCTIONS,
-    SHEET_COLUMNS(columns),
-    VIEW_FILTER,
-    .completeness = view_members_completeness,
-    .layout = members_layout,
-    .draw = sheet_draw,
-    .write = write_page,
-    .choose = sheet_open_member,
-    .hint = hint,
+    .size = sizeof(struct list),
+    VIEW_BINDINGS(member_actions),
+    LIST(members_list),
+    .legend = MEMBER_LEGEND,
 };

@@ -1,10 +1,10 @@
 /* The cluster at a glance: its members and leader, load, space, findings, changes of keys and recent events. */
 #include "base/wrap.h"
 #include "tools/triage/units.h"
-#include "tui/app/sheet.h"
 #include "tui/screen/bar.h"
 #include "tui/screen/chart.h"
 #include "tui/screen/sparkline.h"
+#include "tui/views/member_rows.h"
 #include "tui/views/member_table.h"
 #include "tui/views/panels.h"
 
@@ -32,10 +32,9 @@ enum {
     CHART_HEIGHT = 8, /* comfortable */
 };
 
-/* The sheet sorts and selects the members, but does not draw them. */
+/* The browser filters, sorts and selects the members, but does not draw them. */
 struct overview {
-    struct sheet sheet;
-    struct selection members;
+    struct list list;
     const char *origin; /* or NULL */
     struct latest_changes latest;
     struct panel table, findings, changes, links, charts[CHARTS_OF_OVERVIEW], events, writers, space, busiest;
@@ -72,12 +71,16 @@ static void draw_title(const struct model *model, struct canvas *canvas, bool is
         canvas_printf(canvas, x, 0, STYLE_DIM, "cluster %016" PRIx64, model->cluster_id);
 }
 
-static void say_leader(const struct model *model, const struct glyphs *glyphs, struct buf *out)
+/* A leader's age is only known if its election was seen. A report has the time watched instead, for scripts. */
+static void say_leader(const struct model *model, const struct glyphs *glyphs, bool is_report,
+                       struct buf *out)
 {
     const struct model_member *leader = model_member_by_id(model, model->leader);
-    if (model->leader != 0)
-        buf_printf(out, "%s (%s%s)", leader == NULL ? "?" : model_member_label(leader).text,
-                   model->leader_since_is_known ? "" : ">",
+    struct model_label name = leader != NULL ? model_member_label(leader) : (struct model_label){"?"};
+    if (model->leader != 0 && !model->leader_since_is_known && !is_report)
+        buf_append_string(out, name.text);
+    else if (model->leader != 0)
+        buf_printf(out, "%s (%s%s)", name.text, model->leader_since_is_known ? "" : ">",
                    units_age(model->wall - model->leader_since).text);
     else if (model->leaderless_since != 0)
         buf_printf(out, "%s NONE (%s)", glyphs->bad, units_age(model->wall - model->leaderless_since).text);
@@ -90,7 +93,7 @@ static void draw_activity(const struct model *model, double own_watchers, struct
 {
     int y = (is_report ? REPORT_HEADER_ROWS : HEADER_ROWS) - 1;
     struct buf leader = {0};
-    say_leader(model, canvas->glyphs, &leader);
+    say_leader(model, canvas->glyphs, is_report, &leader);
     int x = 1 + canvas_text(canvas, 1, y, STYLE_DIM, "leader ");
     bool is_lost = model->leader == 0 && model->leaderless_since != 0;
     int right = canvas->width - 9;
@@ -117,23 +120,27 @@ static void draw_activity(const struct model *model, double own_watchers, struct
     if (right > 0) canvas_text(canvas, right, y, STYLE_NORMAL, units_clock(model->wall).text);
 }
 
-static void draw_table(const struct overview *overview, const struct model *model, struct canvas *canvas,
-                       int y, int end, bool is_report)
+/* The sign stands before a title that is aligned to the right, and after any other. */
+static void draw_sort_sign(const struct list *list, const struct table_layout *layout, struct canvas *canvas,
+                           int y)
+{
+    struct table_slot sorted = table_slot(layout, list->sort - 1);
+    if (sorted.width == 0) return;
+    int size = (int)strlen(sorted.title);
+    int x = sorted.align == TABLE_RIGHT ? sorted.x + sorted.width - size - 1 : sorted.x + size;
+    canvas_text(canvas, x, y, STYLE_KEY, list->descends ? canvas->glyphs->opened : canvas->glyphs->rising);
+}
+
+static void draw_table(const struct list *list, struct canvas *canvas, int y, int end)
 {
     struct table_layout layout;
-    if (is_report)
-        member_table_layout_report(&layout, TABLE_X, end - TABLE_X);
-    else
-        member_table_layout(&layout, model, canvas, overview->sheet.hidden, TABLE_X, end - TABLE_X);
-    sheet_draw_header(&overview->sheet, &layout, canvas, y++);
-    for (size_t at = overview->members.top;
-         at < overview->sheet.serial_count && at < overview->members.top + overview->members.height;
-         at++, y++) {
-        const struct model_member *member = model_member_by_serial(model, overview->sheet.serials[at]);
-        if (member == NULL) continue;
-        member_table_draw(model, member, &layout, canvas, y, is_report);
-        if (is_report || at != overview->members.selected) continue;
-        view_draw_cursor(canvas, 0, y, end);
+    member_table_layout(&layout, list->model, canvas, list->hidden, TABLE_X, end - TABLE_X);
+    table_draw_header(canvas, &layout, y);
+    if (list->sort > 0) draw_sort_sign(list, &layout, canvas, y);
+    for (size_t nth = 0; list_visible(&list->view, nth) != NULL; nth++) {
+        const struct row *row = list_visible(&list->view, nth);
+        member_table_draw(list->model, row->item, &layout, canvas, ++y, false);
+        if (row == list_selected(&list->view)) view_draw_cursor(canvas, 0, y, end);
     }
 }
 
@@ -154,18 +161,18 @@ static void draw_origin(struct canvas *canvas, struct panel table, int x, const 
 
 static void draw_members(const struct overview *overview, const struct model *model, struct canvas *canvas)
 {
-    const struct selection *rows = &overview->members;
+    const struct selection *rows = &overview->list.window;
     int x = panel_draw(canvas, overview->table, STYLE_TITLE, "members");
     char text[MODEL_TEXT] = "";
-    if (overview->sheet.view.filter[0] != 0)
-        snprintf(text, sizeof(text), "/%.100s: %zu of %zu", overview->sheet.view.filter,
-                 overview->sheet.serial_count, model->member_count);
-    else if (overview->sheet.serial_count > rows->height)
+    if (overview->list.view.filter[0] != 0)
+        snprintf(text, sizeof(text), "/%.100s: %zu of %zu", overview->list.view.filter,
+                 overview->list.row_count, model->member_count);
+    else if (overview->list.row_count > rows->height)
         snprintf(text, sizeof(text), "%zu-%zu of %zu", rows->top + 1, rows->top + rows->height,
-                 overview->sheet.serial_count);
+                 overview->list.row_count);
     x = panel_remark(canvas, overview->table, x, STYLE_WARNING, text);
     if (overview->origin != NULL) draw_origin(canvas, overview->table, x, overview->origin);
-    draw_table(overview, model, canvas, overview->table.y + 1, canvas->width - 1, false);
+    draw_table(&overview->list, canvas, overview->table.y + 1, canvas->width - 1);
 }
 
 static void overview_draw(const struct view *view, const struct model *model, struct canvas *canvas)
@@ -239,10 +246,10 @@ static void arrange_lists(struct overview *overview, struct panel line)
  * then the changes and the lists, and the charts get what is left. */
 static void arrange(struct overview *overview, const struct model *model, struct panel rest)
 {
-    int frame = 1 + PANEL_FRAME, member_rows = most((int)overview->sheet.serial_count, 1);
+    int frame = 1 + PANEL_FRAME, member_rows = most((int)overview->list.row_count, 1);
     member_rows = least(member_rows, most((rest.height - frame) / 2, 1));
     overview->table = panel_take_rows(&rest, member_rows + frame);
-    selection_fit(&overview->members, overview->sheet.serial_count, (size_t)member_rows);
+    selection_fit(&overview->list.window, overview->list.row_count, (size_t)member_rows);
 
     struct panel links = panel_links_size(model);
     if (rest.width < links.width + FINDINGS_WIDTH || rest.height < links.height + LIST_LEAST)
@@ -284,11 +291,8 @@ static void arrange(struct overview *overview, const struct model *model, struct
 static void overview_layout(struct view *view, const struct model *model, int width, int height)
 {
     struct overview *overview = overview_of(view);
-    sheet_order_members(&overview->sheet, model, member_table_value, model);
-    overview->members.selected = overview->sheet.selected;
+    list_arrange(&overview->list, model);
     arrange(overview, model, (struct panel){0, HEADER_ROWS, width, most(height - HEADER_ROWS, 0)});
-    overview->sheet.selected = overview->members.selected;
-    overview->sheet.row_count = overview->sheet.height = overview->sheet.serial_count;
 }
 
 static void overview_note(struct view *view, const struct model *model)
@@ -309,6 +313,15 @@ void view_overview_set_origin(struct view *view, const char *origin)
 }
 
 /* ---- As a report ---- */
+
+static void print_table(const struct model *model, struct canvas *canvas, int y, int width)
+{
+    struct table_layout layout;
+    member_table_layout_report(&layout, TABLE_X, width - TABLE_X);
+    table_draw_header(canvas, &layout, y);
+    for (size_t i = 0; i < model->member_count; i++)
+        member_table_draw(model, model->members[i], &layout, canvas, ++y, true);
+}
 
 /* Returns the next row. */
 static int print_ids(const struct model *model, struct canvas *canvas, int y)
@@ -407,16 +420,13 @@ void view_overview_print(const struct model *model, struct canvas *canvas, int w
                          const struct glyphs *glyphs)
 {
     enum { OTHER_ROWS = 24 };
-    struct overview overview = {.sheet.view = {.type = &view_overview, .filter = (char[]){""}}};
-    sheet_order_members(&overview.sheet, model, member_table_value, model);
-    selection_fit(&overview.members, overview.sheet.serial_count, overview.sheet.serial_count);
     int members = (int)model->member_count, events = least((int)model->event_count, EVENTS_PRINTED);
     canvas_resize(canvas, width, 3 * members + (int)model->finding_count + events + OTHER_ROWS, glyphs);
     draw_title(model, canvas, true);
     draw_activity(model, 0, canvas, true);
     view_draw_verdict(canvas, model, true);
     view_draw_rule(canvas, REPORT_HEADER_ROWS);
-    draw_table(&overview, model, canvas, REPORT_HEADER_ROWS + 1, width, true);
+    print_table(model, canvas, REPORT_HEADER_ROWS + 1, width);
     int y = print_load(model, canvas, print_ids(model, canvas, REPORT_HEADER_ROWS + 2 + members));
     y = print_each_member(model, canvas, y) + 1;
     bool is_well = model->finding_count == 0 && model->verdict.health == MODEL_HEALTHY;
@@ -432,10 +442,26 @@ void view_overview_print(const struct model *model, struct canvas *canvas, int w
 
 /* ---- Keys ---- */
 
+static void run_open(struct view *view, struct app *app)
+{
+    app_follow(app, place_of_member(member_rows_selected(view)->serial, app_scratch(app)));
+}
+
+static const char *why_not_copy(const struct view *view)
+{
+    return member_rows_selected(view)->endpoint[0] == 0 ? "this member has no endpoint" : NULL;
+}
+
 static void run_copy(struct view *view, struct app *app)
 {
-    const struct model_member *member = sheet_selected_member(&overview_of(view)->sheet, app_model(app));
-    if (member != NULL) app_copy(app, bytes_from_string(member->endpoint), "%s", member->endpoint);
+    const char *endpoint = member_rows_selected(view)->endpoint;
+    app_copy(app, bytes_from_string(endpoint), "%s", endpoint);
+}
+
+static const char *why_not_mark(const struct view *view)
+{
+    (void)view;
+    return "nothing here acts on several members; m lists them with their actions";
 }
 
 static const struct binding bindings[] = {
@@ -443,24 +469,36 @@ static const struct binding bindings[] = {
      "Enter",
      "member",
      "open the page of the selected member",
-     BINDING_BOTTOM,
-     .run = sheet_choose},
-    LIST_COPY("copy the selected member's endpoint to the terminal's clipboard", run_copy),
-    SHEET_TABLE,
-    VIEW_MOVES,
+     BINDING_BOTTOM | BINDING_ROW,
+     .run = run_open},
+    {{'y'},
+     "y",
+     "copy",
+     "copy the selected member's endpoint to the terminal's clipboard",
+     BINDING_BOTTOM | BINDING_ROW,
+     run_copy,
+     .why_not = why_not_copy},
+    {{' '}, "Space", "mark", .why_not = why_not_mark},
 };
 
 static void overview_click(struct view *view, struct app *app, int x, int y)
 {
-    (void)x;
     struct overview *overview = overview_of(view);
-    int row = y - overview->table.y - 2;
-    if (row < 0 || row >= (int)overview->members.height) return;
-    size_t at = overview->members.top + (size_t)row;
-    if (at >= overview->sheet.serial_count) return;
-    if (overview->sheet.selected == at) sheet_choose(view, app);
-    overview->sheet.selected = at;
+    int nth = y - overview->table.y - 2;
+    const struct row *row = nth >= 0 ? list_visible(view, (size_t)nth) : NULL;
+    (void)x;
+    if (row == NULL) return;
+    if (row == list_selected(view))
+        run_open(view, app);
+    else
+        list_move(view, (row - overview->list.rows) - (long)overview->list.window.selected);
 }
+
+static const struct list_type overview_list = {
+    LIST_COLUMNS(member_table_columns),
+    .fill = member_rows_fill,
+    .cell = member_table_cell,
+};
 
 const struct view_type view_overview = {
     .name = "overview",
@@ -470,15 +508,20 @@ const struct view_type view_overview = {
     .size = sizeof(struct overview),
     VIEW_BINDINGS(bindings),
     VIEW_FILTER,
-    SHEET_COLUMNS(member_table_columns),
-    .completeness = view_members_completeness,
+    .legend = "leader (5m)\tthe time since its election, if etcdtop has seen that\n"
+              "put, range, txn\twrites, reads and transactions per second in the whole cluster\n"
+              "watch, leases\thow many there are, without etcdtop's own watchers\n" MEMBER_LEGEND,
+    .list = &overview_list,
+    .completeness = list_completeness,
     .note = overview_note,
     .deinit = overview_deinit,
     .layout = overview_layout,
     .draw = overview_draw,
     .click = overview_click,
-    .move = sheet_move,
-    .page = sheet_page,
-    .choose = sheet_open_member,
+    .move = list_move,
+    .page = list_page,
+    .recall = list_recall,
+    .where = list_where,
+    .go = list_go,
     .wheel_rows = 1,
 };

@@ -6,6 +6,7 @@
 
 #include <math.h>
 #include <stddef.h>
+#include <sys/param.h>
 
 enum {
     MARKS_MAX = 64,
@@ -120,24 +121,63 @@ static void sum_waits(const struct model *model, uint64_t only, enum wait wait, 
     }
 }
 
-static void draw_waits(struct canvas *canvas, struct panel panel, const struct model *model,
-                       struct chart chart, uint64_t only)
+/* A chart, with the memory that its series point to. */
+struct built_chart {
+    struct chart chart;
+    struct chart_series series[MODEL_MEMBERS_MAX];
+    struct model_label labels[MODEL_MEMBERS_MAX];
+    struct ring waits[WAITS];
+};
+
+static void add_series(struct built_chart *built, const char *name, const struct ring *ring, int colour)
 {
-    static const char *const fills[2][WAITS] = {{"╱", "░", "█", "▒", "╬", "≡", "╳", "○", "?"},
-                                                {"/", ":", "#", "%", "+", "=", "x", "o", "?"}};
+    built->series[built->chart.series_count++] = (struct chart_series){name, ring, colour};
+}
+
+static void add_waits(struct built_chart *built, const struct model *model, uint64_t only)
+{
     static const int colours[WAITS] = {6, 1, 0, 2, 3, 7, 5, 8, 4};
-    struct ring rings[WAITS] = {0};
-    struct chart_series series[WAITS];
+    memset(built->waits, 0, sizeof(built->waits));
     for (enum wait wait = 0; wait < WAITS; wait++) {
-        sum_waits(model, only, wait, &rings[wait]);
-        series[wait] = (struct chart_series){wait_title(wait), &rings[wait], colours[wait]};
+        sum_waits(model, only, wait, &built->waits[wait]);
+        add_series(built, wait_title(wait), &built->waits[wait], colours[wait]);
     }
     for (size_t i = 0; i < model->member_count; i++)
         if (is_charted(model->members[i], only) && model->members[i]->waits.source == WAITS_ESTIMATED)
-            chart.title = "waits/s, estimated";
-    chart.series = series;
-    chart.series_count = WAITS;
-    draw(canvas, panel, model, chart, fills[canvas->glyphs->ascii]);
+            built->chart.title = "waits/s, estimated";
+}
+
+static void build(struct built_chart *built, const struct model *model, enum panel_chart which, uint64_t only,
+                  int width)
+{
+    const struct kind *kind = &kinds[which];
+    built->chart = (struct chart){.title = width < BELOW_COLUMNS ? kind->short_title : kind->title,
+                                  .if_empty = kind->if_empty,
+                                  .format = kind->format,
+                                  .floor = kind->floor,
+                                  .series = built->series};
+
+    for (size_t i = 0; kind->ring != 0 && i < model->member_count; i++) {
+        const struct model_member *member = model->members[i];
+        if (!is_charted(member, only)) continue;
+        built->labels[i] = model_member_label(member);
+        add_series(built, built->labels[i].text, (const void *)((const char *)member + kind->ring),
+                   colour_of(model, member));
+    }
+
+    /* An empty chart must not claim that there were no writes if only the metrics are missing. */
+    if (which == CHART_WRITES && ring_max(&model->put_history, RING_SIZE) > 0)
+        built->chart.if_empty = "not reported: etcd needs --metrics=extensive";
+    if ((which == CHART_WRITES || which == CHART_FSYNC || which == CHART_COMMIT) && isnan(model->put_rate))
+        built->chart.if_empty = UNREAD;
+
+    if (which == CHART_WAITS) add_waits(built, model, only);
+    if (which == CHART_PROPOSALS) add_series(built, "", &model->proposal_history, 0);
+    if (which == CHART_LEASES) add_series(built, "", &model->lease_history, 0);
+    if (which == CHART_REQUESTS) {
+        add_series(built, "get", &model->range_rate_history, 0);
+        add_series(built, "put", &model->put_history, 1);
+    }
 }
 
 void panel_draw_history(struct canvas *canvas, struct panel panel, const struct model *model,
@@ -157,59 +197,81 @@ void panel_draw_history(struct canvas *canvas, struct panel panel, const struct 
 void panel_draw_chart(struct canvas *canvas, struct panel panel, const struct model *model,
                       enum panel_chart which, uint64_t only)
 {
-    const struct kind *kind = &kinds[which];
-    struct chart_series series[MODEL_MEMBERS_MAX];
-    struct model_label labels[MODEL_MEMBERS_MAX];
-    struct chart chart = {.title = panel.width < BELOW_COLUMNS ? kind->short_title : kind->title,
-                          .if_empty = kind->if_empty,
-                          .format = kind->format,
-                          .floor = kind->floor,
-                          .series = series};
+    static const char *const fills[2][WAITS] = {{"╱", "░", "█", "▒", "╬", "≡", "╳", "○", "?"},
+                                                {"/", ":", "#", "%", "+", "=", "x", "o", "?"}};
+    struct built_chart built;
+    build(&built, model, which, only, panel.width);
+    draw(canvas, panel, model, built.chart, which == CHART_WAITS ? fills[canvas->glyphs->ascii] : NULL);
+}
 
-    for (size_t i = 0; kind->ring != 0 && i < model->member_count; i++) {
-        const struct model_member *member = model->members[i];
-        if (!is_charted(member, only)) continue;
-        labels[i] = model_member_label(member);
-        series[chart.series_count++] =
-            (struct chart_series){labels[i].text, (const void *)((const char *)member + kind->ring),
-                                  colour_of(model, member)};
+/* ---- Several charts in one area ---- */
+
+struct chart_set {
+    enum panel_chart items[CHARTS];
+    int count;
+};
+
+/* In a tall area, the charts stand in several rows instead of being stretched. */
+static void draw_grid(struct canvas *canvas, struct panel area, const struct model *model,
+                      const struct chart_set *charts, uint64_t only)
+{
+    int columns =
+        area.width >= 3 * WIDE_COLUMNS ? area.width / WIDE_COLUMNS : MIN(area.width / BELOW_COLUMNS, 2);
+    int rows = MIN(MAX(area.height / BELOW_ROWS, 1), columns > 1 ? 2 : charts->count);
+    rows = MIN(rows, charts->count);
+    int count = MIN(charts->count, rows * columns);
+    for (const enum panel_chart *next = charts->items; rows > 0; rows--) {
+        struct panel line = panel_take_rows(&area, area.height / rows);
+        for (int left = count / rows; left > 0; left--, count--)
+            panel_draw_chart(canvas, panel_take_columns(&line, line.width / left), model, *next++, only);
     }
+}
 
-    /* An empty chart must not claim that there were no writes if only the metrics are missing. */
-    if (which == CHART_WRITES && ring_max(&model->put_history, RING_SIZE) > 0)
-        chart.if_empty = "not reported: etcd needs --metrics=extensive";
-    if ((which == CHART_WRITES || which == CHART_FSYNC || which == CHART_COMMIT) && isnan(model->put_rate))
-        chart.if_empty = UNREAD;
-
-    if (which == CHART_PROPOSALS)
-        series[chart.series_count++] = (struct chart_series){"", &model->proposal_history, 0};
-    if (which == CHART_LEASES)
-        series[chart.series_count++] = (struct chart_series){"", &model->lease_history, 0};
-    if (which == CHART_REQUESTS) {
-        series[chart.series_count++] = (struct chart_series){"get", &model->range_rate_history, 0};
-        series[chart.series_count++] = (struct chart_series){"put", &model->put_history, 1};
+static void draw_flat(struct canvas *canvas, struct panel panel, const struct model *model,
+                      const struct chart_set *charts, uint64_t only)
+{
+    const struct ring *times = &model->wall_history;
+    struct panel rest = panel_inside(panel);
+    struct built_chart built;
+    struct buf text = {0};
+    int x = panel_draw(canvas, panel, STYLE_TITLE, "unchanged"), titles = 0;
+    if (times->count > 1) {
+        double seconds = ring_at(times, 0) - ring_at(times, times->count - 1);
+        buf_printf(&text, "in the last %s", units_age((int64_t)(seconds * 1e9)).text);
+        panel_remark(canvas, panel, x, STYLE_DIM, buf_string(&text));
     }
+    for (int i = 0; i < charts->count; i++) titles = MAX(titles, (int)strlen(kinds[charts->items[i]].title));
+    titles = MIN(titles, rest.width / 2);
 
-    if (which == CHART_WAITS)
-        draw_waits(canvas, panel, model, chart, only);
-    else
-        draw(canvas, panel, model, chart, NULL);
+    for (int i = 0; i < charts->count && rest.height > 0; i++) {
+        struct panel row = panel_take_rows(&rest, 1);
+        build(&built, model, charts->items[i], only, panel.width);
+        buf_clear(&text);
+        chart_write_flat(&built.chart, &text);
+        canvas_left(canvas, row.x, row.y, titles, STYLE_DIM, built.chart.title);
+        canvas_put(canvas, row.x + titles + 2, row.y, row.width - titles - 2, STYLE_NORMAL, buf_bytes(&text));
+    }
+    buf_deinit(&text);
 }
 
 void panel_draw_charts(struct canvas *canvas, struct panel area, const struct model *model,
                        const enum panel_chart *charts, uint64_t only)
 {
-    int count = 0, columns = area.width / (area.width >= 3 * WIDE_COLUMNS ? WIDE_COLUMNS : BELOW_COLUMNS);
-    while (charts[count] != CHARTS) count++;
-    /* In a tall area, draw two rows of charts instead of stretching one row. */
-    int rows = area.height < BELOW_ROWS - 1 ? 0 : count > 1 && area.height > 2 * BELOW_ROWS + 1 ? 2 : 1;
-    if (columns > 2 && area.width < 3 * WIDE_COLUMNS) columns = 2;
-    if (count > rows * columns) count = rows * columns;
-    for (; rows > 0; rows--) {
-        struct panel line = panel_take_rows(&area, area.height / rows);
-        for (int left = count / rows; left > 0; left--, count--)
-            panel_draw_chart(canvas, panel_take_columns(&line, line.width / left), model, *charts++, only);
+    struct chart_set flat = {.count = 0}, lively = {.count = 0};
+    struct built_chart built;
+    for (; *charts != CHARTS; charts++) {
+        build(&built, model, *charts, only, area.width);
+        struct chart_set *set = chart_is_flat(&built.chart) ? &flat : &lively;
+        set->items[set->count++] = *charts;
     }
+
+    /* The lines get their rows as long as the graphs keep enough. */
+    if (lively.count > 0 && area.height >= CHART_HEIGHT_LEAST && area.width >= BELOW_COLUMNS) {
+        int lines = MIN(flat.count, area.height - CHART_HEIGHT_LEAST - PANEL_FRAME);
+        int height = lines > 0 ? area.height - lines - PANEL_FRAME : area.height;
+        draw_grid(canvas, panel_take_rows(&area, height), model, &lively, only);
+    }
+    if (flat.count > 0 && area.height > PANEL_FRAME) draw_flat(canvas, area, model, &flat, only);
 }
 
 bool panel_fits_below(const struct page *page)

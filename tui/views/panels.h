@@ -43,7 +43,8 @@ void panel_draw_chart(struct canvas *canvas, struct panel panel, const struct mo
 /* Draws a chart of a view's own history, which has one value for each refresh. */
 void panel_draw_history(struct canvas *canvas, struct panel panel, const struct model *model,
                         const char *title, const struct ring *ring, struct unit_text (*format)(double));
-/* Draws as many of these charts as fit into the area. The list ends with CHARTS. */
+/* Draws as many of these charts as fit into the area. One whose values have not changed takes a single line. The list
+ * ends with CHARTS. */
 void panel_draw_charts(struct canvas *canvas, struct panel area, const struct model *model,
                        const enum panel_chart *charts, uint64_t only);
 /* Whether charts fit below the lines that have been written to the page so far. */

@@ -1,54 +1,48 @@
 /* The position of each member in the log, as it reports it and as the leader knows it, the leaders over time,
  * and the end of the log. */
 #include "tools/triage/units.h"
-#include "tui/app/sheet.h"
 #include "tui/data/raft_vars.h"
+#include "tui/screen/chart.h"
 #include "tui/screen/entry_box.h"
 #include "tui/screen/leader_timeline.h"
+#include "tui/views/member_rows.h"
 #include "tui/views/panels.h"
 
-#include <inttypes.h>
 #include <math.h>
-#include <stdio.h>
+#include <sys/param.h>
 
 enum {
-    EVENTS_SHOWN = 50,
-    CELL = 96,
+    BAR_WIDTH = 14,
     SPAN_LEAST = 20, /* minimum number of entries in a bar */
     ENTRY_WIDTH = 12,
+    TERMS_HEIGHT = LEADER_TIMELINE_ROWS + PANEL_FRAME,
+    LOG_END_HEIGHT = 2 + PANEL_FRAME,
 };
 
-enum column {
-    COLUMN_MEMBER,
-    COLUMN_LOG,
-    COLUMN_TERM,
-    COLUMN_MATCH,
-    COLUMN_INDEX,
-    COLUMN_APPLIED,
-    COLUMN_LAG,
-    COLUMN_STATE,
-    COLUMN_PENDING,
-    COLUMN_LATE,
-    COLUMN_HEARD,
-    COLUMNS
-};
+enum { MEMBER, LOG, TERM, MATCH, INDEX, APPLIED, LAG, STATE, PENDING, LATE, HEARD };
 
-static const struct table_column columns[COLUMNS] = {
-    [COLUMN_MEMBER] = {"MEMBER", 10, 20, TABLE_LEFT, 0},
-    [COLUMN_LOG] = {"LOG", 14, 90, TABLE_LEFT, 4},
-    [COLUMN_TERM] = {"TERM", 4, 0, TABLE_RIGHT, 3},
-    [COLUMN_MATCH] = {"MATCH", 9, 13, TABLE_RIGHT, 5},
-    [COLUMN_INDEX] = {"INDEX", 9, 13, TABLE_RIGHT, 1},
-    [COLUMN_APPLIED] = {"APPLIED", 9, 13, TABLE_RIGHT, 6},
-    [COLUMN_LAG] = {"LAG", 5, 0, TABLE_RIGHT, 2},
-    [COLUMN_STATE] = {"STATE", 9, 0, TABLE_LEFT, 8},
-    [COLUMN_PENDING] = {"PENDING", 7, 0, TABLE_RIGHT, 9},
-    [COLUMN_LATE] = {"LATE", 5, 0, TABLE_RIGHT, 10},
-    [COLUMN_HEARD] = {"HEARD", 5, 0, TABLE_RIGHT, 7},
+static const struct column columns[] = {
+    [MEMBER] = {"MEMBER", COLUMN_NAME, .help = "its name; a star marks the leader"},
+    [LOG] =
+        {"LOG", COLUMN_TEXT, 4,
+         "the end of the log, from before the slowest member: solid as far as it has applied, shaded as far "
+         "as it has committed, and dotted as far as it has stored"},
+    [TERM] = {"TERM", COLUMN_NUMBER, 3, "its raft term, which each election raises"},
+    [MATCH] = {"MATCH", COLUMN_NUMBER, 5, "the last entry that the leader knows it to have stored"},
+    [INDEX] = {"INDEX", COLUMN_NUMBER, 1, "the last entry that it knows to be committed"},
+    [APPLIED] = {"APPLIED", COLUMN_NUMBER, 6, "the last entry that it has applied to its database"},
+    [LAG] = {"LAG", COLUMN_NUMBER, 2, "the entries by which it is behind the leader"},
+    [STATE] =
+        {"STATE", COLUMN_TEXT, 8,
+         "how the leader feeds it: replicate is normal, probe seeks its position, and snapshot sends the "
+         "whole database"},
+    [PENDING] = {"PENDING", COLUMN_NUMBER, 9, "its proposals that wait to be committed"},
+    [LATE] = {"LATE", COLUMN_NUMBER, 10, "the heartbeats that it has sent late as a leader, since its start"},
+    [HEARD] = {"HEARD", COLUMN_NUMBER, 7, "the time since it last answered etcdtop"},
 };
 
 struct raft_view {
-    struct sheet sheet;
+    struct list list;
     struct raft_vars vars; /* from the leader */
     uint64_t vars_of;      /* serial of that member */
     struct leader_timeline terms;
@@ -80,61 +74,27 @@ static size_t progress_of(const struct raft_view *raft, const struct model_membe
     return SIZE_MAX;
 }
 
-static double number_of(const struct raft_view *raft, const struct model *model,
-                        const struct model_member *member, enum column column)
+static double number_of(const struct raft_view *raft, const struct model_member *member, size_t column)
 {
     const struct scrape *scrape = model_scrape(member, 0);
     size_t progress = progress_of(raft, member);
-    int64_t age = model_age(model, &member->status);
-    bool fresh = member->is_fresh;
+    int64_t age = model_age(raft->list.model, &member->status);
     switch (column) {
-    case COLUMN_TERM:
-        return fresh ? (double)member->term : NAN;
-    case COLUMN_LOG:
-    case COLUMN_INDEX:
-        return fresh ? (double)member->index : NAN;
-    case COLUMN_MATCH:
+    case TERM:
+        return member->is_fresh ? (double)member->term : NAN;
+    case INDEX:
+        return member->is_fresh ? (double)member->index : NAN;
+    case MATCH:
         return progress != SIZE_MAX ? (double)raft->vars.members[progress].match : NAN;
-    case COLUMN_APPLIED:
-        return fresh ? (double)member->applied : NAN;
-    case COLUMN_LAG:
-        return fresh ? member->lag : NAN;
-    case COLUMN_PENDING:
+    case APPLIED:
+        return member->is_fresh ? (double)member->applied : NAN;
+    case PENDING:
         return member->has_metrics ? scrape->proposals_pending : NAN;
-    case COLUMN_LATE:
+    case LATE:
         return member->has_metrics ? scrape->heartbeat_failures : NAN;
-    case COLUMN_HEARD:
-        return age >= 0 ? (double)age : NAN;
     default:
-        return NAN;
+        return age >= 0 ? (double)age : NAN;
     }
-}
-
-static void cell_text(const struct raft_view *raft, const struct model *model,
-                      const struct model_member *member, const struct glyphs *glyphs, enum column column,
-                      char text[CELL])
-{
-    bool leads = member->has_id && member->id == model->leader;
-    double number = number_of(raft, model, member, column);
-    size_t progress = progress_of(raft, member);
-    const char *shown = "?";
-    struct unit_text unit;
-    if (column == COLUMN_MEMBER) {
-        snprintf(text, CELL, "%s %s", leads ? glyphs->leader : " ", model_member_label(member).text);
-        return;
-    }
-    if (column == COLUMN_STATE)
-        shown = leads ? "leader" : progress == SIZE_MAX ? "?" : raft->vars.members[progress].state;
-    else if (column == COLUMN_LAG && leads)
-        shown = glyphs->none;
-    else if (!isnan(number)) {
-        bool is_index = column == COLUMN_INDEX || column == COLUMN_MATCH || column == COLUMN_APPLIED;
-        unit = is_index                 ? units_grouped((int64_t)number)
-               : column == COLUMN_HEARD ? units_age((int64_t)number)
-                                        : units_count(number);
-        shown = unit.text;
-    }
-    snprintf(text, CELL, "%s", shown);
 }
 
 /* ---- The bars ---- */
@@ -161,176 +121,184 @@ static struct stretch stretch_of(const struct raft_view *raft, const struct mode
     return stretch;
 }
 
-static int column_of(const struct stretch *stretch, uint64_t index, int width)
+static int column_of(const struct stretch *stretch, uint64_t index)
 {
     if (index <= stretch->from || stretch->to == stretch->from) return 0;
     double part = (double)(index - stretch->from) / (double)(stretch->to - stretch->from);
-    return part >= 1 ? width : (int)(part * width);
+    return part >= 1 ? BAR_WIDTH : (int)(part * BAR_WIDTH);
 }
 
-/* Draws the entries that are applied, committed but not applied, and stored but not committed. */
-static void draw_log(const struct raft_view *raft, const struct model *model,
-                     const struct model_member *member, struct canvas *canvas, int x, int y, int width)
+static void cell_log(const struct raft_view *raft, const struct model_member *member, struct cell *cell)
 {
-    struct stretch stretch = stretch_of(raft, model);
+    const struct glyphs *glyphs = app_glyphs(raft->list.view.app);
+    struct stretch stretch = stretch_of(raft, raft->list.model);
     size_t progress = progress_of(raft, member);
-    uint64_t match = progress == SIZE_MAX ? 0 : raft->vars.members[progress].match;
-    if (!member->is_fresh) return;
-    int applied = column_of(&stretch, member->applied, width),
-        index = column_of(&stretch, member->index, width);
-    int stored = column_of(&stretch, match, width);
-    canvas_fill(canvas, x, y, applied, STYLE_GRAPH, canvas->glyphs->eighths[GLYPHS_LEVELS]);
-    if (index > applied)
-        canvas_fill(canvas, x + applied, y, index - applied, STYLE_WARNING, canvas->glyphs->shade);
-    if (index < applied) index = applied;
-    if (stored > index) canvas_fill(canvas, x + index, y, stored - index, STYLE_DIM, canvas->glyphs->shade);
+    int applied = column_of(&stretch, member->applied), committed = column_of(&stretch, member->index);
+    int stored = progress == SIZE_MAX ? 0 : column_of(&stretch, raft->vars.members[progress].match);
+    for (int x = 0; x < BAR_WIDTH; x++)
+        buf_append_string(&cell->text, x < applied     ? glyphs->eighths[GLYPHS_LEVELS]
+                                       : x < committed ? glyphs->shade
+                                       : x < stored    ? glyphs->track
+                                                       : " ");
+    cell->style = STYLE_GRAPH;
+    cell->number = (double)member->index;
 }
 
-/* ---- The page ---- */
+/* ---- The list ---- */
 
-static void write_member(struct page *page, const struct raft_view *raft, const struct table_layout *layout,
-                         const struct model *model, const struct model_member *member)
+static void cell_state(const struct raft_view *raft, const struct model_member *member, struct cell *cell)
 {
-    const struct table_row row = {page->canvas, layout, page_row(page, NULL), .is_live = true};
-    if (row.y < 0) return;
-
-    struct table_slot bar = table_slot(layout, COLUMN_LOG);
-    draw_log(raft, model, member, page->canvas, bar.x, row.y, bar.width);
-    for (enum column column = 0; column < COLUMNS; column++) {
-        char text[CELL];
-        cell_text(raft, model, member, page->glyphs, column, text);
-        bool lags = column == COLUMN_STATE && strcmp(text, "leader") != 0 && strcmp(text, "replicate") != 0;
-        enum style style = column == COLUMN_MEMBER ? STYLE_ACCENT
-                           : !member->is_up        ? view_absence_style(member)
-                           : lags                  ? STYLE_WARNING
-                                                   : STYLE_NORMAL;
-        if (column != COLUMN_LOG) table_put(&row, column, style, text);
-    }
+    size_t progress = progress_of(raft, member);
+    const char *state = progress != SIZE_MAX ? raft->vars.members[progress].state : NULL;
+    if (member_is_leader(raft->list.model, member))
+        cell_text(cell, STYLE_NORMAL, "leader");
+    else if (state == NULL)
+        cell_unknown(cell);
+    else
+        cell_text(cell, strcmp(state, "replicate") == 0 ? STYLE_NORMAL : STYLE_WARNING, "%s", state);
 }
 
-/* Marks the index that a majority has reached, below the bars. */
-static void write_commit(struct page *page, const struct raft_view *raft, const struct table_layout *layout,
-                         const struct model *model)
+static void cell_measure(const struct raft_view *raft, const struct model_member *member, size_t column,
+                         struct cell *cell)
 {
-    int y = page_line(page);
-    uint64_t commit = furthest(model);
-    struct table_slot bar = table_slot(layout, COLUMN_LOG);
-    if (y < 0 || commit == 0 || bar.width == 0) return;
-
-    struct stretch stretch = stretch_of(raft, model);
-    int at = column_of(&stretch, commit, bar.width);
-    char text[64];
-    int size = snprintf(text, sizeof(text), "committed %s", units_grouped((int64_t)commit).text);
-    if (at > 0) at--;
-    canvas_text(page->canvas, bar.x + at, y, STYLE_GOOD, page->glyphs->rising);
-    canvas_text(page->canvas, bar.x + (at > size ? at - size - 1 : at + 2), y, STYLE_DIM, text);
+    double number = number_of(raft, member, column);
+    if (isnan(number))
+        cell_unknown(cell);
+    else if (column == HEARD)
+        cell_number(cell, number, units_age((int64_t)number));
+    else if (column == PENDING || column == LATE)
+        cell_number(cell, number, units_count(number));
+    else
+        cell_number(cell, number, units_grouped((int64_t)number));
 }
 
-static void write_terms(struct page *page, const struct raft_view *raft)
+static void write_cell(const struct list *list, const void *item, size_t column, struct cell *cell)
 {
-    page_heading(page, "terms and their leaders, since etcdtop started");
-    int rows[LEADER_TIMELINE_ROWS];
-    for (int i = 0; i < LEADER_TIMELINE_ROWS; i++) rows[i] = page_line(page);
-    if (rows[0] >= 0 && rows[LEADER_TIMELINE_ROWS - 1] >= 0)
-        leader_timeline_draw(&raft->terms, page->canvas, 2, rows[0], page->canvas->width - 4);
-}
-
-static void write_log_end(struct page *page, const struct raft_view *raft, const struct model *model)
-{
-    const struct raft_vars *vars = &raft->vars;
-    const struct model_member *member = model_member_by_serial(model, raft->vars_of);
-    struct buf heading = {0};
-    buf_printf(&heading, "the end of the log%s%s", member == NULL ? "" : ", according to the leader: ",
-               member == NULL ? "" : model_member_label(member).text);
-    page_heading(page, buf_string(&heading));
-    buf_deinit(&heading);
-    if (vars->entry_count == 0) {
-        page_note(page, STYLE_DIM, vars->is_known ? "this server does not show its log" : "not known");
+    const struct raft_view *raft = (const struct raft_view *)list;
+    const struct model_member *member = item;
+    if (column == MEMBER) {
+        member_cell_name(list->model, member, cell);
+        if (member_is_leader(list->model, member))
+            buf_printf(&cell->text, " %s", app_glyphs(list->view.app)->leader);
         return;
     }
-    int indexes = page_line(page), cells = page_line(page);
-    if (indexes < 0 || cells < 0) return;
-    size_t room = (size_t)(page->canvas->width - 3) / ENTRY_WIDTH;
-    size_t first = vars->entry_count > room ? vars->entry_count - room : 0;
-    for (size_t i = first; i < vars->entry_count; i++) {
-        int x = 2 + (int)(i - first) * ENTRY_WIDTH;
-        canvas_left(page->canvas, x, indexes, ENTRY_WIDTH - 1, STYLE_DIM,
-                    units_grouped((int64_t)vars->entries[i].index).text);
-        entry_box_draw(page->canvas, x, cells, ENTRY_WIDTH, vars->entries[i].term, vars->entries[i].kind,
-                       vars->entries[i].index <= vars->commit ? LOG_CELL_COMMITTED : LOG_CELL_STORED);
-    }
+
+    if (column == LOG && member->is_fresh)
+        cell_log(raft, member, cell);
+    else if (column == LOG)
+        cell_unknown(cell);
+    else if (column == LAG)
+        member_cell_lag(list, member, cell);
+    else if (column == STATE)
+        cell_state(raft, member, cell);
+    else
+        cell_measure(raft, member, column, cell);
+    if (!member->is_up) cell->style = view_absence_style(member);
 }
 
-static void write_events(struct page *page, const struct model *model)
+static struct completeness fill(struct list *list, const struct model *model)
 {
-    size_t shown = 0;
-    for (size_t i = 0; i < model->event_count && shown < EVENTS_SHOWN; i++) {
-        const struct model_event *event = model_event_at(model, i);
-        if (!event->is_election) continue;
-        if (shown++ == 0) page_heading(page, "elections");
-        page_note(page, view_severity_style(event->severity), "%s  %s", units_clock(event->wall).text,
-                  event->text);
-    }
-}
-
-/* Context for sorting. */
-struct source {
-    const struct raft_view *raft;
-    const struct model *model;
-};
-
-static struct sheet_value sort_value(const void *context, size_t item, size_t column)
-{
-    const struct source *source = context;
-    const struct model_member *member = source->model->members[item];
-    struct sheet_value value = {.number =
-                                    number_of(source->raft, source->model, member, (enum column)column)};
-    if (column == COLUMN_MEMBER)
-        snprintf(value.text, sizeof(value.text), "%s", model_member_label(member).text);
-    size_t progress = progress_of(source->raft, member);
-    if (column == COLUMN_STATE && progress != SIZE_MAX)
-        snprintf(value.text, sizeof(value.text), "%s", source->raft->vars.members[progress].state);
-    return value;
-}
-
-static void raft_layout(struct view *view, const struct model *model, int width, int height)
-{
-    struct raft_view *raft = raft_of(view);
-    if (model->is_replayed) raft->vars = (struct raft_vars){.is_known = false};
-    sheet_order_members(&raft->sheet, model, sort_value, &(struct source){raft, model});
-    sheet_layout(view, model, width, height);
-}
-
-static void write_page(const struct sheet *sheet, struct page *page, const struct model *model)
-{
-    const struct raft_view *raft = (const struct raft_view *)sheet;
-    struct table_layout layout;
-    page_own_table(page, sheet, &layout);
-    for (size_t i = 0; i < model->member_count; i++)
-        write_member(page, raft, &layout, model, model->members[sheet->order[i]]);
-    write_commit(page, raft, &layout, model);
-    if (!model->is_replayed || model == raft->noted) {
-        write_terms(page, raft);
-        write_log_end(page, raft, model);
-    }
-    write_events(page, model);
-    if (panel_fits_below(page)) return; /* charts show the rest */
-    page_heading(page, "proposals");
-    const char *none = page->glyphs->none;
-    page_graph(page, "committed/s", &model->proposal_history, 1, units_whole(model->proposal_rate).text);
-    page_graph(page, "worst WAL fsync p99", &model->fsync_history, 0.01,
-               isnan(model->fsync_worst) ? none : units_seconds(model->fsync_worst).text);
-    page_graph(page, "backend commit p99", &model->commit_history, 0.01,
-               isnan(model->commit) ? none : units_seconds(model->commit).text);
-}
-
-static void headline(const struct sheet *sheet, const struct model *model, struct buf *out)
-{
-    (void)sheet;
     const struct model_member *leader = model_member_by_id(model, model->leader);
-    buf_printf(out, "term %s  leader %s", model->term == 0 ? "?" : units_grouped((int64_t)model->term).text,
-               leader == NULL ? "?" : model_member_label(leader).text);
+    if (model->is_replayed) raft_of(&list->view)->vars = (struct raft_vars){.is_known = false};
+    list_remark(list, "term %s  leader %s  committed %s  %s entries/s",
+                model->term == 0 ? "?" : units_grouped((int64_t)model->term).text,
+                leader == NULL ? "?" : model_member_label(leader).text,
+                furthest(model) == 0 ? "?" : units_grouped((int64_t)furthest(model)).text,
+                units_whole(model->proposal_rate).text);
+    return member_rows_fill(list, model);
 }
+
+/* The nth election, counted from the newest; or NULL. */
+static const struct model_event *election_at(const struct model *model, size_t nth)
+{
+    for (size_t i = 0; i < model->event_count; i++)
+        if (model_event_at(model, i)->is_election && nth-- == 0) return model_event_at(model, i);
+    return NULL;
+}
+
+static void describe(const struct list *list, const void *item, struct pane *pane)
+{
+    const struct model_member *member = item;
+    const struct model_event *election = election_at(list->model, 0);
+    const char *none = member->has_metrics ? app_glyphs(pane->app)->none : "?";
+    member_describe(member, pane);
+    pane_say(pane, "disk", STYLE_NORMAL, "WAL fsync p99 %s, backend commit p99 %s",
+             isnan(member->fsync) ? none : units_seconds(member->fsync).text,
+             isnan(member->commit) ? none : units_seconds(member->commit).text);
+    if (election != NULL)
+        pane_link(pane, "last election", place_in(&view_timeline, ""), "%s %s",
+                  units_clock(election->wall).text, election->text);
+}
+
+/* ---- Below the list ---- */
+
+static void draw_terms(const struct raft_view *raft, struct canvas *canvas, struct panel panel)
+{
+    struct panel inside = panel_inside(panel);
+    panel_draw(canvas, panel, STYLE_TITLE, "terms and their leaders, since etcdtop started");
+    leader_timeline_draw(&raft->terms, canvas, inside.x, inside.y, inside.width);
+}
+
+static void draw_log_end(const struct raft_view *raft, struct canvas *canvas, struct panel panel)
+{
+    const struct raft_vars *vars = &raft->vars;
+    const struct model_member *leader = model_member_by_serial(raft->list.model, raft->vars_of);
+    struct panel inside = panel_inside(panel);
+    int x = panel_draw(canvas, panel, STYLE_TITLE, "the end of the log");
+    if (leader != NULL)
+        panel_remark(canvas, panel, x, STYLE_DIM,
+                     arena_printf(raft->list.arena, "according to the leader: %s",
+                                  model_member_label(leader).text));
+    if (vars->entry_count == 0)
+        canvas_left(canvas, inside.x, inside.y, inside.width, STYLE_DIM,
+                    vars->is_known ? "this server does not show its log" : "not known");
+
+    size_t room = (size_t)inside.width / ENTRY_WIDTH;
+    x = inside.x;
+    for (size_t i = vars->entry_count - MIN(vars->entry_count, room); i < vars->entry_count; i++) {
+        canvas_left(canvas, x, inside.y, ENTRY_WIDTH - 1, STYLE_DIM,
+                    units_grouped((int64_t)vars->entries[i].index).text);
+        entry_box_draw(canvas, x, inside.y + 1, ENTRY_WIDTH, vars->entries[i].term, vars->entries[i].kind,
+                       vars->entries[i].index <= vars->commit ? LOG_CELL_COMMITTED : LOG_CELL_STORED);
+        x += ENTRY_WIDTH;
+    }
+}
+
+/* Takes up to half of the area. The pane already names the last election, so one alone gets no panel. */
+static void draw_elections(const struct model *model, struct canvas *canvas, struct panel *area)
+{
+    int count = 0;
+    while (election_at(model, (size_t)count) != NULL && count < area->height / 2 - PANEL_FRAME) count++;
+    if (count < 2) return;
+
+    struct panel panel = panel_take_rows(area, count + PANEL_FRAME), rest = panel_inside(panel);
+    panel_draw(canvas, panel, STYLE_TITLE, "elections");
+    for (int i = 0; i < count; i++)
+        panel_draw_event(canvas, panel_take_rows(&rest, 1), election_at(model, (size_t)i));
+}
+
+static void draw_figure(const struct list *list, struct canvas *canvas, struct panel area)
+{
+    static const enum panel_chart charts[] = {CHART_PROPOSALS, CHART_LAG, CHART_FSYNC, CHART_COMMIT, CHARTS};
+    const struct raft_view *raft = (const struct raft_view *)list;
+    bool is_noted = !list->model->is_replayed || list->model == raft->noted;
+    if (is_noted && area.height >= TERMS_HEIGHT)
+        draw_terms(raft, canvas, panel_take_rows(&area, TERMS_HEIGHT));
+    bool is_last = area.height < LOG_END_HEIGHT + CHART_HEIGHT_LEAST;
+    if (is_noted && area.height >= LOG_END_HEIGHT)
+        draw_log_end(raft, canvas, panel_take_rows(&area, is_last ? area.height : LOG_END_HEIGHT));
+    draw_elections(list->model, canvas, &area);
+    panel_draw_charts(canvas, area, list->model, charts, 0);
+}
+
+static const struct list_type raft_list = {
+    .none = "no member is known",
+    LIST_COLUMNS(columns),
+    .fill = fill,
+    .cell = write_cell,
+    .describe = describe,
+    .draw_figure = draw_figure,
+};
 
 /* ---- Asking the leader ---- */
 
@@ -369,39 +337,18 @@ static void answer(struct view *view, const struct key_answer *answer)
         raft->vars = (struct raft_vars){.is_known = false};
 }
 
-static const struct binding bindings[] = {
-    {{INPUT_ENTER, INPUT_RIGHT},
-     "Enter",
-     "member",
-     "open the member's page",
-     BINDING_BOTTOM,
-     .run = sheet_choose},
-    SHEET_TABLE,
-    SHEET_BINDINGS,
-};
-
-static void draw(const struct view *view, const struct model *model, struct canvas *canvas)
-{
-    static const enum panel_chart charts[] = {CHART_PROPOSALS, CHART_LAG, CHART_FSYNC, CHART_COMMIT, CHARTS};
-    panel_draw_sheet(view, model, canvas, charts, 0);
-}
-
 const struct view_type view_raft = {
     .name = "raft",
     .keys = {'r'},
     .shown = "r",
     .help = "each member's progress in the log",
     .size = sizeof(struct raft_view),
-    VIEW_BINDINGS(bindings),
-    SHEET_FUNCTIONS,
-    SHEET_COLUMNS(columns),
+    LIST(raft_list),
+    .legend =
+        "terms\teach tick is a new term or leader, with the term above it and the leader below; a cross: "
+        "none\n"
+        "the log's end\teach box is an entry, with its term and its kind, below its index\n" MEMBER_LEGEND,
     .note = note,
-    .completeness = view_members_completeness,
-    .layout = raft_layout,
-    .draw = draw,
-    .write = write_page,
-    .headline = headline,
-    .choose = sheet_open_member,
     .next_request = next_request,
     .answer = answer,
 };

@@ -1,0 +1,95 @@
+"""etcdtop's list of members, a member's page, and the jobs that change the membership."""
+import re
+import shutil
+
+import pytest
+from harness.programs import ETCD35, OURS
+from harness.terminal import ENTER, like
+
+
+def show_members(etcdtop, cluster, **settings):
+    top = etcdtop("-d", "300ms", on=cluster.endpoints, **settings)
+    top.wait("m3")
+    top.send("m").wait("MAY STOP")
+    return top
+
+
+def roles(member):
+    return {listed.name: listed.islearner for listed in member.client.member_list_().members}
+
+
+@pytest.mark.parametrize("release", [OURS, ETCD35], ids=["ours", "etcd"])
+def test_a_dead_member_is_replaced_without_any_syntax(etcdtop, sandbox, release):
+    cluster = sandbox.cluster([release] * 3).start()
+    cluster.move_leader(cluster[0])
+    lost, old_id = cluster[2], cluster[2].id()
+    top = show_members(etcdtop, cluster)
+    top.wait(like("m3 +follower +ok"))
+    top.send("R").wait("this member is still running")
+    lost.kill()
+    shutil.rmtree(lost.data)
+
+    top.wait("m3 does not answer. If it will not come back, R replaces it.")
+    top.send("R").wait("peer URL of the new m3", lost.peer_url, like("▸m3 "))
+    top.send(ENTER).wait(like("Remove member m3 .*and add it again"))
+    top.send("y").until("a learner is added", lambda: roles(cluster[0]).get(""))
+    lost.spawn("--initial-cluster-state=existing")
+    top.until("it votes", lambda: roles(cluster[0]) == {"m1": False, "m2": False, "m3": False})
+    assert lost.id() != old_id
+
+
+def test_may_stop_agrees_with_the_command(etcdtop, cluster):
+    cluster.move_leader(cluster[0])
+    top = show_members(etcdtop, cluster)
+    top.wait(like("m1 .* yes"), like("m3 .* yes"), "yes: 2 voters left to count on; quorum 2")
+    top.send(" ", " ", "o").wait("no: do not stop m1, m2")
+    cluster[2].kill()
+    top.send("q", "g").wait(like("m1 .* no: quorum needs it"), like("m3 .* yes"), "m3 is down or cut off")
+    assert "yes: you may stop m3" in str(cluster[0].ctl("member", "ok-to-stop", "m3").stdout)
+
+
+def test_grow_suggests_a_name_and_goes_on_with_a_learner_that_has_not_started(etcdtop, cluster):
+    new = cluster.admit(learner=True)
+    top = show_members(etcdtop, cluster)
+    top.wait(like("learner +not started"))
+    top.send("G").wait("+ shows its settings")
+    top.send("p").wait("this learner has not started")
+    top.send("O", ":grow").wait("members: grow")
+    top.send(ENTER).wait(like("name of the new member.* m4"))
+    top.send(ENTER).wait(new.peer_url, "has not started yet")
+    top.send(ENTER)
+    new.spawn()
+    top.until("it votes", lambda: roles(cluster[0]).get("m4") is False)
+
+
+def test_the_menu_finds_each_command_and_the_page_has_the_actions(etcdtop, cluster, dead):
+    cluster.move_leader(cluster[0])
+    top = show_members(etcdtop, cluster, width=120, height=36)
+    top.send("j", ENTER).wait("members › m2 › member", like("follows +→ m1"), "read latency ─")
+    top.send(":move-leader").wait("member: lead")
+    top.send("\x15", "lead", ENTER).wait("transfer leadership to m2?")
+    top.send("y").wait(like("role +→ leader"))
+    assert cluster.leader() is cluster[1]
+
+    top.send("q", ":move", ENTER).wait("peer URL of m2 on its new host")
+    top.send(f"http://{dead}", ENTER).wait(like("Add a new member, and then remove m2"))
+    top.send("n")
+    for command in "add", "remove", "promote", "update", "replace", "ok-to-stop":
+        top.send(":", command).wait(f"members: {command}")
+        top.send("\x03")
+
+
+def test_a_flat_series_takes_one_line(etcdtop, member):
+    top = etcdtop("-d", "200ms", on=member.address, width=120, height=50)
+    top.wait("HEALTHY")
+    top.send("r").wait(like("│ entries behind the leader +0 "), absent="╭ entries behind")
+    member.client.fill([(b"k", b"v")] * 50)
+    top.wait("╭ proposals/s")
+
+
+def test_a_leader_has_an_age_only_if_its_election_was_seen(etcdtop, cluster):
+    cluster.move_leader(cluster[0])
+    top = etcdtop("-d", "200ms", on=cluster.endpoints)
+    assert not re.search(r"leader m1 \(", top.wait("leader m1 ", "m3"))
+    cluster.move_leader(cluster[1])
+    top.wait(like(r"leader m2 \(\ds\)"))

@@ -1,0 +1,393 @@
+/* The selection may move while a prompt is open, so an action notes its member in list.subject, and before a question
+ * the whole command line. The commands that remove a member ask for confirmation themselves. */
+#include "tui/views/member_actions.h"
+
+#include "tui/views/field.h"
+#include "tui/views/member_rows.h"
+
+#include <ctype.h>
+#include <inttypes.h>
+#include <stdlib.h>
+
+/* ---- The member that an action is about ---- */
+
+static const char *subject_of(struct view *view)
+{
+    return buf_string(&((struct list *)view)->subject);
+}
+
+static void hold_text(struct view *view, const char *text)
+{
+    struct buf *subject = &((struct list *)view)->subject;
+    buf_clear(subject);
+    buf_append_string(subject, text);
+}
+
+static void hold(struct view *view, const struct model_member *member)
+{
+    hold_text(view, app_format(view->app, "%" PRIx64, member->id));
+}
+
+/* Returns NULL, with a message, if the member has gone since the action began. */
+static const struct model_member *held(struct view *view, struct app *app)
+{
+    const struct model_member *member =
+        model_member_by_id(app_model(app), strtoull(subject_of(view), NULL, 16));
+    if (member == NULL) app_message(app, MODEL_WARNING, "not done: that member has left the cluster");
+    return member;
+}
+
+static size_t count_named(const struct model *model, const char *name)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < model->member_count; i++)
+        count += model->members[i]->listed && strcmp(model->members[i]->name, name) == 0;
+    return count;
+}
+
+/* The member as a word of a command: its name if that is unambiguous, and otherwise its id. */
+static const char *word_of(struct app *app, const struct model_member *member)
+{
+    bool is_cut = strlen(member->name) == sizeof(member->name) - 1;
+    if (isalnum((unsigned char)member->name[0]) && !is_cut && count_named(app_model(app), member->name) == 1)
+        return app_word(app, bytes_from_string(member->name));
+    return app_format(app, "%" PRIx64, member->id);
+}
+
+static const struct model_member *first_that(const struct model *model,
+                                             bool (*is_wanted)(const struct model_member *member))
+{
+    for (size_t i = 0; i < model->member_count; i++)
+        if (is_wanted(model->members[i])) return model->members[i];
+    return NULL;
+}
+
+/* ---- Fields ---- */
+
+static const char *check_urls(struct bytes answer)
+{
+    if (answer.size > MODEL_TEXT) return "this is too long for a field; use :member instead";
+    return bytes_find(answer, BYTES_LITERAL("://")) != NULL ? NULL
+                                                            : "not a valid URL, such as http://10.0.0.4:2380";
+}
+
+static const char *url_option(struct app *app, const char *urls)
+{
+    return app_format(app, "--peer-urls %s", app_word(app, bytes_from_string(urls)));
+}
+
+static bool has_name(const struct model_member *member)
+{
+    return member->listed && member->name[0] != 0;
+}
+
+/* Suggests the first free name of a series such as etcd-1, etcd-2. */
+static struct app_field name_field(struct app *app)
+{
+    const struct model_member *first = first_that(app_model(app), has_name);
+    struct app_field field = {.label = "name of the new member"};
+    if (first == NULL) return field;
+
+    struct bytes stem = bytes_trim_end(bytes_from_string(first->name), "0123456789");
+    const char *digits = first->name + stem.size, *name = first->name;
+    if (digits[0] == 0) return field;
+    for (unsigned long number = strtoul(digits, NULL, 10); count_named(app_model(app), name) > 0;)
+        name = app_format(app, "%.*s%0*lu", (int)stem.size, first->name, (int)strlen(digits), ++number);
+    field.text = bytes_from_string(name);
+    return field;
+}
+
+/* A new address cannot be guessed, but an existing one shows the scheme and the port. */
+static struct app_field new_url_field(struct app *app, const char *label)
+{
+    const struct model_member *example = first_that(app_model(app), has_name);
+    struct app_field field = {.label = label, .check = check_urls};
+    if (example != NULL)
+        field.hint =
+            app_format(app, "Where the others reach it; %s has %s", example->name, example->peer_url);
+    return field;
+}
+
+/* ---- Adding ---- */
+
+static const char *why_no_quorum(const struct view *view)
+{
+    const struct model *model = app_model(view->app);
+    if (model->verdict.reads == MODEL_NO) return "the cluster has no quorum; t tells what to do";
+    return model->members_up == 0 ? "no member answers" : NULL;
+}
+
+static const char *check_role(struct bytes answer)
+{
+    return bytes_equal(answer, BYTES_LITERAL("learner")) || bytes_equal(answer, BYTES_LITERAL("voter"))
+               ? NULL
+               : "type learner or voter";
+}
+
+static const char *name_argument(struct app *app, const char *name)
+{
+    return app_format(app, "%s%s", name[0] == '-' ? "-- " : "", app_word(app, bytes_from_string(name)));
+}
+
+static void add(struct view *view, struct app *app, const char *const *answers)
+{
+    (void)view;
+    app_command(app,
+                app_format(app, "member add%s %s %s", strcmp(answers[2], "learner") == 0 ? " --learner" : "",
+                           url_option(app, answers[1]), name_argument(app, answers[0])));
+}
+
+static void run_add(struct view *view, struct app *app)
+{
+    const struct app_field fields[] = {name_field(app),
+                                       new_url_field(app, "its peer URL"),
+                                       {.label = "learner or voter",
+                                        .hint = "A voter counts towards the quorum even before it starts.",
+                                        .text = BYTES_LITERAL("learner"),
+                                        .check = check_role}};
+    (void)view;
+    app_prompt(app, fields, 3, add);
+}
+
+static void grow(struct view *view, struct app *app, const char *const *answers)
+{
+    (void)view;
+    app_command(app, app_format(app, "member grow %s %s", url_option(app, answers[1]),
+                                name_argument(app, answers[0])));
+}
+
+static bool is_awaited(const struct model_member *member)
+{
+    return member->is_learner && member_is_unstarted(member);
+}
+
+/* With the URL of a learner that has not started, the command goes on where an earlier one was stopped. */
+static void run_grow(struct view *view, struct app *app)
+{
+    const struct model_member *awaited = member_rows_selected(view);
+    struct app_field fields[] = {name_field(app), new_url_field(app, "its peer URL")};
+    if (awaited == NULL || !is_awaited(awaited)) awaited = first_that(app_model(app), is_awaited);
+    if (awaited != NULL) {
+        fields[1].text = bytes_from_string(awaited->peer_url);
+        fields[1].hint = "A learner at this URL has not started yet.";
+    }
+    app_prompt(app, fields, 2, grow);
+}
+
+/* ---- Replacing and moving ---- */
+
+/* The selected member if it seems lost. In a list, else the first that does. */
+static const struct model_member *to_replace(const struct view *view)
+{
+    const struct model_member *member = member_rows_selected(view);
+    if (member != NULL && member_seems_lost(member)) return member;
+    return view->type == &view_member ? NULL : first_that(app_model(view->app), member_seems_lost);
+}
+
+static const char *why_not_replace(const struct view *view)
+{
+    const struct model_member *member = member_rows_selected(view);
+    if (why_no_quorum(view) != NULL) return why_no_quorum(view);
+    if (to_replace(view) != NULL) return NULL;
+    if (member_rows_why_not(view) != NULL) return member_rows_why_not(view);
+    if (is_awaited(member)) return "it has not started yet; + goes on with it";
+    if (member_is_unstarted(member)) return "it has never started; remove it, and grow again";
+    return "this member is still running; stop it first, or use move";
+}
+
+static void replace(struct view *view, struct app *app, const char *const *answers)
+{
+    const struct model_member *member = held(view, app);
+    if (member == NULL) return;
+    /* Without the option, the new member gets all URLs of the old one. */
+    const char *line = app_format(app, "member replace %s", word_of(app, member));
+    if (strcmp(answers[0], member->peer_url) != 0)
+        line = app_format(app, "%s %s", line, url_option(app, answers[0]));
+    app_command(app, line);
+}
+
+static void run_replace(struct view *view, struct app *app)
+{
+    const struct model_member *member = to_replace(view);
+    hold(view, member);
+    if (member != member_rows_selected(view))
+        list_select(view, member_rows_place(view->type, member, app_scratch(app)).id);
+    app_prompt(app,
+               &(struct app_field){.label = app_format(app, "peer URL of the new %s", member->name),
+                                   .hint = "Enter keeps the old one.",
+                                   .text = bytes_from_string(member->peer_url),
+                                   .check = check_urls},
+               1, replace);
+}
+
+static const char *why_not_change(const struct view *view)
+{
+    if (member_rows_why_not(view) != NULL) return member_rows_why_not(view);
+    return member_rows_selected(view)->listed ? why_no_quorum(view) : "it is not in the list of members";
+}
+
+static const char *why_not_move(const struct view *view)
+{
+    const struct model_member *member = member_rows_selected(view);
+    if (why_not_change(view) != NULL) return why_not_change(view);
+    if (member_is_unstarted(member)) return "it has not started; update changes its URL";
+    return member_seems_lost(member) ? "it does not answer; replace it, or update its URL" : NULL;
+}
+
+static void move(struct view *view, struct app *app, const char *const *answers)
+{
+    const struct model_member *member = held(view, app);
+    if (member != NULL)
+        app_command(app,
+                    app_format(app, "member move %s %s", word_of(app, member), url_option(app, answers[0])));
+}
+
+static void run_move(struct view *view, struct app *app)
+{
+    const struct model_member *member = member_rows_selected(view);
+    struct app_field field =
+        new_url_field(app, app_format(app, "peer URL of %s on its new host", member->name));
+    hold(view, member);
+    app_prompt(app, &field, 1, move);
+}
+
+/* ---- Changing one member ---- */
+
+static void run_subject(struct view *view, struct app *app)
+{
+    app_command(app, subject_of(view));
+}
+
+static const char *why_not_remove(const struct view *view)
+{
+    if (why_not_change(view) != NULL) return why_not_change(view);
+    bool is_last = !member_rows_selected(view)->is_learner && app_model(view->app)->voters == 1;
+    return is_last ? "this is the only voter" : NULL;
+}
+
+static void run_remove(struct view *view, struct app *app)
+{
+    app_command(app, app_format(app, "member remove %" PRIx64, member_rows_selected(view)->id));
+}
+
+static const char *why_not_promote(const struct view *view)
+{
+    const struct model_member *member = member_rows_selected(view);
+    if (why_not_change(view) != NULL) return why_not_change(view);
+    if (!member->is_learner) return "this member is not a learner";
+    if (member_is_unstarted(member)) return "this learner has not started";
+    return member_seems_lost(member) ? "this learner does not answer" : NULL;
+}
+
+static void run_promote(struct view *view, struct app *app)
+{
+    const struct model_member *member = member_rows_selected(view);
+    hold_text(view, app_format(app, "member promote %" PRIx64, member->id));
+    app_ask(app, run_subject, "make the learner %s a voter?", model_member_label(member).text);
+}
+
+static const char *why_not_lead(const struct view *view)
+{
+    const struct model_member *member = member_rows_selected(view);
+    if (why_not_change(view) != NULL) return why_not_change(view);
+    if (member_is_leader(app_model(view->app), member))
+        return "this is already the leader; select the member that should take over";
+    if (member->is_learner) return "a learner cannot lead";
+    return member->is_up || member->is_connected ? NULL : "this member does not answer";
+}
+
+static void run_lead(struct view *view, struct app *app)
+{
+    const struct model_member *member = member_rows_selected(view);
+    hold_text(view, app_format(app, "move-leader %" PRIx64, member->id));
+    app_ask(app, run_subject, "transfer leadership to %s?", model_member_label(member).text);
+}
+
+static void update(struct view *view, struct app *app, const char *const *answers)
+{
+    const struct model_member *member = held(view, app);
+    if (member == NULL) return;
+    hold_text(view, app_format(app, "member update %" PRIx64 " %s", member->id, url_option(app, answers[0])));
+    app_ask(app, run_subject, "change the peer URLs of %s to %s?", model_member_label(member).text,
+            answers[0]);
+}
+
+static void run_update(struct view *view, struct app *app)
+{
+    const struct model_member *member = member_rows_selected(view);
+    hold(view, member);
+    app_prompt(app,
+               &(struct app_field){.label = "peer URLs",
+                                   .text = bytes_from_string(member->peer_url),
+                                   .check = check_urls},
+               1, update);
+}
+
+/* ---- Asking ---- */
+
+static void run_ok_to_stop(struct view *view, struct app *app)
+{
+    const struct list *list = (const struct list *)view;
+    const char *members = "";
+    for (size_t i = 0; i < list->row_count; i++)
+        if (list_is_marked(list, &list->rows[i]))
+            members = app_format(app, "%s %s", members, word_of(app, list->rows[i].item));
+    if (members[0] == 0) members = app_format(app, " %s", word_of(app, member_rows_selected(view)));
+    app_command(app, app_format(app, "member ok-to-stop%s", members));
+}
+
+#define CHANGES (BINDING_CHANGES | BINDING_ROOT)
+
+const struct binding member_actions[MEMBER_ACTIONS] = {
+    LIST_ADD("add a member as a learner or a voter, and show the settings to start it with", CHANGES, run_add,
+             why_no_quorum),
+    LIST_EDIT("replace, promote or move the member, make it the leader, or update its peer URLs", CHANGES,
+              app_offer_edits, why_not_change),
+    LIST_DELETE("remove", "remove (delete) the selected member from the cluster; asks first", CHANGES,
+                run_remove, why_not_remove),
+    {{'R'},
+     "R",
+     "replace",
+     "replace a member that is dead or has lost its data, step by step",
+     CHANGES | BINDING_BOTTOM | BINDING_EDITS | BINDING_ANYWHERE,
+     run_replace,
+     .why_not = why_not_replace},
+    {{'p'},
+     "p",
+     "promote",
+     "make a learner a voter",
+     CHANGES | BINDING_BOTTOM | BINDING_EDITS,
+     run_promote,
+     .why_not = why_not_promote},
+    {{'L'},
+     "L",
+     "lead",
+     "transfer leadership to the selected member (move-leader)",
+     CHANGES | BINDING_BOTTOM | BINDING_EDITS,
+     run_lead,
+     .why_not = why_not_lead},
+    {{'+'},
+     "+",
+     "grow",
+     "add a member safely, step by step: it votes once it has caught up",
+     CHANGES | BINDING_BOTTOM | BINDING_ANYWHERE,
+     run_grow,
+     .why_not = why_no_quorum},
+    {{'o'},
+     "o",
+     "ok-to-stop",
+     "ask whether the selected member, or the marked ones together, may be stopped or restarted",
+     BINDING_BOTTOM,
+     run_ok_to_stop,
+     .why_not = member_rows_why_not},
+    {.label = "update",
+     .help = "change the member's peer URLs",
+     .flags = CHANGES | BINDING_EDITS,
+     .run = run_update,
+     .why_not = why_not_change},
+    {.label = "move",
+     .help = "move the member to a new host, step by step; it votes until the new one does",
+     .flags = CHANGES | BINDING_EDITS,
+     .run = run_move,
+     .why_not = why_not_move},
+};

@@ -1,0 +1,11 @@
+/* member_actions: the keys that run etcdctl's commands for members. The list of members and a member's page both have
+ * them, and they act on member_rows_selected. */
+#ifndef TUI_VIEWS_MEMBER_ACTIONS_H
+#define TUI_VIEWS_MEMBER_ACTIONS_H
+
+#include "tui/app/view.h"
+
+enum { MEMBER_ACTIONS = 10 };
+extern const struct binding member_actions[MEMBER_ACTIONS];
+
+#endif

@@ -1,0 +1,175 @@
+#include "tui/views/member_rows.h"
+
+#include "tui/views/panels.h"
+
+#include <inttypes.h>
+#include <math.h>
+#include <stdlib.h>
+
+/* ---- Rows ---- */
+
+struct place member_rows_place(const struct view_type *list, const struct model_member *member,
+                               struct arena *arena)
+{
+    return (struct place){list, .id = place_of_member(member->serial, arena).scope};
+}
+
+struct completeness member_rows_fill(struct list *list, const struct model *model)
+{
+    for (size_t i = 0; i < model->member_count; i++) {
+        const struct model_member *member = model->members[i];
+        const char *name =
+            member->has_id ? arena_printf(list->arena, "%" PRIx64, member->id) : member->endpoint;
+        const char *more = arena_printf(list->arena, "%s\n%s", name, member->endpoint);
+        list_add(list, (struct row){.id = member_rows_place(list->view.type, member, list->arena).id,
+                                    .item = member,
+                                    .name = bytes_from_string(name),
+                                    .more = bytes_from_string(more)});
+    }
+    return view_members_completeness(&list->view, model);
+}
+
+const struct model_member *member_rows_selected(const struct view *view)
+{
+    const struct list *list = (const struct list *)view;
+    if (list->column_count > 0) return list_item(view);
+    const char *serial = arena_string(list->arena, buf_bytes(&list->scope));
+    return model_member_by_serial(list->model, strtoull(serial, NULL, 10));
+}
+
+const char *member_rows_why_not(const struct view *view)
+{
+    const struct model_member *member = member_rows_selected(view);
+    if (!app_takes_commands(view->app)) return "no command runs in the past";
+    if (member == NULL) return "no member is selected";
+    if (model_member_is_foreign(app_model(view->app), member))
+        return "this member belongs to another cluster";
+    return member->has_id ? NULL : "the id of this member is not known";
+}
+
+/* ---- What is known about a member ---- */
+
+bool member_is_leader(const struct model *model, const struct model_member *member)
+{
+    return member->has_id && model->leader != 0 && member->id == model->leader;
+}
+
+bool member_is_unstarted(const struct model_member *member)
+{
+    return member->listed && member->name[0] == 0 && !member->is_up;
+}
+
+bool member_seems_lost(const struct model_member *member)
+{
+    return member->listed && member->name[0] != 0 && member->status.asked && !member->is_up &&
+           !member->is_connected && !member->is_unseen;
+}
+
+/* The member as a set of the facts' subjects, or 0. The facts are those of the last refresh, and rows may have come,
+ * gone or moved since, so the peer URL identifies it. */
+static uint64_t subject_of(const struct facts *facts, const struct model_member *member)
+{
+    for (size_t i = 0; facts != NULL && member->listed && i < facts_member_count(facts); i++) {
+        const struct fact *url = facts_own(facts, i, F_PEER_URL);
+        if (url != NULL && strcmp(url->text, member->peer_url) == 0) return facts_bit(i);
+    }
+    return 0;
+}
+
+struct tolerance_answer member_may_stop(const struct model *model, const struct model_member *member,
+                                        struct arena *arena)
+{
+    uint64_t subject = subject_of(model->facts, member);
+    if (subject == 0) return (struct tolerance_answer){.may_stop = MODEL_NOT_KNOWN};
+    double watched = (double)(model->now - model->watched_since) / 1e9;
+    return tolerance_may_stop(model->facts, &model->verdict, subject, watched, arena);
+}
+
+/* ---- Cells ---- */
+
+void member_cell_name(const struct model *model, const struct model_member *member, struct cell *cell)
+{
+    cell_text(cell, panel_member_style(model, member), "%s", model_member_label(member).text);
+}
+
+void member_cell_lag(const struct list *list, const struct model_member *member, struct cell *cell)
+{
+    double lag = member->is_fresh ? member->lag : NAN;
+    if (member->is_fresh && member_is_leader(list->model, member))
+        cell_text(cell, STYLE_NORMAL, "%s", app_glyphs(list->view.app)->none);
+    else
+        cell_number(cell, lag, units_count(lag));
+}
+
+void member_cell_size(const struct model_member *member, int64_t bytes, struct cell *cell)
+{
+    double size = member->is_fresh && bytes > 0 ? (double)bytes : NAN;
+    cell_number(cell, size, units_bytes(size));
+}
+
+void member_cell_quota(const struct model_member *member, struct cell *cell)
+{
+    cell_number(cell, member->quota_used, units_percent(member->quota_used));
+    cell->fraction = member->quota_used;
+    if (member->quota_used >= MODEL_QUOTA_HIGH) cell->style = STYLE_WARNING;
+}
+
+/* ---- Lines of a pane ---- */
+
+void member_describe(const struct model_member *member, struct pane *pane)
+{
+    pane_title(pane, "%s", model_member_label(member).text);
+    pane_link(pane, "page", place_of_member(member->serial, pane->arena), "status, metrics and charts of %s",
+              model_member_label(member).text);
+}
+
+void member_describe_identity(const struct model_member *member, struct pane *pane)
+{
+    const char *no_url = member->listed ? "none" : "?";
+    pane_say(pane, "id", STYLE_NORMAL, "%s",
+             member->has_id ? arena_printf(pane->arena, "%" PRIx64, member->id) : "?");
+    pane_say(pane, "version", STYLE_NORMAL, "%s", member->is_fresh ? member->version : "?");
+    pane_say(pane, "peer URL", STYLE_NORMAL, "%s", member->peer_url[0] != 0 ? member->peer_url : no_url);
+    pane_say(pane, "client URL", STYLE_NORMAL, "%s",
+             member->client_url[0] != 0 ? member->client_url : no_url);
+}
+
+void member_describe_trouble(const struct model *model, const struct model_member *member, struct pane *pane)
+{
+    for (const struct model_finding *finding = model->findings;
+         finding < model->findings + model->finding_count; finding++)
+        if (finding->member == member->serial)
+            pane_link(pane, "finding", place_in(&view_triage, ""), "%s", finding->text);
+
+    if (!app_takes_commands(pane->app)) return;
+    if (member_seems_lost(member))
+        pane_say(pane, "if it is lost", STYLE_WARNING, "R replaces it, step by step");
+    if (member_is_unstarted(member) && member->is_learner)
+        pane_say(pane, "to go on", STYLE_WARNING, "+ shows its settings, waits for it, and makes it a voter");
+}
+
+void member_describe_stopping(const struct model *model, const struct model_member *member, struct pane *pane)
+{
+    static const char *const answers[] = {
+        [MODEL_NOT_KNOWN] = "not known", [MODEL_YES] = "yes", [MODEL_NO] = "no"};
+    struct tolerance_answer answer = member_may_stop(model, member, pane->arena);
+    enum style style = answer.may_stop == MODEL_NO ? STYLE_WARNING : STYLE_NORMAL;
+    int left = mask_count(answer.remaining);
+    if (answer.may_stop == MODEL_NOT_KNOWN && answer.awaits_links) {
+        pane_say(pane, "may stop", style, "not known yet: the links between the members are being tested");
+        return;
+    }
+
+    if (answer.quorum == 0)
+        pane_say(pane, "may stop", style, "%s", answers[answer.may_stop]);
+    else
+        pane_say(pane, "may stop", style, "%s: %d voter%s left to count on; quorum %d",
+                 answers[answer.may_stop], left, left == 1 ? "" : "s", answer.quorum);
+    for (size_t i = 0; i < answer.reasons.count; i++)
+        pane_say(pane, "", STYLE_NORMAL, "%s", word_string(&answer.reasons, i));
+
+    /* The original etcd gives a sentence for each member, which would crowd out the rest. */
+    if (answer.unchecked.count > 0)
+        pane_say(pane, "not checked", STYLE_DIM, "%s%s", word_string(&answer.unchecked, 0),
+                 answer.unchecked.count > 1 ? "; o lists more" : "");
+}
