@@ -67,7 +67,7 @@ def test_a_search_of_a_table_goes_on_with_n(top):
 
 
 def test_tables_are_sorted_and_keep_their_columns(top, etcdtop):
-    for view, first, other in ("m", "ID", "ROLE"), ("d", "MEMBER", "IN-USE"):
+    for view, first, other in ("m", "NAME", "ROLE"), ("d", "MEMBER", "IN-USE"):
         top.send(view, "s").wait(f"{first}▴", other)
         top.send("C", CLEAR, first, ENTER).wait(f"{first}▴", absent=other)
     top.send("r", "s", "s", "s").wait("sorted by TERM down")

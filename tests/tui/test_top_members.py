@@ -15,7 +15,7 @@ def show_members(etcdtop, cluster, **settings):
 
 
 def roles(member):
-    return {listed.name: listed.islearner for listed in member.client.member_list_().members}
+    return {listed.name: listed.is_learner for listed in member.client.member_list_().members}
 
 
 @pytest.mark.parametrize("release", [OURS, ETCD35], ids=["ours", "etcd"])

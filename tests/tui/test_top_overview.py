@@ -67,7 +67,7 @@ def test_keys_select_members_and_open_their_page(degraded, server, dead):
         degraded.send(opening).wait("member", "● answers", "raft term", "leader", server.peer_url)
         degraded.send(LEFT).wait("findings")
     degraded.send(ENTER, "G").wait("history", "commit p99")
-    degraded.send("g").wait("endpoint")
+    degraded.send("g").wait("endpoint", "role")
     degraded.send("q").wait("findings")
 
 
@@ -244,9 +244,9 @@ def test_only_living_members_of_the_cluster_are_used(sandbox, terminal, server):
     top = terminal(OURS.etcdtop, ETCDCTL_ENDPOINTS=f"{given.address},{server.address}", ETCDCTL_KEEPALIVE_TIME="1h")
     top.settle_limit = 0.3  # four members seldom rest at the same moment, and each step below waits for its effect
     top.wait("foreign", "tolerates 1 failure")
-    top.send("m").wait("membership", "foreign", absent="down")
+    top.send("m").wait("MAY STOP", "foreign", absent="down")
     top.send("d").wait(" database ")
-    top.send("G", "D").wait("not done", "belongs to another cluster")
+    top.send("G", "D").wait("defrag: this member belongs to another cluster")
     top.send(":watch --prefix key --rev=1", ENTER).wait("stream  1 of 1")
     for key in "key1", "key2", "key3":
         if key == "key3":

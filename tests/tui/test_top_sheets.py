@@ -41,9 +41,10 @@ def test_the_members_urls_are_never_cut(etcdtop, sandbox):
     member.ctl("member", "add", "far", "--learner", "--peer-urls", url)
     top = etcdtop(on=member.address, width=90)
     top.wait("leader")
-    top.send("m").wait(url, member.endpoint, "VERSION", absent="latency")
-    top.resize(160, 36)
-    top.wait("PEER", url, member.endpoint, absent="latency")
+    top.send("m").wait("not started", member.endpoint, member.peer_url, "VERSION")
+    top.send("j").wait(url)
+    top.resize(240, 36)
+    top.send("k").wait("PEER", url, member.endpoint)
 
 
 def test_a_setting_that_all_members_share_is_written_once(etcdtop, sandbox):
@@ -71,12 +72,12 @@ def test_every_view_has_help_and_survives_every_size(top):
 
 
 def test_raft_shows_how_far_members_are(top, server):
-    top.send("r").wait("raft  term", "leader m1", like(r"★ m1 +█+▒* +\d"), like(r"committed \d+ ▴"), "terms and their leaders",
-                       like("^ +┴─+ now$"), "according to the leader: m1")
+    top.send("r").wait("raft  term", "leader m1", like(r"m1 ★ +█+▒* +\d"), like(r"committed \d+ "), "terms and their leaders",
+                       like("^│ ┴─+ now │$"), "according to the leader: m1")
     before = server.status().raftIndex
     server.client.fill([(b"k", b"v")] * 5)
-    top.wait(f"committed {before + 5} ▴", like(r"\d put"))
-    top.send(ENTER).wait("member  m1", "raft term")
+    top.wait(f"committed {before + 5} ", like(r"\d put"))
+    top.send(ENTER).wait("raft › m1 › member", "raft term")
     top.send("q").wait("raft  term")
 
 
@@ -111,7 +112,7 @@ def test_views_fill_a_large_terminal(etcdtop, member):
         member.ctl(*words)
     top = etcdtop("-d", "200ms", on=member.address, width=200, height=60)
     top.wait("HEALTHY", like(r"··· +0%"))
-    for key, wanted in {"t": "read latency", "w": "events/s to watchers", "l": "│ leased", "d": "2.0G  ········",
+    for key, wanted in {"t": "read latency", "w": "events/s to watchers", "l": "│ leased", "d": like("2.0G +0% ········"),
                         "r": "entries behind the leader", "u": '│ read        "k"', "v": "╭ etcd_"}.items():
         top.send(key).wait(wanted, like(r"╯\n.*q back\Z"))
     top.send("W").wait("MOSTLY", "REQUEST", absent="╭")
@@ -128,15 +129,15 @@ def test_without_an_answer_no_view_claims_anything(etcdtop, dead):
 
 def test_members_are_added_changed_and_removed(own, dead, sandbox):
     own.resize(100, 24)
-    own.send("m").wait(like("[0-9a-f]+ +m1 +leader"), "voters 1, answering 1; learners 0", "tolerates no failure")
-    own.send("L").wait("m1 is already the leader")
-    own.send("p").wait("m1 is not a learner")
+    own.send("m").wait(like("m1 +★ leader +ok"), "voters 1, answering 1; learners 0", "tolerates no failure")
+    own.send("L").wait("this is already the leader")
+    own.send("p").wait("this member is not a learner")
     own.send("a", "m2", ENTER, dead, ENTER).wait("not a valid URL")
     own.send(CLEAR, f"http://{dead}", ENTER, ENTER).wait("added as learner to cluster", "ETCD_INITIAL_CLUSTER")
-    learner = re.search("([0-9a-f]{8,}) .*unstarted", own.send("q").wait("learners 1", "unstarted"))[1]
+    learner = re.search("([0-9a-f]{8,}) .*not started", own.send("q").wait("learners 1", "not started"))[1]
     own.send("/", learner, ENTER, "y").wait(f"copied {learner}")
     moved = f"http://127.0.0.1:{sandbox.port()}"
-    own.send("e", "j", ENTER, moved, ENTER, "y").wait(like(f"unstarted +{moved}"))
+    own.send("e", ENTER, moved, ENTER, "y").wait(like(f"peer URL +{moved}"))
     own.send("x").wait(like("Remove member .* from the cluster. .y/N."))
     own.send("y").wait("removed from cluster")
     own.send(ESCAPE).wait("learners 0", absent=learner)

@@ -38,7 +38,7 @@ def test_it_can_be_suspended_and_takes_keys_again(terminal, server):
         suspend()
         shell.expect("Stopped")
         shell.send("fg", ENTER).expect("HEALTHY")
-        shell.send("m").wait("membership")
+        shell.send("m").wait("MAY STOP")
         shell.send("q").wait("findings")
 
 
@@ -60,7 +60,7 @@ def test_its_own_stop_is_not_blamed_on_the_members(etcdtop, member):
 
 def test_a_connection_that_the_member_has_closed_does_not_end_it(top):
     top.child.kill(signal.SIGPIPE)  # as from a write to such a connection
-    top.send("m").wait("membership")
+    top.send("m").wait("MAY STOP")
 
 
 @each_seed(1)
@@ -165,7 +165,7 @@ def test_large_revisions_keep_their_digits(sandbox, etcdtop, member):
 def test_removing_a_member_says_what_it_costs(etcdtop, cluster):
     cluster[2].kill()
     top = etcdtop(on=cluster[0].address, width=200)
-    top.send("m").wait(like("m1 +(leader|follower)"), "answering 2")
+    top.send("m").wait(like("m1 +(★ leader|follower)"), "answering 2")
     top.send("g", "x").wait("Afterwards 1 of 2 voters answer: NO QUORUM is left", like(r"Remove member m\d \([0-9a-f]+\)"))
 
 
