@@ -15,7 +15,9 @@ def show_members(etcdtop, cluster, **settings):
 
 
 def roles(member):
-    return {listed.name: listed.is_learner for listed in member.client.member_list_().members}
+    """Whether each member is a learner, by its name."""
+    rows = [line.split(", ") for line in member.ctl("member", "list").stdout.splitlines()]
+    return {row[2]: row[5] == "true" for row in rows}
 
 
 @pytest.mark.parametrize("release", [OURS, ETCD35], ids=["ours", "etcd"])
@@ -45,7 +47,7 @@ def test_may_stop_agrees_with_the_command(etcdtop, cluster):
     top.send(" ", " ", "o").wait("no: do not stop m1, m2")
     cluster[2].kill()
     top.send("q", "g").wait(like("m1 .* no: quorum needs it"), like("m3 .* yes"), "m3 is down or cut off")
-    assert "yes: you may stop m3" in str(cluster[0].ctl("member", "ok-to-stop", "m3").stdout)
+    assert "yes: you may stop m3" in cluster[0].ctl("member", "ok-to-stop", "m3").stdout
 
 
 def test_grow_suggests_a_name_and_goes_on_with_a_learner_that_has_not_started(etcdtop, cluster):

@@ -41,7 +41,7 @@ def test_the_members_urls_are_never_cut(etcdtop, sandbox):
     member.ctl("member", "add", "far", "--learner", "--peer-urls", url)
     top = etcdtop(on=member.address, width=90)
     top.wait("leader")
-    top.send("m").wait("not started", member.endpoint, member.peer_url, "VERSION")
+    top.send("m").wait("not started", member.endpoint, member.peer_url, "version")
     top.send("j").wait(url)
     top.resize(240, 36)
     top.send("k").wait("PEER", url, member.endpoint)
@@ -63,7 +63,8 @@ def test_waits_are_hatched_only_without_colours(etcdtop, server, settings, sign)
 def test_every_view_has_help_and_survives_every_size(top):
     for key, title in TITLES.items():
         top.send(key).wait(title)
-        top.send("?").wait("Keys of this view (", "Views")
+        top.send("?").wait("Keys of this view (")
+        top.send("G").wait("Reading the screen")
         top.send("q").wait(title)
         for size in (40, 10), (20, 3), (200, 60), (80, 24):
             top.resize(*size)
