@@ -94,7 +94,7 @@ tui/data                 base api incident value host fs net client triage shell
 tui/app                  base api value host fs net http client triage shell/present shell/base shell/commands shell/repl tui/screen
                          tui/data triage/collect
 tui/views                base api playback value host accounting client triage shell/present shell/base shell/commands shell/txn
-                         tui/screen tui/data tui/app triage/collect triage/report rules
+                         tui/screen tui/data tui/app triage/collect triage/judge triage/report rules
 tui/lab/words            base shell/base
 tui/lab/frame            base api raft cluster tui/screen tui/lab/words
 tui/lab/paper            base tui/lab/frame
