@@ -49,6 +49,8 @@ enum command_property {
         4096, /* etcd 3.6 lacks it, so an abbreviation that also fits another command means that one */
     COMMAND_HELPS = 8192, /* a group of etcd's, which without a known command prints its help and succeeds */
     COMMAND_NEEDS_OURS = 16384, /* the original etcd lacks its methods, so the help marks it */
+    /* It may wait or work for minutes, and leaves nothing to undo. So it can run beside other commands. */
+    COMMAND_TAKES_LONG = 32768,
 };
 
 /* What one line does. */

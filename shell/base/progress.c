@@ -2,7 +2,6 @@
 
 #include "base/clock.h"
 #include "base/duration.h"
-#include "base/escape.h"
 #include "base/text.h"
 #include "base/thread.h"
 
@@ -48,12 +47,7 @@ void progress_format(struct buf *out, const char *what, enum progress_unit unit,
 static void show(const struct progress *progress, const char *line)
 {
     const struct shell_sink *sink = &progress->shell->streams.progress;
-    struct buf text = {0};
-    buf_append_byte(&text, '\r');
-    escape_line(&text, bytes_from_string(line));
-    buf_append_string(&text, "\x1b[K");
-    sink->write(sink->context, buf_bytes(&text));
-    buf_deinit(&text);
+    sink->write(sink->context, bytes_from_string(line));
 }
 
 /* Waits for at most `nanoseconds`. Returns whether the work has ended. */
@@ -66,7 +60,7 @@ static bool wait_for_end(struct progress *progress, int64_t nanoseconds)
 static void *draw(void *context)
 {
     struct progress *progress = context;
-    if (wait_for_end(progress, 500 * MILLISECOND)) return NULL;
+    if (wait_for_end(progress, 400 * MILLISECOND)) return NULL;
     do {
         struct buf line = {0};
         progress_format(&line, progress->what, progress->unit, progress->done, progress->total,

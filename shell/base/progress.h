@@ -1,6 +1,6 @@
 /* progress: a line on the terminal that shows how far a long operation is.
  *
- * It appears after half a second and disappears at the end. A separate thread draws it, so that the time is
+ * It appears within half a second and disappears at the end. A separate thread draws it, so that the time is
  * updated during a single long call, too. One-shot commands show it only with --progress. It is never shown
  * for files of commands or in pipes.
  *

@@ -351,6 +351,12 @@ void shell_note(struct shell *shell, const char *format, ...)
     buf_deinit(&text);
 }
 
+void shell_show_steps(struct shell *shell, const struct shell_steps *steps)
+{
+    assert(steps->current < steps->count);
+    if (shell->streams.steps.show != NULL) shell->streams.steps.show(shell->streams.steps.context, steps);
+}
+
 void shell_hint(struct shell *shell, const char *hint)
 {
     /* There is a line for progress only if the error stream is a terminal. */
@@ -652,6 +658,16 @@ static void write_error(void *context, struct bytes bytes)
     buf_deinit(&visible);
 }
 
+static void write_progress(void *context, struct bytes line)
+{
+    struct buf text = {0};
+    buf_append_byte(&text, '\r');
+    escape_line(&text, line);
+    buf_append_string(&text, "\x1b[K");
+    write_descriptor(context, buf_bytes(&text));
+    buf_deinit(&text);
+}
+
 static long read_descriptor(void *context, void *at, size_t size)
 {
     return read(*(const int *)context, at, size);
@@ -661,7 +677,7 @@ struct shell_streams shell_standard_streams(void)
 {
     static const int in = STDIN_FILENO, out = STDOUT_FILENO, err = STDERR_FILENO;
     return (struct shell_streams){
-        .progress = {isatty(err) ? write_descriptor : NULL, (void *)(uintptr_t)&err},
+        .progress = {isatty(err) ? write_progress : NULL, (void *)(uintptr_t)&err},
         .out = {write_descriptor, (void *)(uintptr_t)&out},
         .err = {write_error, (void *)(uintptr_t)&err},
         .in = {read_descriptor, (void *)(uintptr_t)&in, STDIN_FILENO},

@@ -54,6 +54,14 @@ struct shell_source {
     int descriptor; /* used to turn off the terminal's echo and for poll(); -1: none */
 };
 
+/* Where a command with steps stands. All is borrowed. */
+struct shell_steps {
+    const char *const *titles; /* in the imperative, such as "add a learner" */
+    size_t count, current;     /* the steps before the current one are done */
+    const char *detail;        /* what the current step waits for, or what the user has to do; or NULL */
+    const char *settings;      /* lines that the user needs for that, ready to be pasted; or NULL */
+};
+
 /* How the shell is being used. */
 enum shell_manner {
     SHELL_ONE_SHOT, /* output, prompts and exit codes are those of etcd, on a terminal as well */
@@ -71,8 +79,14 @@ struct shell_streams {
     struct shell_sink out;
     struct shell_sink err;
     struct shell_sink failure; /* takes the place of `err` for errors, unless write is NULL */
-    /* A line of the terminal that is drawn repeatedly; write is NULL if there is none. */
+    /* Gets one line of plain text, which replaces the last one; an empty line erases it. It may be called from another
+     * thread. write is NULL if there is no place for such a line. */
     struct shell_sink progress;
+    /* Gets the steps of a command whenever they change. The command also prints them, so `show` may be NULL. */
+    struct {
+        void (*show)(void *context, const struct shell_steps *steps);
+        void *context;
+    } steps;
     struct shell_source in;
     /* Like out.write and with its context, but returns 0 or an errno. NULL: writing cannot fail. */
     int (*write_checked)(void *context, struct bytes bytes);
@@ -236,6 +250,8 @@ int shell_call_and_show(struct shell *shell, const struct invocation *line, enum
 int shell_fail(struct shell *shell, int code, const char *format, ...) __attribute__((format(printf, 3, 4)));
 /* Prints a remark in parentheses on the error stream if a user is present. */
 void shell_note(struct shell *shell, const char *format, ...) __attribute__((format(printf, 2, 3)));
+/* Tells a frontend that draws a list of steps where the command stands. It prints nothing. */
+void shell_show_steps(struct shell *shell, const struct shell_steps *steps);
 /* Like shell_fail, followed by the error's text. Frees the error. */
 int shell_fail_call(struct shell *shell, int code, struct client_error *error);
 int shell_fail_error(struct shell *shell, int code, struct error *error);

@@ -164,5 +164,5 @@ const struct command command_bundle = {
                    "the file's name. diagnose FILE and etcdtop FILE read it.",
     .flags = bundle_flags,
     .run = run_bundle,
-    .properties = COMMAND_FINDS_CLUSTER | COMMAND_ONLY_READS,
+    .properties = COMMAND_FINDS_CLUSTER | COMMAND_ONLY_READS | COMMAND_TAKES_LONG,
 };

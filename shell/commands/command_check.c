@@ -2,7 +2,7 @@
 #include "api/keys.h"
 #include "api/message.h"
 #include "base/duration.h"
-#include "shell/base/shell.h"
+#include "shell/base/progress.h"
 #include "shell/commands/commands.h"
 #include "shell/commands/load.h"
 
@@ -104,20 +104,35 @@ static int clean_up(struct shell *shell, const struct invocation *line, const ch
     return flag_bool(&line->flags, "auto-defrag") ? defragment_all(shell, line) : SHELL_OK;
 }
 
+/* What the callbacks of a running load need. */
+struct writing {
+    struct shell *shell;
+    struct progress progress;
+    uint64_t puts;
+};
+
 static bool is_interrupted(void *context)
 {
-    return ((struct shell *)context)->interrupted != 0;
+    return ((struct writing *)context)->shell->interrupted != 0;
 }
 
+/* Where no user converses, the share goes to the error stream, also into a file, as etcd's bar does. */
 static void show_progress(void *context, double share)
 {
-    shell_print_error(context, "\r%3d %%", (int)(share * 100));
+    struct writing *writing = context;
+    progress_set(&writing->progress, (uint64_t)(share * (double)writing->puts), writing->puts);
+    if (writing->shell->streams.manner != SHELL_CONVERSING)
+        shell_print_error(writing->shell, "\r%3d %%", (int)(share * 100));
 }
 
-static int run_plan(struct shell *shell, const struct load_plan *plan, struct load_result *result)
+static int run_plan(struct shell *shell, const struct invocation *line, const struct load_plan *plan,
+                    struct load_result *result)
 {
-    struct error *error = load_run(plan, &shell->options, is_interrupted, show_progress, shell, result);
-    shell_print_error(shell, "\r      \r");
+    struct writing writing = {.shell = shell, .puts = plan->puts};
+    progress_begin(&writing.progress, shell, line, "writing", PROGRESS_KEYS);
+    struct error *error = load_run(plan, &shell->options, is_interrupted, show_progress, &writing, result);
+    progress_end(&writing.progress);
+    if (shell->streams.manner != SHELL_CONVERSING) shell_print_error(shell, "\r      \r");
     return shell_status_of(shell, SHELL_BAD_CONNECTION, error);
 }
 
@@ -179,7 +194,7 @@ static int run_perf(struct shell *shell, const struct invocation *line)
         .duration = PERF_SECONDS * SECOND,
     };
     struct load_result result;
-    status = run_plan(shell, &plan, &result);
+    status = run_plan(shell, line, &plan, &result);
     if (status != SHELL_OK) return status;
     status = clean_up(shell, line, prefix);
     bool good = tell_performance(shell, model, &result);
@@ -208,7 +223,7 @@ static int measure(struct shell *shell, const struct invocation *line, const str
         "Start data scale check for work load [%llu key-value pairs, %zu bytes per key-value, %zu concurrent "
         "clients].\n",
         (unsigned long long)plan->puts, plan->key_size + plan->value_size, plan->clients);
-    status = run_plan(shell, plan, &result);
+    status = run_plan(shell, line, plan, &result);
     if (status == SHELL_OK) status = read_memory(shell, &after);
     int cleaned = clean_up(shell, line, plan->prefix);
     if (status == SHELL_OK) status = cleaned;
@@ -244,7 +259,7 @@ static const struct command check_perf = {.name = "perf",
                                           .examples = "check perf --load m",
                                           .flags = perf_flags,
                                           .run = run_perf,
-                                          .properties = COMMAND_HANDLES_SIGNALS};
+                                          .properties = COMMAND_HANDLES_SIGNALS | COMMAND_TAKES_LONG};
 static const struct command check_data_scale = {
     .name = "datascale",
     .usage = "[options]",
@@ -254,7 +269,7 @@ static const struct command check_data_scale = {
     .description = "Memory use is read from the first endpoint's metrics.",
     .flags = data_scale_flags,
     .run = run_data_scale,
-    .properties = COMMAND_HANDLES_SIGNALS};
+    .properties = COMMAND_HANDLES_SIGNALS | COMMAND_TAKES_LONG};
 static const struct command *const check_children[] = {&check_data_scale, &check_perf, NULL};
 
 const struct command command_check = {

@@ -307,7 +307,7 @@ const struct command command_diagnose = {
     .operand = OPERAND_SOURCE_WORD,
     .check = check_diagnose,
     .run = run_diagnose,
-    .properties = COMMAND_FINDS_CLUSTER | COMMAND_ONLY_READS,
+    .properties = COMMAND_FINDS_CLUSTER | COMMAND_ONLY_READS | COMMAND_TAKES_LONG,
     .refine = refine_diagnose,
     .takes = {WORD_FILE, WORD_FILE, WORD_FILE},
 };

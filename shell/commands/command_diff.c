@@ -293,5 +293,5 @@ const struct command command_diff = {
     .operand = OPERAND_PREFIX_WORD,
     .run = run_diff,
     .takes = {WORD_KEY, WORD_KEY},
-    .properties = COMMAND_ONLY_READS,
+    .properties = COMMAND_ONLY_READS | COMMAND_TAKES_LONG,
 };

@@ -212,5 +212,5 @@ const struct command command_du = {
     .operand = OPERAND_PREFIX_WORD,
     .run = run_du,
     .takes = {WORD_KEY},
-    .properties = COMMAND_ONLY_READS,
+    .properties = COMMAND_ONLY_READS | COMMAND_TAKES_LONG,
 };

@@ -181,5 +181,5 @@ const struct command command_export = {
     .operand = OPERAND_PREFIX_WORD,
     .run = run_export,
     .takes = {WORD_KEY},
-    .properties = COMMAND_ONLY_READS,
+    .properties = COMMAND_ONLY_READS | COMMAND_TAKES_LONG,
 };

@@ -428,5 +428,6 @@ const struct command command_compaction = {
         "`endpoint status -w fields` shows the current revision. The file shrinks only with `defrag`.",
     .flags = compaction_flags,
     .run = run_compaction,
+    .properties = COMMAND_TAKES_LONG,
     .takes = {WORD_REVISION},
 };

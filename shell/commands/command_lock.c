@@ -2,7 +2,7 @@
 #include "api/message.h"
 #include "client/recipe.h"
 #include "shell/base/program.h"
-#include "shell/base/shell.h"
+#include "shell/base/progress.h"
 #include "shell/commands/commands.h"
 #include "shell/present/present_kv.h"
 
@@ -66,7 +66,10 @@ static int hold_on(struct shell *shell, struct recipe_session *session, struct r
 static int lock_and_hold(struct shell *shell, const struct invocation *line, struct recipe_session *session)
 {
     struct recipe_hold hold = {0};
+    struct progress progress;
+    progress_begin(&progress, shell, line, "waiting for the lock", PROGRESS_COUNT);
     struct client_error *error = recipe_lock(session, word_string(&line->words, 0), &hold);
+    progress_end(&progress);
     if (error != NULL) {
         recipe_hold_deinit(&hold);
         return shell_fail_call(shell, SHELL_FAILED, error);
@@ -96,6 +99,11 @@ static int run_lock(struct shell *shell, const struct invocation *line)
     return status;
 }
 
+static void refine_lock(const struct invocation *line, struct command_traits *traits)
+{
+    if (line->words.count > 1) traits->properties |= COMMAND_NEEDS_TERMINAL;
+}
+
 const struct command command_lock = {
     .name = "lock",
     .topic = TOPIC_LEASES,
@@ -106,7 +114,8 @@ const struct command command_lock = {
                    "its environment, and exits with its status. Without: holds the lock until interrupted.",
     .flags = lock_flags,
     .run = run_lock,
-    .properties = COMMAND_ENDLESS | COMMAND_HANDLES_SIGNALS | COMMAND_NEEDS_TERMINAL,
+    .refine = refine_lock,
+    .properties = COMMAND_ENDLESS | COMMAND_HANDLES_SIGNALS,
     .takes = {WORD_TEXT, WORD_PROGRAM},
 };
 
@@ -154,8 +163,11 @@ static int campaign(struct shell *shell, const struct invocation *line)
     int status = open_session(shell, line, ELECT_TTL, &session);
     if (status != SHELL_OK) return status;
     struct recipe_hold hold = {0};
+    struct progress progress;
+    progress_begin(&progress, shell, line, "waiting to be elected", PROGRESS_COUNT);
     struct client_error *error =
         recipe_campaign(session, word_string(&line->words, 0), line->words.items[1], &hold);
+    progress_end(&progress);
     if (error != NULL) {
         status = shell_fail_call(shell, SHELL_FAILED, error);
     } else {
@@ -195,6 +207,6 @@ const struct command command_elect = {
                 "elect scheduler --listen",
     .flags = elect_flags,
     .run = run_elect,
-    .properties = COMMAND_ENDLESS | COMMAND_HANDLES_SIGNALS | COMMAND_NEEDS_TERMINAL,
+    .properties = COMMAND_ENDLESS | COMMAND_HANDLES_SIGNALS,
     .takes = {WORD_TEXT, WORD_VALUE},
 };

@@ -101,8 +101,13 @@ static int run_defrag(struct shell *shell, const struct invocation *line)
         return SHELL_FAILED;
     status = shell_open(shell, line);
     if (status != SHELL_OK) return status;
+
+    const char **titles = arena_alloc(shell->arena, endpoints.count * sizeof(*titles));
+    for (size_t i = 0; i < endpoints.count; i++)
+        titles[i] = arena_printf(shell->arena, "defragment %s", endpoints.items[i]);
     for (size_t i = 0; i < endpoints.count; i++) {
         int64_t start = client_now();
+        shell_show_steps(shell, &(struct shell_steps){titles, endpoints.count, .current = i});
         struct client_error *error = defragment(shell, line, endpoints.items[i]);
         struct buf took = {0};
         text_go_duration(&took, client_now() - start);
@@ -111,6 +116,7 @@ static int run_defrag(struct shell *shell, const struct invocation *line)
                         buf_string(&took));
         } else {
             status = SHELL_FAILED;
+            titles[i] = arena_printf(shell->arena, "%s: FAILED", titles[i]);
             shell_print_error(shell, "Failed to defragment etcd member[%s]. took %s. (%s)\n",
                               endpoints.items[i], buf_string(&took),
                               client_error_take_text(error, shell->arena));
@@ -129,6 +135,7 @@ const struct command command_defrag = {
     .examples = "defrag --cluster",
     .flags = defrag_flags,
     .run = run_defrag,
+    .properties = COMMAND_TAKES_LONG,
 };
 
 /* ---- move-leader ---- */

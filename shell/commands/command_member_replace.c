@@ -33,13 +33,17 @@
 /* How long to wait for a leader that can tell whether a member works. */
 #define LEADER_PATIENCE (8 * SECOND)
 
+enum step { STEP_REMOVE, STEP_ADD, STEP_START, STEP_PROMOTE, STEPS };
+
 /* What distinguishes the three commands. */
 struct job {
-    int add_step, steps; /* the number of the step that adds the learner, and of all steps */
+    enum step steps[STEPS];
+    size_t step_count;
     const char *result;
 };
-static const struct job growing = {1, 3, "has joined"}, replacing = {2, 4, "is replaced"},
-                        moving = {1, 4, "has moved"};
+static const struct job growing = {{STEP_ADD, STEP_START, STEP_PROMOTE}, 3, "has joined"};
+static const struct job replacing = {{STEP_REMOVE, STEP_ADD, STEP_START, STEP_PROMOTE}, 4, "is replaced"};
+static const struct job moving = {{STEP_ADD, STEP_START, STEP_PROMOTE, STEP_REMOVE}, 4, "has moved"};
 
 static const char *const forms[JOINING_FORMS] = {"flags", "env", "yaml", "manifest"};
 
@@ -60,6 +64,7 @@ struct replacement {
     const char *certificates;        /* the folder of `etcdutl cert`, or "" */
     enum joining_form form;
     const char *place; /* where this host has its member's settings, or "" */
+    enum step step;    /* the current one */
 };
 
 static const char *quoted(struct shell *shell, const char *text)
@@ -223,11 +228,39 @@ static int find_subject(struct replacement *replacement, const Etcdserverpb__Mem
 
 /* ---- the steps ---- */
 
-/* Returns "2/4" for the step that comes this many after adding the learner. */
-static const char *step(const struct replacement *replacement, int after)
+static size_t position_of(const struct job *job, enum step step)
 {
-    return arena_printf(replacement->shell->arena, "%d/%d", replacement->job->add_step + after,
-                        replacement->job->steps);
+    size_t position = 0;
+    while (job->steps[position] != step) position++;
+    return position;
+}
+
+/* Returns "2/4". */
+static const char *number_of(const struct replacement *replacement, enum step step)
+{
+    return arena_printf(replacement->shell->arena, "%zu/%zu", position_of(replacement->job, step) + 1,
+                        replacement->job->step_count);
+}
+
+/* Makes this the current step. See struct shell_steps for the texts. */
+static void show_step(struct replacement *replacement, enum step step, const char *detail,
+                      const char *settings)
+{
+    struct shell *shell = replacement->shell;
+    const struct job *job = replacement->job;
+    const char *name = quoted(shell, replacement->name);
+    const char *const all[STEPS] = {
+        [STEP_REMOVE] = arena_printf(shell->arena, "remove the old %s", name),
+        [STEP_ADD] = arena_printf(shell->arena, "add a learner at %s", quoted(shell, replacement->peer_urls)),
+        [STEP_START] = arena_printf(shell->arena, "start the new %s", name),
+        [STEP_PROMOTE] = "make it a voter, once it has caught up",
+    };
+    const char *titles[STEPS];
+    for (size_t i = 0; i < job->step_count; i++) titles[i] = all[job->steps[i]];
+
+    replacement->step = step;
+    shell_show_steps(shell, &(struct shell_steps){titles, job->step_count, position_of(job, step), detail,
+                                                  settings});
 }
 
 static const char *command_to_resume(const struct replacement *replacement, bool with_urls)
@@ -278,8 +311,12 @@ static int change(struct replacement *replacement, enum client_rpc rpc, const Pr
         if (error == NULL) return SHELL_OK;
         bool is_behind = client_error_is(error, API_ERROR_LEARNER_NOT_READY);
         if (!is_behind && (!is_transient(error) || client_now() > deadline)) return stop(replacement, error);
-        if (!has_printed)
-            shell_print(shell, "    waiting: %s\n", is_behind ? "it has not caught up yet" : error->message);
+        if (!has_printed) {
+            const char *reason = arena_printf(shell->arena, "waiting: %s",
+                                              is_behind ? "it has not caught up yet" : error->message);
+            shell_print(shell, "    %s\n", reason);
+            show_step(replacement, replacement->step, reason, NULL);
+        }
         client_error_free(error);
         if (!shell_sleep(shell, POLL_INTERVAL)) return stop(replacement, client_error_canceled());
     }
@@ -353,7 +390,8 @@ static int make_room(struct replacement *replacement)
     if (!shell_confirm(shell, "Remove member %s from the cluster, and add it again?",
                        members_title(shell, old)))
         return SHELL_FAILED;
-    return remove_old(replacement, replacement->job == &replacing ? step(replacement, -1) : "It is down.");
+    return remove_old(replacement,
+                      replacement->job == &replacing ? number_of(replacement, STEP_REMOVE) : "It is down.");
 }
 
 /* A member that is removed while it runs cannot finish its clients' requests, but one that is stopped does. With
@@ -365,10 +403,14 @@ static int wait_for_stop(struct replacement *replacement, bool *may_remove)
         *may_remove =
             replacement->needs_subject || condition_of(replacement, replacement->old) == CONDITION_LOST;
         if (*may_remove) return SHELL_OK;
-        if (!has_printed)
-            shell_print(shell,
-                        "    Now stop the old member at %s, so that its clients move without an error.\n",
-                        quoted(shell, members_peer_urls(shell, replacement->old)));
+        if (!has_printed) {
+            const char *request =
+                arena_printf(shell->arena,
+                             "Now stop the old member at %s, so that its clients move without an error.",
+                             quoted(shell, members_peer_urls(shell, replacement->old)));
+            shell_print(shell, "    %s\n", request);
+            show_step(replacement, STEP_REMOVE, request, NULL);
+        }
         if (flag_bool(&replacement->line->flags, "no-wait")) {
             shell_print(shell, "    Then continue with: %s\n", command_to_resume(replacement, true));
             return SHELL_OK;
@@ -381,6 +423,7 @@ static int wait_for_stop(struct replacement *replacement, bool *may_remove)
 static int retire(struct replacement *replacement)
 {
     struct shell *shell = replacement->shell;
+    show_step(replacement, STEP_REMOVE, NULL, NULL);
     int status = read_members(replacement);
     if (status == SHELL_OK) status = check_quorum(replacement, replacement->old);
     if (status != SHELL_OK) return status;
@@ -402,7 +445,7 @@ static int retire(struct replacement *replacement)
     request.targetid = replacement->id;
     if (state != NULL && state->leader == replacement->old->id)
         client_error_free(shell_call(shell, CLIENT_MOVE_LEADER, &request.base, SHELL_BOUNDED, old, NULL));
-    return remove_old(replacement, step(replacement, 3));
+    return remove_old(replacement, number_of(replacement, STEP_REMOVE));
 }
 
 static int add_learner(struct replacement *replacement)
@@ -413,7 +456,8 @@ static int add_learner(struct replacement *replacement)
     struct member_peer_urls urls;
     int status = member_read_peer_urls(shell, replacement->peer_urls, &urls);
     if (status != SHELL_OK) return status;
-    shell_print(shell, "%s Adding a learner at %s.\n", step(replacement, 0),
+    show_step(replacement, STEP_ADD, NULL, NULL);
+    shell_print(shell, "%s Adding a learner at %s.\n", number_of(replacement, STEP_ADD),
                 quoted(shell, replacement->peer_urls));
     request.n_peerurls = urls.count;
     request.peerurls = urls.items;
@@ -451,32 +495,40 @@ static const char *script_path(const struct replacement *replacement)
     return cert_setup_joiner_path(replacement->certificates, replacement->name, replacement->shell->arena);
 }
 
-static int write_script(const struct replacement *replacement)
+static int write_script(struct replacement *replacement)
 {
     struct shell *shell = replacement->shell;
     struct error *error = cert_setup_joiner(replacement->certificates, replacement->name,
                                             initial_cluster(replacement), shell->arena);
-    if (error == NULL)
-        shell_print(
-            shell,
-            "%s Set up its host, and start it:\n\n    ssh root@HOST 'sh && systemctl restart etcd' <%s\n\n",
-            step(replacement, 1), quoted(shell, script_path(replacement)));
-    return report_certificates(shell, error);
+    if (error != NULL) return report_certificates(shell, error);
+
+    const char *request = "Set up its host, and start it:";
+    const char *command = arena_printf(shell->arena, "ssh root@HOST 'sh && systemctl restart etcd' <%s\n",
+                                       quoted(shell, script_path(replacement)));
+    show_step(replacement, STEP_START, request, command);
+    shell_print(shell, "%s %s\n\n    %s\n", number_of(replacement, STEP_START), request, command);
+    return SHELL_OK;
 }
 
-static void print_settings(const struct replacement *replacement)
+static void print_settings(struct replacement *replacement)
 {
     struct shell *shell = replacement->shell;
     const struct joining_settings settings = {replacement->name, replacement->peer_urls,
                                               initial_cluster(replacement), replacement->client_urls};
     bool is_replaced = replacement->job == &replacing;
+    const char *preparation =
+        is_replaced ? "stop the old process and move its data directory (and its --wal-dir) aside"
+                    : "see that the data directory is empty";
+    show_step(replacement, STEP_START,
+              arena_printf(shell->arena,
+                           "On its host, %s. Then start it with its usual settings, and these:", preparation),
+              joining_write(&settings, replacement->form, shell->arena));
+
     shell_print(shell,
                 "%s On its host, %s. Then\n"
                 "    start it with these options, and its usual ones for directories, client URLs, listening "
                 "and TLS:\n\n",
-                step(replacement, 1),
-                is_replaced ? "stop the old process and move its data directory (and its --wal-dir) aside"
-                            : "see that the data directory is empty");
+                number_of(replacement, STEP_START), preparation);
     /* Scripts read the flags from the output of `member replace`. */
     if (is_replaced && replacement->form != JOINING_FLAGS)
         shell_print(shell, "%s\n    The same, for its configuration:\n\n",
@@ -520,9 +572,10 @@ static int wait_for_start(struct replacement *replacement, bool *has_started)
 static int promote(struct replacement *replacement)
 {
     Etcdserverpb__MemberPromoteRequest request = ETCDSERVERPB__MEMBER_PROMOTE_REQUEST__INIT;
+    show_step(replacement, STEP_PROMOTE, NULL, NULL);
     int status = check_quorum(replacement, NULL);
     if (status != SHELL_OK) return status;
-    shell_print(replacement->shell, "%s Promoting it.\n", step(replacement, 2));
+    shell_print(replacement->shell, "%s Promoting it.\n", number_of(replacement, STEP_PROMOTE));
     request.id = replacement->id;
     return change(replacement, CLIENT_MEMBER_PROMOTE, &request.base, NULL);
 }
@@ -531,6 +584,13 @@ static int promote(struct replacement *replacement)
 static int proceed(struct replacement *replacement)
 {
     bool has_started = false;
+    bool removes_first = replacement->job == &replacing && replacement->old != NULL;
+    show_step(replacement,
+              removes_first          ? STEP_REMOVE
+              : replacement->id == 0 ? STEP_ADD
+                                     : STEP_START,
+              NULL, NULL);
+
     int status = replacement->old != NULL ? make_room(replacement) : SHELL_OK;
     if (status == SHELL_OK) status = read_members(replacement);
     if (status == SHELL_OK) status = check_quorum(replacement, NULL);
@@ -737,7 +797,7 @@ const struct command command_member_replace = {
     .flags = replace_flags,
     .run = run,
     .takes = {WORD_MEMBER},
-    .properties = COMMAND_WHOLE_NAME,
+    .properties = COMMAND_WHOLE_NAME | COMMAND_TAKES_LONG,
 };
 
 const struct command command_member_grow = {
@@ -749,7 +809,7 @@ const struct command command_member_grow = {
     .description = DESCRIPTION,
     .flags = addition_flags,
     .run = run,
-    .properties = COMMAND_WHOLE_NAME,
+    .properties = COMMAND_WHOLE_NAME | COMMAND_TAKES_LONG,
 };
 
 const struct command command_member_move = {
@@ -762,5 +822,5 @@ const struct command command_member_move = {
     .flags = addition_flags,
     .run = run,
     .takes = {WORD_MEMBER},
-    .properties = COMMAND_WHOLE_NAME,
+    .properties = COMMAND_WHOLE_NAME | COMMAND_TAKES_LONG,
 };

@@ -245,5 +245,5 @@ const struct command command_member_ok_to_stop = {
     .refine = refine,
     .run = run_ok_to_stop,
     .takes = {WORD_MEMBER, WORD_MEMBER, WORD_MEMBER},
-    .properties = COMMAND_FINDS_CLUSTER | COMMAND_WHOLE_NAME,
+    .properties = COMMAND_FINDS_CLUSTER | COMMAND_WHOLE_NAME | COMMAND_TAKES_LONG,
 };

@@ -255,7 +255,7 @@ static const struct command snapshot_save = {
     .flags = save_flags,
     .run = run_save,
     .takes = {WORD_FILE},
-    .properties = COMMAND_ONLY_READS};
+    .properties = COMMAND_ONLY_READS | COMMAND_TAKES_LONG};
 
 /* ---- what has moved to etcdutl ---- */
 

@@ -81,7 +81,7 @@ static bool read_and_run(struct repl *repl, struct arena *arena, struct buf *tex
     repl->has_edited = false;
     buf_clear(&repl->pasted);
     /* The terminal has printed ^C and is still on that line. */
-    if (repl_was_interrupted()) repl_write_err(repl, BYTES_LITERAL("\n"));
+    if (repl_was_interrupted(repl)) repl_write_err(repl, BYTES_LITERAL("\n"));
     /* More of the paste may have come meanwhile, or one may have gone to the question for a password. */
     if (status != SHELL_OK && (has_paste || repl->shell->has_read_secret)) repl_drop_input(repl);
     repl->shell->has_read_secret = false;

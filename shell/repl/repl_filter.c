@@ -27,15 +27,15 @@ static void *pass_output(void *context)
     struct repl_filter *filter = context;
     const struct repl_frontend *frontend = filter->repl->frontend;
     struct pollfd ready[] = {{.fd = filter->output, .events = POLLIN},
-                             {.fd = repl_interrupt_descriptor(), .events = POLLIN}};
-    while (!repl_was_interrupted()) {
+                             {.fd = repl_interrupt_descriptor(filter->repl), .events = POLLIN}};
+    while (!repl_was_interrupted(filter->repl)) {
         char text[4096];
         if (poll(ready, 2, -1) <= 0 || ready[0].revents == 0) continue;
         ssize_t size = read(filter->output, text, sizeof(text));
         if (size <= 0) break;
         frontend->write(frontend->context, bytes_of(text, (size_t)size));
     }
-    if (repl_was_interrupted()) kill(-filter->process, SIGKILL);
+    if (repl_was_interrupted(filter->repl)) kill(-filter->process, SIGKILL);
 
     /* In `watch k | head -1`, the watch must stop when head exits. */
     siginfo_t end;

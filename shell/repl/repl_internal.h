@@ -8,6 +8,7 @@
 #include "shell/commands/watch.h"
 #include "shell/present/colour.h"
 #include "shell/repl/repl.h"
+#include "shell/repl/repl_pager.h"
 #include "shell/repl/repl_secret.h"
 #include "shell/repl/repl_session.h"
 #include "shell/script/script.h"
@@ -30,9 +31,8 @@ struct repl_output {
     bool is_own;                /* opened by this statement, which closes it */
     bool is_program;            /* the file is the input of a program */
     volatile int pipe;          /* descriptor of the pipe to that program, for the signal handler; else 0 */
-    bool holds;                 /* output is kept until the end, for the pager */
     struct repl_filter *filter; /* that program, if the frontend takes its output; else NULL */
-    struct coloured held;
+    struct repl_pager *pager;   /* takes what goes to the terminal; or NULL */
     struct output_file replacement; /* has `file` if that takes the place of another at the end */
     int failure;                    /* errno of the write that failed; EPIPE if the reader has ended */
 };
@@ -52,6 +52,10 @@ struct repl {
     struct buf route;             /* that the client has */
     struct repl_connection first; /* once the session has left it; before that, flags.values is NULL */
     _Atomic(pid_t) filter_group;  /* the processes of the innermost filter; 0: none */
+
+    _Atomic(int) interrupted;
+    /* A signal may arrive on any thread at any time. The pipe wakes the thread that waits for input. */
+    int interrupt_pipe[2];
 
     struct arena *arena; /* for the whole run */
     bool has_terminal;   /* false: only a file of commands is run */
@@ -127,13 +131,13 @@ void repl_deinit(struct repl *repl);
 int repl_follow_route(struct repl *repl);
 
 /* Returns false with errno. */
-bool repl_interrupts_open(void);
-void repl_interrupts_close(void);
-bool repl_was_interrupted(void);
+bool repl_interrupts_open(struct repl *repl);
+void repl_interrupts_close(struct repl *repl);
+bool repl_was_interrupted(const struct repl *repl);
 /* Is readable after Ctrl-C. */
-int repl_interrupt_descriptor(void);
+int repl_interrupt_descriptor(const struct repl *repl);
 /* Returns false after Ctrl-C. */
-bool repl_pause(int64_t nanoseconds);
+bool repl_pause(const struct repl *repl, int64_t nanoseconds);
 /* 0 if there is no terminal. */
 size_t repl_columns(void);
 size_t repl_rows(void);
@@ -192,7 +196,9 @@ int repl_write_checked(void *context, struct bytes bytes);
 void repl_write_out(void *context, struct bytes bytes);
 void repl_write_err(void *context, struct bytes bytes);
 void repl_write_failure(void *context, struct bytes bytes);
-void repl_release_held(struct repl *repl);
+/* See shell_streams.progress and shell_streams.steps. */
+void repl_show_progress(void *context, struct bytes line);
+void repl_show_steps(void *context, const struct shell_steps *steps);
 /* Prints to the present output. */
 void repl_print(struct repl *repl, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* Prints to the user, wherever the output goes. */

@@ -28,7 +28,7 @@ static int list_below(struct repl *repl, struct bytes prefix, size_t *count)
     struct completions completions = {.is_cut = true};
     struct client_error *error = NULL;
     buf_append_bytes(&from, prefix);
-    while (completions.is_cut && error == NULL && repl->output.failure == 0 && !repl_was_interrupted()) {
+    while (completions.is_cut && error == NULL && repl->output.failure == 0 && !repl_was_interrupted(repl)) {
         arena_reset(arena);
         completions_init(&completions, arena, prefix);
         completions.from = arena_copy(arena, buf_bytes(&from));
@@ -46,9 +46,9 @@ static int list_below(struct repl *repl, struct bytes prefix, size_t *count)
         buf_append_bytes(&from, completions.from);
     }
 
-    int status = error != NULL            ? repl_fail_call(repl, error)
-                 : repl_was_interrupted() ? repl_fail(repl, "context canceled")
-                                          : SHELL_OK;
+    int status = error != NULL                ? repl_fail_call(repl, error)
+                 : repl_was_interrupted(repl) ? repl_fail(repl, "context canceled")
+                                              : SHELL_OK;
     buf_deinit(&from);
     arena_free(arena);
     return status;
@@ -136,7 +136,7 @@ static struct client_error *collect_from(struct repl *repl, struct bytes key, in
     while (!ended && reached < now && arena_footprint(history->arena) < HISTORY_BYTES_MAX) {
         struct blocking_event event;
         enum blocking_wait wait = blocking_next(inbox, client_now() + looks_every, &event);
-        if (wait == BLOCKING_INTERRUPTED || repl_was_interrupted()) ended = true;
+        if (wait == BLOCKING_INTERRUPTED || repl_was_interrupted(repl)) ended = true;
         if (wait != BLOCKING_EVENT) continue;
         if (event.kind == CLIENT_EVENT_END) {
             ended = true;

@@ -282,7 +282,8 @@ static int watch(struct repl *repl, const struct words *words)
         strftime(clock, sizeof(clock), "%H:%M:%S", localtime_r(&now, &parts));
         repl_print(repl, "-- %s  %s   (Ctrl-C to stop)\n", clock, shown);
         status = repl_run_text(repl, buf_bytes(&line));
-    } while (!repl->quits && repl->output.failure == 0 && !repl_was_interrupted() && repl_pause(every));
+    } while (!repl->quits && repl->output.failure == 0 && !repl_was_interrupted(repl) &&
+             repl_pause(repl, every));
     repl->repeats = false;
     repl->pager = pager;
     buf_deinit(&line);

@@ -3,8 +3,6 @@
  * bytes unchanged. */
 #include "shell/repl/repl_internal.h"
 
-#include "shell/base/program.h"
-
 #include <errno.h>
 #include <stdarg.h>
 #include <stdlib.h>
@@ -17,29 +15,6 @@ static bool to_terminal(const struct repl *repl)
     return repl->output.file == NULL && (repl->frontend->write != NULL || isatty(STDOUT_FILENO));
 }
 
-/* Colours the JSON values that fill whole lines. */
-static void paint_json(struct coloured *text)
-{
-    enum { PAINTED_MAX = 4 * 1024 * 1024 };
-    size_t size = text->text.size <= PAINTED_MAX ? text->text.size : 0;
-    for (size_t at = 0; at < size; at++) {
-        if (text->colours.data[at] == COLOUR_PLAIN) at = coloured_paint_json(text, at);
-        while (at < size && text->text.data[at] != '\n') at++;
-    }
-}
-
-/* Returns false if the write fails. */
-static bool show(FILE *file, struct coloured *text, bool has_colours)
-{
-    struct buf shown = {0};
-    if (has_colours) paint_json(text);
-    colour_write(&shown, text, has_colours);
-    bool is_written =
-        (shown.size == 0 || fwrite(shown.data, 1, shown.size, file) == shown.size) && fflush(file) == 0;
-    buf_deinit(&shown);
-    return is_written;
-}
-
 static bool write_to(const struct repl *repl, FILE *file, enum colour colour, struct bytes bytes)
 {
     if (file != repl->output.file && repl->frontend->write != NULL) {
@@ -50,7 +25,7 @@ static bool write_to(const struct repl *repl, FILE *file, enum colour colour, st
         return fwrite(bytes.data, 1, bytes.size, file) == bytes.size && fflush(file) == 0;
     struct coloured text = {0};
     coloured_add(&text, colour, bytes);
-    bool is_written = show(file, &text, repl->has_terminal && colour_is_wanted(fileno(file)));
+    bool is_written = repl_pager_write(file, &text, repl->has_terminal && colour_is_wanted(fileno(file)));
     coloured_deinit(&text);
     return is_written;
 }
@@ -60,8 +35,8 @@ void repl_write_out(void *context, struct bytes bytes)
     struct repl *repl = context;
     struct repl_output *output = &repl->output;
     bool is_broken = output->file != NULL && output->failure != 0;
-    if (output->holds) {
-        coloured_add(&output->held, COLOUR_PLAIN, bytes);
+    if (output->pager != NULL) {
+        repl_pager_add(output->pager, COLOUR_PLAIN, bytes);
     } else if (!is_broken &&
                !write_to(repl, output->file != NULL ? output->file : stdout, COLOUR_PLAIN, bytes)) {
         output->failure = errno;
@@ -77,20 +52,31 @@ int repl_write_checked(void *context, struct bytes bytes)
     return repl->output.failure;
 }
 
-/* Prints the text that was kept for the pager, because the user must see it before the next input. */
-void repl_release_held(struct repl *repl)
+void repl_show_progress(void *context, struct bytes line)
 {
-    struct repl_output *output = &repl->output;
-    if (!output->holds || output->held.text.size == 0) return;
-    (void)show(stdout, &output->held, colour_is_wanted(STDOUT_FILENO));
-    coloured_clear(&output->held);
+    struct repl *repl = context;
+    const struct shell_sink terminal = shell_standard_streams().progress;
+    if (repl->frontend->show_progress != NULL)
+        repl->frontend->show_progress(repl->frontend->context, line);
+    else if (repl->output.pager != NULL)
+        repl_pager_show_progress(repl->output.pager, line);
+    else if (terminal.write != NULL)
+        terminal.write(terminal.context, line);
+}
+
+void repl_show_steps(void *context, const struct shell_steps *steps)
+{
+    struct repl *repl = context;
+    /* The user follows such a command while it runs, and a pager would hide how it goes on. */
+    repl_pager_bypass(repl->output.pager);
+    if (repl->frontend->show_steps != NULL) repl->frontend->show_steps(repl->frontend->context, steps);
 }
 
 static void write_notice(struct repl *repl, enum colour colour, struct bytes bytes)
 {
     /* While output is buffered for the pager, buffer notices too, so that both stay in order. */
-    if (repl->output.holds) {
-        coloured_add(&repl->output.held, colour, bytes);
+    if (repl->output.pager != NULL) {
+        repl_pager_add(repl->output.pager, colour, bytes);
         return;
     }
     if (repl->frontend->write == NULL) fflush(stdout);
@@ -126,7 +112,7 @@ void repl_say(struct repl *repl, const char *format, ...)
     buf_vprintf(&text, format, arguments);
     va_end(arguments);
     repl_write_err(repl, buf_bytes(&text));
-    repl_release_held(repl);
+    repl_pager_release(repl->output.pager);
     buf_deinit(&text);
 }
 
@@ -153,13 +139,6 @@ int repl_fail_call(struct repl *repl, struct client_error *error)
 }
 
 /* ---- Opening ---- */
-
-static const char *pager_program(void)
-{
-    const char *program = getenv("PAGER");
-    if (program != NULL && program[0] != 0) return program;
-    return program_exists("less") ? "less" : NULL;
-}
 
 /* Opens the file or program that the statement is redirected to. A file is replaced atomically, except after >> or
  * for an endless command such as watch. */
@@ -214,8 +193,8 @@ bool repl_output_open(struct repl *repl, const struct line_statement *statement,
     bool for_people = owns_terminal ? repl->has_terminal : repl->line.columns > 0;
     size_t columns = owns_terminal ? repl_columns() : repl->line.columns;
     bool shown = for_people && to_terminal(repl);
-    output->holds = shown && owns_terminal && repl->pager && !may_be_endless && repl->depth == 0 &&
-                    pager_program() != NULL;
+    bool pages = shown && owns_terminal && repl->pager && !may_be_endless && repl->depth == 0;
+    output->pager = pages ? repl_pager_open() : NULL;
     repl->shell->streams.style = (struct output_style){
         .readable = for_people,
         .for_people = for_people,
@@ -227,43 +206,6 @@ bool repl_output_open(struct repl *repl, const struct line_statement *statement,
 }
 
 /* ---- Closing ---- */
-
-/* The number of rows that the text takes on the terminal. */
-static size_t rows_of(struct bytes text, size_t columns)
-{
-    size_t rows = 0, width = 0;
-    for (size_t i = 0; i < text.size; i++) {
-        width++;
-        if (text.data[i] != '\n' && width <= columns) continue;
-        rows++;
-        width = text.data[i] == '\n' ? 0 : 1;
-    }
-    return rows;
-}
-
-/* Whether the pager is a less that shows colours. Other pagers may print colour codes as text. So may
- * busybox's less, which is recognised by its lack of -V. */
-static bool pager_shows_colours(void)
-{
-    /* NOLINTNEXTLINE(cert-env33-c): the user's own pager */
-    return strcmp(pager_program(), "less") == 0 && system("less -V </dev/null >/dev/null 2>&1") == 0;
-}
-
-static void show_held(struct repl_output *output)
-{
-    if (output->held.text.size == 0) return;
-    struct buf visible = {0};
-    colour_write(&visible, &output->held, false);
-    size_t columns = repl_columns() > 0 ? repl_columns() : 80;
-    bool is_long = rows_of(buf_bytes(&visible), columns) + 1 > repl_rows();
-    buf_deinit(&visible);
-    bool has_colours = colour_is_wanted(STDOUT_FILENO) && (!is_long || pager_shows_colours());
-    /* The same options as git's: a short text stays on the screen. */
-    if (is_long) setenv("LESS", "FRX", 0);
-    FILE *pager = is_long ? popen(has_colours ? "less -R" : pager_program(), "we") : NULL;
-    (void)show(pager != NULL ? pager : stdout, &output->held, has_colours);
-    if (pager != NULL) pclose(pager);
-}
 
 static void close_file(struct repl *repl, bool is_whole)
 {
@@ -294,20 +236,15 @@ static int close_program(struct repl *repl)
 int repl_output_close(struct repl *repl, const struct repl_output *outer, int status, bool is_whole)
 {
     struct repl_output *output = &repl->output;
-    if (output->holds) {
-        output->holds = false;
-        show_held(output);
-        coloured_clear(&output->held);
-    }
+    repl_pager_close(output->pager);
+    output->pager = NULL;
     output->pipe = 0;
     if (output->is_own && !output->is_program) close_file(repl, is_whole);
     int program_status = output->is_own && output->is_program ? close_program(repl) : SHELL_OK;
     if (program_status != SHELL_OK) status = program_status;
     /* EPIPE is not an error: a reader such as head may exit early. */
-    if (status == SHELL_OK && output->failure != 0 && output->failure != EPIPE && !repl_was_interrupted())
+    if (status == SHELL_OK && output->failure != 0 && output->failure != EPIPE && !repl_was_interrupted(repl))
         status = repl_fail(repl, "the output is incomplete: %s", strerror(output->failure));
-    struct coloured held = output->held;
     *output = *outer;
-    output->held = held;
     return status;
 }

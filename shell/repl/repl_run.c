@@ -106,9 +106,9 @@ static int read_file(struct repl *repl, const char *path, struct bytes start, st
                      struct bytes *text)
 {
     struct error *error = text_file_read(path, start, arena, text);
-    int status = error == NULL            ? SHELL_OK
-                 : repl_was_interrupted() ? ENDED_BY_INTERRUPT
-                                          : repl_fail(repl, "%s", error->text);
+    int status = error == NULL                ? SHELL_OK
+                 : repl_was_interrupted(repl) ? ENDED_BY_INTERRUPT
+                                              : repl_fail(repl, "%s", error->text);
     error_free(error);
     return status;
 }
@@ -231,7 +231,7 @@ long repl_read_input(void *context, void *at, size_t size)
 {
     struct repl *repl = context;
     if (repl->input >= 0) {
-        repl_release_held(repl);
+        repl_pager_release(repl->output.pager);
         return read(repl->input, at, size);
     }
     if (size > repl->given.size) size = repl->given.size;
@@ -544,7 +544,7 @@ static bool end_chain(struct run *run, bool is_last)
     }
 
     if (run->first_failure == SHELL_OK) run->first_failure = status;
-    if (repl_was_interrupted()) return false;
+    if (repl_was_interrupted(run->repl)) return false;
     if (run->repl->has_missed_cluster) {
         if (run->name != NULL)
             repl_say(run->repl, "etcdctl: stopped at line %zu of %s: the rest is for another cluster\n",
@@ -567,7 +567,7 @@ static int run_statements(struct run *run)
 {
     struct repl *repl = run->repl;
     const struct script *script = run->script;
-    for (size_t i = 0; i < script->count && !repl->quits && !repl_was_interrupted(); i++) {
+    for (size_t i = 0; i < script->count && !repl->quits && !repl_was_interrupted(repl); i++) {
         const struct script_statement *statement = &script->statements[i];
         enum line_link link = statement->line.link;
         if (link == LINE_ALWAYS && !end_chain(run, false)) return run->first_failure;
@@ -670,7 +670,7 @@ static int run_file(struct run *run, bool is_dry)
     }
     repl->shell->streams = outer;
     repl->input = outer_input;
-    return repl_was_interrupted() ? ENDED_BY_INTERRUPT : status;
+    return repl_was_interrupted(repl) ? ENDED_BY_INTERRUPT : status;
 }
 
 int repl_source(struct repl *repl, const struct repl_file *file)

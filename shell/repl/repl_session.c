@@ -12,27 +12,23 @@
 
 /* ---- Interrupts ---- */
 
-static _Atomic(int) interrupted;
-/* A signal may arrive on any thread at any time. The pipe wakes the thread that waits for input. */
-static int interrupt_pipe[2] = {-1, -1};
-
-bool repl_interrupts_open(void)
+bool repl_interrupts_open(struct repl *repl)
 {
-    return pipe2(interrupt_pipe, O_CLOEXEC | O_NONBLOCK) == 0;
+    return pipe2(repl->interrupt_pipe, O_CLOEXEC | O_NONBLOCK) == 0;
 }
 
-void repl_interrupts_close(void)
+void repl_interrupts_close(struct repl *repl)
 {
-    close(interrupt_pipe[0]);
-    close(interrupt_pipe[1]);
-    interrupt_pipe[0] = interrupt_pipe[1] = -1;
+    close(repl->interrupt_pipe[0]);
+    close(repl->interrupt_pipe[1]);
+    repl->interrupt_pipe[0] = repl->interrupt_pipe[1] = -1;
 }
 
 void repl_interrupt(struct repl *repl)
 {
     int before = errno;
-    interrupted = 1;
-    ssize_t written = write(interrupt_pipe[1], "", 1);
+    repl->interrupted = 1;
+    ssize_t written = write(repl->interrupt_pipe[1], "", 1);
     (void)written; /* a full pipe wakes the thread, too */
 
     pid_t group = repl->filter_group;
@@ -41,31 +37,31 @@ void repl_interrupt(struct repl *repl)
     errno = before;
 }
 
-bool repl_was_interrupted(void)
+bool repl_was_interrupted(const struct repl *repl)
 {
-    return interrupted != 0;
+    return repl->interrupted != 0;
 }
 
-void repl_forget_interrupt(void)
+void repl_forget_interrupt(struct repl *repl)
 {
     char drained[64];
-    while (read(interrupt_pipe[0], drained, sizeof(drained)) > 0) {
+    while (read(repl->interrupt_pipe[0], drained, sizeof(drained)) > 0) {
     }
-    interrupted = 0;
+    repl->interrupted = 0;
 }
 
-int repl_interrupt_descriptor(void)
+int repl_interrupt_descriptor(const struct repl *repl)
 {
-    return interrupt_pipe[0];
+    return repl->interrupt_pipe[0];
 }
 
-bool repl_pause(int64_t nanoseconds)
+bool repl_pause(const struct repl *repl, int64_t nanoseconds)
 {
-    struct pollfd ready = {.fd = interrupt_pipe[0], .events = POLLIN};
+    struct pollfd ready = {.fd = repl->interrupt_pipe[0], .events = POLLIN};
     int64_t end = client_now() + nanoseconds;
-    for (int64_t left = nanoseconds; left > 0 && !interrupted; left = end - client_now())
+    for (int64_t left = nanoseconds; left > 0 && !repl->interrupted; left = end - client_now())
         poll(&ready, 1, (int)(left / MILLISECOND) + 1);
-    return !interrupted;
+    return !repl->interrupted;
 }
 
 /* ---- The size of the terminal ---- */
@@ -121,8 +117,8 @@ void repl_take_streams(struct repl *repl)
     repl->shell->streams = (struct shell_streams){
         .out = {repl_write_out, repl},
         .err = {repl_write_err, repl},
-        .progress =
-            repl->has_terminal && owns_terminal ? shell_standard_streams().progress : (struct shell_sink){0},
+        .progress = {repl->has_terminal ? repl_show_progress : NULL, repl},
+        .steps = {repl_show_steps, repl},
         .in = {repl_read_input, repl, owns_terminal ? STDIN_FILENO : -1},
         .failure = {repl_write_failure, repl},
         .write_checked = repl_write_checked,
@@ -141,7 +137,6 @@ void repl_deinit(struct repl *repl)
     buf_deinit(&repl->route);
     repl_prompt_deinit(repl);
     buf_deinit(&repl->last_line);
-    coloured_deinit(&repl->output.held);
     buf_deinit(&repl->pasted);
     variables_deinit(&repl->variables);
     arena_free(repl->arena);
@@ -149,11 +144,15 @@ void repl_deinit(struct repl *repl)
 
 struct repl *repl_new(struct shell *shell, const struct repl_frontend *frontend, bool utf8)
 {
-    if (!repl_interrupts_open()) return NULL;
-
     struct repl *repl = mem_zalloc(1, sizeof(*repl));
     *repl = (struct repl){
         .shell = shell, .frontend = frontend, .arena = arena_new(), .has_terminal = true, .utf8 = utf8};
+    if (!repl_interrupts_open(repl)) {
+        repl_deinit(repl);
+        free(repl);
+        return NULL;
+    }
+
     shell->needs_contact = frontend->on_switch != NULL;
     repl_take_streams(repl);
     undo_journal_begin(shell);
@@ -165,7 +164,7 @@ void repl_free(struct repl *repl)
     if (repl == NULL) return;
     undo_journal_end(repl->shell);
     repl_watch_stop_all(repl, NULL);
-    repl_interrupts_close();
+    repl_interrupts_close(repl);
     repl_deinit(repl);
     free(repl);
 }

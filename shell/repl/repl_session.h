@@ -21,6 +21,10 @@ struct repl_frontend {
      * statement or piped program can read from the terminal. NULL: the session uses the standard streams. */
     void (*write)(void *context, struct bytes text);
 
+    /* These get what shell_streams.progress and shell_streams.steps get. */
+    void (*show_progress)(void *context, struct bytes line);
+    void (*show_steps)(void *context, const struct shell_steps *steps);
+
     /* These interact with the user; struct shell_streams documents them. */
     bool (*confirm)(void *context, const char *question);
     bool (*ask)(void *context, enum shell_question kind, const char *prompt, struct buf *answer);
@@ -64,7 +68,7 @@ struct repl_outcome repl_enter(struct repl *repl, const struct repl_line *line);
 
 /* Stops the running line, and later ones until repl_forget_interrupt. Safe in any thread or signal handler. */
 void repl_interrupt(struct repl *repl);
-void repl_forget_interrupt(void);
+void repl_forget_interrupt(struct repl *repl);
 
 /* ---- Without a session ---- */
 

@@ -185,7 +185,7 @@ static void wait_for_input(struct repl *repl)
 {
     int watches[REPL_WATCHES_MAX + 1];
     struct pollfd ready[REPL_WATCHES_MAX + 3] = {{.fd = STDIN_FILENO, .events = POLLIN},
-                                                 {.fd = repl_interrupt_descriptor(), .events = POLLIN}};
+                                                 {.fd = repl_interrupt_descriptor(repl), .events = POLLIN}};
     size_t count = repl_watch_descriptors(repl, watches, REPL_WATCHES_MAX + 1);
     for (size_t i = 0; i < count; i++) ready[2 + i] = (struct pollfd){.fd = watches[i], .events = POLLIN};
     if (!repl_input_is_waiting() || repl_input_ends_line()) colour_edited_line();
@@ -213,22 +213,22 @@ static enum repl_answer abandon_line(void)
 enum repl_answer repl_read_text(struct repl *repl, const char *prompt, const char *prefill, struct buf *line)
 {
     buf_clear(line);
-    repl_release_held(repl);
-    if (repl_was_interrupted()) repl_input_drop();
-    repl_forget_interrupt();
+    repl_pager_release(repl->output.pager);
+    if (repl_was_interrupted(repl)) repl_input_drop();
+    repl_forget_interrupt(repl);
 
     line_is_finished = false;
     finished_line = NULL;
     repl->prefill = prefill;
     repl_input_begin_line();
     rl_callback_handler_install(prompt, on_line);
-    while (!line_is_finished && !repl_was_interrupted()) wait_for_input(repl);
+    while (!line_is_finished && !repl_was_interrupted(repl)) wait_for_input(repl);
     repl->prefill = NULL;
     if (!line_is_finished) return abandon_line();
     if (finished_line == NULL) {
         fputc('\n', stdout);
         fflush(stdout);
-        return repl_was_interrupted() ? REPL_INTERRUPTED : REPL_END;
+        return repl_was_interrupted(repl) ? REPL_INTERRUPTED : REPL_END;
     }
 
     buf_append_string(line, finished_line);
@@ -241,7 +241,7 @@ enum repl_answer repl_read_text(struct repl *repl, const char *prompt, const cha
         buf_clear(line);
         return REPL_INTERRUPTED;
     }
-    return repl_was_interrupted() ? REPL_INTERRUPTED : REPL_LINE;
+    return repl_was_interrupted(repl) ? REPL_INTERRUPTED : REPL_LINE;
 }
 
 void repl_drop_input(struct repl *repl)
@@ -387,7 +387,7 @@ static void make_readline_use_utf8(void)
 bool repl_terminal_open(struct repl *repl)
 {
     assert(running == NULL && "one interactive shell at a time");
-    if (!repl_interrupts_open()) {
+    if (!repl_interrupts_open(repl)) {
         shell_fail(repl->shell, SHELL_FAILED, "pipe: %s", strerror(errno));
         return false;
     }
@@ -408,7 +408,7 @@ bool repl_terminal_open(struct repl *repl)
     rl_catch_signals = 0;
     rl_startup_hook = insert_prefill;
     rl_prep_term_function = prepare_terminal;
-    repl_input_open(repl_interrupt_descriptor());
+    repl_input_open(repl_interrupt_descriptor(repl));
     repl_completion_install(repl);
     open_history(repl);
     return true;
@@ -423,7 +423,7 @@ void repl_terminal_close(struct repl *repl)
     sigaction(SIGINT, &interrupt_before, NULL);
     sigaction(SIGPIPE, &pipe_before, NULL);
     sigaction(SIGCHLD, &child_before, NULL);
-    repl_interrupts_close();
+    repl_interrupts_close(repl);
     running = NULL;
 }
 

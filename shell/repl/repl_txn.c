@@ -334,7 +334,7 @@ static void handle_input(struct form *form)
 static void wait_for_news(struct form *form)
 {
     struct pollfd ready[] = {{.fd = STDIN_FILENO, .events = POLLIN},
-                             {.fd = repl_interrupt_descriptor(), .events = POLLIN},
+                             {.fd = repl_interrupt_descriptor(form->repl), .events = POLLIN},
                              {.fd = blocking_inbox_descriptor(form->inbox), .events = POLLIN}};
     if (client_now() - form->refreshed >= REFRESH_INTERVAL) {
         txn_editor_refresh(&form->editor, false);
@@ -372,7 +372,7 @@ static void converse(struct form *form)
     draw(form, true);
     while (form->outcome == FORM_OPEN) {
         if (is_to_stop) suspend(form);
-        if (repl_was_interrupted()) {
+        if (repl_was_interrupted(form->repl)) {
             form->outcome = FORM_DROPPED;
         } else if (repl_input_follows(frame_milliseconds)) {
             handle_input(form);
@@ -526,7 +526,7 @@ static enum outcome edit(struct repl *repl, const struct invocation *line, struc
     if (repl->parts != NULL) txn_editor_set_parts(editor, repl->parts);
     if (repl->pasted.size > 0) txn_editor_paste(editor, buf_bytes(&repl->pasted));
     buf_clear(&repl->pasted);
-    repl_release_held(repl);
+    repl_pager_release(repl->output.pager);
     repl->shell->is_drawing = true;
     (repl_terminal_is_capable() ? edit_in_place : edit_line_by_line)(&form);
     repl->shell->is_drawing = false;
@@ -542,7 +542,7 @@ int repl_edit_transaction(void *context, const struct invocation *line, struct b
 {
     struct repl *repl = context;
     if (edit(repl, line, text) == FORM_SENT) return SHELL_OK;
-    repl_say(repl, "not sent%s", repl_was_interrupted() ? "" : "\n");
+    repl_say(repl, "not sent%s", repl_was_interrupted(repl) ? "" : "\n");
     return SHELL_FAILED;
 }
 
@@ -552,7 +552,7 @@ int repl_edit_one_transaction(void *context, const struct invocation *line, stru
     if (!repl_terminal_open(&repl)) return SHELL_FAILED;
     repl_input_keep_to_lines();
     enum outcome outcome = edit(&repl, line, text);
-    bool was_interrupted = repl_was_interrupted();
+    bool was_interrupted = repl_was_interrupted(&repl);
     if (was_interrupted) (void)repl_input_drop();
     repl_terminal_close(&repl);
     /* These two end as etcd's etcdctl does. */

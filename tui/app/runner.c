@@ -321,7 +321,7 @@ void runner_start(struct runner *runner, const struct repl_line *line)
         if (*texts[i] != NULL) *texts[i] = arena_strdup(runner->arena, *texts[i]);
 
     runner->stopping = runner->ended = false;
-    repl_forget_interrupt();
+    if (runner->repl != NULL) repl_forget_interrupt(runner->repl);
     runner->is_running =
         runner->repl != NULL && thread_start(&runner->thread, "command", run_thread, runner) == 0;
     if (!runner->is_running) {
