@@ -57,10 +57,10 @@ struct dashboard {
     struct recorder *recorder;       /* or NULL */
     struct host_reader *host_reader; /* NULL for stored data */
     char *stored;                    /* their title; NULL: a cluster */
-    struct loop_timer round_timer, refresh_timer, frame_timer, route_timer;
+    struct loop_timer round_timer, refresh_timer, frame_timer, route_timer, command_timer;
     int64_t patient_until; /* after a stop or a pause: so long, a frame waits for the whole round */
     struct error *failure; /* that has ended the program; or NULL */
-    bool is_awaited;       /* the runner waits for the program that has the terminal */
+    struct run *waiting;   /* for the program that has the terminal; or NULL */
     struct buf route;      /* the endpoints that the clients have; empty: nothing may be sent */
 };
 
@@ -132,9 +132,20 @@ static void route_soon(struct dashboard *dashboard)
 
 /* ---- Frames ---- */
 
+/* The panel of a running command appears and counts on time, also while the display is paused. */
+static void time_commands(struct dashboard *dashboard)
+{
+    int64_t next = app_time_runs(dashboard->frontend.app, clock_monotonic(), clock_wall());
+    if (next == 0)
+        loop_timer_clear(dashboard->core.loop, &dashboard->command_timer);
+    else
+        loop_timer_set(dashboard->core.loop, &dashboard->command_timer, next);
+}
+
 static void draw(void *context)
 {
     struct dashboard *dashboard = context;
+    time_commands(dashboard);
     loop_timer_clear(dashboard->core.loop, &dashboard->frame_timer);
     frontend_draw(&dashboard->frontend, &dashboard->frontend.canvas);
     terminal_show(&dashboard->frontend.terminal, &dashboard->frontend.canvas);
@@ -195,6 +206,12 @@ static void on_frame_timer(struct loop *loop, struct loop_timer *timer)
     draw(CONTAINER(timer, struct dashboard, frame_timer));
 }
 
+static void on_command_timer(struct loop *loop, struct loop_timer *timer)
+{
+    (void)loop;
+    draw(CONTAINER(timer, struct dashboard, command_timer));
+}
+
 static void on_round_timer(struct loop *loop, struct loop_timer *timer)
 {
     struct dashboard *dashboard = CONTAINER(timer, struct dashboard, round_timer);
@@ -252,35 +269,37 @@ static void on_key_answer(void *context, const struct key_answer *answer)
     draw_soon(dashboard);
 }
 
-static void on_command_end(void *context, struct repl_outcome outcome)
+static void on_command_end(void *context, struct run *run, struct repl_outcome outcome)
 {
     struct dashboard *dashboard = context;
     if (outcome.quits) loop_stop(dashboard->core.loop);
-    app_command_ended(dashboard->frontend.app,
-                      (struct app_outcome){.status = outcome.status,
-                                           .comparisons_failed = outcome.comparisons_failed,
-                                           .can_undo = outcome.can_undo,
-                                           .is_dry = outcome.is_dry,
-                                           .hashes = outcome.hashes});
+    if (dashboard->waiting == run) dashboard->waiting = NULL;
+    time_commands(dashboard);
+    app_run_ends(dashboard->frontend.app, run,
+                 (struct app_outcome){.status = outcome.status,
+                                      .comparisons_failed = outcome.comparisons_failed,
+                                      .can_undo = outcome.can_undo,
+                                      .is_dry = outcome.is_dry,
+                                      .hashes = outcome.hashes});
     if (dashboard->stored == NULL) collector_ask_lists(dashboard->core.collector);
     draw_soon(dashboard);
 }
 
-static void on_editor(void *context, char **arguments)
+static void on_editor(void *context, struct run *run, char **arguments)
 {
     struct dashboard *dashboard = context;
     struct error *error = terminal_lend(&dashboard->frontend.terminal, arguments,
                                         dashboard->frontend.options->environment, NULL);
-    dashboard->is_awaited = error == NULL;
-    if (error != NULL) runner_answer(dashboard->runner, false);
+    dashboard->waiting = error == NULL ? run : NULL;
+    if (error != NULL) runner_answer(dashboard->runner, run, false);
     error_free(error);
 }
 
 static void on_job_end(void *context, int status)
 {
     struct dashboard *dashboard = context;
-    if (dashboard->is_awaited) runner_answer(dashboard->runner, status == 0);
-    dashboard->is_awaited = false;
+    if (dashboard->waiting != NULL) runner_answer(dashboard->runner, dashboard->waiting, status == 0);
+    dashboard->waiting = NULL;
 }
 
 /* May be called thousands of times per second. */
@@ -295,9 +314,10 @@ static void on_stream_news(void *context)
 
 /* ---- The app's edges ---- */
 
-static void edge_command(void *context, const struct app_job *job, size_t columns)
+static void edge_command(void *context, struct run *run, size_t columns)
 {
     struct dashboard *dashboard = context;
+    const struct app_job *job = &run->job;
     struct route route = route_choose(dashboard->core.model);
     struct buf endpoints = {0};
     for (size_t i = 0; i < route.count; i++)
@@ -310,26 +330,27 @@ static void edge_command(void *context, const struct app_job *job, size_t column
                                    .is_read_only = options_forbid_changes(dashboard->frontend.options),
                                    .route = buf_string(&endpoints),
                                    .refusal = route.refusal};
-    runner_start(dashboard->runner, &line);
+    time_commands(dashboard);
+    runner_start(dashboard->runner, run, &line);
     buf_deinit(&endpoints);
 }
 
-static void edge_stop_command(void *context)
+static void edge_stop_command(void *context, const struct run *run)
 {
     struct dashboard *dashboard = context;
-    runner_stop(dashboard->runner);
+    runner_stop(dashboard->runner, run);
 }
 
-static void edge_answer_command(void *context, bool yes)
+static void edge_answer_command(void *context, const struct run *run, bool yes)
 {
     struct dashboard *dashboard = context;
-    runner_answer(dashboard->runner, yes);
+    runner_answer(dashboard->runner, run, yes);
 }
 
-static void edge_give_command(void *context, struct bytes secret)
+static void edge_give_command(void *context, const struct run *run, struct bytes secret)
 {
     struct dashboard *dashboard = context;
-    runner_give(dashboard->runner, secret);
+    runner_give(dashboard->runner, run, secret);
 }
 
 static bool names_endpoints(const struct words *words)
@@ -372,11 +393,11 @@ static bool lend_to_etcdctl(struct dashboard *dashboard, const struct line_state
     return app_succeeds(dashboard->frontend.app, MODEL_ALERT, error);
 }
 
-static void on_terminal(void *context, const struct line_statement *statement)
+static void on_terminal(void *context, struct run *run, const struct line_statement *statement)
 {
     struct dashboard *dashboard = context;
-    dashboard->is_awaited = lend_to_etcdctl(dashboard, statement);
-    if (!dashboard->is_awaited) runner_answer(dashboard->runner, false);
+    dashboard->waiting = lend_to_etcdctl(dashboard, statement) ? run : NULL;
+    if (dashboard->waiting == NULL) runner_answer(dashboard->runner, run, false);
 }
 
 static void edge_terminal(void *context)
@@ -512,6 +533,7 @@ static void end(struct dashboard *dashboard)
     loop_timer_clear(dashboard->core.loop, &dashboard->refresh_timer);
     loop_timer_clear(dashboard->core.loop, &dashboard->frame_timer);
     loop_timer_clear(dashboard->core.loop, &dashboard->route_timer);
+    loop_timer_clear(dashboard->core.loop, &dashboard->command_timer);
     buf_deinit(&dashboard->route);
     host_reader_free(dashboard->host_reader);
     free(dashboard->stored);
@@ -523,7 +545,7 @@ static void end(struct dashboard *dashboard)
 /* ---- Another cluster or user ---- */
 
 /* A recording rebuilds one model, so the next one gets a file of its own: FILE.2, FILE.3 and so on. */
-static void record_anew(struct dashboard *dashboard, const char *first)
+static void record_anew(struct dashboard *dashboard, struct run *run, const char *first)
 {
     struct buf path = {0}, note = {0};
     for (unsigned number = 2; path.size == 0 || access(buf_string(&path), F_OK) == 0; number++) {
@@ -538,7 +560,7 @@ static void record_anew(struct dashboard *dashboard, const char *first)
         buf_printf(&note, "(recording to %s)\n", buf_string(&path));
     else
         buf_printf(&note, "Warning: the recording has ended: %s\n", error->text);
-    app_command_output(dashboard->frontend.app, buf_bytes(&note));
+    app_run_prints(dashboard->frontend.app, run, buf_bytes(&note));
 
     error_free(error);
     buf_deinit(&note);
@@ -547,7 +569,7 @@ static void record_anew(struct dashboard *dashboard, const char *first)
 
 /* The session is connected already, so little can fail here. If it does, the program ends: it must not show one cluster
  * and command another. */
-static void on_switch(void *context, const struct shell *session)
+static void on_switch(void *context, struct run *run, const struct shell *session)
 {
     struct dashboard *dashboard = context;
     struct options *options = dashboard->frontend.options;
@@ -555,7 +577,7 @@ static void on_switch(void *context, const struct shell *session)
     options_follow(options, session);
     dashboard->failure = open_core(dashboard, options, &fresh);
     if (dashboard->failure != NULL) {
-        runner_stop(dashboard->runner);
+        runner_stop(dashboard->runner, run);
         loop_stop(old.loop);
         return;
     }
@@ -564,7 +586,7 @@ static void on_switch(void *context, const struct shell *session)
     app_renew(dashboard->frontend.app, fresh.model, options_forbid_changes(options));
     core_close(&old);
     dashboard->core = fresh;
-    if (options->record != NULL) record_anew(dashboard, options->record);
+    if (options->record != NULL) record_anew(dashboard, run, options->record);
     begin(dashboard);
 }
 
@@ -576,7 +598,8 @@ struct error *dashboard_run(struct options *options, int *status)
                                   .round_timer.run = on_round_timer,
                                   .refresh_timer.run = on_refresh_timer,
                                   .frame_timer.run = on_frame_timer,
-                                  .route_timer.run = on_route_timer};
+                                  .route_timer.run = on_route_timer,
+                                  .command_timer.run = on_command_timer};
     const struct app_edges edges = {.command = edge_command,
                                     .stop_command = edge_stop_command,
                                     .answer_command = edge_answer_command,

@@ -81,18 +81,12 @@ static void on_play_timer(struct loop *loop, struct loop_timer *timer)
 
 /* ---- Callbacks of the app ---- */
 
-static void edge_command(void *context, const struct app_job *job, size_t columns)
+static void edge_command(void *context, struct run *run, size_t columns)
 {
     struct replay *replay = context;
-    (void)job;
     (void)columns;
-    app_command_output(replay->frontend.app, bytes_from_string(not_here));
-    app_command_ended(replay->frontend.app, (struct app_outcome){.status = SHELL_OK});
-}
-
-static void edge_stop_command(void *context)
-{
-    (void)context;
+    app_run_prints(replay->frontend.app, run, bytes_from_string(not_here));
+    app_run_ends(replay->frontend.app, run, (struct app_outcome){.status = SHELL_OK});
 }
 
 static void edge_follow(void *context, struct feed *feed)
@@ -137,7 +131,6 @@ struct error *replay_run(struct options *options, int *status)
 {
     struct replay replay = {.play_timer.run = on_play_timer, .is_paused = true};
     const struct app_edges edges = {.command = edge_command,
-                                    .stop_command = edge_stop_command,
                                     .follow = edge_follow,
                                     .save = edge_save,
                                     .set_interval = edge_set_interval,

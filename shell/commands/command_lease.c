@@ -202,6 +202,11 @@ static int run_keep_alive(struct shell *shell, const struct invocation *line)
     return status;
 }
 
+static void refine_keep_alive(const struct invocation *line, struct command_traits *traits)
+{
+    if (flag_bool(&line->flags, "once")) traits->properties &= ~(unsigned)COMMAND_ENDLESS;
+}
+
 static const struct command lease_grant = {
     .name = "grant",
     .usage = "<ttl>",
@@ -245,6 +250,7 @@ static const struct command lease_keep_alive = {.name = "keep-alive",
                                                 .examples = "lease keep-alive 694d77aa9e38260f --once",
                                                 .flags = keep_alive_flags,
                                                 .run = run_keep_alive,
+                                                .refine = refine_keep_alive,
                                                 .takes = {WORD_LEASE},
                                                 .properties = COMMAND_ENDLESS};
 

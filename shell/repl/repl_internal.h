@@ -49,6 +49,7 @@ struct repl {
     struct shell *shell;
     const struct repl_frontend *frontend;
     struct repl_line line;        /* that repl_enter runs; otherwise zeros */
+    bool has_logged;              /* the frontend has got a statement of that line */
     struct buf route;             /* that the client has */
     struct repl_connection first; /* once the session has left it; before that, flags.values is NULL */
     _Atomic(pid_t) filter_group;  /* the processes of the innermost filter; 0: none */

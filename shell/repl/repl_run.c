@@ -9,6 +9,7 @@
 #include "shell/base/text_file.h"
 #include "shell/commands/commands.h"
 #include "shell/commands/txn_grammar.h"
+#include "shell/repl/repl_bash.h"
 #include "shell/transfer/dry_run.h"
 #include "shell/transfer/undo_journal.h"
 
@@ -36,6 +37,8 @@ struct run {
 
 static const char *const paste_name = "the paste";
 static const char *const too_deep = "files are nested too deeply";
+static const char *const links[] = {
+    [LINE_ALWAYS] = "; ", [LINE_AFTER_SUCCESS] = " && ", [LINE_AFTER_FAILURE] = " || "};
 
 /* ---- Reading ---- */
 
@@ -394,6 +397,22 @@ bool repl_wants_editor(const struct line_statement *statement, struct arena *are
            flag_bool(&line.flags, "edit");
 }
 
+/* Leaves out what only repeats the line, what comes from a file, and what is not really done. */
+static void log_statement(struct repl *repl, const struct line_statement *statement, struct bytes input)
+{
+    const struct repl_frontend *frontend = repl->frontend;
+    if (frontend->log_statement == NULL || repl->repeats || repl->depth > 0 || repl->shell->dry_run != NULL)
+        return;
+
+    struct buf text = {0};
+    if (repl->has_logged) buf_append_string(&text, links[statement->link]);
+    if (repl_bash_append(&text, repl->shell, statement, input)) {
+        frontend->log_statement(frontend->context, buf_bytes(&text));
+        repl->has_logged = true;
+    }
+    buf_deinit(&text);
+}
+
 static int run_expanded(struct run *run, struct line_statement *statement, struct bytes answers,
                         struct buf *input, struct arena *arena)
 {
@@ -413,6 +432,7 @@ static int run_expanded(struct run *run, struct line_statement *statement, struc
 
     int status = SHELL_OK;
     const char *title = repl->line.title;
+    log_statement(repl, statement, title != NULL ? answers : buf_bytes(input));
     if (title == NULL && repl->frontend->take_over != NULL &&
         repl->frontend->take_over(repl->frontend->context, statement, &status))
         return status;
@@ -457,6 +477,8 @@ static int run_on_cluster(struct run *run, struct line_statement *statement, str
         return status;
     }
     if (session_effect.needs_session) status = repl_follow_route(repl);
+    /* A command forgets an interrupt that has come before it, such as during the login. */
+    if (status == SHELL_OK && repl_was_interrupted(repl)) status = ENDED_BY_INTERRUPT;
     if (status == SHELL_OK) status = run_expanded(run, statement, answers, input, arena);
     if (status == SHELL_OK && session_effect.context != NULL) {
         repl->next_context = arena_strdup(repl->arena, session_effect.context);
@@ -518,8 +540,6 @@ int repl_run_generated(struct repl *repl, const struct repl_line *line)
 /* Saves a line's statements for \watch to repeat, unless they are all backslash commands. */
 static void keep_for_watch(struct repl *repl, const struct script *script, size_t first)
 {
-    static const char *const links[] = {
-        [LINE_ALWAYS] = "; ", [LINE_AFTER_SUCCESS] = " && ", [LINE_AFTER_FAILURE] = " || "};
     size_t end = first;
     bool has_command = false;
     for (; end < script->count && (end == first || !script->statements[end].begins_line); end++) {
@@ -690,4 +710,69 @@ int repl_source(struct repl *repl, const struct repl_file *file)
                      : repl_refuse(repl, &script, run.name);
     arena_free(arena);
     return status;
+}
+
+/* ---- Running a line in another session ---- */
+
+/* What a line is like. That of several statements is the highest of theirs. */
+enum line_nature { NATURE_READS, NATURE_TAKES_LONG, NATURE_NEEDS_SESSION };
+
+static enum line_nature nature_of_command(const struct words *words, struct arena *arena)
+{
+    struct invocation line;
+    if (script_is_own(words) || !command_parse(words, arena, &line)) return NATURE_NEEDS_SESSION;
+    unsigned properties = invocation_traits(&line).properties;
+    if ((properties & (COMMAND_CHANGES_CLUSTER | COMMAND_NEEDS_TERMINAL)) != 0) return NATURE_NEEDS_SESSION;
+    if ((properties & (COMMAND_ENDLESS | COMMAND_TAKES_LONG)) != 0) return NATURE_TAKES_LONG;
+    return (properties & COMMAND_ONLY_READS) != 0 ? NATURE_READS : NATURE_NEEDS_SESSION;
+}
+
+/* `last_line` is what a \watch at the start of the text repeats; NULL: nothing. */
+static enum line_nature nature_of_text(const char *text, const char *last_line, struct arena *arena)
+{
+    struct script script;
+    if (repl_parse_ahead(text, arena, &script) != LINE_COMPLETE) return NATURE_NEEDS_SESSION;
+
+    enum line_nature highest = NATURE_READS;
+    for (size_t i = 0; i < script.count; i++) {
+        const struct line_statement *statement = &script.statements[i].line;
+        enum line_nature nature = NATURE_TAKES_LONG;
+        if (statement->variable != NULL)
+            nature = NATURE_NEEDS_SESSION;
+        else if (!is_named(statement, "\\watch"))
+            nature = nature_of_command(&statement->words, arena);
+        else if (i == 0 && last_line != NULL &&
+                 nature_of_text(last_line, NULL, arena) == NATURE_NEEDS_SESSION)
+            nature = NATURE_NEEDS_SESSION;
+        if (nature > highest) highest = nature;
+    }
+    return highest;
+}
+
+bool repl_may_run_apart(struct repl *repl, const struct repl_line *line)
+{
+    struct arena *arena = arena_new();
+    struct words words;
+    enum line_nature nature = NATURE_NEEDS_SESSION;
+    if (line->title == NULL)
+        nature = nature_of_text(line->text, buf_string(&repl->last_line), arena);
+    else if (txn_split_words(bytes_from_string(line->text), arena, &words) && words.count > 0)
+        nature = nature_of_command(&words, arena);
+    arena_free(arena);
+    return nature == NATURE_TAKES_LONG && !repl->is_dry;
+}
+
+void repl_hand_over(struct repl *from, struct repl *to, const struct repl_line *line)
+{
+    variables_copy(&to->variables, &from->variables);
+    buf_append_bytes(&to->last_line, buf_bytes(&from->last_line));
+    to->timing = from->timing;
+    to->expanded = from->expanded;
+
+    /* A later \watch repeats this line, wherever it has run. */
+    struct arena *arena = arena_new();
+    struct script script;
+    if (line->title == NULL && repl_parse_ahead(line->text, arena, &script) == LINE_COMPLETE)
+        keep_for_watch(from, &script, 0);
+    arena_free(arena);
 }

@@ -3,7 +3,8 @@
  * It runs lines in the shell's language, and holds the state between them: cluster, login, variables, settings and
  * the undo journal. It uses neither readline nor curses, and reaches the user through the callbacks of a frontend.
  *
- * A process has one session at a time, used by one thread at a time. Results are exit codes. */
+ * A session is used by one thread at a time. A frontend with `write` may have several, so that a line that takes long
+ * runs beside others (repl_may_run_apart). Results are exit codes. */
 #ifndef SHELL_REPL_REPL_SESSION_H
 #define SHELL_REPL_REPL_SESSION_H
 
@@ -24,6 +25,9 @@ struct repl_frontend {
     /* These get what shell_streams.progress and shell_streams.steps get. */
     void (*show_progress)(void *context, struct bytes line);
     void (*show_steps)(void *context, const struct shell_steps *steps);
+
+    /* Gets each statement before it runs, in the words of bash (repl_bash.h). Put together, the texts are one line. */
+    void (*log_statement)(void *context, struct bytes text);
 
     /* These interact with the user; struct shell_streams documents them. */
     bool (*confirm)(void *context, const char *question);
@@ -65,6 +69,12 @@ struct repl_outcome {
 };
 
 struct repl_outcome repl_enter(struct repl *repl, const struct repl_line *line);
+
+/* Whether the line may take long, and changes nothing that the session holds: no variable, setting or connection, and
+ * no key for the undo journal. Another session with the same connection can then run it. */
+bool repl_may_run_apart(struct repl *repl, const struct repl_line *line);
+/* Gives the variables and settings of `from` to a new session, which is going to run this line in its place. */
+void repl_hand_over(struct repl *from, struct repl *to, const struct repl_line *line);
 
 /* Stops the running line, and later ones until repl_forget_interrupt. Safe in any thread or signal handler. */
 void repl_interrupt(struct repl *repl);

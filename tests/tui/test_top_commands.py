@@ -54,6 +54,8 @@ def test_an_endless_command_streams_until_it_is_stopped(top, server):
     wait_for("the watch exists", lambda: server.metric("etcd_debugging_mvcc_watcher_total") == 1)
     server.client.put(b"/w/1", b"seen")
     top.wait("PUT", "/w/1", "seen")
+    top.send("\x03").wait("(stopped)")
+    top.send("q", ":put /w/2 x; \\watch 1h", ENTER).wait("(Ctrl-C to stop)")  # it needs the session's undo journal
     top.send(":get /w/1", ENTER).wait("a command is still running")
     top.send("\x03").wait("(stopped)")
     top.send("q").wait("findings")

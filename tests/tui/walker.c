@@ -154,9 +154,15 @@ static void note_redraw(void)
     note(NULL);
 }
 
-static void note_command(void *context, const struct app_job *job, size_t columns)
+static void note_stop(void *context, const struct run *run)
 {
-    (void)job, (void)columns;
+    (void)run;
+    note(context);
+}
+
+static void note_command(void *context, struct run *run, size_t columns)
+{
+    (void)run, (void)columns;
     note(context);
 }
 
@@ -174,11 +180,12 @@ static void note_feed(void *context, struct feed *feed)
 static void cut_edges(void)
 {
     struct app_edges *edges = &app->edges;
-    edges->quit = edges->stop_command = edges->terminal = edges->reload = edges->keep_settings = note;
+    edges->quit = edges->terminal = edges->reload = edges->keep_settings = note;
     edges->pause = note_flag;
     edges->copy = note_text;
     edges->redraw = note_redraw;
     edges->command = note_command;
+    edges->stop_command = note_stop;
     edges->go_back = note_time;
     edges->follow = edges->drop = note_feed;
     app->feeds = (struct feed_source){NULL, note_feed, note_feed};
@@ -524,7 +531,7 @@ static bool has_verdict(const void *context)
 static bool command_has_ended(const void *context)
 {
     (void)context;
-    return view_pager_text(app_view(app, &view_pager)).size > 0;
+    return app->runs.items[0]->state == RUN_DONE && app->runs.items[0]->output.size > 0;
 }
 
 static void walk(void)

@@ -30,16 +30,18 @@ static struct bench {
     struct app *app;
     struct canvas canvas;
     int width, height;
-    bool is_running, has_asked; /* has_asked: the key that is being handled answers a question */
+    struct run *run; /* that is active; or NULL */
+    bool has_asked;  /* has_asked: the key that is being handled answers a question */
     size_t deletions;
 } bench;
 
-static void on_command(void *context, const struct app_job *job, size_t columns)
+static void on_command(void *context, struct run *run, size_t columns)
 {
+    const struct app_job *job = &run->job;
     struct bytes input = job->input;
     (void)context;
-    assert_false(bench.is_running);
-    bench.is_running = true;
+    assert_null(bench.run);
+    bench.run = run;
     /* Commands for programs ask nothing, so the app must have. */
     if (columns > 0 || input.size == 0 || memmem(input.data, input.size, "\ndel ", 5) == NULL) return;
     assert_string_equal(job->line, "txn");
@@ -50,6 +52,18 @@ static void on_command(void *context, const struct app_job *job, size_t columns)
 static void ignore(void *context)
 {
     (void)context;
+}
+
+static void ignore_stop(void *context, const struct run *run)
+{
+    (void)context;
+    assert_ptr_equal(run, bench.run);
+}
+
+static void ignore_answer(void *context, const struct run *run, bool yes)
+{
+    (void)yes;
+    ignore_stop(context, run);
 }
 
 static void ignore_flag(void *context, bool flag)
@@ -79,9 +93,10 @@ static bool has_no_file(const char *path)
     return false;
 }
 
-static void ignore_secret(void *context, struct bytes secret)
+static void ignore_secret(void *context, const struct run *run, struct bytes secret)
 {
-    (void)context, (void)secret;
+    (void)secret;
+    ignore_stop(context, run);
 }
 
 static void ignore_interval(void *context, int64_t interval)
@@ -137,8 +152,8 @@ static void begin(bool is_ascii, bool read_only)
                                            .file_exists = has_no_file,
                                            .redraw = ignore_redraw,
                                            .command = on_command,
-                                           .stop_command = ignore,
-                                           .answer_command = ignore_flag,
+                                           .stop_command = ignore_stop,
+                                           .answer_command = ignore_answer,
                                            .give_command = ignore_secret,
                                            .terminal = ignore,
                                            .follow = ignore_stream,
@@ -210,17 +225,25 @@ static uint32_t any_key(void)
 /* The running command says something, asks or ends, whatever the user is doing. */
 static void go_on_with_command(void)
 {
-    int step = between(0, 5);
-    if (step == 0) app_command_output(bench.app, BYTES_LITERAL("+ a\n- b\n"));
+    static const char *const titles[] = {"one", "two", "three", "four", "five", "six", "seven", "eight"};
+    static int64_t now;
+    struct run *run = bench.run;
+    int step = between(-2, 5);
+    app_time_runs(bench.app, now += SECOND, SECOND);
+    if (step == -1)
+        run_set_steps(run, &(struct shell_steps){titles, COUNT(titles), rng_below(&rng, COUNT(titles)),
+                                                 "do this on its host, and then that:", "A=1\nB=名\n"});
+    if (step == 0) app_run_prints(bench.app, run, BYTES_LITERAL("+ a\n- b\n"));
     enum mode before = bench.app->mode;
-    if (step == 1) app_command_asks(bench.app, "Sure?");
+    if (step == 1) app_run_asks(bench.app, run, "Sure?");
     assert_true(before == MODE_VIEW ||
                 bench.app->mode == before); /* it takes no keys that are meant for a prompt */
     if (step < 2) return;
-    bench.is_running = false;
-    app_command_ended(bench.app, (struct app_outcome){.status = step == 2,
-                                                      .comparisons_failed = step == 3,
-                                                      .can_undo = step == 4});
+    bench.run = NULL;
+    app_run_ends(bench.app, run,
+                 (struct app_outcome){.status = step == 2,
+                                      .comparisons_failed = step == 3,
+                                      .can_undo = step == 4});
 }
 
 static void check_frame(void)
@@ -248,7 +271,7 @@ static void no_keys_delete_without_a_question_or_leave_no_way_out(void **state)
         bench.height = round % 3 == 0 ? between(1, 24) : between(24, 30);
         for (int i = 0; i < KEYS; i++) {
             press(any_key());
-            if (bench.is_running) go_on_with_command();
+            if (bench.run != NULL) go_on_with_command();
             draw();
             check_frame();
         }

@@ -263,6 +263,7 @@ static void commands_that_read_from_a_terminal_get_one(void **state)
                  {"txn", APP_FORM},
                  {"txn -i", APP_FORM},
                  {"lock name", APP_HERE},
+                 {"lock name program", APP_TERMINAL},
                  {"elect name value", APP_HERE},
                  {"user add bob", APP_HERE},
                  {"user add bob --interactive=false", APP_HERE},
@@ -633,7 +634,8 @@ static void every_view_draws_at_any_size_and_changes_nothing(void **state)
 
 /* Words that mean the same action in different views. */
 static const char *const synonyms[][8] = {
-    {"delete", "revoke", "disconnect", "remove", "disarm", "end", NULL}, /* removes the selected item */
+    {"delete", "revoke", "disconnect", "remove", "disarm", "end", "stop",
+     NULL}, /* removes the selected item */
     {"start", "first", NULL},
     {"end", "last", NULL},
     {"open", "page", "member", "client", "key", "next", "down", NULL}, /* Enter: opens the selected item */

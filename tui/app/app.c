@@ -185,7 +185,7 @@ static void deinit(struct app *app)
     canvas_deinit(&app->before);
     free(app->filter_before);
     free(app->sought);
-    arena_free(app->run.arena);
+    run_log_deinit(&app->runs);
     arena_free(app->form.arena);
     arena_free(app->menu.arena);
     buf_deinit(&app->completion.before);
@@ -229,6 +229,8 @@ void app_renew(struct app *app, const struct model *model, bool read_only)
     if (app->mode == MODE_PROMPT && !app->prompt.is_hidden)
         buf_append_bytes(&typed, buf_bytes(&app->prompt.text));
 
+    if (app->asking_run != NULL) app_decline_run(app);
+
     /* What is not named here does not survive. */
     struct app kept = {.model = model,
                        .present = model,
@@ -239,17 +241,16 @@ void app_renew(struct app *app, const struct model *model, bool read_only)
                        .glyphs = app->glyphs,
                        .read_only = read_only,
                        .commands = app->commands,
-                       .run = app->run,
+                       .runs = app->runs,
                        .is_dry = app->is_dry,
                        .width = app->width,
                        .height = app->height};
     kept.views[view_pager_index] = app->views[view_pager_index];
-    kept.run.view = NULL;
-    kept.run.job.then = NULL;
+    for (size_t i = 0; i < kept.runs.count; i++) kept.runs.items[i]->view = NULL;
 
     app->views[view_pager_index] = NULL;
     app->commands = (struct prompt_history){0};
-    app->run.arena = NULL;
+    app->runs.count = 0;
     deinit(app);
     *app = kept;
 
@@ -266,7 +267,6 @@ void app_tick(struct app *app)
 {
     if (app->message_severity == MODEL_NOTE && app->message_age >= NOTE_TIME) app->message[0] = 0;
     app->message_age += app->present->interval;
-    app->run.is_slow = app->run.is_running;
     app->refreshed = true;
     double seconds = (double)(app->present->now - app->ticked) / 1e9;
     for (size_t i = 0; i < app->streams.count && app->ticked != 0; i++)

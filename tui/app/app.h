@@ -15,6 +15,8 @@ struct app_job;
 struct contexts;
 struct endpoint_hashes;
 struct recorder_data;
+struct run;
+struct run_log;
 struct timeline;
 
 /* Where a command line runs: commands that read from a terminal get one, a transaction gets its form, and a
@@ -44,13 +46,13 @@ struct app_edges {
     void (*redraw)(void);
     bool (*file_exists)(const char *path);
     bool has_editor; /* the user has named one */
-    /* Runs a command; the job has a title. Its output arrives through app_command_output, formatted for people
-     * in so many columns or, if 0, for programs. */
-    void (*command)(void *context, const struct app_job *job, size_t columns);
-    void (*stop_command)(void *context);
-    void (*answer_command)(void *context, bool yes);        /* answers app_command_asks */
-    void (*give_command)(void *context, struct bytes text); /* answers a question for a secret or value */
-    void (*terminal)(void *context);                        /* lends it to etcdctl's interactive shell */
+    /* Starts a command (run.h). Its output arrives through app_run_prints, formatted for people in so many columns or,
+     * if 0, for programs. The next three are called only for a run that is active. */
+    void (*command)(void *context, struct run *run, size_t columns);
+    void (*stop_command)(void *context, const struct run *run);
+    void (*answer_command)(void *context, const struct run *run, bool yes);        /* answers app_run_asks */
+    void (*give_command)(void *context, const struct run *run, struct bytes text); /* a secret or value */
+    void (*terminal)(void *context); /* lends it to etcdctl's interactive shell */
     /* See contexts_read. NULL: the cluster cannot be changed. */
     struct error *(*read_contexts)(struct contexts *contexts, struct arena *arena);
     /* The source of all feeds. */
@@ -136,7 +138,7 @@ struct app_identity {
 };
 
 void app_set_identity(struct app *app, struct app_identity identity);
-/* For another cluster or user: makes all views anew, and frees the streams. Only the running command with its page and
+/* For another cluster or user: makes all views anew, and frees the streams. Only the commands with their page and
  * the history of the command line stay. The old model must still exist. */
 void app_renew(struct app *app, const struct model *model, bool read_only);
 void app_handle(struct app *app, const struct input *input);
@@ -154,13 +156,16 @@ void app_set_place(struct app *app, const char *place, bool is_paused);
 bool app_show_past(struct app *app, const struct model *model);
 bool app_next_request(struct app *app, struct key_request *request);
 void app_answer(struct app *app, const struct key_answer *answer);
-void app_command_output(struct app *app, struct bytes text);
-void app_command_asks(struct app *app, const char *question);
-void app_command_asks_secret(struct app *app, const char *prompt);
-void app_command_asks_value(struct app *app, const char *prompt, struct bytes text);
+/* What a running command does. */
+void app_run_prints(struct app *app, struct run *run, struct bytes text);
+void app_run_asks(struct app *app, struct run *run, const char *question);
+void app_run_asks_secret(struct app *app, struct run *run, const char *prompt);
+void app_run_asks_value(struct app *app, struct run *run, const char *prompt, struct bytes text);
+void app_run_ends(struct app *app, struct run *run, struct app_outcome outcome);
+/* Tells the running commands the time. Returns when they need it again, on the clock of `now`; 0: never. */
+int64_t app_time_runs(struct app *app, int64_t now, int64_t wall);
 /* Carries out `watch`, \watches or \unwatch with streams. Returns false after showing the reason. */
 bool app_command_watches(struct app *app, const struct words *words);
-void app_command_ended(struct app *app, struct app_outcome outcome);
 
 /* ---- For views ---- */
 
@@ -208,9 +213,20 @@ void app_switch(struct app *app, const struct view_type *type);
 struct place app_place(const struct app *app);
 /* Does what this key does in the visible view. */
 void app_press(struct app *app, uint32_t key);
-/* Runs an etcdctl command line: as a job if it writes, else on a page. */
+/* Runs an etcdctl command line: as a job if it writes, else on a page. A command that may take long runs beside the
+ * others (runner.h), and a panel shows it. */
 void app_command(struct app *app, const char *line);
 bool app_run(struct app *app, const struct app_job *job); /* false: it was refused, with a message */
+/* For app_job.then: adds to the output of the command that has ended. */
+void app_command_output(struct app *app, struct bytes text);
+/* The commands that are running, and those that have run. */
+const struct run_log *app_runs(const struct app *app);
+/* The run that Ctrl-C means: that of the visible page, or else the newest active one; or NULL. */
+struct run *app_foremost_run(const struct app *app);
+/* Does nothing if the run has ended. Accepts NULL. */
+void app_stop_run(struct app *app, struct run *run);
+/* Opens a page with the run's output. */
+void app_show_run(struct app *app, struct run *run);
 /* Adds a line to those that Up recalls on the command line, unless it may hold a password. */
 void app_remember_command(struct app *app, const char *line);
 /* Opens the command line with this text in it. */
@@ -234,7 +250,6 @@ bool app_succeeds(struct app *app, enum model_severity severity, struct error *e
 /* Copies the text to the terminal's clipboard and says "copied" and what follows here, or why it did not. */
 void app_copy(struct app *app, struct bytes text, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
-void app_stop_command(struct app *app);
 /* Stores a setting for the next run. NULL restores the default. */
 void app_remember(struct app *app, const char *name, const char *value);
 /* Asks for the fields, one after the other. `done` gets an answer for each, and is not called if the user cancels. */

@@ -1,7 +1,9 @@
-/* Runs etcdctl commands for the app, one at a time. A command that only reads shows its output in the pager. Any other
- * runs as a job (app.h), whose result appears in the status line. */
+/* Runs etcdctl commands for the app, and keeps them in its log (run.h). A command that only reads shows its output in the
+ * pager. Any other runs as a job (app.h), whose result appears in the status line. While either takes long, it has a
+ * panel. */
 #include "tui/app/app_internal.h"
 
+#include "base/duration.h"
 #include "base/text.h"
 #include "shell/base/shell.h"
 #include "shell/present/value_text.h"
@@ -11,6 +13,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+/* A command that ends within this time gets no panel. */
+#define MOMENT (300 * MILLISECOND)
+
 enum { RESULT_LINES = 3 }; /* a job's result with more lines is shown in the pager */
 
 static struct view *pager_of(struct app *app)
@@ -18,49 +23,166 @@ static struct view *pager_of(struct app *app)
     return app_view(app, &view_pager);
 }
 
-/* ---- Starting ---- */
+/* ---- Which run is meant ---- */
 
-static void clear_page(struct app *app)
+const struct run_log *app_runs(const struct app *app)
 {
-    view_pager_start(pager_of(app), arena_printf(app->run.arena, ":%s", app->run.job.title), true);
-    if (!app->run.job.has_page) view_pager_show_changes(pager_of(app), (size_t)app->width - 1);
+    return &app->runs;
 }
 
-static const char *copy_or_null(struct arena *arena, const char *text)
+/* The run whose page is visible; or NULL. */
+static struct run *paged_run(const struct app *app)
 {
-    return text == NULL ? NULL : arena_strdup(arena, text);
+    return app_shows(app, &view_pager) ? run_log_find(&app->runs, view_pager_run(app_current(app))) : NULL;
+}
+
+const struct run *app_blocking_run(const struct app *app)
+{
+    for (size_t i = 0; i < app->runs.count; i++)
+        if (app->runs.items[i]->state == RUN_ACTIVE && !app->runs.items[i]->is_apart)
+            return app->runs.items[i];
+    return NULL;
+}
+
+static struct run *foremost_run(const struct app *app, bool must_be_slow)
+{
+    struct run *paged = paged_run(app), *newest = NULL;
+    for (size_t i = 0; i < app->runs.count; i++) {
+        struct run *run = app->runs.items[i];
+        if (run->state != RUN_ACTIVE || (must_be_slow && !run->is_slow)) continue;
+        if (run == paged) return run;
+        newest = run;
+    }
+    return newest;
+}
+
+struct run *app_foremost_run(const struct app *app)
+{
+    return foremost_run(app, false);
+}
+
+/* ---- The page and the panel ---- */
+
+/* Opens the pager on the run's output from this offset on. */
+static void open_page(struct app *app, struct run *run, size_t from)
+{
+    struct view *pager = pager_of(app);
+    view_pager_start(pager, app_format(app, ":%s", run->job.title), true);
+    view_pager_set_run(pager, run->number);
+    if (!run->job.has_page) view_pager_wrap(pager, (size_t)app->width - 1, run->steps.count == 0);
+    if (from < run->output.size) view_pager_append(pager, bytes_skip(buf_bytes(&run->output), from));
+    app_open(app, &view_pager);
+}
+
+void app_show_run(struct app *app, struct run *run)
+{
+    run->owns_page = false;
+    open_page(app, run, 0);
+}
+
+/* The run of the panel, or else the one that has ended last; or NULL. */
+static struct run *latest_run(const struct app *app)
+{
+    struct run *run = foremost_run(app, true);
+    return run != NULL ? run : run_log_find(&app->runs, app->ended_run);
+}
+
+const char *app_why_no_output(const struct view *view)
+{
+    const struct run *run = latest_run(view->app);
+    if (run == NULL) return "no command has run yet";
+    return run == paged_run(view->app) ? "it is on the screen" : NULL;
+}
+
+void app_show_output(struct view *view, struct app *app)
+{
+    (void)view;
+    app_show_run(app, latest_run(app));
+}
+
+const char *app_why_no_settings(const struct view *view)
+{
+    const struct run *run = foremost_run(view->app, true);
+    return run != NULL && run->steps.settings != NULL ? NULL : "no running command shows any";
+}
+
+void app_copy_settings(struct view *view, struct app *app)
+{
+    (void)view;
+    app_copy(app, bytes_from_string(foremost_run(app, true)->steps.settings), "the settings");
+}
+
+struct run_panel app_run_panel(const struct app *app)
+{
+    const struct run *run = foremost_run(app, true);
+    return (struct run_panel){.log = &app->runs,
+                              .run = run,
+                              .is_on_page = run == paged_run(app) || app_shows(app, &view_commands),
+                              .glyphs = app->glyphs,
+                              .width = app->width,
+                              .height_most = app->height / 2};
+}
+
+int app_panel_rows(const struct app *app)
+{
+    const struct run_panel panel = app_run_panel(app);
+    return run_panel_height(&panel);
+}
+
+int64_t app_time_runs(struct app *app, int64_t now, int64_t wall)
+{
+    int64_t next = 0;
+    for (size_t i = 0; i < app->runs.count; i++) {
+        struct run *run = app->runs.items[i];
+        if (run->state != RUN_ACTIVE) continue;
+        if (run->started == 0) {
+            run->started = now;
+            run->wall = wall;
+        }
+        run->elapsed = now - run->started;
+        if (run == app->asking_run) continue;
+
+        if (run->slow_at == 0) run->slow_at = now + MOMENT;
+        run->is_slow = now >= run->slow_at;
+        int64_t due = run->is_slow ? now + SECOND - run->elapsed % SECOND : run->slow_at;
+        if (next == 0 || due < next) next = due;
+    }
+    return next;
+}
+
+/* ---- Starting and stopping ---- */
+
+static bool may_start(struct app *app)
+{
+    const struct run *blocking = app_blocking_run(app);
+    if (app_refuses_in_past(app, "a command")) return false;
+    if (blocking != NULL) {
+        app_message(app, MODEL_WARNING, "a command is still running: Ctrl-C stops it");
+        return false;
+    }
+    if (run_log_count_active(&app->runs) < RUNS_ACTIVE_MAX) return true;
+
+    app_message(app, MODEL_WARNING, "%d commands are running, which is the limit: stop one in :commands",
+                RUNS_ACTIVE_MAX);
+    return false;
 }
 
 bool app_run(struct app *app, const struct app_job *job)
 {
-    struct run *run = &app->run;
-    if (app_refuses_in_past(app, "a command")) return false;
-    if (run->is_running) {
-        app_message(app, MODEL_WARNING, "a command is still running: Ctrl-C stops it");
-        return false;
-    }
-    if (!job->has_page && app_shows(app, &view_pager)) app_leave(app); /* the job overwrites the pager */
+    if (!may_start(app)) return false;
+    /* The page of an earlier command would look like the result of this one. */
+    if (!job->has_page && app_shows(app, &view_pager)) app_leave(app);
 
-    struct arena *arena = arena_new();
-    const struct app_job copy = {.line = copy_or_null(arena, job->line),
-                                 .title = copy_or_null(arena, job->title != NULL ? job->title
-                                                              : job->is_typed
-                                                                  ? repl_without_secret(job->line, arena)
-                                                                  : job->line),
-                                 .is_typed = job->is_typed,
-                                 .has_page = job->has_page,
-                                 .input = arena_copy(arena, job->input),
-                                 .done = copy_or_null(arena, job->done),
-                                 .conflict = copy_or_null(arena, job->conflict),
-                                 .retry = copy_or_null(arena, job->retry),
-                                 .then = job->then};
-    arena_free(run->arena);
-    *run = (struct run){copy, arena, app_current(app), .is_running = true};
+    struct app_job titled = *job;
+    if (job->title == NULL)
+        titled.title = job->is_typed ? repl_without_secret(job->line, app->scratch) : job->line;
+    struct run *run = run_log_add(&app->runs, &titled);
+    run->view = app_current(app);
+    run->owns_page = job->has_page;
+    if (run->owns_page) open_page(app, run, 0);
 
-    clear_page(app);
-    if (copy.has_page) app_open(app, &view_pager);
     /* The pager's text begins in the second column. */
-    app->edges.command(app->edges.context, &copy, job->is_for_programs ? 0 : (size_t)app->width - 1);
+    app->edges.command(app->edges.context, run, job->is_for_programs ? 0 : (size_t)app->width - 1);
     return true;
 }
 
@@ -69,11 +191,16 @@ void app_command(struct app *app, const char *line)
     app_run(app, &(struct app_job){.line = line, .has_page = !runner_writes(line)});
 }
 
-void app_stop_command(struct app *app)
+static void end_early(struct app *app, struct run *run, enum run_state state)
 {
-    if (!app->run.is_running) return;
-    app->run.is_stopped = true;
-    app->edges.stop_command(app->edges.context);
+    if (run == NULL || run->state != RUN_ACTIVE) return;
+    run->ends_as = state;
+    app->edges.stop_command(app->edges.context, run);
+}
+
+void app_stop_run(struct app *app, struct run *run)
+{
+    end_early(app, run, RUN_STOPPED);
 }
 
 void app_remember_command(struct app *app, const char *line)
@@ -197,45 +324,67 @@ void app_enter_line(struct app *app, const char *line)
         open_form(app, line);
 }
 
-/* ---- Output and questions of the running command ---- */
+/* ---- Output and questions of a running command ---- */
+
+void app_run_prints(struct app *app, struct run *run, struct bytes text)
+{
+    run_add_output(run, text);
+    if (view_pager_run(pager_of(app)) == run->number) view_pager_append(pager_of(app), text);
+}
 
 void app_command_output(struct app *app, struct bytes text)
 {
-    view_pager_append(pager_of(app), text);
+    struct run *run = run_log_find(&app->runs, app->ended_run);
+    if (run != NULL) app_run_prints(app, run, text);
 }
 
 /* Whether the command may ask a question now. If another prompt or menu is open, the command is stopped instead, so
  * that keys typed for that prompt cannot answer it by accident. */
-static bool may_ask(struct app *app)
+static bool begin_question(struct app *app, struct run *run)
 {
-    if (app->mode == MODE_VIEW) return true;
-    app->run.is_declined = true;
-    app->edges.stop_command(app->edges.context);
-    return false;
+    if (app->mode != MODE_VIEW) {
+        end_early(app, run, RUN_DECLINED);
+        return false;
+    }
+    app->asking_run = run;
+    run->is_slow = false;
+    run->slow_at = 0;
+    return true;
 }
 
-/* Opens the pager on the command's output so far, because the command's question refers to that output. */
-static void borrow_page(struct app *app)
+/* Opens the pager on what the command has printed since its last question, because this one refers to it. */
+static void borrow_page(struct app *app, struct run *run)
 {
-    struct run *run = &app->run;
-    run->borrows_page = !run->job.has_page && view_pager_text(pager_of(app)).size > 0;
-    if (run->borrows_page) app_open(app, &view_pager);
+    run->borrows_page = paged_run(app) != run && run->output.size > run->answered_at;
+    if (run->borrows_page) open_page(app, run, run->answered_at);
+    if (paged_run(app) == run) view_pager_set_asking(pager_of(app), true);
 }
 
-void app_command_asks(struct app *app, const char *question)
+/* Returns the run that has asked. */
+static struct run *end_question(struct app *app)
 {
-    if (!may_ask(app)) return;
-    borrow_page(app);
+    struct run *run = app->asking_run;
+    app->asking_run = NULL;
+    view_pager_set_asking(pager_of(app), false);
+    if (run->borrows_page && paged_run(app) == run) app_leave(app);
+    run->borrows_page = false;
+    if (!run->job.has_page) run->answered_at = run->output.size;
+    return run;
+}
+
+void app_run_asks(struct app *app, struct run *run, const char *question)
+{
+    if (!begin_question(app, run)) return;
+    borrow_page(app, run);
     snprintf(app->question, sizeof(app->question), "%s", question);
-    view_pager_set_asking(pager_of(app), true);
     app->question_is_command = true;
     app->message[0] = 0;
     app->mode = MODE_QUESTION;
 }
 
-void app_command_asks_secret(struct app *app, const char *prompt)
+void app_run_asks_secret(struct app *app, struct run *run, const char *prompt)
 {
-    if (!may_ask(app)) return;
+    if (!begin_question(app, run)) return;
     app_start_prompt(app, USE_SECRET, prompt, BYTES_EMPTY);
     app->prompt.is_hidden = true;
 }
@@ -245,16 +394,14 @@ static void give_value(struct view *view, struct app *app, const char *const *an
     struct buf value = {0};
     (void)view;
     value_parse_line(bytes_from_string(answers[0]), &value);
-    app_command_answered(app, true);
-    app->edges.give_command(app->edges.context, buf_bytes(&value));
+    app_give_run(app, buf_bytes(&value));
     buf_deinit(&value);
 }
 
-void app_command_asks_value(struct app *app, const char *prompt, struct bytes text)
+void app_run_asks_value(struct app *app, struct run *run, const char *prompt, struct bytes text)
 {
-    if (!may_ask(app)) return;
-    borrow_page(app);
-    view_pager_set_asking(pager_of(app), true);
+    if (!begin_question(app, run)) return;
+    borrow_page(app, run);
 
     const struct app_field field = {
         .label = prompt,
@@ -267,35 +414,39 @@ void app_command_asks_value(struct app *app, const char *prompt, struct bytes te
     app->form.is_for_command = true;
 }
 
-static void return_page(struct app *app)
+void app_answer_run(struct app *app, bool yes)
 {
-    if (app->run.borrows_page && app_shows(app, &view_pager)) app_leave(app);
-    app->run.borrows_page = false;
+    struct run *run = end_question(app);
+    run->ends_as = yes ? RUN_ACTIVE : RUN_DECLINED;
+    app->edges.answer_command(app->edges.context, run, yes);
 }
 
-void app_command_answered(struct app *app, bool goes_on)
+void app_give_run(struct app *app, struct bytes text)
 {
-    app->run.is_declined = !goes_on;
-    view_pager_set_asking(pager_of(app), false);
-    return_page(app);
-    if (!app->run.job.has_page) clear_page(app);
+    struct run *run = end_question(app);
+    run->ends_as = RUN_ACTIVE;
+    app->edges.give_command(app->edges.context, run, text);
+}
+
+void app_decline_run(struct app *app)
+{
+    end_early(app, end_question(app), RUN_DECLINED);
 }
 
 /* ---- Showing the result ---- */
 
-static void end_page(struct app *app, const struct app_outcome *outcome)
+static void end_page(struct app *app, struct run *run, const struct app_outcome *outcome)
 {
-    struct buf text = {0};
-    if (app->run.is_declined)
-        buf_append_string(&text, "(not done)\n");
-    else if (app->run.is_stopped)
-        buf_append_string(&text, "(stopped)\n");
+    const char *ending = "";
+    if (run->ends_as == RUN_DECLINED)
+        ending = "(not done)\n";
+    else if (run->ends_as == RUN_STOPPED)
+        ending = "(stopped)\n";
     else if (outcome->status != SHELL_OK)
-        buf_printf(&text, "(exit status %d)\n", outcome->status);
+        ending = app_format(app, "(exit status %d)\n", outcome->status);
     else if (outcome->output.size == 0)
-        buf_append_string(&text, "(no output)\n");
-    view_pager_append(pager_of(app), buf_bytes(&text));
-    buf_deinit(&text);
+        ending = "(no output)\n";
+    app_run_prints(app, run, bytes_from_string(ending));
 }
 
 /* Joins the non-empty lines into one. Returns false if the text is too long for the status line. */
@@ -311,21 +462,37 @@ static bool join_lines(struct bytes text, struct buf *out)
     return lines <= RESULT_LINES;
 }
 
-static void end_job(struct app *app, const struct app_outcome *outcome)
+/* Tells the end of a run whose output the user does not see, without taking the screen for it. */
+static void mention_end(struct app *app, const struct run *run)
 {
-    const struct run *run = &app->run;
+    /* While other commands run, Ctrl-O belongs to the panel. */
+    const char *where = run_log_count_active(&app->runs) == 0 ? "Ctrl-O" : ":commands";
+    struct bytes last = run_last_lines(run, 1);
+    if (run->state == RUN_FAILED)
+        app_message(app, MODEL_ALERT, "%.80s has failed; %s shows why", run->job.title, where);
+    else if (run->state == RUN_STOPPED || run->state == RUN_DECLINED)
+        app_message(app, MODEL_NOTE, "stopped %.80s", run->job.title);
+    else if (run->job.has_page || last.size > MODEL_TEXT)
+        app_message(app, MODEL_NOTE, "%.80s has ended; %s shows its output", run->job.title, where);
+    else
+        app_message(app, MODEL_NOTE, "%.*s  (%s shows all)", (int)last.size, (const char *)last.data, where);
+}
+
+static void end_job(struct app *app, struct run *run, const struct app_outcome *outcome)
+{
     const char *undo = outcome->can_undo ? "  (Z undoes it)" : "";
     bool has_failed = outcome->status != SHELL_OK;
     struct buf text = {0};
     bool is_short = join_lines(outcome->output, &text);
-    if (has_failed && !run->is_declined && run->job.retry != NULL)
+    if (has_failed && !outcome->is_declined && run->job.retry != NULL)
         buf_printf(&text, "  (%s)", run->job.retry);
 
-    if (has_failed && run->is_declined)
+    if (run->state == RUN_DECLINED)
         app_message(app, MODEL_NOTE, "not done: %.80s  %s", run->job.title,
                     is_short ? buf_string(&text) : "");
-    else if (run->is_stopped)
-        app_message(app, MODEL_WARNING, "stopped; requests already sent may still take effect%s", undo);
+    else if (run->state == RUN_STOPPED)
+        app_message(app, MODEL_WARNING, "stopped %.80s; requests already sent may still take effect%s",
+                    run->job.title, undo);
     else if (outcome->comparisons_failed && run->job.conflict != NULL)
         app_message(app, MODEL_WARNING, "not done: %s", run->job.conflict);
     else if (!has_failed && run->job.done != NULL)
@@ -338,29 +505,55 @@ static void end_job(struct app *app, const struct app_outcome *outcome)
                     : has_failed  ? "failed"
                                   : "done",
                     undo);
+    else if (run->is_apart && run->is_slow) /* the user may have turned to something else */
+        mention_end(app, run);
     else
-        app_open(app, &view_pager);
+        open_page(app, run, run->answered_at);
     buf_deinit(&text);
 }
 
-void app_command_ended(struct app *app, struct app_outcome outcome)
+static enum run_state state_after(const struct run *run, const struct app_outcome *outcome)
 {
-    struct run *run = &app->run;
-    run->is_running = run->is_slow = false;
-    if (app->mode == MODE_QUESTION && app->question_is_command) app->mode = MODE_VIEW;
-    if (app->mode == MODE_PROMPT && app->prompt_use == USE_SECRET) app->mode = MODE_VIEW;
-    return_page(app);
-    outcome.is_declined = run->is_declined;
-    outcome.output = view_pager_text(pager_of(app));
-    if (outcome.can_undo || (!run->job.has_page && outcome.status == SHELL_OK))
-        app->can_undo = outcome.can_undo;
-    app->is_dry = outcome.is_dry;
-    app_set_identity(app, app->identity);
-    if (run->job.has_page)
-        end_page(app, &outcome);
+    /* A line may go on after a question that was declined. */
+    if (run->ends_as == RUN_STOPPED || (run->ends_as == RUN_DECLINED && outcome->status != SHELL_OK))
+        return run->ends_as;
+    if (outcome->status != SHELL_OK) return RUN_FAILED;
+    return outcome->comparisons_failed ? RUN_CONFLICT : RUN_DONE;
+}
+
+void app_run_ends(struct app *app, struct run *run, struct app_outcome outcome)
+{
+    if (app->asking_run == run) {
+        end_question(app);
+        app->mode = MODE_VIEW;
+    }
+    run->state = state_after(run, &outcome);
+    app->ended_run = run->number;
+
+    /* A copy, because the output may grow or be shortened before `then` reads it. */
+    struct buf output = {0};
+    if (run->answered_at < run->output.size)
+        buf_append_bytes(&output, bytes_skip(buf_bytes(&run->output), run->answered_at));
+    outcome.output = buf_bytes(&output);
+    outcome.is_declined = run->ends_as == RUN_DECLINED;
+
+    /* The journal and the dry run are those of the main session. */
+    outcome.can_undo = outcome.can_undo && !run->is_apart;
+    if (!run->is_apart) {
+        if (outcome.can_undo || (!run->job.has_page && outcome.status == SHELL_OK))
+            app->can_undo = outcome.can_undo;
+        app->is_dry = outcome.is_dry;
+        app_set_identity(app, app->identity);
+    }
+
+    if (!run->job.has_page)
+        end_job(app, run, &outcome);
     else
-        end_job(app, &outcome);
+        end_page(app, run, &outcome);
+    if (run->job.has_page && paged_run(app) != run && run->is_slow) mention_end(app, run);
+
     for (size_t i = 0; i < VIEW_COUNT; i++)
         if (view_types[i]->reload != NULL) view_types[i]->reload(app->views[i], app);
-    if (run->job.then != NULL) run->job.then(run->view, app, &outcome);
+    if (run->job.then != NULL && run->view != NULL) run->job.then(run->view, app, &outcome);
+    buf_deinit(&output);
 }

@@ -124,9 +124,6 @@ static int draw_status(const struct app *app, struct canvas *canvas, int y)
     struct buf text = {0};
     if (app->message[0] != 0)
         buf_printf(&text, " %s %s", view_severity_glyph(canvas->glyphs, severity), app->message);
-    else if (app->run.is_slow && !app->run.job.has_page && app->mode == MODE_VIEW)
-        buf_printf(&text, " %s running %.*s; Ctrl-C stops it", canvas->glyphs->ellipsis, MODEL_TEXT,
-                   app->run.job.title);
     else if (app->mode == MODE_VIEW && app_login_advice(app) != NULL)
         buf_printf(&text, " %s %s", view_severity_glyph(canvas->glyphs, MODEL_WARNING),
                    app_login_advice(app));
@@ -148,7 +145,7 @@ static bool needs_completeness_line(const struct app *app)
 void app_layout(struct app *app)
 {
     struct view *view = app_current(app);
-    int height = app->height - 1 - app_sibling_rows(app);
+    int height = app->height - 1 - app_sibling_rows(app) - app_panel_rows(app);
     bool had_line = needs_completeness_line(app);
     view->type->layout(view, app->model, app->width, height - had_line);
     if (needs_completeness_line(app) != had_line)
@@ -187,7 +184,10 @@ void app_draw(struct app *app, struct canvas *canvas, int width, int height)
     app_layout(app);
     layout_buttons(app);
 
+    const struct run_panel panel = app_run_panel(app);
+    canvas->height -= run_panel_height(&panel);
     draw_view(app, canvas);
+    canvas->height = app->height;
     app_draw_trail(app, canvas);
     if (app->model != app->present) app_draw_past(app, canvas);
     if (app->stored != NULL)
@@ -198,7 +198,11 @@ void app_draw(struct app *app, struct canvas *canvas, int width, int height)
         view_draw_verdict(canvas, app->model, false);
 
     app_draw_tabs(app, canvas);
-    int y = draw_completeness(app, canvas, draw_status(app, canvas, draw_bottom_line(app, canvas)));
+    /* A prompt grows over the panel, but the status line stays clear of it. */
+    int top = run_panel_draw(&panel, canvas, canvas->height - 1), y = draw_bottom_line(app, canvas);
+    y = draw_status(app, canvas, app->mode == MODE_VIEW ? top : y);
+    int above = draw_completeness(app, canvas, y < top ? y : top);
+    if (y <= top) y = above;
     if (app->mode == MODE_MENU || (app->mode == MODE_PROMPT && app->prompt_use == USE_COMMAND))
         app_menu_draw(app, canvas, y);
 

@@ -134,8 +134,7 @@ static void enter_number(struct app *app)
 static void enter_secret(struct app *app)
 {
     struct buf *text = &app->prompt.text;
-    app_command_answered(app, true);
-    app->edges.give_command(app->edges.context, buf_bytes(text));
+    app_give_run(app, buf_bytes(text));
     if (text->size > 0) explicit_bzero(text->data, text->size);
     buf_clear(text);
 }
@@ -185,8 +184,7 @@ static void prompt_left(struct app *app)
     if (app->prompt_use == USE_NUMBER || app->prompt_use == USE_FIELD)
         app_message(app, MODEL_NOTE, "not done");
     if (app->prompt_use != USE_SECRET && !(app->prompt_use == USE_FIELD && app->form.is_for_command)) return;
-    app_command_answered(app, false);
-    app->edges.stop_command(app->edges.context);
+    app_decline_run(app);
 }
 
 void app_prompt_changed(struct app *app)
@@ -242,9 +240,8 @@ static void handle_question(struct app *app, uint32_t key)
         return;
     }
     app->mode = MODE_VIEW;
-    if (app->question_is_command) app_command_answered(app, yes);
     if (app->question_is_command)
-        app->edges.answer_command(app->edges.context, yes);
+        app_answer_run(app, yes);
     else if (yes)
         app->question_yes(app->asking_view, app);
     else
@@ -303,7 +300,7 @@ static void handle_click(struct app *app, int x, int y)
         app_switch(app, button->view);
     else if (button != NULL)
         app_run_binding(app, button->binding);
-    else if (y != app->height - 1)
+    else if (y < app->height - 1 - app_panel_rows(app))
         click_in_view(app, x, y - app_sibling_rows(app));
 }
 

@@ -4,6 +4,7 @@
 
 #include "tui/app/app.h"
 #include "tui/app/pane.h"
+#include "tui/app/run_panel.h"
 #include "tui/app/settings.h"
 
 /* A button is a clickable key hint in the bottom line, or a tab in the bar of views. */
@@ -45,16 +46,6 @@ struct form {
     bool is_for_command; /* the running command waits for the answer */
     void (*done)(struct view *view, struct app *app, const char *const *answers);
     struct arena *arena;
-};
-
-/* The command that runs, or that ran last. Its output is in the pager. */
-struct run {
-    struct app_job job; /* its strings are in `arena` */
-    struct arena *arena;
-    struct view *view; /* the view that started the command */
-    bool is_running, is_stopped, is_declined;
-    bool borrows_page; /* the pager is open only to show what a question is about */
-    bool is_slow;      /* the command has been running since the last refresh */
 };
 
 enum prompt_use { USE_COMMAND, USE_FILTER, USE_FIELD, USE_SECRET, USE_NUMBER };
@@ -122,7 +113,9 @@ struct app {
     void (*question_yes)(struct view *view, struct app *app);
     bool question_is_command;
     int64_t question_number; /* the number that the user must type to confirm */
-    struct run run;
+    struct run_log runs;
+    struct run *asking_run; /* whose question is open; or NULL */
+    uint64_t ended_run;     /* the number of the one that has ended last */
     struct app_identity identity;
     char badge[64]; /* "root@prod [dry run]", for the bottom line */
     bool is_dry;
@@ -224,8 +217,20 @@ bool app_is_builtin_command(const char *line);
 const char *app_login_advice(const struct app *app);
 /* Runs what the user has typed after the colon. */
 void app_enter_line(struct app *app, const char *line);
-/* Call this when the user has answered the running command's question. `goes_on` is false if the user declined. */
-void app_command_answered(struct app *app, bool goes_on);
+/* These pass on the user's answer to the open question of a command: y or n, a text, or that it was cancelled. */
+void app_answer_run(struct app *app, bool yes);
+void app_give_run(struct app *app, struct bytes text);
+void app_decline_run(struct app *app);
+/* The active run that keeps other commands from starting; or NULL. */
+const struct run *app_blocking_run(const struct app *app);
+struct run_panel app_run_panel(const struct app *app);
+/* The rows that this panel takes from the view. */
+int app_panel_rows(const struct app *app);
+/* For the bindings of the panel. */
+void app_show_output(struct view *view, struct app *app);
+const char *app_why_no_output(const struct view *view);
+void app_copy_settings(struct view *view, struct app *app);
+const char *app_why_no_settings(const struct view *view);
 
 bool app_is_past(const struct app *app);
 /* What follows the name of something that is not available in the past. */

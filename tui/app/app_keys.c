@@ -60,6 +60,8 @@ static void quit(struct view *view, struct app *app)
 {
     if (view_transaction_is_unsent(app_view(app, &view_transaction)))
         app_ask(app, run_quit_at_once, "Quit, and lose the unsent transaction in :txn?");
+    else if (run_log_count_active(&app->runs) > (app_blocking_run(app) != NULL ? 1 : 0))
+        app_ask(app, run_quit_at_once, "Quit, and stop the commands that are running?");
     else
         run_quit_at_once(view, app);
 }
@@ -80,8 +82,8 @@ static void run_quit(struct view *view, struct app *app)
 
 static void run_interrupt(struct view *view, struct app *app)
 {
-    if (app->run.is_running)
-        app_stop_command(app);
+    if (app_foremost_run(app) != NULL)
+        app_stop_run(app, app_foremost_run(app));
     else if (view->type->take_key != NULL)
         app_leave(app);
     else
@@ -347,6 +349,20 @@ static const struct binding common[] = {
      .why_not = why_not_step_on},
     {{'<'}, NULL, "leap back", NULL, 0, run_leap_back, .why_not = why_not_step_back},
     {{'>'}, NULL, "leap on", NULL, 0, run_leap_on, .why_not = why_not_step_on},
+    {{INPUT_CONTROL('O')},
+     "^O",
+     "output",
+     "show all output of the running command, or of the last one",
+     0,
+     app_show_output,
+     .why_not = app_why_no_output},
+    {{INPUT_CONTROL('Y')},
+     "^Y",
+     "copy settings",
+     "copy the settings that the running command shows",
+     0,
+     app_copy_settings,
+     .why_not = app_why_no_settings},
     {{INPUT_CONTROL('L')}, "^L", "redraw", "redraw the screen", 0, .run = run_redraw},
     {{'q'},
      "q",

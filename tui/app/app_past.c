@@ -32,7 +32,7 @@ bool app_refuses_in_past(struct app *app, const char *what)
 bool app_show_past(struct app *app, const struct model *model)
 {
     if (model == NULL && app->model == app->present) return true;
-    if (model != NULL && app->run.is_running) {
+    if (model != NULL && app_blocking_run(app) != NULL) {
         app_message(app, MODEL_WARNING, "a command is still running: Ctrl-C stops it");
         return false;
     }

@@ -135,8 +135,6 @@ void app_leave(struct app *app)
 void app_switch(struct app *app, const struct view_type *type)
 {
     if (!may_open(app, type)) return;
-    /* Nothing leads back to a command's page once it is replaced. */
-    if (app_shows(app, &view_pager)) app_stop_command(app);
     app_begin_trail(app, app->trail[0].view->type);
     app_open(app, type);
 }

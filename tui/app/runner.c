@@ -24,68 +24,105 @@ struct request {
         REQUEST_EDITOR,
         REQUEST_TERMINAL,
         REQUEST_WATCH,
-        REQUEST_SWITCH
+        REQUEST_SWITCH,
+        REQUEST_STEPS,
     } kind;
     const char *text;
     enum shell_question question;
     struct buf *answer;
     const struct line_statement *statement;
+    const struct shell_steps *steps;
     bool is_passed, is_answered, is_yes;
 };
 
-struct runner {
-    const struct shell *prepared;
-    const struct flag_set *flags;
-    struct runner_handler handler;
+/* What a session has to show, and the loop's thread has not yet taken. */
+struct news {
+    struct buf output, bash, progress;
+    bool has_progress; /* an empty line is news, too */
+};
+
+struct session {
+    struct runner *runner;
+    struct run *run; /* NULL: the session is idle, and has no thread */
     uv_async_t wake;
-    bool is_running;
     pthread_t thread;
 
     /* Used by the thread while it runs: */
+    struct shell origin; /* only what shell_inherit reads */
+    struct flag_set origin_flags;
     struct shell shell;
     struct repl_frontend face;
-    struct repl *repl;
+    struct repl *repl; /* NULL: there were no descriptors left */
     struct repl_line line;
     struct arena *arena; /* has the line */
     struct repl_outcome outcome;
 
     pthread_mutex_t mutex; /* protects the fields below */
     pthread_cond_t changed;
-    struct buf output;
+    struct news news;
     struct request *request; /* or NULL */
     bool stopping, closing, ended;
+};
+
+enum { MAIN = 0, SESSIONS = 1 + RUNS_ACTIVE_MAX };
+
+struct runner {
+    struct loop *loop;
+    struct runner_handler handler;
+    bool utf8;
+    struct session *sessions[SESSIONS]; /* NULL: a free place */
 };
 
 /* ---- The face, on the session's thread ---- */
 
 static void write_output(void *context, struct bytes text)
 {
-    struct runner *runner = context;
-    pthread_mutex_lock(&runner->mutex);
-    while (runner->output.size > OUTPUT_HIGH && !runner->stopping)
-        pthread_cond_wait(&runner->changed, &runner->mutex);
-    if (runner->output.size <= OUTPUT_HIGH) buf_append_bytes(&runner->output, text);
-    pthread_mutex_unlock(&runner->mutex);
-    uv_async_send(&runner->wake);
+    struct session *session = context;
+    pthread_mutex_lock(&session->mutex);
+    while (session->news.output.size > OUTPUT_HIGH && !session->stopping)
+        pthread_cond_wait(&session->changed, &session->mutex);
+    if (session->news.output.size <= OUTPUT_HIGH) buf_append_bytes(&session->news.output, text);
+    pthread_mutex_unlock(&session->mutex);
+    uv_async_send(&session->wake);
 }
 
-static bool is_granted(struct runner *runner, struct request request)
+static void show_progress(void *context, struct bytes line)
 {
-    pthread_mutex_lock(&runner->mutex);
-    runner->request = &request;
-    uv_async_send(&runner->wake);
-    while (!runner->closing && !(request.is_passed && (request.is_answered || runner->stopping)))
-        pthread_cond_wait(&runner->changed, &runner->mutex);
-    runner->request = NULL;
-    pthread_mutex_unlock(&runner->mutex);
+    struct session *session = context;
+    pthread_mutex_lock(&session->mutex);
+    buf_clear(&session->news.progress);
+    buf_append_bytes(&session->news.progress, line);
+    session->news.has_progress = true;
+    pthread_mutex_unlock(&session->mutex);
+    uv_async_send(&session->wake);
+}
+
+static void log_statement(void *context, struct bytes text)
+{
+    struct session *session = context;
+    pthread_mutex_lock(&session->mutex);
+    buf_append_bytes(&session->news.bash, text);
+    pthread_mutex_unlock(&session->mutex);
+    uv_async_send(&session->wake);
+}
+
+static bool is_granted(struct session *session, struct request request)
+{
+    pthread_mutex_lock(&session->mutex);
+    session->request = &request;
+    uv_async_send(&session->wake);
+    while (!session->closing && !(request.is_passed && (request.is_answered || session->stopping)))
+        pthread_cond_wait(&session->changed, &session->mutex);
+    session->request = NULL;
+    pthread_mutex_unlock(&session->mutex);
     return request.is_yes;
 }
 
 static bool confirm(void *context, const char *question)
 {
-    struct runner *runner = context;
-    return runner->shell.dry_run != NULL ||
-           is_granted(runner, (struct request){REQUEST_CONFIRM, .text = question});
+    struct session *session = context;
+    return session->shell.dry_run != NULL ||
+           is_granted(session, (struct request){REQUEST_CONFIRM, .text = question});
 }
 
 static bool ask(void *context, enum shell_question kind, const char *prompt, struct buf *answer)
@@ -102,6 +139,11 @@ static bool run_editor(void *context, const char *line)
 static void on_switch(void *context)
 {
     (void)is_granted(context, (struct request){.kind = REQUEST_SWITCH});
+}
+
+static void show_steps(void *context, const struct shell_steps *steps)
+{
+    (void)is_granted(context, (struct request){REQUEST_STEPS, .steps = steps, .is_answered = true});
 }
 
 static bool is_one_of(const struct line_statement *statement, const char *own_names)
@@ -121,8 +163,7 @@ static enum app_place place_of(const struct line_statement *statement, struct ar
     if (is_one_of(statement, "\\watches \\unwatch")) return APP_WATCH;
     if (script_is_own(&statement->words) || !command_parse(&statement->words, arena, &line)) return APP_HERE;
     if ((invocation_traits(&line).properties & COMMAND_NEEDS_TERMINAL) != 0) {
-        bool only_prints = line.command != &command_watch &&
-                           (line.command->takes[1] != WORD_PROGRAM || line.words.count < 2);
+        bool only_prints = line.command != &command_watch && line.command->takes[1] != WORD_PROGRAM;
         return only_prints && is_redirected(statement) ? APP_HERE : APP_TERMINAL;
     }
     if (line.command == &command_txn && statement->input_file == NULL &&
@@ -138,7 +179,7 @@ static enum app_place place_of(const struct line_statement *statement, struct ar
 
 static bool take_over(void *context, const struct line_statement *statement, int *status)
 {
-    struct runner *runner = context;
+    struct session *session = context;
     struct arena *arena = arena_new();
     enum app_place place = place_of(statement, arena);
     arena_free(arena);
@@ -148,24 +189,24 @@ static bool take_over(void *context, const struct line_statement *statement, int
                                     .statement = statement};
     if (place == APP_FORM)
         *status = shell_fail(
-            &runner->shell, SHELL_FAILED,
+            &session->shell, SHELL_FAILED,
             "txn opens its form only on a line of its own, without variables; txn if ... end runs anywhere");
     else if (place != APP_WATCH && statement->in_background)
         *status = shell_fail(
-            &runner->shell, SHELL_FAILED,
+            &session->shell, SHELL_FAILED,
             "a background watch is a stream here, without a program or global options: remove the &");
     else if (is_redirected(statement) || statement->input_file != NULL)
         *status = shell_fail(
-            &runner->shell, SHELL_FAILED,
+            &session->shell, SHELL_FAILED,
             "this command takes over the screen, so it cannot be redirected here; ! opens the shell");
     else
-        *status = is_granted(runner, request) ? SHELL_OK : SHELL_FAILED;
+        *status = is_granted(session, request) ? SHELL_OK : SHELL_FAILED;
     return true;
 }
 
 static void *run_thread(void *context)
 {
-    struct runner *runner = context;
+    struct session *session = context;
 
     /* A program after | may end before it has read everything. */
     sigset_t signals;
@@ -173,168 +214,25 @@ static void *run_thread(void *context)
     sigaddset(&signals, SIGPIPE);
     pthread_sigmask(SIG_BLOCK, &signals, NULL);
 
-    int status = runner->shell.session != NULL
+    int status = session->shell.session != NULL
                      ? SHELL_OK
-                     : shell_inherit(&runner->shell, runner->prepared, runner->flags);
-    runner->outcome = status == SHELL_OK ? repl_enter(runner->repl, &runner->line)
-                                         : (struct repl_outcome){.status = status};
+                     : shell_inherit(&session->shell, &session->origin, &session->origin_flags);
+    session->outcome = status == SHELL_OK ? repl_enter(session->repl, &session->line)
+                                          : (struct repl_outcome){.status = status};
 
-    pthread_mutex_lock(&runner->mutex);
-    runner->ended = true;
-    pthread_mutex_unlock(&runner->mutex);
-    uv_async_send(&runner->wake);
+    pthread_mutex_lock(&session->mutex);
+    session->ended = true;
+    pthread_mutex_unlock(&session->mutex);
+    uv_async_send(&session->wake);
     return NULL;
 }
 
-/* ---- On the loop's thread ---- */
+/* ---- A session, on the loop's thread ---- */
 
-static void pass_request(struct runner *runner, const struct request *request)
+static void answer(struct session *session, bool yes, struct bytes text)
 {
-    const struct runner_handler *handler = &runner->handler;
-    char program[] = "/bin/sh", option[] = "-c";
-    /* A switch has happened already, so the screen must follow. */
-    if (runner->stopping && request->kind != REQUEST_SWITCH) return;
-
-    switch (request->kind) {
-    case REQUEST_CONFIRM:
-        app_command_asks(handler->app, request->text);
-        break;
-    case REQUEST_TEXT:
-        if (request->question == SHELL_ASKS_SECRET)
-            app_command_asks_secret(handler->app, request->text);
-        else
-            app_command_asks_value(handler->app, request->text, buf_bytes(request->answer));
-        break;
-    case REQUEST_EDITOR:
-        handler->on_editor(handler->context,
-                           (char *[]){program, option, (char *)(uintptr_t)request->text, NULL});
-        break;
-    case REQUEST_TERMINAL:
-        handler->on_terminal(handler->context, request->statement);
-        break;
-    case REQUEST_WATCH:
-        runner_answer(runner, app_command_watches(handler->app, &request->statement->words));
-        break;
-    case REQUEST_SWITCH:
-        handler->on_switch(handler->context, &runner->shell);
-        runner_answer(runner, true);
-        break;
-    }
-}
-
-static void on_wake(uv_async_t *wake)
-{
-    struct runner *runner = wake->data;
-    pthread_mutex_lock(&runner->mutex);
-    struct buf output = runner->output;
-    runner->output = (struct buf){0};
-    struct request *request = runner->request != NULL && !runner->request->is_passed ? runner->request : NULL;
-    bool ended = runner->ended;
-    pthread_mutex_unlock(&runner->mutex);
-
-    if (output.size > 0) app_command_output(runner->handler.app, buf_bytes(&output));
-    if (request != NULL) pass_request(runner, request);
-    if (output.size > 0 || request != NULL) runner->handler.on_change(runner->handler.context);
-    buf_deinit(&output);
-
-    pthread_mutex_lock(&runner->mutex);
-    if (request != NULL) request->is_passed = true;
-    pthread_cond_broadcast(&runner->changed);
-    pthread_mutex_unlock(&runner->mutex);
-
-    if (!ended || !runner->is_running) return;
-    pthread_join(runner->thread, NULL);
-    runner->is_running = false;
-    runner->handler.on_end(runner->handler.context, runner->outcome);
-}
-
-struct runner *runner_new(struct loop *loop, const struct shell *prepared, const struct flag_set *flags,
-                          bool utf8, const struct runner_handler *handler)
-{
-    struct runner *runner = mem_zalloc(1, sizeof(*runner));
-    runner->prepared = prepared;
-    runner->flags = flags;
-    runner->handler = *handler;
-    runner->arena = arena_new();
-    pthread_mutex_init(&runner->mutex, NULL);
-    pthread_cond_init(&runner->changed, NULL);
-    uv_async_init(loop_uv(loop), &runner->wake, on_wake);
-    runner->wake.data = runner;
-
-    runner->face = (struct repl_frontend){.context = runner,
-                                          .write = write_output,
-                                          .confirm = confirm,
-                                          .ask = ask,
-                                          .run_editor = run_editor,
-                                          .take_over = take_over,
-                                          .on_switch = on_switch};
-    shell_init(&runner->shell, (struct shell_streams){0}, environ);
-    runner->repl = repl_new(&runner->shell, &runner->face, utf8);
-    return runner;
-}
-
-static void on_wake_closed(uv_handle_t *handle)
-{
-    free(handle->data);
-}
-
-static void set_and_wake(struct runner *runner, bool *flag)
-{
-    pthread_mutex_lock(&runner->mutex);
-    *flag = true;
-    pthread_cond_broadcast(&runner->changed);
-    pthread_mutex_unlock(&runner->mutex);
-}
-
-void runner_stop(struct runner *runner)
-{
-    if (!runner->is_running) return;
-    repl_interrupt(runner->repl);
-    set_and_wake(runner, &runner->stopping);
-}
-
-void runner_free(struct runner *runner)
-{
-    if (runner == NULL) return;
-    runner_stop(runner);
-    set_and_wake(runner, &runner->closing);
-    if (runner->is_running) pthread_join(runner->thread, NULL);
-
-    repl_free(runner->repl);
-    shell_deinit(&runner->shell);
-    pthread_mutex_destroy(&runner->mutex);
-    pthread_cond_destroy(&runner->changed);
-    buf_deinit(&runner->output);
-    arena_free(runner->arena);
-    uv_close((uv_handle_t *)&runner->wake, on_wake_closed);
-}
-
-void runner_start(struct runner *runner, const struct repl_line *line)
-{
-    assert(!runner->is_running);
-    arena_reset(runner->arena);
-    runner->line = *line;
-    runner->line.input = arena_copy(runner->arena, line->input);
-    const char **texts[] = {&runner->line.text, &runner->line.title, &runner->line.route,
-                            &runner->line.refusal};
-    for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++)
-        if (*texts[i] != NULL) *texts[i] = arena_strdup(runner->arena, *texts[i]);
-
-    runner->stopping = runner->ended = false;
-    if (runner->repl != NULL) repl_forget_interrupt(runner->repl);
-    runner->is_running =
-        runner->repl != NULL && thread_start(&runner->thread, "command", run_thread, runner) == 0;
-    if (!runner->is_running) {
-        app_command_output(runner->handler.app,
-                           BYTES_LITERAL("Error: there is no thread or descriptor left for commands\n"));
-        runner->handler.on_end(runner->handler.context, (struct repl_outcome){.status = SHELL_FAILED});
-    }
-}
-
-static void answer(struct runner *runner, bool yes, struct bytes text)
-{
-    pthread_mutex_lock(&runner->mutex);
-    struct request *request = runner->request;
+    pthread_mutex_lock(&session->mutex);
+    struct request *request = session->request;
     if (request != NULL && request->answer != NULL) {
         buf_clear(request->answer);
         buf_append_bytes(request->answer, text);
@@ -343,18 +241,267 @@ static void answer(struct runner *runner, bool yes, struct bytes text)
         request->is_answered = true;
         request->is_yes = yes;
     }
-    pthread_cond_broadcast(&runner->changed);
-    pthread_mutex_unlock(&runner->mutex);
+    pthread_cond_broadcast(&session->changed);
+    pthread_mutex_unlock(&session->mutex);
 }
 
-void runner_answer(struct runner *runner, bool yes)
+static void pass_request(struct session *session, const struct request *request)
 {
-    answer(runner, yes, BYTES_EMPTY);
+    const struct runner_handler *handler = &session->runner->handler;
+    struct run *run = session->run;
+    char program[] = "/bin/sh", option[] = "-c";
+    /* A switch has happened already, so the screen must follow. */
+    if (session->stopping && request->kind != REQUEST_SWITCH) return;
+
+    switch (request->kind) {
+    case REQUEST_CONFIRM:
+        app_run_asks(handler->app, run, request->text);
+        break;
+    case REQUEST_TEXT:
+        if (request->question == SHELL_ASKS_SECRET)
+            app_run_asks_secret(handler->app, run, request->text);
+        else
+            app_run_asks_value(handler->app, run, request->text, buf_bytes(request->answer));
+        break;
+    case REQUEST_EDITOR:
+        handler->on_editor(handler->context, run,
+                           (char *[]){program, option, (char *)(uintptr_t)request->text, NULL});
+        break;
+    case REQUEST_TERMINAL:
+        handler->on_terminal(handler->context, run, request->statement);
+        break;
+    case REQUEST_WATCH:
+        answer(session, app_command_watches(handler->app, &request->statement->words), BYTES_EMPTY);
+        break;
+    case REQUEST_SWITCH:
+        handler->on_switch(handler->context, run, &session->shell);
+        answer(session, true, BYTES_EMPTY);
+        break;
+    case REQUEST_STEPS:
+        run_set_steps(run, request->steps);
+        break;
+    }
 }
 
-void runner_give(struct runner *runner, struct bytes text)
+static void news_deinit(struct news *news)
 {
-    answer(runner, true, text);
+    buf_deinit(&news->output);
+    buf_deinit(&news->bash);
+    buf_deinit(&news->progress);
+}
+
+static void pass_news(struct session *session, const struct news *news)
+{
+    struct run *run = session->run;
+    buf_append_bytes(&run->bash, buf_bytes(&news->bash));
+    if (news->has_progress) buf_clear(&run->progress);
+    buf_append_bytes(&run->progress, buf_bytes(&news->progress));
+    if (news->output.size > 0) app_run_prints(session->runner->handler.app, run, buf_bytes(&news->output));
+}
+
+static void set_and_wake(struct session *session, bool *flag)
+{
+    pthread_mutex_lock(&session->mutex);
+    *flag = true;
+    pthread_cond_broadcast(&session->changed);
+    pthread_mutex_unlock(&session->mutex);
+}
+
+static void stop(struct session *session)
+{
+    if (session == NULL || session->run == NULL) return;
+    repl_interrupt(session->repl);
+    set_and_wake(session, &session->stopping);
+}
+
+static void on_wake_closed(uv_handle_t *handle)
+{
+    free(handle->data);
+}
+
+/* A command that is running must have been stopped. */
+static void session_free(struct session *session)
+{
+    if (session == NULL) return;
+    set_and_wake(session, &session->closing);
+    if (session->run != NULL) pthread_join(session->thread, NULL);
+
+    repl_free(session->repl);
+    shell_deinit(&session->shell);
+    pthread_mutex_destroy(&session->mutex);
+    pthread_cond_destroy(&session->changed);
+    news_deinit(&session->news);
+    arena_free(session->arena);
+    uv_close((uv_handle_t *)&session->wake, on_wake_closed);
+}
+
+/* The handler may start the next command. The outcome points into the session, so that is freed last. */
+static void end_run(struct session *session, struct repl_outcome outcome)
+{
+    struct runner *runner = session->runner;
+    struct run *run = session->run;
+    session->run = NULL;
+    for (size_t i = MAIN + 1; i < SESSIONS; i++)
+        if (runner->sessions[i] == session) runner->sessions[i] = NULL;
+
+    runner->handler.on_end(runner->handler.context, run, outcome);
+    if (session != runner->sessions[MAIN]) session_free(session);
+}
+
+static void on_wake(uv_async_t *wake)
+{
+    struct session *session = wake->data;
+    const struct runner_handler *handler = &session->runner->handler;
+    if (session->run == NULL) return;
+
+    pthread_mutex_lock(&session->mutex);
+    struct news news = session->news;
+    session->news = (struct news){0};
+    struct request *request =
+        session->request != NULL && !session->request->is_passed ? session->request : NULL;
+    bool ended = session->ended;
+    pthread_mutex_unlock(&session->mutex);
+
+    pass_news(session, &news);
+    news_deinit(&news);
+    if (request != NULL) pass_request(session, request);
+    handler->on_change(handler->context);
+
+    pthread_mutex_lock(&session->mutex);
+    if (request != NULL) request->is_passed = true;
+    pthread_cond_broadcast(&session->changed);
+    pthread_mutex_unlock(&session->mutex);
+
+    if (!ended) return;
+    pthread_join(session->thread, NULL);
+    end_run(session, session->outcome);
+}
+
+static struct session *session_new(struct runner *runner, bool is_main)
+{
+    struct session *session = mem_zalloc(1, sizeof(*session));
+    session->runner = runner;
+    session->arena = arena_new();
+    pthread_mutex_init(&session->mutex, NULL);
+    pthread_cond_init(&session->changed, NULL);
+    uv_async_init(loop_uv(runner->loop), &session->wake, on_wake);
+    session->wake.data = session;
+
+    session->face = (struct repl_frontend){.context = session,
+                                           .write = write_output,
+                                           .show_progress = show_progress,
+                                           .show_steps = show_steps,
+                                           .log_statement = log_statement,
+                                           .confirm = confirm,
+                                           .ask = ask,
+                                           .run_editor = run_editor,
+                                           .take_over = take_over,
+                                           .on_switch = is_main ? on_switch : NULL};
+    shell_init(&session->shell, (struct shell_streams){0}, environ);
+    session->repl = repl_new(&session->shell, &session->face, runner->utf8);
+    return session;
+}
+
+/* Makes a session that connects as the main one does now. It borrows texts from that, which keeps them to its end. */
+static struct session *session_new_apart(struct runner *runner, const struct repl_line *line)
+{
+    struct session *from = runner->sessions[MAIN], *session = session_new(runner, false);
+    const struct shell *shell = &from->shell;
+    session->origin = from->origin;
+    session->origin_flags = from->origin_flags;
+    if (shell->session != NULL) {
+        session->origin.options = shell->session_options;
+        session->origin.guess = shell->guess;
+        session->origin.found.context = flag_string(&shell->session_flags, "context");
+        session->origin_flags = command_root_flags(&command_root, session->arena);
+        flag_set_take_defaults(&session->origin_flags, &shell->session_flags);
+    }
+    if (session->repl != NULL) repl_hand_over(from->repl, session->repl, line);
+
+    size_t place = MAIN + 1;
+    while (place < SESSIONS && runner->sessions[place] != NULL) place++;
+    assert(place < SESSIONS);
+    runner->sessions[place] = session;
+    return session;
+}
+
+static void session_start(struct session *session, struct run *run, const struct repl_line *line)
+{
+    session->line = *line;
+    session->line.input = arena_copy(session->arena, line->input);
+    const char **texts[] = {&session->line.text, &session->line.title, &session->line.route,
+                            &session->line.refusal};
+    for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++)
+        if (*texts[i] != NULL) *texts[i] = arena_strdup(session->arena, *texts[i]);
+
+    session->run = run;
+    session->stopping = session->ended = false;
+    if (session->repl != NULL) {
+        repl_forget_interrupt(session->repl);
+        if (thread_start(&session->thread, "command", run_thread, session) == 0) return;
+    }
+    app_run_prints(session->runner->handler.app, run,
+                   BYTES_LITERAL("Error: there is no thread or descriptor left for commands\n"));
+    end_run(session, (struct repl_outcome){.status = SHELL_FAILED});
+}
+
+/* ---- The runner ---- */
+
+struct runner *runner_new(struct loop *loop, const struct shell *prepared, const struct flag_set *flags,
+                          bool utf8, const struct runner_handler *handler)
+{
+    struct runner *runner = mem_zalloc(1, sizeof(*runner));
+    *runner = (struct runner){.loop = loop, .handler = *handler, .utf8 = utf8};
+
+    struct session *session = session_new(runner, true);
+    session->origin =
+        (struct shell){.options = prepared->options, .found = prepared->found, .guess = prepared->guess};
+    session->origin_flags = *flags;
+    runner->sessions[MAIN] = session;
+    return runner;
+}
+
+void runner_free(struct runner *runner)
+{
+    if (runner == NULL) return;
+    for (size_t i = 0; i < SESSIONS; i++) stop(runner->sessions[i]);
+    /* The main session goes last, because the others borrow from it. */
+    for (size_t i = SESSIONS; i-- > 0;) session_free(runner->sessions[i]);
+    free(runner);
+}
+
+void runner_start(struct runner *runner, struct run *run, const struct repl_line *line)
+{
+    struct session *session = runner->sessions[MAIN];
+    assert(session->run == NULL);
+    arena_reset(session->arena);
+    run->is_apart = session->repl != NULL && repl_may_run_apart(session->repl, line);
+    session_start(run->is_apart ? session_new_apart(runner, line) : session, run, line);
+}
+
+/* NULL if the run has ended. */
+static struct session *session_of(const struct runner *runner, const struct run *run)
+{
+    for (size_t i = 0; i < SESSIONS; i++)
+        if (runner->sessions[i] != NULL && runner->sessions[i]->run == run) return runner->sessions[i];
+    return NULL;
+}
+
+void runner_stop(struct runner *runner, const struct run *run)
+{
+    stop(session_of(runner, run));
+}
+
+void runner_answer(struct runner *runner, const struct run *run, bool yes)
+{
+    struct session *session = session_of(runner, run);
+    if (session != NULL) answer(session, yes, BYTES_EMPTY);
+}
+
+void runner_give(struct runner *runner, const struct run *run, struct bytes text)
+{
+    struct session *session = session_of(runner, run);
+    if (session != NULL) answer(session, true, text);
 }
 
 /* ---- A typed line, before it runs ---- */

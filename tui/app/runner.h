@@ -1,14 +1,17 @@
-/* runner: the dashboard's face of the shell's session (shell/repl/repl_session.h), which it runs on a separate thread.
+/* runner: the dashboard's face of the shell's sessions (shell/repl/repl_session.h), each of which runs on a thread.
  *
- * Only one command runs at a time. Handlers are called on the loop's thread, never from inside a function of
- * this module. */
+ * The main session holds the variables, the settings and the undo journal, and runs one command at a time. A line that
+ * may take long and needs to change none of these runs apart: it gets a session of its own, which starts as a copy of
+ * the main one and ends with the line. It keeps its cluster and user if the main session changes them.
+ *
+ * Handlers are called on the loop's thread. */
 #ifndef TUI_APP_RUNNER_H
 #define TUI_APP_RUNNER_H
 
 #include "base/buf.h"
 #include "net/loop.h"
 #include "shell/repl/repl_session.h"
-#include "tui/app/app.h"
+#include "tui/app/run.h"
 
 struct runner;
 
@@ -17,27 +20,29 @@ struct runner_handler {
     /* It gets the command's output, questions and watches. runner_answer and runner_give answer the questions. */
     struct app *app;
     void (*on_change)(void *context); /* the app has something new to draw */
-    void (*on_end)(void *context, struct repl_outcome outcome);
+    void (*on_end)(void *context, struct run *run, struct repl_outcome outcome);
     /* These run an editor, or etcdctl for a statement, on the terminal. runner_answer tells whether it succeeded. */
-    void (*on_editor)(void *context, char **arguments);
-    void (*on_terminal)(void *context, const struct line_statement *statement);
-    /* The session has another cluster or user. Its shell may be read during the call, and what its options point to
+    void (*on_editor)(void *context, struct run *run, char **arguments);
+    void (*on_terminal)(void *context, struct run *run, const struct line_statement *statement);
+    /* The main session has another cluster or user. Its shell may be read during the call, and what its options point to
      * until runner_free. */
-    void (*on_switch)(void *context, const struct shell *shell);
+    void (*on_switch)(void *context, struct run *run, const struct shell *shell);
 };
 
 /* The session begins where `prepared` and its flags point (shell_inherit). Both are borrowed. */
 struct runner *runner_new(struct loop *loop, const struct shell *prepared, const struct flag_set *flags,
                           bool utf8, const struct runner_handler *handler)
     __attribute__((returns_nonnull, warn_unused_result));
-/* Stops a running command and waits for it, without calling a handler. Accepts NULL. */
+/* Stops the running commands and waits for them, without calling a handler. Accepts NULL. */
 void runner_free(struct runner *runner);
-/* Starts a line, which is copied. No other one may be running. */
-void runner_start(struct runner *runner, const struct repl_line *line);
-void runner_stop(struct runner *runner);
-void runner_answer(struct runner *runner, bool yes);
+/* Starts the run with this line, which is copied, and sets its is_apart. The main session must be idle, and fewer than
+ * RUNS_ACTIVE_MAX runs active. If it cannot start, on_end is called at once. */
+void runner_start(struct runner *runner, struct run *run, const struct repl_line *line);
+/* These three do nothing if the run has ended. */
+void runner_stop(struct runner *runner, const struct run *run);
+void runner_answer(struct runner *runner, const struct run *run, bool yes);
 /* Passes the text that the command has asked for. */
-void runner_give(struct runner *runner, struct bytes text);
+void runner_give(struct runner *runner, const struct run *run, struct bytes text);
 
 /* Whether a typed line is run for what it prints. */
 bool runner_wants_page(const char *line);

@@ -266,11 +266,12 @@ bool view_transaction_load(struct view *view, const char *line, struct buf *reas
 enum { VIEW_HELP_INDENT = 15 }; /* the width of the keys on the help page */
 /* The pager shows text that may still grow. With `follow`, it stays at the end until the user scrolls. */
 void view_pager_start(struct view *view, const char *title, bool follow);
-/* For changes that must be read whole: until the next start, breaks lines at this width, and colours those that begin
- * with + and -. */
-void view_pager_show_changes(struct view *view, size_t width);
-/* Valid until the text changes. */
-struct bytes view_pager_text(const struct view *view);
+/* For text that must be read whole: until the next start, breaks lines at this width. With `shows_changes`, it also
+ * colours those that begin with + and -. */
+void view_pager_wrap(struct view *view, size_t width, bool shows_changes);
+/* The number of the command (run.h) whose output it shows until the next start; 0: none. */
+void view_pager_set_run(struct view *view, uint64_t number);
+uint64_t view_pager_run(const struct view *view);
 /* Whether the command waits for the answer to a question. */
 void view_pager_set_asking(struct view *view, bool is_asking);
 void view_pager_append(struct view *view, struct bytes text);

@@ -2,7 +2,7 @@
 #include "base/array.h"
 #include "base/memory.h"
 #include "base/number.h"
-#include "tui/app/app.h"
+#include "tui/app/run.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -22,7 +22,9 @@ struct pager {
     bool follow;
     bool is_full;
     bool is_asking;
-    size_t changes_width; /* 0: the text is no list of changes */
+    size_t wrap_width;  /* 0: long lines are cut */
+    bool shows_changes; /* lines that begin with + or - are coloured */
+    uint64_t run;       /* the number of the command whose output this is; 0: none */
 };
 
 static struct pager *pager_of(struct view *view)
@@ -61,19 +63,26 @@ void view_pager_start(struct view *view, const char *title, bool follow)
     buf_clear(&pager->text);
     pager->line_count = pager->shown_count = pager->top = pager->side = 0;
     pager->follow = follow;
-    pager->is_full = pager->is_asking = false;
-    pager->changes_width = 0;
+    pager->is_full = pager->is_asking = pager->shows_changes = false;
+    pager->wrap_width = 0;
+    pager->run = 0;
     view_set_filter(view, "");
 }
 
-void view_pager_show_changes(struct view *view, size_t width)
+void view_pager_wrap(struct view *view, size_t width, bool shows_changes)
 {
-    pager_of(view)->changes_width = width;
+    pager_of(view)->wrap_width = width;
+    pager_of(view)->shows_changes = shows_changes;
 }
 
-struct bytes view_pager_text(const struct view *view)
+void view_pager_set_run(struct view *view, uint64_t number)
 {
-    return buf_bytes(&((const struct pager *)view)->text);
+    pager_of(view)->run = number;
+}
+
+uint64_t view_pager_run(const struct view *view)
+{
+    return ((const struct pager *)view)->run;
 }
 
 void view_pager_set_asking(struct view *view, bool is_asking)
@@ -84,8 +93,8 @@ void view_pager_set_asking(struct view *view, bool is_asking)
 /* At a blank, if there is one near the end. */
 static void break_if_full(struct pager *pager)
 {
-    size_t size = pager->text.size - pager->starts[pager->line_count - 1], near = pager->changes_width / 4;
-    if (pager->changes_width == 0 || size < pager->changes_width) return;
+    size_t size = pager->text.size - pager->starts[pager->line_count - 1], near = pager->wrap_width / 4;
+    if (pager->wrap_width == 0 || size < pager->wrap_width) return;
     const uint8_t *blank = memrchr(pager->text.data + pager->text.size - near, ' ', near);
     add_line(pager, blank == NULL ? pager->text.size : (size_t)(blank + 1 - pager->text.data));
 }
@@ -133,7 +142,7 @@ static void pager_layout(struct view *view, const struct model *model, int width
 
 static enum style style_of(const struct pager *pager, size_t line)
 {
-    if (pager->changes_width == 0) return STYLE_NORMAL;
+    if (!pager->shows_changes) return STYLE_NORMAL;
     while (line > 0 && pager->text.data[pager->starts[line] - 1] != '\n') line--;
     size_t at = pager->starts[line];
     while (at + 1 < pager->text.size && pager->text.data[at] == ' ') at++;
@@ -149,6 +158,13 @@ static void style_help(struct canvas *canvas, int y, struct bytes line)
         canvas_restyle(canvas, 1, y, VIEW_HELP_INDENT, STYLE_KEY);
 }
 
+static const char *text_for_empty(const struct pager *pager)
+{
+    const struct run *run = pager->run == 0 ? NULL : run_log_find(app_runs(pager->view.app), pager->run);
+    if (run == NULL || run->state != RUN_ACTIVE) return "(no output)";
+    return pager->is_asking ? "waiting for your answer below" : "running, no output yet; Ctrl-C stops it";
+}
+
 static void pager_draw(const struct view *view, const struct model *model, struct canvas *canvas)
 {
     (void)model;
@@ -160,11 +176,7 @@ static void pager_draw(const struct view *view, const struct model *model, struc
     if (!fits(pager))
         canvas_printf(canvas, x, 0, STYLE_DIM, "%zu-%zu of %zu", pager->top + 1, pager->top + pager->height,
                       pager->shown_count);
-    /* A command that has printed nothing still shows that it has ended. */
-    if (pager->text.size == 0)
-        canvas_text(canvas, 1, PAGER_HEADER, STYLE_DIM,
-                    pager->is_asking ? "waiting for your answer below"
-                                     : "running, no output yet; Ctrl-C stops it");
+    if (pager->text.size == 0) canvas_text(canvas, 1, PAGER_HEADER, STYLE_DIM, text_for_empty(pager));
     for (size_t i = 0; i < pager->height && pager->top + i < pager->shown_count; i++) {
         struct bytes line = line_at(pager, pager->shown[pager->top + i]);
         size_t cut = 0;
@@ -197,16 +209,21 @@ static void run_right(struct view *view, struct app *app)
     pager_of(view)->side += PAGER_SIDE_STEP;
 }
 
+static const char *why_not_stop(const struct view *view)
+{
+    return app_foremost_run(view->app) != NULL ? NULL : "no command is running";
+}
+
 static void run_stop(struct view *view, struct app *app)
 {
     (void)view;
-    app_stop_command(app);
+    app_stop_run(app, app_foremost_run(app));
 }
 
 static void run_leave(struct view *view, struct app *app)
 {
-    (void)view;
-    app_stop_command(app);
+    struct run *run = run_log_find(app_runs(app), pager_of(view)->run);
+    if (run != NULL && run->owns_page) app_stop_run(app, run);
     app_leave(app);
 }
 
@@ -235,11 +252,11 @@ static const struct binding bindings[] = {
     {{INPUT_LEFT}, "Left", "left", "scroll left", 0, .run = run_left},
     {{INPUT_RIGHT}, "Right", "right", "scroll right", 0, .run = run_right},
     LIST_COPY("copy everything to the terminal's clipboard", run_copy),
-    {{INPUT_CONTROL('C')}, "^C", "stop", "stop the running command", 0, .run = run_stop},
+    {{INPUT_CONTROL('C')}, "^C", "stop", "stop the running command", 0, run_stop, .why_not = why_not_stop},
     {{'q', INPUT_ESCAPE},
      "q Esc",
      "back",
-     "back to the previous view; stops a running command",
+     "back to the previous view; stops the command that has opened this page",
      BINDING_BOTTOM,
      .run = run_leave},
 };
