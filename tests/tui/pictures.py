@@ -127,7 +127,7 @@ def take_pictures_of_values(sandbox, folder):
     member.client.fill([(b"/registry/leases/kube-system/scheduler", bytes(500))] * 200 + [(b"/registry/secrets/shop/db", secret())])
     top = sandbox.terminal(OURS.etcdtop, "--theme=dark", "--endpoints", member.address, width=100, height=24)
     top.wait("HEALTHY")
-    top.send("K").wait("largest keys in it")
+    top.send("K").wait("largest entries")
     top.send(ENTER).wait("events/")
     take("keys-sizes")
     top.send("U").wait("HISTORY")

@@ -51,7 +51,7 @@ def test_an_earlier_value_is_restored(top, server):
     for value in b"second", b"third":
         server.client.put(b"k", value)
     top.send("K").wait("version 3")
-    top.send("h").wait("first", "b revert")
+    top.send("h").wait("first")
     for typed, value in ("", b"second"), (f"{first:,}", b"first"):
         top.send(":rest", ENTER, typed, ENTER).wait("[y/N]")
         top.send("y").wait("Z undoes it")
@@ -62,8 +62,8 @@ def test_values_are_searched(top, server):
     server.client.fill((b"/orders/%03d" % i, b"of Cust%d." % i) for i in range(250))
     top.send("K").wait("250 keys")
     top.send("/", "cust212", ENTER).wait("= searches values")
-    top.send("=", ENTER).wait("│ /orders/212", "(in 250 keys)", absent="/orders/211")
-    top.send(ESCAPE).wait(like(r"211 +22B.*\n▸ +212 "))
+    top.send("=", ENTER).wait("╭ /orders/212", "values of 250 keys", absent="/orders/211")
+    top.send(ESCAPE).wait(like(r"211 +22B.*\n│▸ +212 "))
 
 
 def test_json_that_is_broken_in_the_line_is_not_put_by_enter(top, server):
@@ -93,7 +93,7 @@ def test_the_end_of_a_long_changed_line_can_be_read(top, server):
 def test_a_key_is_renamed_from_the_menu_and_the_keys_of_others_appear(top, server):
     server.client.put(b"old", b"v")
     top.send("K").wait("version 1")
-    top.send(":rena", ENTER, CLEAR, "new", ENTER).wait("│ new")
+    top.send(":rena", ENTER, CLEAR, "new", ENTER).wait("╭ new")
     server.client.put(b"theirs", b"v")
     top.wait("theirs")
     assert stored(server).keys() == {b"new", b"theirs"}

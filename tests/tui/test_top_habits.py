@@ -10,7 +10,7 @@ ESCAPE_DELAY = 0.2  # seconds, as in tui/screen/screen.c
 
 @pytest.mark.quick
 def test_views_have_names(top):
-    for name, title in (("raft", "raft  term"), ("keys", "keys  all"), ("watches", "watches  "), ("leases", "leases  "),
+    for name, title in (("raft", "raft  term"), ("keys", "all keys"), ("watches", "watches  "), ("leases", "leases  "),
                         ("members", "members  "), ("database", "database  "), ("users", "users  "), ("metrics", "metrics  of"),
                         ("overview", "findings")):
         top.send(f":{name}", ENTER).wait(f" {title}")
@@ -28,9 +28,9 @@ def test_arrow_keys_work_in_both_modes_and_in_pieces(etcdtop, server, pieces):
         """If the machine stretches the pauses beyond what etcdtop waits, the pieces rightly count as separate keys."""
         top = etcdtop()
         top.wait("● HEALTHY")
-        top.send("K").wait("3 keys", like("^▸ +a"))
-        top.send("\x1b[B").wait(like("^▸ +b"))
-        top.send("\x1bOB").wait(like("^▸ +c"))
+        top.send("K").wait("3 keys", like("^│▸ +a"))
+        top.send("\x1b[B").wait(like("^│▸ +b"))
+        top.send("\x1bOB").wait(like("^│▸ +c"))
         begun = time.monotonic()
         for piece in pieces:
             top.send(piece)
@@ -39,25 +39,25 @@ def test_arrow_keys_work_in_both_modes_and_in_pieces(etcdtop, server, pieces):
 
     server.client.fill((key, b"x") for key in (b"a", b"b", b"c"))
     top = wait_for("the pieces of a key are typed in time", type_up_in_time)
-    top.wait(like("^▸ +b"))
-    top.send(RIGHT, DOWN).wait(like("^▸ +c"))  # a key has no children, so the cursor stays in the tree
+    top.wait(like("^│▸ +b"))
+    top.send(RIGHT, DOWN).wait(like("^│▸ +c"))  # a key has no children, so the cursor stays in the tree
     top.send(ESCAPE).wait("findings")
 
 
 def test_a_search_of_keys_goes_on_with_n(top, server):
     server.client.fill((key, b"x") for key in (b"/a/pear", b"/b/c/pear", b"/b/plum", b"/z"))
     top.send("K").wait("4 keys")
-    top.send("/", "pear", ENTER).wait("/pear (in 4 keys)", "/a/pear", "/b/c/pear", absent="plum")
-    top.send("n").wait(like("^▸ +/b/c/pear"))
-    top.send("N").wait(like("^▸ +/a/pear"))
+    top.send("/", "pear", ENTER).wait("found in 4 keys", "/a/pear", "/b/c/pear", absent="plum")
+    top.send("n").wait(like("^│▸ +/b/c/pear"))
+    top.send("N").wait(like("^│▸ +/a/pear"))
     top.send("n", ESCAPE).wait(like("(?s)▾ /b/.*▾ c/.*▸ +pear "))  # the tree shows the key that was found
 
 
 def test_a_search_of_keys_goes_on_at_the_other_end(top, server):
     server.client.fill((key, b"x") for key in (b"a/needle", b"b/needle"))
-    top.send("K", "/needle", ENTER).wait("│ a/needle", "b/needle")
-    top.send("N").wait("│ b/needle")
-    top.send("n").wait("│ a/needle")
+    top.send("K", "/needle", ENTER).wait("╭ a/needle", "b/needle")
+    top.send("N").wait("╭ b/needle")
+    top.send("n").wait("╭ a/needle")
 
 
 def test_a_search_of_a_table_goes_on_with_n(top):

@@ -67,17 +67,17 @@ def test_deleted_keys_are_denied_only_after_reading(etcdtop, sandbox, release):
     member.client.put(b"/quiet/key", b"x")
     member.client.put(b"/z", b"x")
     top = open_top(etcdtop, member)
-    top.send("K", "o", "/app/", ENTER, "X").wait("/app/precious", "1 key")
+    top.send("K", "o", "/app/", ENTER, "X").wait("/app/precious", "1 of 1")
     assert b"no deleted" not in top.raw
 
     top.send(ENTER).wait("last words", "version 2, deleted later")
     top.send(">").wait("- last words", "rev 4, deleted")
-    top.send("<", "<").wait(like("^ old$"), "version 1")
+    top.send("<", "<").wait(like("^│ old +│$"), "version 1")
     top.send("b").wait("[y/N]")
     top.send("y").wait("1 created")
     assert member.client.get(b"/app/precious").kvs[0].value == b"old"
     for prefix in "/quiet/", "/never/":
-        top.send("K", "o", prefix, ENTER, "X").wait(f"deleted  {prefix}", "no deleted keys")
+        top.send("K", "o", prefix, ENTER, "X").wait(f"deleted keys under {prefix}", "no deleted keys")
 
 
 def test_a_filter_searches_more_deleted_keys_than_the_list_holds(etcdtop, member):
@@ -94,9 +94,9 @@ def test_a_search_covers_all_keys_after_a_visit_to_one_far_down(etcdtop, member)
     flood(member.client, 8000)
     top = open_top(etcdtop, member)
     top.send("K", "/07999", ENTER).wait("busy07999")
-    top.send(ESCAPE).wait("keys  all", "stopped: after")
-    top.send("a", "/app/zebra", ENTER, "x", ENTER).wait("│ /app/zebra")
-    top.send("/00007", ENTER).wait("busy00007", "keys  all")
+    top.send(ESCAPE).wait("all keys", "stopped: after")
+    top.send("a", "/app/zebra", ENTER, "x", ENTER).wait("╭ /app/zebra")
+    top.send("/00007", ENTER).wait("busy00007", "all keys")
 
 
 def test_no_list_of_keys_is_empty_while_the_member_is_silent(etcdtop, member):
@@ -104,8 +104,8 @@ def test_no_list_of_keys_is_empty_while_the_member_is_silent(etcdtop, member):
     member.client.delete(b"/app/gone")
     top = open_top(etcdtop, member)
     member.freeze()
-    for keys, title in ("K", " keys "), ("X", " deleted "), (":watch --prefix /app/ --rev=1\r", " stream "):
-        shown = top.send(keys).wait(like(f"^{title}"), like("reading|stopped"))
+    for keys, title in ("K", " keys "), ("X", " keys › deleted "), (":watch --prefix /app/ --rev=1\r", " stream "):
+        shown = top.send(keys).wait(like(rf"\A.*{title}"), like("reading|stopped"))
         assert not re.search("no (keys|deleted|changes)", shown)
     member.thaw()
     top.wait(like("DELETE +/app/gone"), "the whole history")
@@ -116,7 +116,7 @@ def test_no_list_of_replicated_things_is_empty_without_a_quorum(etcdtop, sandbox
     top = open_top(etcdtop, member, height=40)
     other.kill()
     top.wait("read NO")
-    for key, title, denial in (("K", "keys", "no keys"), ("X", "deleted", "no deleted"), ("l", "leases", "no leases"),
+    for key, title, denial in (("K", "keys", "no keys"), ("X", "keys › deleted", "no deleted"), ("l", "leases", "no leases"),
                                ("d", "database", "● none")):
         top.send(key).wait(like(f"^ {title}"), like("stale|stopped"), absent=denial)
 
@@ -138,8 +138,9 @@ def test_the_viewer_searches_wraps_and_steps_through_versions(etcdtop, member):
     top.send("\\", ESCAPE, "g", "<").wait('-   "timeout": 7001', '+   "timeout": 7002', "diff to rev 2")
     top.send(">").wait('+   "timeout": 7003')
 
-    top.send(LEFT, "h").wait("(created)", "7001", "7002")
-    top.send(ENTER, DOWN, ENTER).wait("version 2 of 3", '+   "timeout": 7002')
+    top.send(LEFT, "h").wait("7001", "7002")
+    top.send(ENTER).wait("(created)", absent="all keys")
+    top.send(DOWN, ENTER).wait("version 2 of 3", '+   "timeout": 7002')
     top.send("y").wait("copied")
     assert json.loads(top.clipboard())["timeout"] == 7002
 
@@ -157,9 +158,9 @@ def test_values_are_searched_as_they_are_shown_and_secrets_stay_masked(etcdtop, 
     put_in_order(member.client, [(b"/registry/deployments/shop/web", deployment(7)), (b"/registry/deployments/shop/other", deployment(3)),
                                  (b"/registry/secrets/shop/db", secret()), (b"/registry/secrets/shop/db", secret("another"))])
     top = open_top(etcdtop, member)
-    top.send("K", "=", "replicas: 7", ENTER).wait(like("^▸ .*shop/web"), absent="other")
+    top.send("K", "=", "replicas: 7", ENTER).wait(like("^│▸ .*shop/web"), absent="other")
     top.send(ENTER).wait("  replicas: 7", "/replicas: 7  1 of")
-    top.send("q", "/secrets !web", ENTER).wait(like("^▸ .*shop/db"))
+    top.send("q", "/secrets !web", ENTER).wait(like("^│▸ .*shop/db"))
     top.send(ENTER, "<").wait("version 1 of 2", "(masked, 15 bytes)")
     assert not tells(top.raw.decode())
     top.send("V").until("the Secret is shown", lambda: tells(top.text()))

@@ -16,21 +16,21 @@ def browse(etcdtop, server):
         server.client.fill([*KEYS.items(), *((key, b"x") for key in more)])
         top = etcdtop(*arguments, **settings)
         top.wait("HEALTHY")
-        top.send("K").wait("keys  all", f" {len(KEYS) + len(more)} keys", "▸ /app/", "/bin")
+        top.send("K").wait("all keys", f" {len(KEYS) + len(more)} keys", "▸ /app/", "/bin")
         return top
     return start
 
 
 def in_tree(name):
-    """The pane beside the tree names keys, too."""
-    return like(f"^[^│\n]*{name}")
+    """The pane names keys, too, but its lines begin without blanks."""
+    return like(f"^│[ ▸] *[▸▾ ] {name}")
 
 
 def select(top, name):
     """Moves the cursor to the row with this name."""
     top.wait(in_tree(name))
     top.send(HOME)
-    at_cursor = like(f"^▸[^│\n]*{name}")
+    at_cursor = like(f"^│▸ *[▸▾ ] {name}")
     wait_for(f"the cursor is at {name}", lambda: at_cursor.search(top.text()) or not top.send(DOWN), pause=0)
     return top
 
@@ -42,13 +42,13 @@ def stored(server):
 @pytest.mark.quick
 def test_the_tree_opens_and_shows_values(browse):
     top = browse()
-    top.wait(like("▸ /app/ +\\S+B +2 │"), "/日本/", "plain")
+    top.wait(like("▸ /app/ +\\S+B +2 "), "/日本/", "plain")
     for opening, closing in (ENTER, ENTER), (RIGHT, LEFT):
         select(top, "/app/").send(opening).wait("▾ /app/", in_tree("config"), in_tree("name"))
-        top.send(closing).wait(like("▸ /app/.*\n +/bin "))
+        top.send(closing).wait(like("▸ /app/.*\n│ +/bin "))
     select(top.send(ENTER), "config").wait("/app/config", "JSON", '"rps": 500,', "version 1", "created rev")
     select(top, "/bin").wait("binary", "0000  00 01 ff")
-    top.send("G").wait("│ plain", "text 4B")
+    top.send("G").wait("╭ plain", "text 4B")
     top.send("g").wait("2 keys with this prefix")
 
 
@@ -59,19 +59,19 @@ def test_a_long_value_scrolls_in_its_pane(browse, server):
     top.send(TAB, PAGE_DOWN).wait(absent='"k00": 0')
     top.send(END).wait('"k59": 59')
     top.send(HOME).wait('"k00": 0')
-    top.send(TAB, DOWN).wait("│ /app/name")
+    top.send(TAB, DOWN).wait("╭ /app/name")
 
 
 def test_keys_are_filtered_reloaded_and_narrowed_to_a_prefix(browse, server):
     top = browse()
-    top.send("/", "conf").wait("/conf (in 5 keys)", "/app/config", absent="plain")
+    top.send("/", "conf").wait("/conf", "found in 5 keys", "/app/config", absent="plain")
     top.send(ENTER, ESCAPE).wait("plain")
     for count, reload in (6, "\x12"), (7, F5):
         server.client.put(b"/new/%d" % count, b"1")
         top.send(reload).wait("▸ /new/", f"{count} keys")
     top.send("o").wait("prefix:")
-    top.send(CLEAR, "/app/n", ENTER).wait("keys  /app/n", " 1 key ", absent="plain")
-    top.send("o", CLEAR, ENTER).wait("keys  all", "plain")
+    top.send(CLEAR, "/app/n", ENTER).wait("keys under /app/n", " 1 key ", in_tree("name"), absent="plain")
+    top.send("o", CLEAR, ENTER).wait("all keys", "plain")
 
 
 def test_a_large_prefix_is_loaded_page_by_page(browse):
@@ -137,7 +137,7 @@ def test_deleting_a_prefix_asks_for_the_number_of_its_keys(browse, server):
 
 def test_marked_keys_are_deleted_by_their_number(top, server):
     server.client.fill((key, b"x") for key in (b"a", b"b", b"c", b"d/1", b"d/2"))
-    top.send("K").wait("5 keys", like("d/ .* 2 │"))
+    top.send("K").wait("5 keys", like("d/ .* 2 "))
     top.send(" ", "G", " ", "x").wait("delete the 2 marked, 3 keys? Type 3 to confirm:")
     top.send("2", ENTER).wait("not done")
     assert len(stored(server)) == 5
@@ -195,11 +195,10 @@ def test_the_mouse_selects_opens_and_scrolls(browse):
     top.wait("▾ /app/")
 
 
-def test_narrow_terminals_show_one_pane(browse):
+def test_a_small_terminal_opens_a_value_on_the_whole_screen(browse):
     top = browse(width=58, height=15)
-    assert "│" not in top.text()
-    select(top, "plain").send(ENTER).wait("text 4B", absent="▸ /app/")
-    top.send(TAB).wait("▸ /app/")
+    top.send("G", ENTER).wait("version 1 of 1", "text 4B", absent="▸ /app/")
+    top.send(TAB).wait("all keys", like("^│▸ +plain"))
 
 
 def test_deleted_keys_are_listed_and_one_comes_back(browse, server):
@@ -207,7 +206,7 @@ def test_deleted_keys_are_listed_and_one_comes_back(browse, server):
     for key in b"/app/again", b"/app/name", b"/bin":
         server.client.delete(key)
     server.client.put(b"/app/again", b"x")
-    top.send("X").wait("deleted", like(r"^▸.* /bin"), "/app/name", absent="/app/again")
+    top.send("X").wait("deleted", like(r"^│▸/bin"), "/app/name", absent="/app/again")
     top.send("b").wait("+ /bin", "Restore these keys")
     top.send("y").wait("1 created")
     assert (stored(server)[b"/bin"], b"/app/name" in stored(server)) == (KEYS[b"/bin"], False)

@@ -85,9 +85,9 @@ def test_help_lists_the_keys_of_the_view(top):
         top.send(PAGE_DOWN, PAGE_DOWN).wait("browse the keys")
         top.send(PAGE_DOWN).wait("find a view or an action")
         top.send(ESCAPE).wait("findings")
-    top.send("K").wait("keys  all")
+    top.send("K").wait("all keys")
     top.send("?").wait("Keys of this view (keys)", "show the key's earlier values")
-    top.send("q").wait("keys  all")
+    top.send("q").wait("all keys")
 
 
 def test_the_endpoint_is_copied_to_the_clipboard(top, server):
@@ -188,7 +188,7 @@ def test_a_member_goes_away_and_comes_back(etcdtop, member):
     member.kill()
     text = top.wait("CRITICAL", "✖ down", "quorum lost", "what to do first", like(r"✖ down \d+s +\? "), absent=f"{member.address} ★")
     top.wait(like(r"✖ down \d+s"), absent=re.search(r"✖ down \d+s", text)[0])  # the age of what it knows keeps growing
-    top.send("K").wait("keys  all")
+    top.send("K").wait("all keys")
     top.send("q")
     member.start()
     top.wait("HEALTHY", "★ leader", "m1 answers again", absent="✖ down")

@@ -115,8 +115,8 @@ def test_the_error_of_a_shell_that_fails_can_be_read(top):
 def test_q_leaves_a_history_and_letters_leave_an_output(top, server):
     server.client.put(b"k", b"1")
     top.send("K").wait("version 1")
-    top.send("h").wait(like("created rev .*history"))
-    top.send("q").wait(like(r"created rev [\d,]+(  \S+ with history)?$"), like("^ keys "))
+    top.send("h").wait("history of text")
+    top.send("q").wait("created rev", like("^ keys "), absent="history of")
     top.send(":get k", ENTER).wait(like("^ :get k"))
     top.send("m").wait("voters 1")
 

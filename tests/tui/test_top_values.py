@@ -26,10 +26,10 @@ def test_an_object_is_yaml_and_its_history_names_fields(etcdtop, server):
 
 
 def test_a_long_line_is_wrapped(etcdtop, server):
-    server.client.put(b"/long/line", ("Z" * 201 + "界" * 100 + "\n\nthe end").encode())
+    server.client.put(b"/long/line", ("Q" * 201 + "界" * 100 + "\n\nthe end").encode())
     top = open_key(etcdtop(width=120, height=40), b"/long/line")
     top.wait("the end")
-    top.until("all of it is shown", lambda: (top.text().count("Z"), top.text().count("界")) == (201, 100))
+    top.until("all of it is shown", lambda: (top.text().count("Q"), top.text().count("界")) == (201, 100))
 
 
 def test_a_secret_is_neither_shown_nor_copied_until_it_is_revealed(etcdtop, server):
@@ -81,12 +81,12 @@ def test_sizes_lead_to_the_largest_key(etcdtop, sandbox, release):
     top = etcdtop(on=member.address, width=100)
     top.wait("HEALTHY")
     total = "30K" if release is OURS else "10K"
-    top.send("K").wait(like(f"/z/ +{total}\\S* +2 │") if release is OURS else "U adds up")
-    top.send("U").wait(like(rf"▸ +{total}.* 10K\S* +{'20K' if release is OURS else '[?]'}.* 2 +/z/\n.* 40 +/a/"))
-    top.send(DOWN, ENTER).wait("du  /a/")
+    top.send("K").wait(like(f"/z/ +{total}\\S* +2 ") if release is OURS else "U adds up")
+    top.send("U").wait(like(rf"▸ +{total}.* 10K\S* +{'20K' if release is OURS else '[?]'}.* 2 +/z/ .*\n.* 40 +/a/"))
+    top.send(DOWN, ENTER).wait("sizes under /a/")
     top.send(LEFT).wait(like("▸.* /a/"))
     top.send("B").wait(like("▸.* /z/deep/large"))
-    top.send(ENTER).wait("│ /z/deep/large", "binary 10")
+    top.send(ENTER).wait("╭ /z/deep/large", "binary 10")
 
 
 def test_sizes_ask_for_what_the_largest_keys_of_all_have_crowded_out(etcdtop, member):
@@ -97,14 +97,14 @@ def test_sizes_ask_for_what_the_largest_keys_of_all_have_crowded_out(etcdtop, me
     top = etcdtop(on=member.address, width=100)
     top.wait("HEALTHY")
     top.send("K", "U").wait(like("▸.* /many/"))
-    top.send(DOWN, ENTER).wait("du  /few/", "1  tiny", absent="(smaller ones)")
+    top.send(DOWN, ENTER).wait("sizes under /few/", "1  tiny", absent="(smaller ones)")
     top.send(LEFT).wait(like("▸.* /few/"))
-    top.send(DOWN, ENTER).wait("du  /deep/", "1  in/")
+    top.send(DOWN, ENTER).wait("sizes under /deep/", "1  in/")
     top.send("B").wait("1  in/little")
     # The answer for a directory that has been left must not take the place of the one that is shown.
     top.send(LEFT).wait(like("▸.* /deep/"), absent="reading the sizes")
     member.freeze()
-    top.send(UP, ENTER).wait("du  /few/", "reading the sizes")
-    top.send(LEFT).wait("du  all")
+    top.send(UP, ENTER).wait("sizes under /few/", "reading the sizes")
+    top.send(LEFT).wait("sizes of all")
     member.thaw()
     top.wait(like("▸.* /few/"), " /many/", absent="reading the sizes")

@@ -115,7 +115,7 @@ void app_follow(struct app *app, struct place place)
     struct view *view = app_view(app, place.view);
     struct step *from = &app->trail[app->depth - 1];
     if (!may_open(app, place.view)) return;
-    if (from->view->pane != NULL && from->view->pane->title != NULL)
+    if (from->view->pane != NULL && pane_height(from->view->pane, app->width) > 0)
         from->crumb = arena_strdup(arena_of(from), from->view->pane->title);
 
     place = place_copy(place, app->scratch); /* it may be part of the view that is about to change */

@@ -198,6 +198,7 @@ void deleted_keys_update(struct deleted_keys *keys, const char *filter, int64_t 
     buf_append_string(&keys->filter_text, filter);
     struct filter *matcher = filter_new(filter);
     advance(keys, matcher != NULL, revision);
+    keys->has_overflowed |= keys->shown != NULL && keys->shown->has_dropped;
 
     struct deleted_key *oldest = keys->shown != NULL ? keys->shown->oldest : NULL;
     keys->rows = mem_realloc(keys->rows, (HASH_COUNT(oldest) + 1) * sizeof(*keys->rows));

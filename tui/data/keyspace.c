@@ -17,6 +17,12 @@
 /* A search of values asks for as many as should give so many bytes. */
 enum { VALUES_FETCH_FIRST = 16, VALUES_FETCH_MAX = 500, VALUES_FETCH_BYTES = 512 * 1024 };
 
+/* A row of the tree as it was when a search began. */
+struct seen_row {
+    struct bytes path, text;
+    bool is_directory;
+};
+
 struct keyspace {
     const struct access *access;
     struct key_node *root;
@@ -37,6 +43,13 @@ struct keyspace {
     int64_t values_fetch;
     bool in_values;       /* the filter is looked for there */
     struct buf range_end; /* range end of the last request */
+    struct buf reopened;  /* see keyspace_reopen */
+
+    void (*write_row)(void *context, const struct key_node *node, struct buf *out);
+    void *row_context;
+    struct arena *seen_arena;
+    struct seen_row *seen; /* in the order of the tree */
+    size_t seen_count;
 };
 
 /* ---- Nodes ---- */
@@ -121,6 +134,8 @@ void keyspace_free(struct keyspace *keyspace)
     free(keyspace->filter);
     filter_free(keyspace->matcher);
     buf_deinit(&keyspace->range_end);
+    buf_deinit(&keyspace->reopened);
+    arena_free(keyspace->seen_arena);
     free(keyspace);
 }
 
@@ -129,13 +144,41 @@ void keyspace_set_root(struct keyspace *keyspace, struct bytes prefix)
     struct key_node *root = root_new(keyspace, prefix);
     node_free(keyspace, keyspace->root);
     keyspace->root = root;
+    buf_clear(&keyspace->reopened);
     start_search(keyspace);
     keyspace->is_dirty = true;
     keyspace->visible_first = 0;
 }
 
+void keyspace_set_row_writer(struct keyspace *keyspace,
+                             void (*write)(void *context, const struct key_node *node, struct buf *out),
+                             void *context)
+{
+    keyspace->write_row = write;
+    keyspace->row_context = context;
+}
+
+static void remember_rows(struct keyspace *keyspace)
+{
+    size_t count = keyspace_row_count(keyspace);
+    arena_free(keyspace->seen_arena);
+    struct arena *arena = keyspace->seen_arena = arena_new();
+    keyspace->seen = arena_alloc(arena, (count + 1) * sizeof(*keyspace->seen));
+    keyspace->seen_count = 0;
+    for (const struct key_row *row = keyspace->rows; row != NULL && row < keyspace->rows + count; row++) {
+        struct buf text = {0};
+        if (row->kind != KEY_ROW_NODE) continue;
+        keyspace->write_row(keyspace->row_context, row->node, &text);
+        keyspace->seen[keyspace->seen_count++] =
+            (struct seen_row){arena_copy(arena, key_node_path(row->node)), arena_take_bytes(arena, &text),
+                              row->node->is_directory};
+    }
+}
+
 static void search(struct keyspace *keyspace, const char *text, bool in_values)
 {
+    if (keyspace->found == NULL && keyspace->write_row != NULL) remember_rows(keyspace);
+    buf_clear(&keyspace->reopened);
     keyspace->in_values = in_values;
     char *copy = mem_strdup(text);
     free(keyspace->filter);
@@ -248,12 +291,51 @@ void keyspace_open(struct keyspace *keyspace, struct key_node *node, bool open)
     keyspace->is_dirty = true;
 }
 
+void keyspace_write_open(struct keyspace *keyspace, struct buf *out)
+{
+    flatten(keyspace);
+    for (size_t i = 0; i < keyspace->row_count; i++) {
+        const struct key_node *node = keyspace->rows[i].node;
+        if (keyspace->rows[i].kind != KEY_ROW_NODE || !node->is_open) continue;
+        buf_append(out, &node->path_size, sizeof(node->path_size));
+        buf_append_bytes(out, key_node_path(node));
+    }
+}
+
+static bool is_reopened(const struct keyspace *keyspace, const struct key_node *node)
+{
+    size_t size = 0;
+    for (struct bytes rest = buf_bytes(&keyspace->reopened); rest.size > 0;
+         rest = bytes_skip(rest, sizeof(size) + size)) {
+        memcpy(&size, rest.data, sizeof(size));
+        if (bytes_equal(bytes_of(rest.data + sizeof(size), size), key_node_path(node)))
+            return node->is_directory;
+    }
+    return false;
+}
+
+static void reopen_children(struct keyspace *keyspace, struct key_node *node)
+{
+    for (size_t i = 0; i < node->child_count; i++) {
+        node->children[i]->is_open = is_reopened(keyspace, node->children[i]);
+        reopen_children(keyspace, node->children[i]);
+    }
+}
+
+void keyspace_reopen(struct keyspace *keyspace, struct bytes written)
+{
+    buf_clear(&keyspace->reopened);
+    buf_append_bytes(&keyspace->reopened, written);
+    reopen_children(keyspace, top(keyspace));
+    keyspace->is_dirty = true;
+}
+
 /* The directory below `node`, open or closed, that contains the path. */
-static struct key_node *child_towards(const struct key_node *node, struct bytes path)
+static struct key_node *child_towards(const struct key_node *node, struct bytes path, bool is_directory)
 {
     for (size_t i = 0; i < node->child_count; i++) {
         struct key_node *child = node->children[i];
-        if (child->is_directory && child->path_size < path.size &&
+        if (child->is_directory && child->path_size + is_directory <= path.size &&
             bytes_starts_with(path, key_node_path(child)))
             return child;
     }
@@ -263,15 +345,16 @@ static struct key_node *child_towards(const struct key_node *node, struct bytes 
 size_t keyspace_reveal(struct keyspace *keyspace, struct bytes path, bool is_directory)
 {
     struct key_node *node = top(keyspace);
-    while ((node = child_towards(node, path)) != NULL) keyspace_open(keyspace, node, true);
+    while ((node = child_towards(node, path, is_directory)) != NULL) keyspace_open(keyspace, node, true);
     return keyspace_find(keyspace, path, is_directory);
 }
 
-bool keyspace_load_towards(struct keyspace *keyspace, struct bytes path)
+bool keyspace_load_towards(struct keyspace *keyspace, struct bytes path, bool is_directory)
 {
     struct key_node *node = top(keyspace), *next;
-    while ((next = child_towards(node, path)) != NULL) node = next;
+    while ((next = child_towards(node, path, is_directory)) != NULL) node = next;
     if (node->is_complete || node->failure != NULL) return false;
+    if (bytes_compare(buf_bytes(&node->resume), path) > 0) return false;
     if (node->list_id == 0 && node->wanted <= node->child_count)
         node->wanted = node->child_count + KEYSPACE_PAGE;
     return true;
@@ -531,6 +614,40 @@ static bool value_matches(const struct keyspace *keyspace, const Mvccpb__KeyValu
     return matches;
 }
 
+/* Where the names of a directory's children begin. If its prefix ends within a name, they include all of that name. */
+static size_t name_start(const struct key_node *directory)
+{
+    size_t at = directory->path_size;
+    while (at > 0 && directory->path[at - 1] != '/') at--;
+    return at == 1 && directory->path_size > 1 ? 0 : at;
+}
+
+/* Where the part of a path begins that a filter sees: as it is shown, unless the filter spells out the open prefix. */
+static size_t searched_start(const struct keyspace *keyspace)
+{
+    bool spells_prefix =
+        bytes_find(bytes_from_string(keyspace->filter), key_node_path(keyspace->root)) != NULL;
+    return spells_prefix ? 0 : name_start(keyspace->root);
+}
+
+static int compare_seen(const void *left, const void *right)
+{
+    const struct seen_row *a = left, *b = right;
+    int order = bytes_compare(a->path, b->path);
+    return order != 0 ? order : b->is_directory - a->is_directory;
+}
+
+/* Whether the path passes the filter only thanks to what else its row has shown. */
+static bool passes_as_seen(const struct keyspace *keyspace, struct bytes path, bool is_directory)
+{
+    const struct seen_row sought = {path, .is_directory = is_directory}, *row = NULL;
+    if (keyspace->seen_count > 0 && !keyspace->in_values)
+        row = bsearch(&sought, keyspace->seen, keyspace->seen_count, sizeof(sought), compare_seen);
+    if (row == NULL) return false;
+    const struct bytes fields[] = {bytes_skip(path, searched_start(keyspace)), row->text};
+    return filter_passes_fields(keyspace->matcher, fields, 2) && !filter_passes(keyspace->matcher, fields[0]);
+}
+
 /* The length of the part of the key that names a child of `directory`, and whether the child is a directory.
  * 0: a search skips this key. A leading '/' belongs to the name, so that "/a/b" is in "/a/". */
 static size_t child_size(const struct keyspace *keyspace, const struct key_node *directory,
@@ -541,11 +658,9 @@ static size_t child_size(const struct keyspace *keyspace, const struct key_node 
     bool searches = directory == keyspace->found;
     *is_directory = false;
     if (searches && keyspace->in_values) return value_matches(keyspace, kv) ? key.size : 0;
-    /* A filter sees the names as they are shown, without the open prefix, unless it spells that out. */
-    size_t from =
-        searches && bytes_find(bytes_from_string(keyspace->filter), key_node_path(directory)) != NULL ? 0
-                                                                                                      : start;
-    if (searches && !filter_passes(keyspace->matcher, bytes_skip(key, from))) return 0;
+    size_t from = searches ? searched_start(keyspace) : 0;
+    if (searches && !filter_passes(keyspace->matcher, bytes_skip(key, from)))
+        return passes_as_seen(keyspace, key, false) ? key.size : 0;
     for (size_t end = start + 2; end <= key.size; end++) {
         *is_directory =
             key.data[end - 1] == '/' &&
@@ -578,8 +693,37 @@ static void resume_behind(struct key_node *node, struct bytes key)
     buf_append_byte(&node->resume, 0);
 }
 
-/* Takes one listed key. *place is the position after the last confirmed child; children that were skipped no
- * longer exist. The listing continues at node->resume. */
+/* Confirms a child, or adds it. *place is the position after the last confirmed child; children that were skipped no
+ * longer exist. */
+static struct key_node *confirm_child(struct keyspace *keyspace, struct key_node *node, struct bytes path,
+                                      bool is_directory, size_t *place)
+{
+    size_t at = *place;
+    while (at < node->child_count && bytes_compare(key_node_path(node->children[at]), path) < 0) at++;
+    remove_children(keyspace, node, *place, at);
+    at = (*place)++;
+    if (at < node->child_count && bytes_equal(key_node_path(node->children[at]), path) &&
+        node->children[at]->is_directory == is_directory)
+        return node->children[at];
+
+    struct key_node *child = node_new(keyspace, node, path, name_start(node), is_directory);
+    child->is_open = is_reopened(keyspace, child);
+    insert_child(node, at, child);
+    return child;
+}
+
+/* A search lists a directory whose row has matched, say by its size, and still goes through the keys in it. */
+static void take_seen_directories(struct keyspace *keyspace, struct bytes key, size_t *place)
+{
+    struct key_node *node = keyspace->found;
+    for (size_t end = node->path_size + 2; end <= key.size; end++) {
+        struct bytes path = bytes_of(key.data, end);
+        if (key.data[end - 1] != '/' || bytes_compare(path, buf_bytes(&node->resume)) < 0) continue;
+        if (passes_as_seen(keyspace, path, true)) confirm_child(keyspace, node, path, true, place);
+    }
+}
+
+/* Takes one listed key. The listing continues at node->resume. */
 static void take_key(struct keyspace *keyspace, struct key_node *node, const Mvccpb__KeyValue *kv,
                      size_t *place)
 {
@@ -589,18 +733,9 @@ static void take_key(struct keyspace *keyspace, struct key_node *node, const Mvc
     if (!bytes_starts_with(key, key_node_path(node))) return;
     bool is_directory;
     struct bytes path = bytes_of(key.data, child_size(keyspace, node, kv, &is_directory));
-    if (path.size == 0) {
-        resume_behind(node, key);
-        return;
-    }
-    size_t at = *place;
-    while (at < node->child_count && bytes_compare(key_node_path(node->children[at]), path) < 0) at++;
-    remove_children(keyspace, node, *place, at);
-    at = *place;
-    bool is_known = at < node->child_count && bytes_equal(key_node_path(node->children[at]), path) &&
-                    node->children[at]->is_directory == is_directory;
-    if (!is_known) insert_child(node, at, node_new(keyspace, node, path, node->path_size, is_directory));
-    *place = at + 1;
+    if (node == keyspace->found) take_seen_directories(keyspace, path.size > 0 ? path : key, place);
+    if (path.size > 0)
+        confirm_child(keyspace, node, path, is_directory, place)->lease = is_directory ? 0 : kv->lease;
     if (is_directory)
         key_request_prefix_end(path, &node->resume);
     else

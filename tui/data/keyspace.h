@@ -27,6 +27,7 @@ struct key_node {
     size_t path_size;
     size_t name_at; /* offset of the node's own name in the path */
     bool is_directory, is_open, is_marked;
+    int64_t lease;                   /* of a key; 0: none */
     int64_t count;                   /* number of keys inside; -1: unknown */
     uint64_t count_id, list_id;      /* requests under way, 0: none */
     bool count_failed, count_is_old; /* an old count is shown until the new one is there */
@@ -63,7 +64,13 @@ void keyspace_set_root(struct keyspace *keyspace, struct bytes prefix);
 /* Shows the keys below the root that pass the filter (filter.h), as they are found, instead of the tree. "" returns to
  * the tree. */
 void keyspace_set_filter(struct keyspace *keyspace, const char *text);
-/* The same for the keys whose value contains the text, as it is stored or as it is shown with these options. */
+/* Has filters also search what the rows of the tree show besides their paths. `write` appends that text. It is called
+ * for all rows when a search begins, because that is what the user has seen. */
+void keyspace_set_row_writer(struct keyspace *keyspace,
+                             void (*write)(void *context, const struct key_node *node, struct buf *out),
+                             void *context);
+/* Like keyspace_set_filter, for the keys whose value contains the text, as it is stored or as it is shown with
+ * these options. */
 void keyspace_search_values(struct keyspace *keyspace, const char *text, const struct value_options *options);
 bool keyspace_searches_values(const struct keyspace *keyspace);
 const char *keyspace_filter(const struct keyspace *keyspace);
@@ -89,10 +96,14 @@ const struct key_row *keyspace_row(struct keyspace *keyspace, size_t index);
 size_t keyspace_find(struct keyspace *keyspace, struct bytes path, bool is_directory);
 /* Like keyspace_find, but opens the directories on the way as far as they are loaded. */
 size_t keyspace_reveal(struct keyspace *keyspace, struct bytes path, bool is_directory);
-/* Loads more of the directory that contains the path. False if it is completely loaded, which means that the
- * path does not exist. */
-bool keyspace_load_towards(struct keyspace *keyspace, struct bytes path);
+/* Loads more of the directory that contains the path. False if the listing has failed or is past the path, so that
+ * waiting would not change whether the path has a row. */
+bool keyspace_load_towards(struct keyspace *keyspace, struct bytes path, bool is_directory);
 void keyspace_open(struct keyspace *keyspace, struct key_node *node, bool open);
+/* Appends which directories are open, for keyspace_reopen. */
+void keyspace_write_open(struct keyspace *keyspace, struct buf *out);
+/* Opens these directories and closes the others. Those that are not loaded yet open as they arrive. */
+void keyspace_reopen(struct keyspace *keyspace, struct bytes written);
 /* A mark stays with its row. */
 void keyspace_mark(struct keyspace *keyspace, struct key_node *node, bool marked);
 void keyspace_unmark_all(struct keyspace *keyspace);

@@ -1,30 +1,27 @@
-/* The keys as a tree, and the value of the selected key beside it. */
+/* The keys as a tree, with the value of the selected key in the pane. */
 #include "api/keys.h"
 #include "base/duration.h"
 #include "shell/present/value_text.h"
 #include "tools/triage/units.h"
-#include "tui/app/sheet.h"
 #include "tui/data/fetch_status.h"
-#include "tui/views/deleted.h"
 #include "tui/views/field.h"
 #include "tui/views/keys_internal.h"
+#include "tui/views/panels.h"
 #include "tui/views/sizes.h"
 #include "tui/views/value_viewer.h"
 
-#include <inttypes.h>
-#include <stdio.h>
+#include <stdlib.h>
+#include <sys/param.h>
 
 enum {
-    BOTH_PANES_WIDTH = 60,         /* narrower terminals show one pane at a time */
     SIZES_KEYS_MAX = 200 * 1000,   /* more keys are summed up only when the user asks for it */
     SIZES_REST = 20,               /* times as long as the sums took, before they are asked for again */
     FOLLOWED_KEYS_MAX = 10 * 1000, /* a larger tree is listed again only when the user asks for it */
     FOLLOW_SECONDS = 3,
-    WANTED_ROUNDS_MAX = 30, /* pages */
 };
 
 /* Each source numbers its requests itself, so the ids are interleaved. */
-enum source { FROM_TREE, FROM_DETAIL, FROM_DELETION, SOURCES };
+enum source { FROM_TREE, FROM_DETAIL, FROM_DELETION, FROM_LEASES, SOURCES };
 
 static const struct key_row *selected_row(const struct keys_view *keys)
 {
@@ -36,7 +33,10 @@ static const struct key_row *selected_row(const struct keys_view *keys)
 struct key_node *keys_selected_node(const struct keys_view *keys)
 {
     const struct key_row *row = selected_row(keys);
-    return row == NULL || row->kind != KEY_ROW_NODE ? NULL : row->node;
+    if (row == NULL || row->kind != KEY_ROW_NODE) return NULL;
+    bool is_another =
+        keys->wanted.path.size > 0 && !bytes_equal(key_node_path(row->node), buf_bytes(&keys->wanted.path));
+    return is_another ? NULL : row->node;
 }
 
 bool keys_is_empty(const struct keys_view *keys)
@@ -85,96 +85,40 @@ static void restore_row(struct keys_view *keys, struct kept_row *kept)
     buf_deinit(&kept->path);
 }
 
-static void follow_selection(struct keys_view *keys)
+/* A wanted key is read at once: that tells whether it exists, and shows its value while the tree is being listed. */
+static struct bytes selected_key(const struct keys_view *keys)
 {
     const struct key_node *node = keys_selected_node(keys);
-    if (node == NULL || node->is_directory)
-        key_detail_select_nothing(&keys->detail);
-    else
-        key_detail_select(&keys->detail, key_node_path(node));
-    if (node == NULL || !bytes_equal(key_node_path(node), buf_bytes(&keys->revealed)))
-        buf_clear(&keys->revealed);
+    struct bytes wanted = buf_bytes(&keys->wanted.path);
+    if (node != NULL) return node->is_directory ? BYTES_EMPTY : key_node_path(node);
+    if (wanted.size == 0 || keys->wanted.is_directory) return BYTES_EMPTY;
+    return access_covers(&app_model(keys->view.app)->access, wanted, BYTES_EMPTY) ? wanted : BYTES_EMPTY;
 }
 
-static struct value_options value_options_of(const struct keys_view *keys)
+static void follow_selection(struct keys_view *keys)
+{
+    struct bytes key = selected_key(keys);
+    if (!bytes_equal(key, buf_bytes(&keys->detail.key))) keys->early_key = INPUT_NONE;
+    if (!bytes_equal(key, buf_bytes(&keys->revealed))) buf_clear(&keys->revealed);
+    if (key.size > 0) {
+        key_detail_select(&keys->detail, key);
+    } else {
+        key_detail_select_nothing(&keys->detail);
+        keys->focus_value = false;
+    }
+}
+
+struct value_options keys_value_options(const struct keys_view *keys)
 {
     struct value_options options = keys->values;
     options.shows_secrets |= keys->revealed.size > 0;
     return options;
 }
 
-/* ---- Going to a key ---- */
-
-static void set_root(struct keys_view *keys, struct bytes prefix)
+bool keys_defers(struct keys_view *keys, uint32_t key)
 {
-    keyspace_set_root(keys->keyspace, prefix);
-    keys->wants_sizes = true;
-    keys->rows.selected = keys->rows.top = 0;
-    keys->focus_value = false;
-}
-
-static void open_prefix(struct keys_view *keys, struct bytes prefix)
-{
-    buf_clear(&keys->prefix);
-    buf_append_bytes(&keys->prefix, prefix);
-    set_root(keys, prefix);
-}
-
-static void end_narrowing(struct keys_view *keys)
-{
-    buf_clear(&keys->wanted);
-    if (keyspace_root(keys->keyspace)->path_size != keys->prefix.size)
-        set_root(keys, buf_bytes(&keys->prefix));
-}
-
-static void want(struct keys_view *keys, struct bytes path, bool is_directory, bool may_narrow)
-{
-    struct buf copy = {0};
-    buf_append_bytes(&copy, path);
-    buf_deinit(&keys->wanted);
-    keys->wanted = copy;
-    keys->wants_directory = is_directory;
-    keys->may_narrow = may_narrow;
-    keys->wanted_rounds = 0;
-}
-
-/* Opens the directories that lead to the wanted path as they are loaded. */
-static void approach_wanted(struct keys_view *keys)
-{
-    if (keys->wanted.size == 0) return;
-    struct bytes path = buf_bytes(&keys->wanted);
-    size_t at = keyspace_reveal(keys->keyspace, path, keys->wants_directory);
-    bool is_lost = at == SIZE_MAX && !keyspace_load_towards(keys->keyspace, path);
-    if (at == SIZE_MAX && !is_lost && keys->wanted_rounds++ < WANTED_ROUNDS_MAX) return;
-    if (at == SIZE_MAX && !is_lost && keys->may_narrow) set_root(keys, path);
-    if (at != SIZE_MAX) keys->rows.selected = at;
-    buf_clear(&keys->wanted);
-}
-
-void view_keys_show(struct view *view, struct bytes key)
-{
-    struct keys_view *keys = keys_of(view);
-    keyspace_set_filter(keys->keyspace, "");
-    end_narrowing(keys);
-    if (!bytes_starts_with(key, buf_bytes(&keys->prefix))) open_prefix(keys, BYTES_EMPTY);
-    keys->focus_value = false;
-    want(keys, key, false, true);
-}
-
-static struct place where(const struct view *view)
-{
-    const struct keys_view *keys = (const struct keys_view *)view;
-    const struct key_node *node = keys_selected_node(keys);
-    return (struct place){&view_keys, buf_bytes(&keys->prefix),
-                          node != NULL ? key_node_path(node) : BYTES_EMPTY, .top = keys->rows.top,
-                          .is_prefix = node != NULL && node->is_directory};
-}
-
-static void go(struct view *view, struct app *app, struct place place)
-{
-    (void)app;
-    if (!bytes_equal(place.scope, buf_bytes(&keys_of(view)->prefix))) open_prefix(keys_of(view), place.scope);
-    if (place.id.size > 0) view_keys_show(view, place.id);
+    if (keys->detail.state == KEY_DETAIL_WAITING) keys->early_key = key;
+    return keys->detail.state == KEY_DETAIL_WAITING;
 }
 
 /* ---- Layout ---- */
@@ -195,7 +139,7 @@ struct completeness keys_completeness(const struct view *view, const struct mode
     return fetch_status_replicated(model, history.state != COMPLETENESS_COMPLETE ? history : tree);
 }
 
-static bool picks_version(const struct keys_view *keys)
+bool keys_picks_version(const struct keys_view *keys)
 {
     return keys->focus_value && keys->with_history && keys->detail.state == KEY_DETAIL_THERE;
 }
@@ -213,71 +157,38 @@ static void show_version(struct keys_view *keys)
     if (first < box->top) box->top = first;
 }
 
-/* Appends a fact to the last line, or to a new one if it would be cut there. */
-__attribute__((format(printf, 2, 3))) static void add_fact(struct keys_view *keys, const char *format, ...)
+static void want_leases(struct keys_view *keys)
 {
-    char fact[MODEL_TEXT];
-    va_list arguments;
-    va_start(arguments, format);
-    vsnprintf(fact, sizeof(fact), format, arguments);
-    va_end(arguments);
-    const char *all = buf_string(&keys->facts), *last = strrchr(all, '\n');
-    size_t used = strlen(last == NULL ? all : last + 1);
-    bool fits = used + 2 + strlen(fact) <= (size_t)keys->value_width;
-    buf_printf(&keys->facts, "%s%s", used == 0 ? "" : fits ? "  " : "\n", fact);
-}
-
-static void write_facts(struct keys_view *keys, const struct model *model)
-{
-    const struct key_detail *detail = &keys->detail;
-    int64_t age = detail->answered == 0 ? -1 : model->now - detail->answered;
-    buf_clear(&keys->facts);
-    if (detail->failure != NULL) {
-        add_fact(keys, "? %s%s(%s)", age < 0 ? "" : units_age(age).text, age < 0 ? "" : " ", detail->failure);
-    } else if (detail->state == KEY_DETAIL_THERE) {
-        add_fact(keys, "%s %s", buf_string(&keys->lines.label),
-                 units_bytes((double)detail->now.value.size).text);
-        add_fact(keys, "rev %s", units_grouped(detail->now.mod_revision).text);
-        add_fact(keys, "version %" PRId64, detail->now.version);
-    } else {
-        add_fact(keys, "%s", detail->state == KEY_DETAIL_GONE ? "this key no longer exists" : "?");
+    lease_times_begin(&keys->leases);
+    if (keys_selected_lease(keys) != 0) lease_times_want(&keys->leases, keys_selected_lease(keys));
+    for (size_t i = keys->rows.top; i < MIN(keys->rows.top + keys->rows.height, keys->rows.count); i++) {
+        int64_t lease = keyspace_row(keys->keyspace, i)->node->lease;
+        if (lease != 0) lease_times_want(&keys->leases, lease);
     }
-    buf_append_byte(&keys->facts, '\n');
-    if (detail->state == KEY_DETAIL_THERE) {
-        if (detail->now.lease != 0) add_fact(keys, "lease %" PRIx64, (uint64_t)detail->now.lease);
-        add_fact(keys, "created rev %s", units_grouped(detail->now.create_revision).text);
-        const struct size_row *size = key_sizes_find(keys_sizes(keys), buf_bytes(&detail->key), false);
-        if (keys->with_history)
-            add_fact(keys, "history");
-        else if (size != NULL) /* the number in the tree */
-            add_fact(keys, "%s with history", units_bytes((double)usage_size(&size->usage)).text);
-    }
-    keys->pane_header = 3; /* the key, the last line of facts, and a rule */
-    for (size_t i = 0; i < keys->facts.size; i++) keys->pane_header += keys->facts.data[i] == '\n';
-    buf_append_byte(&keys->facts, '\n');
 }
 
 static void keys_layout(struct view *view, const struct model *model, int width, int height)
 {
     struct keys_view *keys = keys_of(view);
-    int rows = height > KEYS_HEADER ? height - KEYS_HEADER : 1;
-    bool both = width >= BOTH_PANES_WIDTH && !(keys->focus_value && keys->with_history);
+    struct panel body = {0, FRAME_TOP, width, MAX(height - FRAME_TOP, 0)};
     follow_access(keys);
-    keys->tree_width = both ? (width - 1) / 2 : keys->focus_value ? 0 : width;
-    keys->value_x = both ? keys->tree_width + 2 : 1;
-    keys->value_width = both ? width - keys->value_x : keys->focus_value ? width - 1 : 0;
-    approach_wanted(keys);
-    selection_fit(&keys->rows, keyspace_row_count(keys->keyspace), (size_t)rows);
-    size_t visible = keys->tree_width > 0 ? keys->rows.height : 0;
-    if (keyspace_set_visible(keys->keyspace, keys->rows.top, visible, keys->has_moved))
-        keys->has_moved = false;
+    keys_approach_wanted(keys);
+    size_t count = keyspace_row_count(keys->keyspace);
+    selection_fit(&keys->rows, count, MAX(keys->rows.height, 1));
     follow_selection(keys);
     ask_for_sizes(keys, model->now);
-    const struct value_look look = {keys->value_width, value_options_of(keys), app_glyphs(view->app)};
-    value_pane_update(&keys->lines, &keys->detail, &look);
-    write_facts(keys, model);
-    text_box_fit(&keys->lines.box, rows > keys->pane_header ? (size_t)(rows - keys->pane_header) : 1);
-    if (picks_version(keys))
+
+    /* The columns of the tallest possible table decide whether the pane fits beside it. */
+    keys_layout_frame(keys, body, keys_measure_table(keys, (size_t)MAX(body.height - PANEL_FRAME - 1, 1)));
+    if (keys->restored_top > 0) keys->rows.top = keys->restored_top;
+    if (keys->frame.table.height > 0)
+        selection_fit(&keys->rows, count, (size_t)MAX(panel_inside(keys->frame.table).height - 1, 1));
+    keys_measure_table(keys, keys->rows.height);
+    if (keyspace_set_visible(keys->keyspace, keys->rows.top, keys->rows.height, keys->has_moved))
+        keys->has_moved = false;
+    want_leases(keys);
+
+    if (keys_picks_version(keys))
         show_version(keys);
     else
         keys->version = 0;
@@ -285,12 +196,20 @@ static void keys_layout(struct view *view, const struct model *model, int width,
         keys_is_empty(keys) && keys_completeness(view, model).state != COMPLETENESS_COMPLETE;
 }
 
+static void keys_draw(const struct view *view, const struct model *model, struct canvas *canvas)
+{
+    const struct keys_view *keys = (const struct keys_view *)view;
+    keys_draw_table(keys, model, canvas);
+    keys_draw_pane(keys, canvas);
+    panel_draw_activity(canvas, keys->frame.charts, model);
+}
+
 /* ---- Keys: moving ---- */
 
 static void move_by(struct view *view, long rows)
 {
     struct keys_view *keys = keys_of(view);
-    if (picks_version(keys)) {
+    if (keys_picks_version(keys)) {
         keys->version = (long)keys->version + rows < 0 ? 0 : (size_t)((long)keys->version + rows);
         return;
     }
@@ -298,23 +217,39 @@ static void move_by(struct view *view, long rows)
         text_box_scroll(&keys->lines.box, rows);
         return;
     }
-    selection_move(&keys->rows, rows);
+    selection_move(&keys->rows, keys->wanted.is_missing && labs(rows) == 1 ? 0 : rows);
     keys->has_moved = true;
-    buf_clear(&keys->wanted);
+    keys_forget_place(keys);
 }
 
 static long page_size(const struct view *view)
 {
     const struct keys_view *keys = (const struct keys_view *)view;
     enum { VERSION_ROWS = 3 };
-    if (picks_version(keys)) return (long)keys->lines.box.height / VERSION_ROWS + 1;
+    if (keys_picks_version(keys)) return (long)keys->lines.box.height / VERSION_ROWS + 1;
     return (long)(keys->focus_value ? keys->lines.box.height : keys->rows.height);
+}
+
+static const char *why_no_pane(const struct view *view)
+{
+    const struct keys_view *keys = (const struct keys_view *)view;
+    bool has_more = keys->detail.state != KEY_DETAIL_NONE || keys_selected_node(keys) != NULL;
+    return has_more ? NULL : "there are no details to move through";
+}
+
+static const char *pane_label(const struct view *view)
+{
+    return ((const struct keys_view *)view)->focus_value ? "table" : "details";
 }
 
 static void run_pane(struct view *view, struct app *app)
 {
+    struct keys_view *keys = keys_of(view);
     (void)app;
-    keys_of(view)->focus_value = !keys_of(view)->focus_value;
+    if (keys->focus_value)
+        keys->focus_value = false;
+    else
+        keys_enter_pane(keys);
 }
 
 static void run_view(struct view *view, struct app *app)
@@ -323,83 +258,146 @@ static void run_view(struct view *view, struct app *app)
     const struct key_version *shown = key_detail_version(&keys->detail, keys->version);
     value_viewer_open(app,
                       &(struct viewer_start){.key = buf_bytes(&keys->detail.key),
-                                             .revision = picks_version(keys) ? shown->mod_revision : 0,
+                                             .revision = keys_picks_version(keys) ? shown->mod_revision : 0,
                                              .shown = shown,
                                              .before = key_detail_version(&keys->detail, keys->version + 1),
                                              .shows_diff = keys->with_history,
                                              .search = keyspace_searches_values(keys->keyspace)
                                                            ? keyspace_filter(keys->keyspace)
                                                            : NULL,
-                                             .values = value_options_of(keys)});
+                                             .values = keys_value_options(keys)});
+}
+
+static const char *why_not_enter(const struct view *view)
+{
+    return ((const struct keys_view *)view)->detail.state == KEY_DETAIL_THERE ? NULL : keys_why_no_row(view);
+}
+
+static const char *enter_label(const struct view *view)
+{
+    const struct key_node *node = keys_selected_node((const struct keys_view *)view);
+    return node != NULL && node->is_open ? "close" : "open";
+}
+
+static void open_directory(struct keys_view *keys, struct key_node *node, bool open)
+{
+    keys_forget_place(keys);
+    keyspace_open(keys->keyspace, node, open);
+    if (!open) keys->widths[KEYS_NAME] = 0;
 }
 
 static void run_enter(struct view *view, struct app *app)
 {
     struct keys_view *keys = keys_of(view);
     struct key_node *node = keys_selected_node(keys);
-    if (node == NULL || (node->is_directory && keys->focus_value)) return;
-    if (node->is_directory)
-        keyspace_open(keys->keyspace, node, !node->is_open);
+    if (node != NULL && node->is_directory)
+        open_directory(keys, node, !node->is_open);
     else if (keys->with_history && !keys->focus_value)
         keys->focus_value = true;
     else
         run_view(view, app);
 }
 
-/* Opens a directory or enters it. On a key it does nothing, so that the tree keeps the focus. */
+static const char *why_no_directory(const struct view *view)
+{
+    const struct key_node *node = keys_selected_node((const struct keys_view *)view);
+    return node != NULL && node->is_directory ? NULL : "this is not a prefix; Enter shows a key's value";
+}
+
 static void run_right(struct view *view, struct app *app)
 {
-    struct keys_view *keys = keys_of(view);
-    struct key_node *node = keys_selected_node(keys);
-    if (keys->focus_value || node == NULL || !node->is_directory) return;
-    if (node->is_open)
-        selection_move(&keys->rows, 1);
+    if (keys_selected_node(keys_of(view))->is_open)
+        move_by(view, 1);
     else
         run_enter(view, app);
 }
 
-/* Leaves the value pane, closes an open directory, or moves up to the parent. */
+/* The row of the directory that the selected row is in; SIZE_MAX at the top. */
+static size_t parent_row(const struct keys_view *keys)
+{
+    const struct key_row *row = selected_row(keys);
+    const struct key_node *parent = row == NULL                 ? NULL
+                                    : row->kind == KEY_ROW_NODE ? row->node->parent
+                                                                : row->node;
+    if (parent == NULL || parent->parent == NULL) return SIZE_MAX;
+    return keyspace_find(keys->keyspace, key_node_path(parent), true);
+}
+
+static const char *why_not_left(const struct view *view)
+{
+    const struct keys_view *keys = (const struct keys_view *)view;
+    const struct key_node *node = keys_selected_node(keys);
+    bool acts = keys->focus_value || (node != NULL && node->is_open) || parent_row(keys) != SIZE_MAX;
+    return acts ? NULL : "this is the top of the tree";
+}
+
+/* Leaves the value, closes an open directory, or moves up to the parent. */
 static void run_left(struct view *view, struct app *app)
 {
-    (void)app;
     struct keys_view *keys = keys_of(view);
     struct key_node *node = keys_selected_node(keys);
-    const struct key_row *row = selected_row(keys);
-    if (keys->focus_value) {
+    (void)app;
+    if (keys->focus_value)
         keys->focus_value = false;
-    } else if (node != NULL && node->is_directory && node->is_open) {
-        keyspace_open(keys->keyspace, node, false);
-    } else if (row != NULL) {
-        const struct key_node *parent = row->kind == KEY_ROW_NODE ? row->node->parent : row->node;
-        size_t at = parent == NULL || parent->parent == NULL
-                        ? SIZE_MAX
-                        : keyspace_find(keys->keyspace, key_node_path(parent), true);
-        if (at != SIZE_MAX) keys->rows.selected = at;
-    }
+    else if (node != NULL && node->is_open)
+        open_directory(keys, node, false);
+    else
+        move_by(view, (long)parent_row(keys) - (long)keys->rows.selected);
 }
 
 /* ---- Keys: looking ---- */
 
+static const char *history_label(const struct view *view)
+{
+    return ((const struct keys_view *)view)->with_history ? "value" : "history";
+}
+
 static void run_history(struct view *view, struct app *app)
 {
     struct keys_view *keys = keys_of(view);
-    if (keys->detail.state == KEY_DETAIL_NONE) {
-        app_message(app, MODEL_NOTE, "select a key to see its history");
-        return;
-    }
+    (void)app;
     keys->with_history = !keys->with_history;
     key_detail_want_history(&keys->detail, keys->with_history);
+}
+
+static const char *why_not_reveal(const struct view *view)
+{
+    const struct keys_view *keys = (const struct keys_view *)view;
+    return keys->revealed.size > 0 || keys->lines.is_masked ? NULL : "nothing is masked here";
+}
+
+static const char *reveal_label(const struct view *view)
+{
+    return ((const struct keys_view *)view)->revealed.size > 0 ? "mask" : "reveal";
 }
 
 static void run_reveal(struct view *view, struct app *app)
 {
     struct keys_view *keys = keys_of(view);
+    (void)app;
     if (keys->revealed.size > 0)
         buf_clear(&keys->revealed);
-    else if (keys->lines.is_masked)
-        buf_append_bytes(&keys->revealed, buf_bytes(&keys->detail.key));
     else
-        app_message(app, MODEL_NOTE, "nothing is masked here");
+        buf_append_bytes(&keys->revealed, buf_bytes(&keys->detail.key));
+}
+
+static const char *lease_label(const struct view *view)
+{
+    return keys_selected_lease((const struct keys_view *)view) != 0 ? "its lease" : "leases";
+}
+
+static void run_lease(struct view *view, struct app *app)
+{
+    int64_t lease = keys_selected_lease(keys_of(view));
+    if (lease != 0)
+        app_follow(app, place_of_lease(lease, app_scratch(app)));
+    else
+        app_open(app, &view_leases);
+}
+
+static const char *why_no_sizes(const struct view *view)
+{
+    return app_can_show(view->app, &view_sizes) ? NULL : "this view needs a running cluster";
 }
 
 static void run_sizes(struct view *view, struct app *app)
@@ -407,8 +405,7 @@ static void run_sizes(struct view *view, struct app *app)
     const struct key_node *node = keys_selected_node(keys_of(view));
     if (node == NULL || !node->is_open)
         node = node != NULL ? node->parent : keyspace_root(keys_of(view)->keyspace);
-    view_sizes_show(app_view(app, &view_sizes), app, key_node_path(node));
-    app_open(app, &view_sizes);
+    view_sizes_open(app, key_node_path(node));
 }
 
 static void run_fold(struct view *view, struct app *app)
@@ -427,9 +424,9 @@ static bool keys_back(struct view *view)
         key_detail_want_history(&keys->detail, keys->with_history = false);
     else
         keys->focus_value = false;
-    if (was_open || keyspace_filter(keys->keyspace)[0] != 0 || keyspace_root(keys->keyspace)->path_size == 0)
-        return was_open;
-    open_prefix(keys, BYTES_EMPTY);
+    if (was_open || keyspace_filter(keys->keyspace)[0] != 0) return was_open;
+    if (keys->is_prefix_given || keyspace_root(keys->keyspace)->path_size == 0) return false;
+    keys_open_prefix(keys, BYTES_EMPTY);
     return true;
 }
 
@@ -449,9 +446,19 @@ static void run_reload(struct view *view, struct app *app)
     key_detail_refresh(&keys_of(view)->detail);
 }
 
+static void keys_enter(struct view *view, struct app *app)
+{
+    struct keys_view *keys = keys_of(view);
+    if (!keys->has_been_sent) keys->is_prefix_given = false;
+    keys->has_been_sent = false;
+    keys->early_key = INPUT_NONE;
+    run_reload(view, app);
+}
+
 static void take_prefix(struct view *view, struct app *app, const char *const *answers)
 {
-    open_prefix(keys_of(view), field_bytes(app, answers[0]));
+    keys_open_prefix(keys_of(view), field_bytes(app, answers[0]));
+    keys_of(view)->is_prefix_given = false;
 }
 
 static void run_open_prefix(struct view *view, struct app *app)
@@ -474,10 +481,11 @@ static void take_search(struct view *view, struct app *app, const char *const *a
 {
     struct keys_view *keys = keys_of(view);
     (void)app;
-    end_narrowing(keys);
+    keys_end_narrowing(keys);
     keyspace_search_values(keys->keyspace, answers[0], &keys->values);
     keys->rows.selected = keys->rows.top = 0;
     keys->focus_value = false;
+    memset(keys->widths, 0, sizeof(keys->widths));
 }
 
 static void run_search(struct view *view, struct app *app)
@@ -491,24 +499,25 @@ static void run_search(struct view *view, struct app *app)
                1, take_search);
 }
 
+static const char *why_not_copy(const struct view *view)
+{
+    return why_no_directory(view) == NULL ? NULL : keys_why_no_value(view);
+}
+
 static void run_copy(struct view *view, struct app *app)
 {
     struct keys_view *keys = keys_of(view);
-    const struct key_node *node = keys_selected_node(keys);
-    if (keys->detail.state == KEY_DETAIL_THERE) {
-        const struct value_options options = value_options_of(keys);
+    const struct value_options options = keys_value_options(keys);
+    if (keys->detail.state == KEY_DETAIL_NONE)
+        app_copy(app, key_node_path(keys_selected_node(keys)), "the prefix");
+    else if (!keys_defers(keys, 'y'))
         value_viewer_copy(app, buf_bytes(&keys->detail.key), key_detail_version(&keys->detail, keys->version),
                           &options);
-    } else if (node != NULL) {
-        app_copy(app, key_node_path(node), "the prefix");
-    }
 }
 
 static void run_copy_key(struct view *view, struct app *app)
 {
-    const struct key_node *node = keys_selected_node(keys_of(view));
-    if (node == NULL) return;
-    app_copy(app, key_node_path(node), "the key");
+    app_copy(app, key_node_path(keys_selected_node(keys_of(view))), "the key");
 }
 
 /* ---- Keys: several, and what is made of them ---- */
@@ -518,7 +527,6 @@ static void run_mark(struct view *view, struct app *app)
     struct keys_view *keys = keys_of(view);
     struct key_node *node = keys_selected_node(keys);
     (void)app;
-    if (node == NULL) return;
     keyspace_mark(keys->keyspace, node, !node->is_marked);
     move_by(view, 1);
 }
@@ -550,23 +558,7 @@ static void run_watch(struct view *view, struct app *app)
 
 static void run_deleted(struct view *view, struct app *app)
 {
-    view_deleted_open(app, buf_bytes(&keys_of(view)->prefix));
-}
-
-/* Only a key has a value and a history, not a prefix. */
-static const char *hint(const struct view *view, const struct model *model, const struct binding *binding)
-{
-    const struct keys_view *keys = (const struct keys_view *)view;
-    const struct key_node *node = keys_selected_node(keys);
-    (void)model;
-    if (binding->run == run_reveal)
-        return keys->revealed.size > 0 ? "mask" : keys->lines.is_masked ? binding->label : NULL;
-    bool needs_key = binding->run == run_history || binding->run == keys_revert || binding->run == keys_edit;
-    if (needs_key && (node == NULL || node->is_directory)) return NULL;
-    bool needs_row = binding->run == run_enter || binding->run == keys_delete ||
-                     binding->run == keys_rename || binding->run == keys_duplicate ||
-                     binding->run == run_copy || binding->run == run_mark;
-    return node == NULL && needs_row ? NULL : binding->label;
+    app_follow(app, (struct place){&view_deleted, .scope = buf_bytes(&keys_of(view)->prefix)});
 }
 
 static const struct binding bindings[] = {
@@ -575,38 +567,56 @@ static const struct binding bindings[] = {
      "reveal",
      "show the values of this Secret, until another key is selected",
      BINDING_BOTTOM,
-     .run = run_reveal},
+     .run = run_reveal,
+     .why_not = why_not_reveal,
+     .relabel = reveal_label},
     {{'h'},
      "h",
      "history",
      "show the key's earlier values instead of its value",
      BINDING_BOTTOM,
-     .run = run_history},
+     .run = run_history,
+     .why_not = keys_why_no_value,
+     .relabel = history_label},
     LIST_ADD("create a new key with a value (put)", BINDING_CHANGES, keys_add),
-    LIST_EDIT("edit the value in $EDITOR; shows the diff and asks first", BINDING_CHANGES, keys_edit),
+    LIST_EDIT("edit the value in $EDITOR; shows the diff and asks first", BINDING_CHANGES, keys_edit,
+              .why_not = keys_why_not_edit),
     LIST_DELETE("delete", "delete the key, the whole prefix, or the marked keys; asks first", BINDING_CHANGES,
-                keys_delete),
-    LIST_COPY("copy the value to the terminal's clipboard", run_copy),
+                keys_delete, .why_not = keys_why_not_delete),
+    LIST_COPY("copy the value to the terminal's clipboard", run_copy, .why_not = why_not_copy),
     {.label = "rename",
      .help = "move the key or the prefix to a new name",
      .flags = BINDING_CHANGES,
-     .run = keys_rename},
+     .run = keys_rename,
+     .why_not = keys_why_no_row},
     {.label = "duplicate",
      .help = "copy the key or the prefix to a new name",
      .flags = BINDING_CHANGES,
-     .run = keys_duplicate},
+     .run = keys_duplicate,
+     .why_not = keys_why_no_row},
+    {{INPUT_TAB, INPUT_BACK_TAB},
+     "Tab S-Tab",
+     "details",
+     "move into the details, to follow a reference or scroll the value",
+     BINDING_BOTTOM,
+     .run = run_pane,
+     .why_not = why_no_pane,
+     .relabel = pane_label},
     {{'b'},
      "b",
      "revert",
      "restore an earlier value of the key; shows the diff and asks first",
      BINDING_BOTTOM | BINDING_CHANGES,
-     .run = keys_revert},
+     .run = keys_revert,
+     .why_not = keys_why_no_value},
     {{INPUT_ENTER},
      "Enter",
      "open",
      "open or close a prefix; show a value on the whole screen; in a history, pick a version",
      BINDING_BOTTOM,
-     .run = run_enter},
+     .run = run_enter,
+     .why_not = why_not_enter,
+     .relabel = enter_label},
     {{'='},
      "=",
      "search values",
@@ -625,14 +635,20 @@ static const struct binding bindings[] = {
      "write a transaction, prefilled from the marked keys or the selected one",
      BINDING_BOTTOM | BINDING_CHANGES,
      .run = run_transaction},
-    {{' ', INPUT_INSERT}, "Space", "mark", "mark it, for x and T", BINDING_BOTTOM, .run = run_mark},
+    {{' ', INPUT_INSERT},
+     "Space",
+     "mark",
+     "mark it, for x and T",
+     BINDING_BOTTOM,
+     .run = run_mark,
+     .why_not = keys_why_no_row},
     {{'U'},
      "U",
      "sizes",
      "list this level by size, with history and growth, as ncdu does",
      BINDING_BOTTOM,
-     .run = run_sizes},
-    {{INPUT_TAB}, "Tab", "next", "switch between the tree and the value", BINDING_BOTTOM, .run = run_pane},
+     .run = run_sizes,
+     .why_not = why_no_sizes},
     {{'o'},
      "o",
      "prefix",
@@ -645,6 +661,13 @@ static const struct binding bindings[] = {
      "list the deleted keys, to restore one (bring back)",
      BINDING_BOTTOM | BINDING_ANYWHERE,
      .run = run_deleted},
+    {{'l'},
+     "l",
+     "lease",
+     "go to the key's lease, or to all leases if it has none",
+     BINDING_BOTTOM,
+     .run = run_lease,
+     .relabel = lease_label},
     {{INPUT_F(5), INPUT_CONTROL('R')},
      "F5 ^R",
      "reload",
@@ -652,14 +675,21 @@ static const struct binding bindings[] = {
      0,
      .run = run_reload},
     {{'F'}, "F", "fold", "show or fold the managed fields of Kubernetes objects", 0, .run = run_fold},
-    {{'Y'}, "Y", "copy key", "copy the key itself", 0, .run = run_copy_key},
-    {{INPUT_RIGHT}, "Right", "open", "open a prefix, or go into it", 0, .run = run_right},
+    {{'Y'}, "Y", "copy key", "copy the key itself", 0, .run = run_copy_key, .why_not = keys_why_no_row},
+    {{INPUT_RIGHT},
+     "Right",
+     "open",
+     "open a prefix, or go into it",
+     0,
+     .run = run_right,
+     .why_not = why_no_directory},
     {{INPUT_LEFT},
      "Left",
      "close",
      "close a prefix, go to its parent, or leave the value",
      0,
-     .run = run_left},
+     .run = run_left,
+     .why_not = why_not_left},
     VIEW_MOVES,
 };
 
@@ -674,8 +704,8 @@ void view_keys_press(struct view *view, struct app *app, struct bytes key, uint3
     keyspace_unmark_all(keys->keyspace);
     key_detail_want_history(&keys->detail, keys->with_history = false);
     keys->version = 0;
-    for (size_t i = 0; i < sizeof(bindings) / sizeof(bindings[0]); i++)
-        if (bindings[i].keys[0] == pressed) bindings[i].run(view, app);
+    keys->pane.at.has_focus = false;
+    app_press(app, pressed);
 }
 
 void view_keys_reveal(struct view *view, struct bytes key, bool is_revealed)
@@ -688,19 +718,20 @@ void view_keys_reveal(struct view *view, struct bytes key, bool is_revealed)
 static void keys_click(struct view *view, struct app *app, int x, int y)
 {
     struct keys_view *keys = keys_of(view);
-    if (y < KEYS_HEADER) return;
-    if (keys->tree_width == 0 || (x > keys->tree_width && keys->value_width > 0)) {
-        keys->focus_value = true;
+    struct panel table = keys->frame.table, pane = keys->pane.panel;
+    int nth = y - table.y - 2;
+    if (x >= pane.x && y >= pane.y && y < pane.y + pane.height) {
+        keys->focus_value = keys->detail.state == KEY_DETAIL_THERE;
         return;
     }
-    size_t at = keys->rows.top + (size_t)(y - KEYS_HEADER);
+    size_t at = keys->rows.top + (size_t)nth;
+    if (nth < 0 || (size_t)nth >= keys->rows.height || at >= keyspace_row_count(keys->keyspace)) return;
+
+    bool is_selected = at == keys->rows.selected && why_no_directory(view) == NULL;
     keys->focus_value = false;
-    if (at >= keyspace_row_count(keys->keyspace)) return;
-    bool again = at == keys->rows.selected;
-    keys->has_moved = true;
-    keys->rows.selected = at;
-    const struct key_node *node = keys_selected_node(keys);
-    if (again && node != NULL && node->is_directory) run_enter(view, app);
+    keys_forget_place(keys);
+    move_by(view, (long)at - (long)keys->rows.selected);
+    if (is_selected) run_enter(view, app);
 }
 
 static void keys_filter(struct view *view, const char *text)
@@ -709,10 +740,11 @@ static void keys_filter(struct view *view, const char *text)
     const struct key_node *node = keys_selected_node(keys);
     /* When a search ends, its selected result stays selected. */
     if (node != NULL && keyspace_filter(keys->keyspace)[0] != 0 && text[0] == 0)
-        want(keys, key_node_path(node), node->is_directory, false);
-    if (text[0] != 0) end_narrowing(keys);
+        keys_want(keys, key_node_path(node), node->is_directory, false);
+    if (text[0] != 0) keys_end_narrowing(keys);
     keyspace_set_filter(keys->keyspace, text);
     if (text[0] != 0) keys->rows.selected = keys->rows.top = 0;
+    memset(keys->widths, 0, sizeof(keys->widths));
 }
 
 /* After the end of a search, continues it on the server, because further results may be in closed
@@ -727,6 +759,7 @@ static bool keys_find(struct view *view, const struct model *model, const char *
     }
     size_t count = keyspace_row_count(keys->keyspace);
     if (count == 0) return false;
+    keys_forget_place(keys);
     keys->rows.selected = (keys->rows.selected + (forward ? 1 : count - 1)) % count;
     keys->has_moved = true;
     return true;
@@ -747,9 +780,22 @@ static bool keys_next_request(struct view *view, struct key_request *request)
     enum source source = deletion_next(&keys->deletion, request)   ? FROM_DELETION
                          : key_detail_next(&keys->detail, request) ? FROM_DETAIL
                                                                    : FROM_TREE;
-    if (source == FROM_TREE && !keyspace_next(keys->keyspace, request)) return false;
+    if (source == FROM_TREE && !keyspace_next(keys->keyspace, request)) source = FROM_LEASES;
+    if (source == FROM_LEASES && !lease_times_next(&keys->leases, app_model(view->app)->now, request))
+        return false;
     request->id = request->id * SOURCES + source;
     return true;
+}
+
+static void take_detail(struct keys_view *keys, const struct key_answer *answer)
+{
+    uint32_t pressed = keys->early_key;
+    key_detail_answer(&keys->detail, answer);
+    if (pressed == INPUT_NONE || keys->detail.value_id != 0) return;
+
+    keys->early_key = INPUT_NONE;
+    keys_update_value(keys); /* the action may depend on whether the value is masked */
+    if (app_may_ask(keys->view.app, &keys->view)) app_press(keys->view.app, pressed);
 }
 
 static void keys_answer(struct view *view, const struct key_answer *answer)
@@ -759,7 +805,8 @@ static void keys_answer(struct view *view, const struct key_answer *answer)
     own.id = answer->id / SOURCES;
     enum source source = answer->id % SOURCES;
     if (source == FROM_DELETION) keys_take_count(keys, &own);
-    if (source == FROM_DETAIL) key_detail_answer(&keys->detail, &own);
+    if (source == FROM_DETAIL) take_detail(keys, &own);
+    if (source == FROM_LEASES) lease_times_answer(&keys->leases, &own);
     if (source != FROM_TREE) return;
     struct kept_row kept = keep_row(keys);
     follow_access(keys);
@@ -774,10 +821,10 @@ static void keys_tick(struct view *view, struct app *app)
     bool is_cheap = keyspace_root(keys->keyspace)->count <= FOLLOWED_KEYS_MAX &&
                     keyspace_root(keys->keyspace)->count >= 0 && keyspace_filter(keys->keyspace)[0] == 0;
     if (is_cheap && model->revision != keys->listed_revision && !keyspace_is_busy(keys->keyspace) &&
-        model->now - keys->listed >= FOLLOW_SECONDS * SECOND && !picks_version(keys))
+        model->now - keys->listed >= FOLLOW_SECONDS * SECOND && !keys_picks_version(keys))
         reload_tree(keys, model);
     /* A change starts the history anew, so it must wait while that is being read or a version is being picked. */
-    if (!picks_version(keys) && key_detail_completeness(&keys->detail).state != COMPLETENESS_READING)
+    if (!keys_picks_version(keys) && key_detail_completeness(&keys->detail).state != COMPLETENESS_READING)
         key_detail_refresh(&keys->detail);
     struct kept_row kept = keep_row(keys);
     if (app_model(app)->members_up > 0) keyspace_retry(keys->keyspace);
@@ -787,7 +834,9 @@ static void keys_tick(struct view *view, struct app *app)
 static void keys_init(struct view *view, struct app *app)
 {
     keys_of(view)->keyspace = keyspace_new(&app_model(app)->access);
+    keyspace_set_row_writer(keys_of(view)->keyspace, keys_write_row, view);
     keys_of(view)->values = app_values(app);
+    view->pane = &keys_of(view)->pane;
 }
 
 static void keys_deinit(struct view *view)
@@ -797,10 +846,10 @@ static void keys_deinit(struct view *view)
     deletion_clear(&keys->deletion);
     key_detail_deinit(&keys->detail);
     value_pane_deinit(&keys->lines);
-    buf_deinit(&keys->facts);
+    pane_deinit(&keys->pane);
     buf_deinit(&keys->revealed);
     buf_deinit(&keys->prefix);
-    buf_deinit(&keys->wanted);
+    buf_deinit(&keys->wanted.path);
     buf_deinit(&keys->change_key);
     buf_deinit(&keys->unsaved_edit);
     buf_deinit(&keys->unsaved[0]);
@@ -814,21 +863,25 @@ const struct view_type view_keys = {
     .help = "browse the keys",
     .size = sizeof(struct keys_view),
     VIEW_BINDINGS(bindings),
+    .legend = "KEY\ta key, or a prefix that ends in / and stands for the keys below it\n"
+              "LEASE LEFT\tthe time until the key's lease ends and deletes it, unless it is renewed\n"
+              "SIZE\tthe bytes of the keys and values, with their history; U shows the parts\n"
+              "KEYS\tthe number of keys with the prefix\n"
+              "a yellow name\tis marked\n",
     .completeness = keys_completeness,
     .init = keys_init,
     .deinit = keys_deinit,
-    .enter = run_reload,
+    .enter = keys_enter,
     .reload = run_reload,
     .tick = keys_tick,
     .layout = keys_layout,
     .draw = keys_draw,
     .click = keys_click,
-    .hint = hint,
     .move = move_by,
     .page = page_size,
     .wheel_rows = 3,
-    .where = where,
-    .go = go,
+    .where = keys_where,
+    .go = keys_go,
     .back = keys_back,
     .filter = keys_filter,
     .filter_text = keys_filter_text,

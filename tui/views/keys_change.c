@@ -41,6 +41,39 @@ static void select_changed(struct view *view, struct app *app, const struct app_
     if (outcome->status == 0) view_keys_show(view, buf_bytes(&keys_of(view)->change_key));
 }
 
+/* ---- What stands in the way ---- */
+
+const char *keys_why_no_row(const struct view *view)
+{
+    return keys_selected_node((const struct keys_view *)view) != NULL ? NULL : "no key is selected";
+}
+
+/* A value that is on its way is no obstacle; see keys_defers. */
+const char *keys_why_no_value(const struct view *view)
+{
+    const struct key_detail *detail = &((const struct keys_view *)view)->detail;
+    if (detail->state == KEY_DETAIL_NONE)
+        return keys_why_no_row(view) != NULL ? keys_why_no_row(view)
+                                             : "a prefix has no value; Enter opens it";
+    if (detail->state == KEY_DETAIL_GONE) return "this key does not exist; X lists the deleted ones";
+    return detail->state == KEY_DETAIL_WAITING && detail->failure != NULL ? "the key cannot be read" : NULL;
+}
+
+const char *keys_why_not_edit(const struct view *view)
+{
+    bool is_masked = ((const struct keys_view *)view)->lines.is_masked;
+    return is_masked ? "that would show the Secret; V reveals it first" : keys_why_no_value(view);
+}
+
+const char *keys_why_not_delete(const struct view *view)
+{
+    const struct keys_view *keys = (const struct keys_view *)view;
+    size_t marked = keyspace_marked(keys->keyspace, NULL, 0);
+    if (marked > KEYS_MARKED_MAX) return "more rows are marked than one transaction can delete";
+    if (marked > 0) return NULL;
+    return keys->detail.state == KEY_DETAIL_NONE ? keys_why_no_row(view) : keys_why_no_value(view);
+}
+
 /* ---- Adding ---- */
 
 static void added(struct view *view, struct app *app, const struct app_outcome *outcome)
@@ -150,14 +183,7 @@ void keys_edit(struct view *view, struct app *app)
 {
     enum { LINE_MOST = 1024 };
     struct keys_view *keys = keys_of(view);
-    if (keys->detail.state != KEY_DETAIL_THERE) {
-        app_message(app, MODEL_NOTE, "select a key to edit its value; Enter opens a prefix");
-        return;
-    }
-    if (keys->lines.is_masked) {
-        app_message(app, MODEL_NOTE, "editing would show the Secret: V reveals it first");
-        return;
-    }
+    if (keys_defers(keys, 'e')) return;
 
     struct bytes value = buf_bytes(&keys->detail.now.value);
     struct bytes line = field_text(app, value);
@@ -213,10 +239,8 @@ void keys_revert(struct view *view, struct app *app)
 {
     struct keys_view *keys = keys_of(view);
     struct key_detail *detail = &keys->detail;
-    if (detail->state != KEY_DETAIL_THERE) {
-        app_message(app, MODEL_NOTE, "select a key to revert it; X lists the deleted ones");
-        return;
-    }
+    if (keys_defers(keys, 'b')) return;
+
     struct unit_text before =
         units_grouped(keys->version > 0           ? detail->history[keys->version - 1].mod_revision
                       : detail->history_count > 0 ? detail->history[0].mod_revision
@@ -256,7 +280,6 @@ static void ask_for_name(struct keys_view *keys, struct app *app, const char *la
                          void (*done)(struct view *view, struct app *app, const char *const *answers))
 {
     const struct key_node *node = keys_selected_node(keys);
-    if (node == NULL) return;
     prepare(keys, key_node_path(node), node->is_directory);
     app_prompt(app,
                &(struct app_field){.label = label,
@@ -340,11 +363,6 @@ static void count_to_delete(struct keys_view *keys, struct app *app)
 {
     const struct key_node *nodes[KEYS_MARKED_MAX];
     size_t count = keyspace_marked(keys->keyspace, nodes, KEYS_MARKED_MAX);
-    if (count > KEYS_MARKED_MAX) {
-        app_message(app, MODEL_WARNING, "%zu are marked; one transaction can delete at most %d", count,
-                    KEYS_MARKED_MAX);
-        return;
-    }
     keys->deletes_marked = count > 0;
     if (count == 0) nodes[count++] = keys_selected_node(keys);
     prepare(keys, key_node_path(nodes[0]), nodes[0]->is_directory);
@@ -356,15 +374,10 @@ static void count_to_delete(struct keys_view *keys, struct app *app)
 void keys_delete(struct view *view, struct app *app)
 {
     struct keys_view *keys = keys_of(view);
-    const struct key_node *node = keys_selected_node(keys);
-    if (keyspace_marked(keys->keyspace, NULL, 0) > 0 || (node != NULL && node->is_directory)) {
+    if (keyspace_marked(keys->keyspace, NULL, 0) > 0 || keys->detail.state == KEY_DETAIL_NONE) {
         count_to_delete(keys, app);
-    } else if (node == NULL) {
-        app_message(app, MODEL_NOTE, "select a key to delete it");
-    } else if (keys->detail.state == KEY_DETAIL_THERE) {
-        prepare(keys, key_node_path(node), false);
+    } else if (!keys_defers(keys, 'x')) {
+        prepare(keys, buf_bytes(&keys->detail.key), false);
         app_ask(app, delete_key, "delete %s?", shown_key(keys));
-    } else {
-        app_message(app, MODEL_NOTE, "it is not known yet: try again in a moment");
     }
 }

@@ -1,34 +1,48 @@
-/* The state that the files of the keys view share: keys.c (browsing), keys_change.c (changes) and keys_draw.c. */
+/* The state that the files of the keys view share: keys.c (browsing), keys_place.c (going to a key), keys_change.c
+ * (changes), keys_table.c (the tree as a table) and keys_pane.c (the details of the selected row). */
 #ifndef TUI_VIEWS_KEYS_INTERNAL_H
 #define TUI_VIEWS_KEYS_INTERNAL_H
 
 #include "shell/present/value_text.h"
 #include "tui/app/app.h"
+#include "tui/app/frame.h"
 #include "tui/data/deletion.h"
 #include "tui/data/key_detail.h"
 #include "tui/data/key_sizes.h"
 #include "tui/data/keyspace.h"
+#include "tui/data/lease_times.h"
 #include "tui/views/value_pane.h"
 
-enum { KEYS_HEADER = 2, KEYS_MARKED_MAX = DELETION_RANGES_MAX };
+enum { KEYS_MARKED_MAX = DELETION_RANGES_MAX };
+
+enum keys_column { KEYS_NAME, KEYS_LEASE, KEYS_SIZE, KEYS_COUNT, KEYS_COLUMNS };
+
+/* A row to select as soon as it is listed. Until then, no other row is selected. */
+struct keys_wanted {
+    struct buf path; /* empty: none */
+    bool is_directory;
+    bool is_missing;    /* the listing has ended without it */
+    bool may_narrow;    /* the path may become the tree's root if too many rows come before it */
+    size_t rows_before; /* the number of rows when the wait began */
+};
 
 struct keys_view {
     struct view view;
     struct keyspace *keyspace;
     struct selection rows;
     struct key_detail detail;
+    struct lease_times leases;
     struct value_pane lines;
-    struct buf facts; /* lines of metadata about the selected key */
-    int pane_header;  /* the number of rows above the value */
     bool focus_value, with_history;
     struct value_options values; /* as on the command line, except that managed fields can be toggled */
     struct buf revealed;         /* the key whose Secret is shown, as long as it stays selected */
     size_t version;              /* the index of the selected version in the history; 0: the current one */
     uint64_t access_generation;  /* identifies the permissions with which the tree was listed */
     bool wants_sizes;
-    int64_t listed, listed_revision;      /* the time and revision at which the tree was last requested */
-    bool has_moved;                       /* the selection has moved since the last page was loaded */
-    int tree_width, value_x, value_width; /* a width of 0: the pane is hidden */
+    int64_t listed, listed_revision; /* the time and revision at which the tree was last requested */
+    bool has_moved;                  /* the selection has moved since the last page was loaded */
+    uint32_t early_key;              /* was pressed before the selected key had been read; INPUT_NONE: none */
+
     /* The key that a question or a command is about, and its revision as the user has seen it. */
     struct buf change_key;
     int64_t change_revision;
@@ -38,13 +52,19 @@ struct keys_view {
     bool changes_prefix;
     struct deletion deletion;
     bool deletes_marked;
-    /* The path to select as soon as it is loaded; empty: none. */
-    struct buf wanted;
-    bool wants_directory;
-    bool may_narrow; /* `wanted` may become the tree's root if too many keys come before it */
+
     /* The prefix that the user has opened. Searches cover all of it, even if the tree is narrower. */
     struct buf prefix;
-    size_t wanted_rounds; /* how often more rows were loaded to find `wanted` */
+    struct keys_wanted wanted;
+    size_t restored_top;  /* the first visible row after coming back, until the user moves; 0: none */
+    bool is_prefix_given; /* a reference has chosen the prefix, so q goes back instead of showing all keys */
+    bool has_been_sent;   /* `go` has been called, and `enter` not yet */
+
+    /* The layout. */
+    struct frame frame;
+    struct pane pane;
+    struct panel value_area;
+    int widths[KEYS_COLUMNS]; /* 0: the column is empty. They only grow, so that columns do not jump */
 };
 
 static inline struct keys_view *keys_of(struct view *view)
@@ -52,14 +72,38 @@ static inline struct keys_view *keys_of(struct view *view)
     return (struct keys_view *)view;
 }
 
-/* The selected key or directory; NULL on "more" and on an error line. */
+/* The selected key or directory; NULL on "more", on an error line, and while a wanted row is not listed. */
 struct key_node *keys_selected_node(const struct keys_view *keys);
 /* Whether the tree has no key or directory. */
 bool keys_is_empty(const struct keys_view *keys);
 struct completeness keys_completeness(const struct view *view, const struct model *model);
 struct key_sizes *keys_sizes(const struct keys_view *keys);
 
-/* The actions of the view's key bindings, in keys_change.c. */
+struct value_options keys_value_options(const struct keys_view *keys);
+/* Whether the keys that move choose a version in the history. */
+bool keys_picks_version(const struct keys_view *keys);
+/* For an action that needs the value: if that is on its way, returns true, and has `key` pressed again when it is there. */
+bool keys_defers(struct keys_view *keys, uint32_t key);
+
+/* ---- keys_place.c ---- */
+
+void keys_open_prefix(struct keys_view *keys, struct bytes prefix);
+/* Shows all of the open prefix again, if the tree has been narrowed to a wanted key. */
+void keys_end_narrowing(struct keys_view *keys);
+void keys_want(struct keys_view *keys, struct bytes path, bool is_directory, bool may_narrow);
+/* Ends the wait for a row, because the user has chosen another. */
+void keys_forget_place(struct keys_view *keys);
+/* Opens and loads the directories that lead to the wanted row. Call it in each layout. */
+void keys_approach_wanted(struct keys_view *keys);
+struct place keys_where(const struct view *view);
+void keys_go(struct view *view, struct app *app, struct place place);
+
+/* ---- keys_change.c: actions, and why they cannot run ---- */
+
+const char *keys_why_no_row(const struct view *view);
+const char *keys_why_no_value(const struct view *view);
+const char *keys_why_not_edit(const struct view *view);
+const char *keys_why_not_delete(const struct view *view);
 void keys_add(struct view *view, struct app *app);
 void keys_edit(struct view *view, struct app *app);
 void keys_revert(struct view *view, struct app *app);
@@ -69,6 +113,24 @@ void keys_duplicate(struct view *view, struct app *app);
 /* Takes the count of one range of keys->deletion. After the last one, asks the user to confirm. */
 void keys_take_count(struct keys_view *keys, const struct key_answer *answer);
 
-void keys_draw(const struct view *view, const struct model *model, struct canvas *canvas);
+/* ---- keys_table.c ---- */
+
+/* Widens the columns for so many rows around the selected one, and returns the width that the table needs. */
+int keys_measure_table(struct keys_view *keys, size_t height);
+/* Appends the texts of the node's cells; see keyspace_set_row_writer. */
+void keys_write_row(void *keys, const struct key_node *node, struct buf *out);
+void keys_draw_table(const struct keys_view *keys, const struct model *model, struct canvas *canvas);
+
+/* ---- keys_pane.c ---- */
+
+/* The lease of the selected key; 0: none. */
+int64_t keys_selected_lease(const struct keys_view *keys);
+/* Makes keys->lines show what has been read. */
+void keys_update_value(struct keys_view *keys);
+/* Describes the selected row, and divides the body among the table, the pane and the value in it. */
+void keys_layout_frame(struct keys_view *keys, struct panel body, int table_width);
+/* Moves the focus to the pane's references or, if it has none, to the value. */
+void keys_enter_pane(struct keys_view *keys);
+void keys_draw_pane(const struct keys_view *keys, struct canvas *canvas);
 
 #endif

@@ -1,47 +1,21 @@
 /* The sizes view shows what fills the database, one directory at a time and the largest first, as ncdu shows a disk.
  * The keys view opens it, and shows its numbers, too. */
 #include "tui/views/sizes.h"
-#include "base/memory.h"
+
 #include "shell/present/value_text.h"
-#include "tui/app/sheet.h"
+#include "tui/app/list.h"
 #include "tui/data/fetch_status.h"
-#include "tui/screen/bar.h"
 
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { SIZE_COLUMN = 6, BAR_COLUMN = 10 };
-
-enum column {
-    COLUMN_TOTAL,
-    COLUMN_SHARE,
-    COLUMN_NOW,
-    COLUMN_HISTORY,
-    COLUMN_GROWTH,
-    COLUMN_KEYS,
-    COLUMN_NAME,
-    COLUMNS
-};
-
-static const struct table_column columns[COLUMNS] = {
-    [COLUMN_TOTAL] = {"TOTAL", 7, 0, TABLE_RIGHT, 0},   [COLUMN_SHARE] = {"SHARE", 15, 0, TABLE_LEFT, 2},
-    [COLUMN_NOW] = {"NOW", 7, 0, TABLE_RIGHT, 1},       [COLUMN_HISTORY] = {"HISTORY", 8, 0, TABLE_RIGHT, 1},
-    [COLUMN_GROWTH] = {"GROWTH", 7, 0, TABLE_RIGHT, 3}, [COLUMN_KEYS] = {"KEYS", 6, 0, TABLE_RIGHT, 1},
-    [COLUMN_NAME] = {"NAME", 20, 1000, TABLE_LEFT, 0},
-};
-
+/* The directory that is shown is the scope of the list. */
 struct sizes_view {
-    struct sheet sheet;
+    struct list list;
     struct key_sizes sizes;
-    struct buf path; /* the directory that is shown */
-    struct buf left; /* the directory to select, because the user has just left it */
     enum key_sizes_listing listing;
-    /* list_rows rebuilds these fields from `sizes`. */
-    const struct size_row *directory; /* the row of `path`; NULL if the last result lacks it */
-    const struct size_row **rows;
-    size_t count;
-    struct usage rest;
+    struct usage rest; /* of the entries that are too small to be listed */
 };
 
 static struct sizes_view *own_of(struct view *view)
@@ -54,7 +28,13 @@ struct key_sizes *view_sizes_data(struct view *view)
     return &own_of(view)->sizes;
 }
 
-/* ---- Numbers ---- */
+/* NULL if the last result lacks it. */
+static const struct size_row *directory_of(const struct sizes_view *own)
+{
+    return key_sizes_find(&own->sizes, buf_bytes(&own->list.scope), true);
+}
+
+/* ---- Numbers and names ---- */
 
 static struct unit_text growth_text(const struct usage *usage)
 {
@@ -68,167 +48,101 @@ static struct unit_text growth_text(const struct usage *usage)
     return text;
 }
 
-static struct bytes name_in(const struct size_row *directory, const struct size_row *row)
-{
-    return bytes_skip(row->path, directory->path.size);
-}
-
-static void draw_name(struct canvas *canvas, int x, int y, int width, const struct size_row *directory,
-                      const struct size_row *row)
-{
-    struct buf text = {0};
-    value_format_line(name_in(directory, row), &text);
-    if (text.size == 0) buf_append_string(&text, "(the prefix itself)");
-    if (row->usage.keys == 0) buf_append_string(&text, " (deleted)");
-    canvas_middle(canvas, x, y, width,
-                  row->usage.keys == 0 ? STYLE_DIM
-                  : row->is_directory  ? STYLE_ACCENT
-                                       : STYLE_NORMAL,
-                  buf_bytes(&text));
-    buf_deinit(&text);
-}
-
 static double share_of(const struct usage *part, const struct usage *whole)
 {
     return usage_size(whole) == 0 ? 0 : (double)usage_size(part) / (double)usage_size(whole);
 }
 
-/* ---- Within the keys view ---- */
+static const char *name_in(const struct size_row *directory, const struct size_row *row, struct arena *arena)
+{
+    struct bytes name = bytes_skip(row->path, directory->path.size);
+    return arena_printf(arena, "%s%s", name.size > 0 ? value_line_text(name, arena) : "(the prefix itself)",
+                        row->usage.keys == 0 ? " (deleted)" : "");
+}
 
-static int draw_largest(const struct key_sizes *sizes, const struct size_row *directory,
-                        enum key_sizes_listing listing, struct canvas *canvas, int x, int y, int width,
-                        int rows_max)
+static const char *parts_of(const struct key_sizes *sizes, const struct usage *usage, struct arena *arena)
+{
+    if (sizes->since == 0) return arena_printf(arena, "%s now", units_bytes((double)usage->bytes).text);
+    return arena_printf(arena, "%s now, %s history, %s growth", units_bytes((double)usage->bytes).text,
+                        units_bytes((double)usage->history_bytes).text, growth_text(usage).text);
+}
+
+/* Nowhere if all of its keys are deleted. */
+static struct place place_of_row(const struct size_row *row)
+{
+    if (row->usage.keys == 0) return (struct place){.view = NULL};
+    return row->is_directory ? place_of_prefix(row->path) : place_of_key(row->path);
+}
+
+/* ---- Descriptions ---- */
+
+static void describe_largest(const struct key_sizes *sizes, const struct size_row *directory,
+                             enum key_sizes_listing listing, size_t most, struct pane *pane)
 {
     size_t count;
     struct usage rest;
     const struct size_row **rows = key_sizes_list(sizes, directory, listing, &count, &rest);
-    int name_x = x + SIZE_COLUMN + BAR_COLUMN + 2;
-    if (count > 0 && rows_max > 0)
-        canvas_put(canvas, x, ++y, width, STYLE_TITLE,
-                   bytes_from_string(listing == KEY_SIZES_KEYS ? "largest keys" : "largest keys in it"));
-    for (size_t i = 0; i < count && (int)i < rows_max; i++) {
-        canvas_right(canvas, x, ++y, SIZE_COLUMN, STYLE_NORMAL,
-                     units_bytes((double)usage_size(&rows[i]->usage)).text);
-        bar_draw(canvas, x + SIZE_COLUMN + 1, y, BAR_COLUMN, STYLE_ACCENT,
-                 share_of(&rows[i]->usage, &directory->usage));
-        draw_name(canvas, name_x, y, x + width - name_x, directory, rows[i]);
+    if (count > 0) pane_heading(pane, listing == KEY_SIZES_KEYS ? "largest keys" : "largest entries");
+    for (size_t i = 0; i < count && i < most; i++) {
+        const char *size =
+            arena_printf(pane->arena, "%5s %4s", units_bytes((double)usage_size(&rows[i]->usage)).text,
+                         units_percent(share_of(&rows[i]->usage, &directory->usage)).text);
+        pane_link(pane, size, place_of_row(rows[i]), "%s", name_in(directory, rows[i], pane->arena));
     }
     free(rows);
-    return y + 1;
 }
 
-void view_sizes_draw_directory(const struct key_sizes *sizes, struct bytes path, struct canvas *canvas, int x,
-                               int y, int width, int height)
+void view_sizes_describe(const struct key_sizes *sizes, struct bytes path, size_t most, struct pane *pane)
 {
     const struct size_row *directory = key_sizes_find(sizes, path, true);
-    struct buf text = {0};
-    if (directory == NULL)
-        buf_append_string(&text, "U adds up their sizes");
-    else
-        buf_printf(&text, "%s now", units_bytes((double)directory->usage.bytes).text);
-    if (directory != NULL && sizes->since != 0)
-        buf_printf(&text, ", %s history, %s growth", units_bytes((double)directory->usage.history_bytes).text,
-                   growth_text(&directory->usage).text);
-    canvas_put(canvas, x, y++, width, directory == NULL ? STYLE_DIM : STYLE_NORMAL, buf_bytes(&text));
-    buf_deinit(&text);
-    if (directory == NULL) return;
-    int rows = (height - 1) / 2 - 2;
+    if (directory == NULL) {
+        pane_say(pane, NULL, STYLE_DIM, "U adds up their sizes");
+        return;
+    }
     bool has_directories = false;
     for (const struct size_row *row = directory + 1;
          row < sizes->rows + sizes->count && bytes_starts_with(row->path, path); row++)
         has_directories |= row->is_directory;
-    if (has_directories) y = draw_largest(sizes, directory, KEY_SIZES_CHILDREN, canvas, x, y, width, rows);
-    draw_largest(sizes, directory, KEY_SIZES_KEYS, canvas, x, y, width, has_directories ? rows : height - 3);
+
+    pane_say(pane, NULL, STYLE_NORMAL, "%s", parts_of(sizes, &directory->usage, pane->arena));
+    if (has_directories) describe_largest(sizes, directory, KEY_SIZES_CHILDREN, most, pane);
+    describe_largest(sizes, directory, KEY_SIZES_KEYS, most, pane);
 }
 
-/* ---- The page ---- */
-
-static struct sheet_value sort_value(const void *context, size_t item, size_t column)
+static void describe(const struct list *list, const void *item, struct pane *pane)
 {
-    const struct sizes_view *own = context;
-    const struct usage *usage = &own->rows[item]->usage;
-    const double numbers[COLUMNS] = {(double)usage_size(usage),
-                                     (double)usage_size(usage),
-                                     (double)usage->bytes,
-                                     (double)usage->history_bytes,
-                                     (double)usage_growth(usage),
-                                     (double)usage->keys,
-                                     NAN};
-    struct sheet_value value = {.number = numbers[column]};
-    struct bytes name = name_in(own->directory, own->rows[item]);
-    if (column == COLUMN_NAME)
-        snprintf(value.text, sizeof(value.text), "%.*s", (int)name.size, (const char *)name.data);
-    return value;
-}
-
-static bool passes(const struct sizes_view *own, const struct size_row *row)
-{
-    return filter_passes(own->sheet.view.matcher, name_in(own->directory, row));
-}
-
-static void list_rows(struct sizes_view *own)
-{
-    free(own->rows);
-    own->rows = NULL;
-    own->count = 0;
-    own->directory = key_sizes_find(&own->sizes, buf_bytes(&own->path), true);
-    if (own->directory == NULL) return;
-    size_t all;
-    const struct size_row **rows = own->rows =
-        key_sizes_list(&own->sizes, own->directory, own->listing, &all, &own->rest);
-    size_t *order = mem_zalloc(all + 1, sizeof(*order));
-    sheet_order(&own->sheet, order, all, sort_value, own);
-    own->rows = mem_zalloc(all + 1, sizeof(const struct size_row *));
-    for (size_t i = 0; i < all; i++)
-        if (passes(own, rows[order[i]])) own->rows[own->count++] = rows[order[i]];
-    free(order);
-    free(rows);
-}
-
-static void layout(struct view *view, const struct model *model, int width, int height)
-{
-    struct sizes_view *own = own_of(view);
-    list_rows(own);
-    for (size_t i = 0; i < own->count; i++)
-        if (own->rows[i]->is_directory && bytes_equal(own->rows[i]->path, buf_bytes(&own->left)))
-            own->sheet.selected = i;
-    if (own->directory != NULL) buf_clear(&own->left);
-    sheet_layout(view, model, width, height);
-}
-
-/* Draws one row of the table or, if `row` is NULL, the sum of the entries that are too small to list. */
-static void draw_row(const struct sizes_view *own, struct canvas *canvas, const struct table_layout *table,
-                     int y, const struct size_row *row)
-{
-    if (y < 0) return;
-    const struct table_row line = {canvas, table, .y = y};
-    const struct usage *usage = row != NULL ? &row->usage : &own->rest;
-    enum style style = row != NULL ? STYLE_NORMAL : STYLE_DIM;
-    bool has_history = own->sizes.since != 0;
-    table_put(&line, COLUMN_TOTAL, style, units_bytes((double)usage_size(usage)).text);
-    table_put(&line, COLUMN_NOW, style, units_bytes((double)usage->bytes).text);
-    table_put(&line, COLUMN_HISTORY, style,
-              has_history ? units_bytes((double)usage->history_bytes).text : "?");
-    table_put(&line, COLUMN_GROWTH, style, has_history ? growth_text(usage).text : "?");
-    table_put(&line, COLUMN_KEYS, style, units_count((double)usage->keys).text);
-
-    struct table_slot name = table_slot(table, COLUMN_NAME), bar = table_slot(table, COLUMN_SHARE);
-    if (row != NULL)
-        draw_name(canvas, name.x, y, name.width, own->directory, row);
+    const struct size_row *row = item;
+    const char *path = value_line_text(row->path, pane->arena);
+    pane->keeps_enter = row->is_directory;
+    pane_title(pane, "%s", path);
+    if (row->usage.keys == 0)
+        pane_say(pane, "deleted", STYLE_DIM, "a compaction frees the history");
     else
-        table_put(&line, COLUMN_NAME, style, "(smaller ones)");
-
-    if (bar.width == 0) return;
-    double share = share_of(usage, &own->directory->usage);
-    bar_draw(canvas, bar.x, y, BAR_COLUMN, STYLE_ACCENT, share);
-    canvas_right(canvas, bar.x + BAR_COLUMN, y, bar.width - BAR_COLUMN, STYLE_DIM, units_percent(share).text);
+        pane_link(pane, row->is_directory ? "keys" : "key", place_of_row(row), "%s", path);
+    pane_say(pane, "size", STYLE_NORMAL, "%s",
+             parts_of(&((const struct sizes_view *)list)->sizes, &row->usage, pane->arena));
 }
 
-static struct completeness completeness(const struct view *view, const struct model *model)
+/* ---- The list ---- */
+
+enum { TOTAL, SHARE, NOW, HISTORY, GROWTH, KEYS, NAME };
+
+static const struct column columns[] = {
+    [TOTAL] = {"TOTAL", COLUMN_NUMBER, .help = "NOW and HISTORY together"},
+    [SHARE] = {"SHARE", COLUMN_GAUGE, 2, .help = "its part of the total of the prefix that is shown"},
+    [NOW] = {"NOW", COLUMN_NUMBER, 1, .help = "the bytes of the present keys and values"},
+    [HISTORY] = {"HISTORY", COLUMN_NUMBER, 1,
+                 .help = "the bytes of earlier versions, which a compaction frees"},
+    [GROWTH] = {"GROWTH", COLUMN_NUMBER, 3,
+                .help = "how much NOW has changed since the revision named below the rows"},
+    [KEYS] = {"KEYS", COLUMN_NUMBER, 1, .help = "the number of present keys"},
+    [NAME] = {"NAME", COLUMN_KEY, .help = "a key, or a prefix that ends in /"},
+};
+
+static struct completeness completeness(const struct sizes_view *own, const struct model *model)
 {
-    const struct sizes_view *own = (const struct sizes_view *)view;
     const struct key_sizes *sizes = &own->sizes;
-    struct completeness readable = completeness_of_prefix(&model->access, buf_bytes(&own->path));
+    struct completeness readable = completeness_of_prefix(&model->access, buf_bytes(&own->list.scope));
     if (readable.state == COMPLETENESS_REFUSED) return readable;
     if (sizes->failure != NULL && sizes->is_refused) return completeness_refused("%s", sizes->failure);
     if (sizes->failure != NULL)
@@ -239,48 +153,76 @@ static struct completeness completeness(const struct view *view, const struct mo
                                     "all values: %s of %s keys",
                                     units_grouped((int64_t)sizes->keys_read).text,
                                     units_grouped((int64_t)sizes->keys_in_all).text);
-    if (sizes->is_wanted || own->directory == NULL)
+    if (sizes->is_wanted || directory_of(own) == NULL)
         return fetch_status_of(model, &(struct model_fetch){0}, "the sizes");
-    if (view->matcher != NULL && usage_size(&own->rest) > 0)
+    if (own->list.view.matcher != NULL && usage_size(&own->rest) > 0)
         return completeness_stopped(NULL, "the smaller ones are not searched");
     return readable;
 }
 
-static void write_page(const struct sheet *sheet, struct page *page, const struct model *model)
+static void add_notes(struct sizes_view *own, const struct model *model)
 {
-    const struct sizes_view *own = (const struct sizes_view *)sheet;
-    struct table_layout table;
-    if (own->directory == NULL) {
-        page_empty(page, sheet, completeness(&sheet->view, model), "");
-        return;
-    }
+    const struct key_sizes *sizes = &own->sizes;
+    struct list *list = &own->list;
+    if (usage_size(&own->rest) > 0)
+        list_note(list, STYLE_DIM, "%s in %s keys (smaller ones): %s",
+                  units_bytes((double)usage_size(&own->rest)).text, units_count((double)own->rest.keys).text,
+                  parts_of(sizes, &own->rest, list->arena));
 
-    const struct unit_text age =
-        units_age(model->now > own->sizes.answered ? model->now - own->sizes.answered : 0);
-    if (own->sizes.since != 0)
-        page_note(page, STYLE_DIM, "at rev %s, %s ago; growth since rev %s",
-                  units_grouped(own->sizes.revision).text, age.text, units_grouped(own->sizes.since).text);
-    else
-        page_note(page, STYLE_DIM, "at rev %s, %s ago; %s", units_grouped(own->sizes.revision).text, age.text,
-                  own->sizes.is_upstream ? "upstream etcd does not report history" : "without history");
-    page_own_table(page, sheet, &table);
-    for (size_t i = 0; i < own->count; i++)
-        draw_row(own, page->canvas, &table, page_row(page, NULL), own->rows[i]);
-    if (usage_size(&own->rest) > 0) draw_row(own, page->canvas, &table, page_line(page), NULL);
-    if (own->count == 0 && usage_size(&own->rest) == 0)
-        page_empty(page, sheet, completeness(&sheet->view, model),
-                   model->access.is_limited ? "no readable key has this prefix" : "no key has this prefix");
+    const char *history = sizes->is_upstream ? "upstream etcd does not report history" : "without history";
+    if (sizes->since != 0)
+        history = arena_printf(list->arena, "growth since rev %s", units_grouped(sizes->since).text);
+    list_note(list, STYLE_DIM, "at rev %s, %s ago; %s", units_grouped(sizes->revision).text,
+              units_age(model->now > sizes->answered ? model->now - sizes->answered : 0).text, history);
 }
 
-static void headline(const struct sheet *sheet, const struct model *model, struct buf *out)
+static struct completeness fill(struct list *list, const struct model *model)
 {
-    const struct sizes_view *own = (const struct sizes_view *)sheet;
-    (void)model;
-    if (own->path.size == 0) buf_append_string(out, "all");
-    value_format_line(buf_bytes(&own->path), out);
-    if (own->directory != NULL)
-        buf_printf(out, "  %s", units_bytes((double)usage_size(&own->directory->usage)).text);
-    if (own->listing == KEY_SIZES_KEYS) buf_append_string(out, "  largest keys");
+    struct sizes_view *own = own_of(&list->view);
+    const struct size_row *directory = directory_of(own);
+    const char *what = own->listing == KEY_SIZES_KEYS ? "largest keys" : "sizes";
+    list->title = list->scope.size == 0 ? arena_printf(list->arena, "%s of all", what)
+                                        : arena_printf(list->arena, "%s under %s", what,
+                                                       value_line_text(buf_bytes(&list->scope), list->arena));
+    if (model->access.is_limited) list->none = "no readable key has this prefix";
+    if (directory == NULL) return completeness(own, model);
+
+    size_t count;
+    const struct size_row **rows = key_sizes_list(&own->sizes, directory, own->listing, &count, &own->rest);
+    for (size_t i = 0; i < count; i++) list_add(list, (struct row){rows[i]->path, .item = rows[i]});
+    free(rows);
+    if (usage_size(&own->rest) > 0) list->none = "no entry is large enough to be listed";
+    list_remark(list, "%s", units_bytes((double)usage_size(&directory->usage)).text);
+    add_notes(own, model);
+    return completeness(own, model);
+}
+
+static void cell(const struct list *list, const void *item, size_t column, struct cell *cell)
+{
+    const struct sizes_view *own = (const struct sizes_view *)list;
+    const struct size_row *row = item;
+    const struct usage *usage = &row->usage;
+    if (column == NAME) {
+        cell_text(cell,
+                  usage->keys == 0    ? STYLE_DIM
+                  : row->is_directory ? STYLE_ACCENT
+                                      : STYLE_NORMAL,
+                  "%s", name_in(directory_of(own), row, list->arena));
+    } else if (column == SHARE) {
+        cell->fraction = share_of(usage, &directory_of(own)->usage);
+        cell_number(cell, cell->fraction, units_percent(cell->fraction));
+    } else if (column == KEYS) {
+        cell_number(cell, (double)usage->keys, units_count((double)usage->keys));
+    } else if ((column == HISTORY || column == GROWTH) && own->sizes.since == 0) {
+        cell_unknown(cell);
+    } else if (column == GROWTH) {
+        cell_number(cell, (double)usage_growth(usage), growth_text(usage));
+    } else {
+        double bytes = (double)(column == TOTAL ? usage_size(usage)
+                                : column == NOW ? usage->bytes
+                                                : usage->history_bytes);
+        cell_number(cell, bytes, units_bytes(bytes));
+    }
 }
 
 /* ---- Key bindings ---- */
@@ -288,70 +230,79 @@ static void headline(const struct sheet *sheet, const struct model *model, struc
 static void run_reload(struct view *view, struct app *app)
 {
     struct sizes_view *own = own_of(view);
-    key_sizes_want(&own->sizes, buf_bytes(&own->path), true, app_model(app)->now);
+    key_sizes_want(&own->sizes, buf_bytes(&own->list.scope), true, app_model(app)->now);
 }
 
 /* Requests the sizes of the shown directory in two cases: the last result lacks some of its rows, or a pending
  * request for another prefix is about to replace that result. */
-static void complete_rows(struct sizes_view *own, struct app *app)
-{
-    const struct key_sizes *sizes = &own->sizes;
-    list_rows(own);
-    if (own->directory == NULL || (own->directory != sizes->rows && usage_size(&own->rest) > 0) ||
-        (sizes->is_wanted && !bytes_equal(buf_bytes(&sizes->prefix), buf_bytes(&own->path))))
-        run_reload(&own->sheet.view, app);
-}
-
-void view_sizes_show(struct view *view, struct app *app, struct bytes path)
+static void complete_rows(struct view *view, struct app *app)
 {
     struct sizes_view *own = own_of(view);
-    struct buf copy = {0};
-    buf_append_bytes(&copy, path);
-    buf_deinit(&own->path);
-    own->path = copy;
-    own->listing = KEY_SIZES_CHILDREN;
-    own->sheet.selected = own->sheet.top = 0;
-    view_set_filter(view, "");
-    complete_rows(own, app);
+    const struct key_sizes *sizes = &own->sizes;
+    const struct size_row *directory = directory_of(own);
+    size_t count;
+    if (directory != NULL) free(key_sizes_list(sizes, directory, own->listing, &count, &own->rest));
+    if (directory == NULL || (directory != sizes->rows && usage_size(&own->rest) > 0) ||
+        (sizes->is_wanted && !bytes_equal(buf_bytes(&sizes->prefix), buf_bytes(&own->list.scope))))
+        run_reload(view, app);
 }
 
-static void choose(struct sheet *sheet, struct app *app)
+void view_sizes_open(struct app *app, struct bytes path)
 {
-    struct sizes_view *own = own_of(&sheet->view);
-    list_rows(own);
-    if (sheet->selected >= own->count) return;
-    const struct size_row *row = own->rows[sheet->selected];
-    if (row->is_directory) {
-        view_sizes_show(&sheet->view, app, row->path);
-    } else if (row->usage.keys == 0) {
-        app_message(app, MODEL_NOTE, "this key is deleted: a compaction frees its history");
-    } else {
-        view_keys_show(app_view(app, &view_keys), row->path);
-        app_open(app, &view_keys);
-    }
+    own_of(app_view(app, &view_sizes))->listing = KEY_SIZES_CHILDREN;
+    app_follow(app, (struct place){&view_sizes, .scope = path});
+}
+
+/* Shows another directory. As in ncdu, q then still leaves the view. */
+static void show(struct view *view, enum key_sizes_listing listing, struct bytes path, struct bytes selected)
+{
+    own_of(view)->listing = listing;
+    view_set_filter(view, "");
+    list_go(view, view->app,
+            place_copy((struct place){&view_sizes, path, .id = selected}, app_scratch(view->app)));
+    complete_rows(view, view->app);
+}
+
+static const char *why_not_open(const struct view *view)
+{
+    const struct size_row *row = list_item(view);
+    return row->is_directory || row->usage.keys > 0 ? NULL
+                                                    : "this key is deleted; a compaction frees its history";
+}
+
+static void run_open(struct view *view, struct app *app)
+{
+    const struct size_row *row = list_item(view);
+    if (row->is_directory)
+        show(view, KEY_SIZES_CHILDREN, row->path, BYTES_EMPTY);
+    else
+        app_follow(app, place_of_row(row));
 }
 
 static void run_up(struct view *view, struct app *app)
 {
-    struct sizes_view *own = own_of(view);
-    struct bytes path = buf_bytes(&own->path);
+    struct bytes left = buf_bytes(&own_of(view)->list.scope), path = left;
     if (path.size == 0) {
         app_leave(app);
         return;
     }
-    buf_clear(&own->left);
-    buf_append_bytes(&own->left, path);
     do path.size--;
     while (path.size > 0 && (path.size == 1 || path.data[path.size - 1] != '/'));
-    view_sizes_show(view, app, path);
+    show(view, KEY_SIZES_CHILDREN, path,
+         left.size > 1 && left.data[left.size - 1] == '/' ? left : BYTES_EMPTY);
+}
+
+static const char *largest_label(const struct view *view)
+{
+    return ((const struct sizes_view *)view)->listing == KEY_SIZES_KEYS ? "prefixes" : "biggest keys";
 }
 
 static void run_largest(struct view *view, struct app *app)
 {
     struct sizes_view *own = own_of(view);
     own->listing = own->listing == KEY_SIZES_KEYS ? KEY_SIZES_CHILDREN : KEY_SIZES_KEYS;
-    own->sheet.selected = own->sheet.top = 0;
-    complete_rows(own, app);
+    list_go(view, app, (struct place){&view_sizes, .scope = buf_bytes(&own->list.scope)});
+    complete_rows(view, app);
 }
 
 static const struct binding bindings[] = {
@@ -359,37 +310,31 @@ static const struct binding bindings[] = {
      "Enter Right",
      "open",
      "go into the prefix, or to the key's value",
-     BINDING_BOTTOM,
-     .run = sheet_choose},
+     BINDING_BOTTOM | BINDING_ROW,
+     run_open,
+     .why_not = why_not_open},
     {{INPUT_LEFT}, "Left", "back", "go to the parent prefix", BINDING_BOTTOM, .run = run_up},
     {{'B'},
      "B",
      "biggest keys",
      "toggle between prefixes and the largest keys at any depth",
      BINDING_BOTTOM,
-     .run = run_largest},
+     run_largest,
+     .relabel = largest_label},
     {{INPUT_F(5), INPUT_CONTROL('R')},
      "F5 ^R",
      "reload",
      "recalculate the sizes for this prefix",
      BINDING_BOTTOM,
      .run = run_reload},
-    SHEET_TABLE,
-    VIEW_MOVES,
 };
 
 /* ---- Requests ---- */
 
-static void enter(struct view *view, struct app *app)
-{
-    struct sizes_view *own = own_of(view);
-    if (key_sizes_find(&own->sizes, buf_bytes(&own->path), true) == NULL) run_reload(view, app);
-}
-
 /* Requests the sizes again if a change of the user's permissions has dropped them. */
 static void tick(struct view *view, struct app *app)
 {
-    if (own_of(view)->sizes.failure == NULL) enter(view, app);
+    if (own_of(view)->sizes.failure == NULL && directory_of(own_of(view)) == NULL) run_reload(view, app);
 }
 
 static void note(struct view *view, const struct model *model)
@@ -405,17 +350,21 @@ static bool next_request(struct view *view, struct key_request *request)
 static void answer(struct view *view, const struct key_answer *answer)
 {
     key_sizes_answer(&own_of(view)->sizes, answer);
-    list_rows(own_of(view));
 }
 
 static void deinit(struct view *view)
 {
-    struct sizes_view *own = own_of(view);
-    key_sizes_deinit(&own->sizes);
-    buf_deinit(&own->path);
-    buf_deinit(&own->left);
-    free(own->rows);
+    key_sizes_deinit(&own_of(view)->sizes);
 }
+
+static const struct list_type list_type = {
+    .none = "no key has this prefix",
+    LIST_COLUMNS(columns),
+    .starts_at_top = true,
+    .fill = fill,
+    .cell = cell,
+    .describe = describe,
+};
 
 const struct view_type view_sizes = {
     .name = "du",
@@ -423,20 +372,12 @@ const struct view_type view_sizes = {
     .saved_name = "sizes",
     .help = "what takes up space in the database",
     .size = sizeof(struct sizes_view),
+    LIST(list_type),
     VIEW_BINDINGS(bindings),
-    SHEET_FUNCTIONS,
-    SHEET_COLUMNS(columns),
-    VIEW_FILTER,
     .deinit = deinit,
-    .enter = enter,
+    .enter = complete_rows,
     .tick = tick,
     .note = note,
-    .completeness = completeness,
-    .layout = layout,
-    .draw = sheet_draw,
-    .write = write_page,
-    .headline = headline,
-    .choose = choose,
     .next_request = next_request,
     .answer = answer,
     .asks_while_hidden = true, /* the keys view shows the sizes, too */

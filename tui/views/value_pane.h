@@ -1,4 +1,4 @@
-/* value_pane: the value of a key, or its history, for the pane beside the tree. The lines are rebuilt when their
+/* value_pane: the value of a key, or its history, for the pane of the keys view. The lines are rebuilt when their
  * content has changed. */
 #ifndef TUI_VIEWS_VALUE_PANE_H
 #define TUI_VIEWS_VALUE_PANE_H

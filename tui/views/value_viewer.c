@@ -3,15 +3,14 @@
 #include "base/array.h"
 #include "base/moment.h"
 #include "shell/present/value_text.h"
-#include "tui/app/sheet.h"
+#include "tui/app/frame.h"
 #include "tui/data/value_paint.h"
 #include "tui/data/version_cursor.h"
 #include "tui/views/text_box.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
-
-enum { FACTS_ROW = 2, TEXT_ROW = 4, MARGIN = 1 };
+#include <sys/param.h>
 
 struct viewer {
     struct view view;
@@ -20,6 +19,7 @@ struct viewer {
     struct value_look look;
     bool shows_diff, cuts_lines, is_revealed;
 
+    struct panel panel; /* its first row tells the version, and the others show the box */
     struct text_box box;
     struct buf label;
     bool is_masked;
@@ -40,19 +40,48 @@ static struct viewer *viewer_of(struct view *view)
     return (struct viewer *)view;
 }
 
-void value_viewer_open(struct app *app, const struct viewer_start *start)
+struct place place_of_version(struct bytes key, int64_t revision, struct arena *arena)
 {
-    struct viewer *viewer = viewer_of(app_view(app, &view_value));
-    version_cursor_open(&viewer->cursor, start->key, start->revision, start->shown, start->before);
-    view_set_filter(&viewer->view, start->search != NULL ? start->search : "");
-    viewer->follows_own_changes = start->revision == 0;
-    viewer->look.options = start->values;
-    viewer->is_revealed = start->values.shows_secrets && !app_values(app).shows_secrets;
-    viewer->shows_diff = start->shows_diff;
+    return (struct place){&view_value, bytes_from_string(arena_printf(arena, "%" PRId64, revision)),
+                          .id = key};
+}
+
+/* A revision at which the version on the screen can be read. */
+static int64_t revision_shown(const struct viewer *viewer)
+{
+    const struct key_version *shown = &viewer->cursor.shown;
+    return shown->version > 0 ? shown->held_at : shown->mod_revision;
+}
+
+static struct place where(const struct view *view)
+{
+    const struct viewer *viewer = (const struct viewer *)view;
+    return place_of_version(buf_bytes(&viewer->cursor.key),
+                            viewer->follows_own_changes ? 0 : revision_shown(viewer), app_scratch(view->app));
+}
+
+static void go(struct view *view, struct app *app, struct place place)
+{
+    struct viewer *viewer = viewer_of(view);
+    int64_t revision = strtoll(arena_string(app_scratch(app), place.scope), NULL, 10);
+    version_cursor_open(&viewer->cursor, place.id, revision, NULL, NULL);
+    viewer->follows_own_changes = revision == 0;
+    viewer->look.options = app_values(app);
+    viewer->is_revealed = viewer->shows_diff = false;
     viewer->is_search_new = true;
     viewer->box.top = 0;
     viewer->box.left = 0;
-    app_open(app, &view_value);
+}
+
+void value_viewer_open(struct app *app, const struct viewer_start *start)
+{
+    struct viewer *viewer = viewer_of(app_view(app, &view_value));
+    app_follow(app, place_of_version(start->key, start->revision, app_scratch(app)));
+    version_cursor_open(&viewer->cursor, start->key, start->revision, start->shown, start->before);
+    view_set_filter(&viewer->view, start->search != NULL ? start->search : "");
+    viewer->look.options = start->values;
+    viewer->is_revealed = start->values.shows_secrets && !app_values(app).shows_secrets;
+    viewer->shows_diff = start->shows_diff;
 }
 
 void value_viewer_copy(struct app *app, struct bytes key, const struct key_version *version,
@@ -136,14 +165,9 @@ static void set_search(struct view *view, const char *text)
 
 /* Jumps to the next or previous match or change. If the user has scrolled away, it starts from what is on the
  * screen. */
-static void step_to_target(struct viewer *viewer, struct app *app, bool forward)
+static void step_to_target(struct viewer *viewer, bool forward)
 {
     size_t count = viewer->target_count;
-    if (count == 0) {
-        app_message(app, MODEL_NOTE,
-                    viewer->view.filter[0] != 0 ? "nothing here matches" : "/ searches the value");
-        return;
-    }
     size_t first = targets_above(viewer, viewer->box.top),
            end = targets_above(viewer, viewer->box.top + viewer->box.height);
     bool is_visible = viewer->target >= first && viewer->target < end;
@@ -191,7 +215,8 @@ static void layout(struct view *view, const struct model *model, int width, int 
     (void)model;
     view->tells_completeness = true;
     viewer->look.glyphs = app_glyphs(view->app);
-    viewer->look.columns = width > MARGIN ? width - MARGIN : 1;
+    viewer->panel = (struct panel){0, FRAME_TOP, width, MAX(height - FRAME_TOP, 0)};
+    viewer->look.columns = MAX(panel_inside(viewer->panel).width, 1);
     bool is_new =
         viewer->built_from.changes != viewer->cursor.changes || viewer->built_from.is_diff != is_diff(viewer);
     bool is_remade = is_new || !value_looks_alike(&viewer->built_from.look, &viewer->look) ||
@@ -207,7 +232,7 @@ static void layout(struct view *view, const struct model *model, int width, int 
         viewer->built_from.is_diff = is_diff(viewer);
         viewer->built_from.cuts_lines = viewer->cuts_lines;
     }
-    text_box_fit(box, height > TEXT_ROW + 1 ? (size_t)(height - TEXT_ROW - 1) : 1);
+    text_box_fit(box, (size_t)MAX(panel_inside(viewer->panel).height - 1, 1));
     if (is_remade || viewer->is_search_new)
         find_targets(viewer, is_new || (viewer->is_search_new && view->filter[0] != 0));
     viewer->is_search_new = false;
@@ -241,51 +266,69 @@ static void write_place(const struct viewer *viewer, int64_t wall, struct buf *o
 
     if (shown->time != 0) buf_printf(out, " %s ", moment_brief(shown->time, wall).text);
     if (is_diff(viewer)) buf_printf(out, " diff to rev %s ", units_grouped(cursor->before.mod_revision).text);
-    if (shown->lease != 0) buf_printf(out, " lease %" PRIx64 " ", (uint64_t)shown->lease);
+    if (shown->lease != 0) buf_printf(out, " lease %016" PRIx64 " ", (uint64_t)shown->lease);
 }
 
-static void draw_footer(const struct viewer *viewer, struct canvas *canvas, int y)
+/* Writes into the bottom edge of the frame: the search, how far the versions are read, and the scroll position. */
+static void draw_footer(const struct viewer *viewer, struct canvas *canvas)
 {
     const struct text_box *box = &viewer->box;
+    struct panel edge = {0, viewer->panel.y + viewer->panel.height - 1, viewer->panel.width, 1};
     struct buf text = {0};
-    if (box->left > 0) buf_printf(&text, "column %d  ", box->left + 1);
+    if (box->left > 0) buf_printf(&text, "column %d%s", box->left + 1, box->count > box->height ? "  " : "");
     if (box->count > box->height)
         buf_printf(&text, "lines %zu-%zu of %zu", box->top + 1, box->top + box->height, box->count);
-    canvas_right(canvas, 0, y, canvas->width - 1, STYLE_DIM, buf_string(&text));
-    int x = MARGIN, end = canvas->width - 2 - (int)text.size;
+    edge.width = panel_remark_right(canvas, edge, 1, STYLE_DIM, buf_string(&text)) + 1;
 
     const char *sought = viewer->view.filter;
     buf_clear(&text);
     if (sought[0] != 0) buf_printf(&text, "/%s  ", sought);
     if (viewer->target_count > 0)
-        buf_printf(&text, "%s%zu of %zu  ", sought[0] != 0 ? "" : "change ", viewer->target + 1,
+        buf_printf(&text, "%s%zu of %zu", sought[0] != 0 ? "" : "change ", viewer->target + 1,
                    viewer->target_count);
     else if (sought[0] != 0 && viewer->cursor.shown_state == VERSION_KNOWN)
-        buf_append_string(&text, "no match  ");
-    x += canvas_put(canvas, x, y, end - x, STYLE_WARNING, buf_bytes(&text));
+        buf_append_string(&text, "no match");
+    int x = panel_remark(canvas, edge, 1, STYLE_WARNING, buf_string(&text));
     buf_deinit(&text);
 
     struct completeness state = version_cursor_completeness(&viewer->cursor);
-    view_draw_completeness(canvas, x, y, end - x, &state);
+    view_draw_completeness(canvas, x + 1, edge.y, edge.width - x - 3, &state);
+}
+
+/* Writes the key into the top edge of the frame. Its format follows if there is room, or else stands in the top line. */
+static void draw_title(const struct viewer *viewer, struct canvas *canvas)
+{
+    struct panel panel = viewer->panel;
+    struct buf text = {0};
+    value_format_line(buf_bytes(&viewer->cursor.key), &text);
+    int width = MIN(canvas_text_width(canvas, buf_bytes(&text)), panel.width - 4);
+    canvas_fill(canvas, 1, panel.y, width + 2, STYLE_NORMAL, " ");
+    canvas_middle(canvas, 2, panel.y, width, STYLE_TITLE, buf_bytes(&text));
+
+    buf_clear(&text);
+    buf_append_bytes(&text, buf_bytes(&viewer->label));
+    int x = 1 + canvas_text(canvas, 1, 0, STYLE_TITLE, view_value.name);
+    if (panel_remark_right(canvas, panel, width + 3, STYLE_DIM, buf_string(&text)) == panel.width - 1)
+        canvas_text(canvas, x + 2, 0, STYLE_NORMAL, buf_string(&text));
+    buf_deinit(&text);
 }
 
 static void draw(const struct view *view, const struct model *model, struct canvas *canvas)
 {
     const struct viewer *viewer = (const struct viewer *)view;
-    struct buf text = {0};
-    int x = MARGIN + canvas_text(canvas, MARGIN, 0, STYLE_TITLE, view->type->name) + 2;
-    canvas_put(canvas, x, 0, canvas->width - x, STYLE_NORMAL, buf_bytes(&viewer->label));
-    value_format_line(buf_bytes(&viewer->cursor.key), &text);
-    canvas_middle(canvas, MARGIN, FACTS_ROW, viewer->look.columns, STYLE_ACCENT, buf_bytes(&text));
+    struct panel inside = panel_inside(viewer->panel);
+    struct buf place = {0};
+    if (inside.height == 0) return;
+    panel_draw(canvas, viewer->panel, STYLE_TITLE, "");
+    draw_title(viewer, canvas);
 
-    view_draw_rule(canvas, FACTS_ROW + 1);
-    buf_clear(&text);
-    if (viewer->cursor.shown_state == VERSION_KNOWN) write_place(viewer, model->wall, &text);
-    canvas_put(canvas, 0, FACTS_ROW + 1, canvas->width, STYLE_NORMAL, buf_bytes(&text));
-    buf_deinit(&text);
+    if (viewer->cursor.shown_state == VERSION_KNOWN) write_place(viewer, model->wall, &place);
+    canvas_fill(canvas, inside.x, inside.y, inside.width, STYLE_BORDER, canvas->glyphs->horizontal);
+    canvas_put(canvas, inside.x - 1, inside.y, inside.width + 2, STYLE_NORMAL, buf_bytes(&place));
+    buf_deinit(&place);
 
-    text_box_draw(&viewer->box, canvas, MARGIN, TEXT_ROW, viewer->look.columns);
-    draw_footer(viewer, canvas, TEXT_ROW + (int)viewer->box.height);
+    text_box_draw(&viewer->box, canvas, inside.x, inside.y + 1, inside.width);
+    draw_footer(viewer, canvas);
 }
 
 /* ---- Key bindings ---- */
@@ -308,18 +351,22 @@ static void run_left(struct view *view, struct app *app)
     viewer->box.left = viewer->box.left > step ? viewer->box.left - step : 0;
 }
 
-static void run_right(struct view *view, struct app *app)
+static const char *why_not_right(const struct view *view)
 {
-    struct viewer *viewer = viewer_of(view);
-    struct text_box *box = &viewer->box;
-    bool has_more = false;
-    (void)app;
+    const struct viewer *viewer = (const struct viewer *)view;
+    const struct text_box *box = &viewer->box;
     for (size_t row = box->top; row < box->top + box->height && row < box->count; row++) {
         struct bytes text = text_box_row(box, row);
-        has_more |=
-            canvas_fitting_size(viewer->look.glyphs, text, box->left + viewer->look.columns) < text.size;
+        if (canvas_fitting_size(viewer->look.glyphs, text, box->left + viewer->look.columns) < text.size)
+            return NULL;
     }
-    if (has_more) box->left += viewer->look.columns / 2;
+    return "no line goes on to the right";
+}
+
+static void run_right(struct view *view, struct app *app)
+{
+    (void)app;
+    viewer_of(view)->box.left += viewer_of(view)->look.columns / 2;
 }
 
 /* Steps to another version. The first step away from the current value turns the diff on; ^D turns it off. */
@@ -330,36 +377,56 @@ static void step(struct viewer *viewer, long steps)
     version_cursor_step(&viewer->cursor, steps);
 }
 
+static const char *why_not_older(const struct view *view)
+{
+    const struct version_cursor *cursor = &((const struct viewer *)view)->cursor;
+    if (cursor->steps != 0 || !version_cursor_is_oldest(cursor)) return NULL;
+    if (cursor->before_state == VERSION_COMPACTED) return "older versions are compacted";
+    return "the key did not exist just before; w and then Up looks further back";
+}
+
 static void run_older(struct view *view, struct app *app)
 {
-    const struct version_cursor *cursor = &viewer_of(view)->cursor;
-    if (cursor->steps != 0 || !version_cursor_is_oldest(cursor))
-        step(viewer_of(view), -1);
-    else if (cursor->before_state == VERSION_COMPACTED)
-        app_message(app, MODEL_NOTE, "older versions are compacted");
-    else
-        app_message(app, MODEL_NOTE, "the key did not exist just before; w and then Up looks further back");
+    (void)app;
+    step(viewer_of(view), -1);
+}
+
+static const char *why_not_newer(const struct view *view)
+{
+    const struct version_cursor *cursor = &((const struct viewer *)view)->cursor;
+    if (cursor->steps != 0 || !version_cursor_is_newest(cursor)) return NULL;
+    if (cursor->shown.version > 0) return "this is the newest version";
+    return "the key does not exist now; w and then Up shows whether it did in between";
 }
 
 static void run_newer(struct view *view, struct app *app)
 {
-    const struct version_cursor *cursor = &viewer_of(view)->cursor;
-    if (cursor->steps != 0 || !version_cursor_is_newest(cursor))
-        step(viewer_of(view), 1);
-    else if (cursor->shown.version == 0)
-        app_message(app, MODEL_NOTE,
-                    "the key does not exist now; w and then Up shows whether it did in between");
-    else
-        app_message(app, MODEL_NOTE, "this is the newest version");
+    (void)app;
+    step(viewer_of(view), 1);
+}
+
+static const char *why_not_diff(const struct view *view)
+{
+    const struct version_cursor *cursor = &((const struct viewer *)view)->cursor;
+    if (version_cursor_is_oldest(cursor)) return "there is no older version to compare with";
+    return cursor->shown_state == VERSION_KNOWN && cursor->shown.version == 0 ? "a deletion has no value"
+                                                                              : NULL;
+}
+
+static const char *diff_label(const struct view *view)
+{
+    return ((const struct viewer *)view)->shows_diff ? "value" : "diff";
 }
 
 static void run_diff(struct view *view, struct app *app)
 {
-    struct viewer *viewer = viewer_of(view);
-    if (version_cursor_is_oldest(&viewer->cursor))
-        app_message(app, MODEL_NOTE, "there is no older version to compare with");
-    else
-        viewer->shows_diff = !viewer->shows_diff;
+    (void)app;
+    viewer_of(view)->shows_diff = !viewer_of(view)->shows_diff;
+}
+
+static const char *wrap_label(const struct view *view)
+{
+    return ((const struct viewer *)view)->cuts_lines ? "wrap" : "no wrap";
 }
 
 static void run_wrap(struct view *view, struct app *app)
@@ -368,23 +435,44 @@ static void run_wrap(struct view *view, struct app *app)
     viewer_of(view)->cuts_lines = !viewer_of(view)->cuts_lines;
 }
 
+static const char *why_not_find(const struct view *view)
+{
+    if (((const struct viewer *)view)->target_count > 0) return NULL;
+    return view->filter[0] != 0 ? "nothing here matches" : "/ searches the value";
+}
+
+static const char *next_label(const struct view *view)
+{
+    (void)view;
+    return "next";
+}
+
 static void run_next(struct view *view, struct app *app)
 {
-    step_to_target(viewer_of(view), app, true);
+    (void)app;
+    step_to_target(viewer_of(view), true);
 }
 
 static void run_previous(struct view *view, struct app *app)
 {
-    step_to_target(viewer_of(view), app, false);
+    (void)app;
+    step_to_target(viewer_of(view), false);
+}
+
+static const char *why_not_reveal(const struct view *view)
+{
+    const struct viewer *viewer = (const struct viewer *)view;
+    return viewer->is_masked || viewer->is_revealed ? NULL : "nothing is masked here";
+}
+
+static const char *reveal_label(const struct view *view)
+{
+    return ((const struct viewer *)view)->is_revealed ? "mask" : "reveal";
 }
 
 static void run_reveal(struct view *view, struct app *app)
 {
     struct viewer *viewer = viewer_of(view);
-    if (!viewer->is_masked && !viewer->is_revealed) {
-        app_message(app, MODEL_NOTE, "nothing is masked here");
-        return;
-    }
     viewer->look.options.shows_secrets = viewer->is_revealed = !viewer->is_revealed;
     view_keys_reveal(app_view(app, &view_keys), buf_bytes(&viewer->cursor.key), viewer->is_revealed);
 }
@@ -403,11 +491,15 @@ static const struct key_version *version_shown(const struct viewer *viewer)
     return cursor->shown.version > 0 ? &cursor->shown : cursor->before.version > 0 ? &cursor->before : NULL;
 }
 
+static const char *why_no_version(const struct view *view)
+{
+    return version_shown((const struct viewer *)view) != NULL ? NULL : "no value is shown";
+}
+
 static void run_copy(struct view *view, struct app *app)
 {
     const struct viewer *viewer = viewer_of(view);
-    if (version_shown(viewer) != NULL)
-        value_viewer_copy(app, buf_bytes(&viewer->cursor.key), version_shown(viewer), &viewer->look.options);
+    value_viewer_copy(app, buf_bytes(&viewer->cursor.key), version_shown(viewer), &viewer->look.options);
 }
 
 static void run_copy_key(struct view *view, struct app *app)
@@ -420,6 +512,20 @@ static void run_watch(struct view *view, struct app *app)
     app_watch(app, buf_bytes(&viewer_of(view)->cursor.key), BYTES_EMPTY);
 }
 
+static const char *lease_label(const struct view *view)
+{
+    return ((const struct viewer *)view)->cursor.shown.lease != 0 ? "its lease" : "leases";
+}
+
+static void run_lease(struct view *view, struct app *app)
+{
+    int64_t lease = viewer_of(view)->cursor.shown.lease;
+    if (lease != 0)
+        app_follow(app, place_of_lease(lease, app_scratch(app)));
+    else
+        app_open(app, &view_leases);
+}
+
 static void run_reload(struct view *view, struct app *app)
 {
     struct viewer *viewer = viewer_of(view);
@@ -429,12 +535,15 @@ static void run_reload(struct view *view, struct app *app)
     version_cursor_refresh(&viewer->cursor);
 }
 
+static const char *why_not_in_tree(const struct view *view)
+{
+    const struct version_cursor *cursor = &((const struct viewer *)view)->cursor;
+    return cursor->has_newest && cursor->newest.version == 0 ? "this key no longer exists; b restores it"
+                                                             : NULL;
+}
+
 static void pass_to_tree(struct viewer *viewer, struct app *app, uint32_t key)
 {
-    if (viewer->cursor.has_newest && viewer->cursor.newest.version == 0) {
-        app_message(app, MODEL_NOTE, "this key no longer exists; b restores it");
-        return;
-    }
     app_switch(app, &view_keys);
     view_keys_press(app_view(app, &view_keys), app, buf_bytes(&viewer->cursor.key), key);
 }
@@ -453,7 +562,6 @@ static void run_revert(struct view *view, struct app *app)
 {
     struct viewer *viewer = viewer_of(view);
     const struct version_cursor *cursor = &viewer->cursor;
-    if (version_shown(viewer) == NULL) return;
     if (cursor->shown.version > 0 && version_cursor_is_newest(cursor)) {
         pass_to_tree(viewer, app, 'b');
         return;
@@ -464,69 +572,108 @@ static void run_revert(struct view *view, struct app *app)
     app_command(app, app_format(app, "revert --overwrite --rev=%" PRId64 " -- %s", revision, key));
 }
 
-static const char *hint(const struct view *view, const struct model *model, const struct binding *binding)
-{
-    const struct viewer *viewer = (const struct viewer *)view;
-    bool is_oldest = version_cursor_is_oldest(&viewer->cursor),
-         is_newest = version_cursor_is_newest(&viewer->cursor);
-    (void)model;
-    if (binding->run == run_older) return is_oldest ? NULL : binding->label;
-    if (binding->run == run_newer) return is_newest ? NULL : binding->label;
-    if (binding->run == run_diff) return is_oldest ? NULL : viewer->shows_diff ? "value" : binding->label;
-    if (binding->run == run_next) return viewer->target_count > 1 ? "next" : NULL;
-    if (binding->run == run_wrap) return viewer->cuts_lines ? binding->label : "no wrap";
-    if (binding->run == run_reveal)
-        return viewer->is_revealed ? "mask" : viewer->is_masked ? binding->label : NULL;
-    if (binding->run == run_revert)
-        return is_newest && viewer->cursor.shown.version > 0 ? NULL : binding->label;
-    return binding->label;
-}
-
 static const struct binding bindings[] = {
-    {{'V'}, "V", "reveal", "show or mask the values of this Secret", BINDING_BOTTOM, .run = run_reveal},
-    {{'<', ','}, "< ,", "older", "the version before this one", BINDING_BOTTOM, .run = run_older},
-    {{'>', '.'}, "> .", "newer", "the version after this one", BINDING_BOTTOM, .run = run_newer},
+    {{'V'},
+     "V",
+     "reveal",
+     "show or mask the values of this Secret",
+     BINDING_BOTTOM,
+     .run = run_reveal,
+     .why_not = why_not_reveal,
+     .relabel = reveal_label},
+    {{'<', ','},
+     "< ,",
+     "older",
+     "the version before this one",
+     BINDING_BOTTOM,
+     .run = run_older,
+     .why_not = why_not_older},
+    {{'>', '.'},
+     "> .",
+     "newer",
+     "the version after this one",
+     BINDING_BOTTOM,
+     .run = run_newer,
+     .why_not = why_not_newer},
     {{'n'},
      "n",
      "find next",
      "the next match of /; without a search, the next change in a diff",
      BINDING_BOTTOM,
-     .run = run_next},
-    {{'N'}, "N", "find previous", "the previous one", 0, .run = run_previous},
+     .run = run_next,
+     .why_not = why_not_find,
+     .relabel = next_label},
+    {{'N'}, "N", "find previous", "the previous one", 0, .run = run_previous, .why_not = why_not_find},
     {{INPUT_CONTROL('D')},
      "^D",
      "diff",
      "compare with the version before, or show the value alone",
      BINDING_BOTTOM,
-     .run = run_diff},
+     .run = run_diff,
+     .why_not = why_not_diff,
+     .relabel = diff_label},
     {{'b'},
      "b",
      "revert",
      "restore this version; shows the diff and asks first",
      BINDING_BOTTOM | BINDING_CHANGES,
-     .run = run_revert},
+     .run = run_revert,
+     .why_not = why_no_version},
     {{'\\', INPUT_CONTROL('W')},
      "^W \\",
      "wrap",
      "wrap long lines, or cut them off",
      BINDING_BOTTOM,
-     .run = run_wrap},
-    {{'y'}, "y", "copy", "copy this version to the terminal's clipboard", 0, .run = run_copy},
+     .run = run_wrap,
+     .relabel = wrap_label},
+    {{'l'},
+     "l",
+     "lease",
+     "go to the lease of this version, or to all leases if it has none",
+     BINDING_BOTTOM,
+     .run = run_lease,
+     .relabel = lease_label},
+    {{'y'},
+     "y",
+     "copy",
+     "copy this version to the terminal's clipboard",
+     0,
+     .run = run_copy,
+     .why_not = why_no_version},
     {{'Y'}, "Y", "copy key", "copy the key itself", 0, .run = run_copy_key},
     {{'F'}, "F", "fold", "show or fold the managed fields of Kubernetes objects", 0, .run = run_fold},
     {{'w'}, "w", "watch", "watch changes to the key", 0, .run = run_watch},
-    {{'h'}, "h", "history", "go to the tree and list the key's versions", 0, .run = run_history},
-    {{'e'}, "e", "edit", "go to the tree and edit the present value", BINDING_CHANGES, .run = run_edit},
+    {{'h'},
+     "h",
+     "history",
+     "go to the tree and list the key's versions",
+     0,
+     .run = run_history,
+     .why_not = why_not_in_tree},
+    {{'e'},
+     "e",
+     "edit",
+     "go to the tree and edit the present value",
+     BINDING_CHANGES,
+     .run = run_edit,
+     .why_not = why_not_in_tree},
     {{'x', INPUT_DELETE},
      "x Del",
      "delete",
      "go to the tree and delete the key; asks first",
      BINDING_CHANGES,
-     .run = run_delete},
+     .run = run_delete,
+     .why_not = why_not_in_tree},
     {{'T'}, "T", "txn", "go to the tree and write a transaction", BINDING_CHANGES, .run = run_transaction},
     {{INPUT_F(5), INPUT_CONTROL('R')}, "F5 ^R", "reload", "read the value again", 0, .run = run_reload},
     {{INPUT_LEFT}, "Left", "left", "scroll left; at the edge, go back", 0, .run = run_left},
-    {{INPUT_RIGHT}, "Right", "right", "scroll right, if lines are cut off", 0, .run = run_right},
+    {{INPUT_RIGHT},
+     "Right",
+     "right",
+     "scroll right, if lines are cut off",
+     0,
+     .run = run_right,
+     .why_not = why_not_right},
     {{INPUT_TAB}, "Tab", "next", "back to the list", 0, .run = view_leave},
     {{' '}, "Space", "page down", "a page down", 0, .run = view_page_down},
     VIEW_MOVES,
@@ -565,13 +712,16 @@ const struct view_type view_value = {
     .is_unlisted = true,
     .size = sizeof(struct viewer),
     VIEW_BINDINGS(bindings),
+    .legend = "< >\tthere is an older version, and a newer one\n"
+              "- +\tin a diff, a line that was removed, and one that was added\n",
     .completeness = completeness,
     .deinit = deinit,
     .tick = tick,
     .reload = run_reload,
     .layout = layout,
     .draw = draw,
-    .hint = hint,
+    .where = where,
+    .go = go,
     .move = scroll,
     .page = page_size,
     .wheel_rows = 3,

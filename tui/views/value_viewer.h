@@ -16,6 +16,8 @@ struct viewer_start {
 };
 
 void value_viewer_open(struct app *app, const struct viewer_start *start);
+/* The place of a key's value at a revision; 0: the current value. */
+struct place place_of_version(struct bytes key, int64_t revision, struct arena *arena);
 /* Copies a value to the terminal's clipboard. A masked one stays masked. */
 void value_viewer_copy(struct app *app, struct bytes key, const struct key_version *version,
                        const struct value_options *options);

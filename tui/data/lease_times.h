@@ -1,0 +1,43 @@
+/* lease_times: the time that is left of the leases whose keys are on the screen.
+ *
+ * A lease is asked for without its keys, so the answer is small and needs no permission to read them. Between two
+ * answers its time counts down. There is no I/O and no clock here; see key_request.h. */
+#ifndef TUI_DATA_LEASE_TIMES_H
+#define TUI_DATA_LEASE_TIMES_H
+
+#include "tui/data/key_request.h"
+
+#include "rpc.pb-c.h"
+
+enum { LEASE_TIMES_MAX = 256 };
+
+enum lease_time_state { LEASE_TIME_UNKNOWN, LEASE_TIME_REFUSED, LEASE_TIME_RUNS, LEASE_TIME_ENDED };
+
+struct lease_time {
+    enum lease_time_state state;
+    int64_t left, granted; /* seconds, while it runs */
+};
+
+/* Zero-initialised is empty. */
+struct lease_times {
+    struct timed_lease {
+        int64_t lease;
+        struct lease_time time; /* as it was answered */
+        int64_t answered;       /* 0: never */
+        uint64_t request;       /* under way; 0: none */
+        bool is_wanted;
+    } leases[LEASE_TIMES_MAX];
+    size_t next_place; /* where the search for a free place begins */
+    uint64_t last_request;
+    Etcdserverpb__LeaseTimeToLiveRequest message;
+};
+
+/* Ends the interest in all leases. Call lease_times_want for those that are still on the screen. */
+void lease_times_begin(struct lease_times *times);
+void lease_times_want(struct lease_times *times, int64_t lease);
+struct lease_time lease_times_get(const struct lease_times *times, int64_t lease, int64_t now);
+
+bool lease_times_next(struct lease_times *times, int64_t now, struct key_request *request);
+void lease_times_answer(struct lease_times *times, const struct key_answer *answer);
+
+#endif
