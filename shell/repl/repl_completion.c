@@ -189,11 +189,10 @@ static void complete_item(enum line_part_name part, size_t start)
     struct txn_completion *completion =
         txn_completion_new(part, bytes_of(rl_line_buffer + start, (size_t)rl_point - start));
     struct arena *arena = arena_new();
-    for (Etcdserverpb__RangeRequest request;
-         txn_completion_wants(completion, repl_access(completing), &request);) {
-        const Etcdserverpb__RangeResponse *response = NULL;
-        client_error_free(
-            repl_call(completing, CLIENT_RANGE, &request.base, REPL_TAB_PATIENCE, arena, &response));
+    for (struct txn_read read; txn_completion_wants(completion, repl_access(completing), &read);) {
+        const ProtobufCMessage *response = NULL;
+        client_error_free(repl_call(completing, (enum client_rpc)read.method, &read.message,
+                                    REPL_TAB_PATIENCE, arena, &response));
         txn_completion_take(completion, response);
     }
     struct buf completed = {0}, choices = {0};

@@ -48,14 +48,14 @@ struct form {
 /* Returns whether an answer is awaited. */
 static bool ask_for_keys(struct form *form)
 {
-    Etcdserverpb__RangeRequest request;
+    struct txn_read read;
     const struct client_call_options options = {.deadline =
                                                     client_deadline_after(form->repl->shell->command_timeout),
                                                 .is_automatic = true};
     if (form->editor.draft.access == NULL)
         form->editor.draft.access = access_query_wait_for_writes(form->repl->shell->client);
-    if (txn_editor_wants(&form->editor, &request))
-        blocking_post(form->inbox, CLIENT_RANGE, &request.base, &options, NULL);
+    if (txn_editor_wants(&form->editor, &read))
+        blocking_post(form->inbox, (enum client_rpc)read.method, &read.message, &options, NULL);
     return form->editor.reads != TXN_READS_NOTHING;
 }
 
@@ -67,8 +67,7 @@ static bool take_keys(struct form *form, int64_t deadline)
     struct buf failure = {0};
     if (event.error != NULL) client_error_format(&failure, event.error);
     if (event.response != NULL || event.error != NULL)
-        txn_editor_take(&form->editor, (const Etcdserverpb__RangeResponse *)event.response,
-                        buf_string(&failure));
+        txn_editor_take(&form->editor, event.response, buf_string(&failure));
     buf_deinit(&failure);
     blocking_event_deinit(&event);
     return true;

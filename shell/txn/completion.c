@@ -6,6 +6,8 @@
 #include "shell/commands/txn_grammar.h"
 #include "shell/transfer/record.h"
 
+#include <inttypes.h>
+
 enum { VALUE_INSERTED_MAX = 4096 };
 
 struct txn_completion {
@@ -13,13 +15,12 @@ struct txn_completion {
     enum line_part_name part;
     struct bytes before;
     size_t start; /* the offset of the word being completed */
-    enum { WANTS_NOTHING, WANTS_NAME, WANTS_KEY, WANTS_VALUE } wants;
+    enum { WANTS_NOTHING, WANTS_NAME, WANTS_KEY, WANTS_LEASE, WANTS_VALUE } wants;
     struct completions found;
-    bool has_failed;
+    bool is_answered, has_failed;
     /* These are used when a key's current value is inserted: */
     struct bytes key;
     Etcdserverpb__Compare__CompareTarget target;
-    bool has_record;
     const struct record *record;
 };
 
@@ -64,6 +65,12 @@ static void want_key(struct txn_completion *completion, size_t start)
     completion->start = start;
     completion->wants = WANTS_KEY;
     completions_init(&completion->found, completion->arena, typed);
+}
+
+static void want_lease(struct txn_completion *completion, size_t start)
+{
+    want(completion, start, (const char *const[]){NULL});
+    completion->wants = WANTS_LEASE;
 }
 
 /* ---- What is being typed ---- */
@@ -113,6 +120,8 @@ static void analyze_comparison(struct txn_completion *completion)
         want(completion, sign, signs);
     else if (value == text.size || (value + 1 == text.size && is_quote(text, value)))
         want_compared_value(completion, value);
+    else if (bytes_starts_with(bytes_trim_start(text, " "), BYTES_LITERAL("lease(")))
+        want_lease(completion, value + is_quote(text, value));
 }
 
 static void want_option(struct txn_completion *completion, size_t start, const struct command *command)
@@ -139,7 +148,11 @@ static void analyze_operation(struct txn_completion *completion)
     if (command == NULL) return;
 
     words.items[0] = bytes_from_string(command->name);
-    if (start < text.size && text.data[start] == '-') {
+    if (bytes_starts_with(bytes_skip(text, start), BYTES_LITERAL("--lease="))) {
+        want_lease(completion, start + strlen("--lease="));
+    } else if (bytes_equal(words.items[words.count - 1], BYTES_LITERAL("--lease"))) {
+        want_lease(completion, start);
+    } else if (start < text.size && text.data[start] == '-') {
         want_option(completion, start, command);
     } else if (command_parse(&words, completion->arena, &line) && line.words.count < COMMAND_WORDS_MAX) {
         if (command->takes[line.words.count] == WORD_KEY) want_key(completion, start);
@@ -170,25 +183,44 @@ void txn_completion_free(struct txn_completion *completion)
 /* ---- Reading ---- */
 
 bool txn_completion_wants(struct txn_completion *completion, const struct access *access,
-                          Etcdserverpb__RangeRequest *request)
+                          struct txn_read *read)
 {
-    if (completion->wants == WANTS_KEY) return completions_want_keys(&completion->found, access, request);
-    *request = (Etcdserverpb__RangeRequest)ETCDSERVERPB__RANGE_REQUEST__INIT;
-    request->key = message_binary(completion->key);
-    return completion->wants == WANTS_VALUE && !completion->has_record;
+    if (completion->wants == WANTS_LEASE) {
+        *read =
+            (struct txn_read){API_METHOD_LEASE_LEASES, .leases = ETCDSERVERPB__LEASE_LEASES_REQUEST__INIT};
+        return !completion->is_answered;
+    }
+    *read = (struct txn_read){API_METHOD_RANGE, .range = ETCDSERVERPB__RANGE_REQUEST__INIT};
+    if (completion->wants == WANTS_KEY)
+        return completions_want_keys(&completion->found, access, &read->range);
+    read->range.key = message_binary(completion->key);
+    return completion->wants == WANTS_VALUE && !completion->is_answered;
 }
 
-void txn_completion_take(struct txn_completion *completion, const Etcdserverpb__RangeResponse *response)
+static void take_leases(struct txn_completion *completion, const Etcdserverpb__LeaseLeasesResponse *response)
 {
-    completion->has_failed = response == NULL;
-    if (completion->wants == WANTS_KEY) {
-        completions_take_keys(&completion->found, response);
-        return;
-    }
-    completion->has_record = true;
-    if (response == NULL || response->n_kvs == 0) return;
+    for (size_t i = 0; i < response->n_leases; i++)
+        completions_add_string(&completion->found, arena_printf(completion->arena, "%016" PRIx64,
+                                                                (uint64_t)response->leases[i]->id));
+}
+
+static void take_record(struct txn_completion *completion, const Etcdserverpb__RangeResponse *response)
+{
+    if (response->n_kvs == 0) return;
     struct record record = record_of(response->kvs[0]);
     completion->record = record_copy(&record, completion->arena);
+}
+
+void txn_completion_take(struct txn_completion *completion, const ProtobufCMessage *response)
+{
+    completion->is_answered = true;
+    completion->has_failed = response == NULL;
+    if (completion->wants == WANTS_KEY)
+        completions_take_keys(&completion->found, (const void *)response);
+    else if (response != NULL && completion->wants == WANTS_LEASE)
+        take_leases(completion, (const void *)response);
+    else if (response != NULL)
+        take_record(completion, (const void *)response);
 }
 
 /* ---- The result ---- */
@@ -238,14 +270,35 @@ static const char *write_name(const struct txn_completion *completion, struct bu
     return completion->found.count == 0 ? "" : NULL;
 }
 
+/* Like write_key. A whole id is followed by what closes it. */
+static const char *write_lease(const struct txn_completion *completion, struct buf *out)
+{
+    if (completion->has_failed) return "the leases could not be read";
+    if (completion->found.count == 0)
+        return completion->found.typed.size > 0 ? "no lease starts with this" : "there are no leases";
+
+    buf_append_bytes(out, completion->found.common);
+    if (completion->found.count > 1) return NULL;
+    if (is_quote(completion->before, completion->start - 1))
+        buf_append_byte(out, completion->before.data[completion->start - 1]);
+    else if (completion->part != LINE_IF)
+        buf_append_byte(out, ' ');
+    return NULL;
+}
+
+static const char *write_word(const struct txn_completion *completion, struct buf *out)
+{
+    if (completion->wants == WANTS_LEASE) return write_lease(completion, out);
+    if (completion->has_failed && completion->found.count == 0) return "the keys could not be read";
+    if (completion->wants == WANTS_VALUE) return write_value(completion, out);
+    return (completion->wants == WANTS_KEY ? write_key : write_name)(completion, out);
+}
+
 void txn_completion_finish(struct txn_completion *completion, struct buf *completed, struct buf *choices)
 {
     const struct completions *found = &completion->found;
     struct buf word = {0};
-    const char *failure = completion->has_failed && found->count == 0 ? "the keys could not be read"
-                          : completion->wants == WANTS_VALUE          ? write_value(completion, &word)
-                          : completion->wants == WANTS_KEY            ? write_key(completion, &word)
-                                                                      : write_name(completion, &word);
+    const char *failure = write_word(completion, &word);
     buf_append(completed, completion->before.data,
                failure == NULL ? completion->start : completion->before.size);
     buf_append_bytes(failure == NULL ? completed : choices,

@@ -1,10 +1,10 @@
 /* completion: Tab completion in a transaction's comparison or operation.
  *
- * It completes targets, operators, operations, options and keys. Where a value begins, it inserts the key's current
- * value. There is no I/O here:
+ * It completes targets, operators, operations, options, keys and leases. Where a value begins, it inserts the key's
+ * current value. There is no I/O here:
  *
  *     completion = txn_completion_new(part, before);
- *     while (txn_completion_wants(completion, access, &request))
+ *     while (txn_completion_wants(completion, access, &read))
  *         txn_completion_take(completion, response or NULL);
  *     txn_completion_finish(completion, &completed, &choices);
  */
@@ -12,6 +12,7 @@
 #define SHELL_TXN_COMPLETION_H
 
 #include "shell/commands/txn_text.h"
+#include "shell/txn/read.h"
 
 struct access;
 struct txn_completion;
@@ -25,8 +26,8 @@ void txn_completion_free(struct txn_completion *completion);
 /* Fills in the next read that the completion needs, or returns false if there is none. The request points
  * into the completion. It lists only keys that `access` allows; NULL allows all. */
 bool txn_completion_wants(struct txn_completion *completion, const struct access *access,
-                          Etcdserverpb__RangeRequest *request);
-void txn_completion_take(struct txn_completion *completion, const Etcdserverpb__RangeResponse *response);
+                          struct txn_read *read);
+void txn_completion_take(struct txn_completion *completion, const ProtobufCMessage *response);
 /* Writes the new text for the line up to the cursor to `completed`. Writes the candidates, or why there are
  * none, to `choices`. */
 void txn_completion_finish(struct txn_completion *completion, struct buf *completed, struct buf *choices);

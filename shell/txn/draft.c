@@ -47,6 +47,19 @@ static bool make_operation(struct txn_line *line, struct bytes text, struct buf 
     return true;
 }
 
+/* The lease that a put attaches its key to, or that a comparison expects; or 0. */
+static int64_t lease_of(const struct txn_line *line)
+{
+    const Etcdserverpb__Compare *compare = line->compare;
+    if (compare == NULL)
+        return line->operation->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT
+                   ? line->operation->request_put->lease
+                   : 0;
+    bool expects_lease = compare->target == ETCDSERVERPB__COMPARE__COMPARE_TARGET__LEASE &&
+                         compare->result == ETCDSERVERPB__COMPARE__COMPARE_RESULT__EQUAL;
+    return expects_lease ? compare->lease : 0;
+}
+
 /* Parses the text with the txn command's parser, and sets the line's comparison or operation, words and keys.
  * Returns false unless that parser accepts the whole text. */
 static bool make_request(struct txn_line *line, enum line_part_name part, struct bytes text)
@@ -60,6 +73,7 @@ static bool make_request(struct txn_line *line, enum line_part_name part, struct
     line->key = keys.key;
     line->range_end = keys.end;
     line->keys.is_due = true;
+    line->lease = (struct txn_lease){lease_of(line), .is_due = lease_of(line) != 0};
     return true;
 }
 
@@ -153,6 +167,7 @@ void txn_draft_set(struct txn_draft *draft, struct txn_place place, struct bytes
         line->keys = old.keys;
         old.keys.arena = NULL;
     }
+    if (line->lease.id == old.lease.id) line->lease = old.lease;
     line_deinit(&old);
 }
 

@@ -25,6 +25,14 @@ struct txn_keys {
     struct arena *arena;
 };
 
+/* The current state of the lease that a line names. */
+struct txn_lease {
+    int64_t id; /* 0: the line names none */
+    enum { TXN_LEASE_UNKNOWN, TXN_LEASE_ALIVE, TXN_LEASE_MISSING } state;
+    bool is_due;
+    int64_t left; /* seconds */
+};
+
 struct txn_line {
     struct arena *arena;
     struct bytes text;
@@ -38,6 +46,7 @@ struct txn_line {
     Etcdserverpb__RequestOp *operation; /* set for an operation */
     struct bytes key, range_end;
     struct txn_keys keys;
+    struct txn_lease lease;
 };
 
 struct txn_place {

@@ -158,7 +158,9 @@ void txn_editor_write_entry(struct txn_editor *editor, bool opens_editor, const 
         txn_draft_write_statement(draft, out);
         return;
     }
+    /* Blank lines could not separate the parts, because readline drops them when it reads the history's file. */
     for (enum line_part_name part = LINE_IF; part < LINE_PARTS; part++) {
+        if (part > LINE_IF && draft->counts[part] > 0) buf_printf(out, "%s\n", txn_paste_headings[part]);
         for (size_t i = 0; i < draft->counts[part]; i++) {
             const struct txn_line *line = &draft->lines[part][i];
             if (!is_worth_keeping(line)) continue;
@@ -169,7 +171,6 @@ void txn_editor_write_entry(struct txn_editor *editor, bool opens_editor, const 
                 buf_append_bytes(out, line->text);
             buf_append_byte(out, '\n');
         }
-        buf_append_byte(out, '\n');
     }
     while (out->data[out->size - 1] == '\n') out->size--;
 }
@@ -468,8 +469,8 @@ void txn_editor_paste(struct txn_editor *editor, struct bytes text)
 /* Inserts the completion, unless more keys must be read first. */
 static void continue_completion(struct txn_editor *editor)
 {
-    Etcdserverpb__RangeRequest request;
-    if (txn_completion_wants(editor->completion, editor->draft.access, &request)) return;
+    struct txn_read read;
+    if (txn_completion_wants(editor->completion, editor->draft.access, &read)) return;
     struct buf line = {0}, choices = {0};
     txn_completion_finish(editor->completion, &line, &choices);
     size_t cursor = line.size;
@@ -490,7 +491,7 @@ void txn_editor_complete(struct txn_editor *editor)
     continue_completion(editor);
 }
 
-/* Finds the line with this serial number or, for 0, the first line whose keys need reading. A range is not counted
+/* Finds the line with this serial number or, for 0, the first line whose keys or lease need reading. A range is not counted
  * while it is being typed. */
 static struct txn_line *find_line(const struct txn_editor *editor, uint64_t serial)
 {
@@ -498,7 +499,8 @@ static struct txn_line *find_line(const struct txn_editor *editor, uint64_t seri
         for (size_t i = 0; i < editor->draft.counts[part]; i++) {
             struct txn_line *line = &editor->draft.lines[part][i];
             bool waits = line == line_here(editor) && editor->is_typing && line->range_end.size > 0;
-            if (serial != 0 ? line->serial == serial : line->keys.is_due && !waits) return line;
+            if (serial != 0 ? line->serial == serial : (line->keys.is_due && !waits) || line->lease.is_due)
+                return line;
         }
     return NULL;
 }
@@ -518,36 +520,52 @@ static void take_keys(struct txn_keys *keys, const Etcdserverpb__RangeResponse *
     keys->record = record_copy(&record, keys->arena);
 }
 
-bool txn_editor_wants(struct txn_editor *editor, Etcdserverpb__RangeRequest *request)
+static void take_lease(struct txn_lease *lease, const Etcdserverpb__LeaseTimeToLiveResponse *response)
+{
+    *lease = (struct txn_lease){.id = lease->id};
+    if (response == NULL) return;
+    lease->state = response->ttl < 0 ? TXN_LEASE_MISSING : TXN_LEASE_ALIVE;
+    lease->left = response->ttl;
+}
+
+bool txn_editor_wants(struct txn_editor *editor, struct txn_read *read)
 {
     if (editor->reads != TXN_READS_NOTHING) return false;
-    if (editor->completion != NULL &&
-        txn_completion_wants(editor->completion, editor->draft.access, request)) {
+    if (editor->completion != NULL && txn_completion_wants(editor->completion, editor->draft.access, read)) {
         editor->reads = TXN_READS_COMPLETION;
         return true;
     }
 
     struct txn_line *line;
-    while ((line = find_line(editor, 0)) != NULL && editor->draft.access != NULL &&
+    while ((line = find_line(editor, 0)) != NULL && !line->lease.is_due && editor->draft.access != NULL &&
            !access_covers(editor->draft.access, line->key, line->range_end))
         take_keys(&line->keys, NULL, "not readable");
     if (line == NULL) return false;
-    editor->reads = TXN_READS_LINE;
     editor->read_serial = line->serial;
-    *request = (Etcdserverpb__RangeRequest)ETCDSERVERPB__RANGE_REQUEST__INIT;
-    request->key = message_binary(line->key);
-    request->range_end = message_binary(line->range_end);
-    request->count_only = line->range_end.size > 0;
+
+    if (line->lease.is_due) {
+        editor->reads = TXN_READS_LEASE;
+        *read = (struct txn_read){API_METHOD_LEASE_TIME_TO_LIVE,
+                                  .lease = ETCDSERVERPB__LEASE_TIME_TO_LIVE_REQUEST__INIT};
+        read->lease.id = line->lease.id;
+        return true;
+    }
+    editor->reads = TXN_READS_LINE;
+    *read = (struct txn_read){API_METHOD_RANGE, .range = ETCDSERVERPB__RANGE_REQUEST__INIT};
+    read->range.key = message_binary(line->key);
+    read->range.range_end = message_binary(line->range_end);
+    read->range.count_only = line->range_end.size > 0;
     return true;
 }
 
-void txn_editor_take(struct txn_editor *editor, const Etcdserverpb__RangeResponse *response,
-                     const char *failure)
+void txn_editor_take(struct txn_editor *editor, const ProtobufCMessage *response, const char *failure)
 {
-    struct txn_line *line = editor->reads == TXN_READS_LINE ? find_line(editor, editor->read_serial) : NULL;
+    struct txn_line *line = editor->read_serial != 0 ? find_line(editor, editor->read_serial) : NULL;
     bool completes = editor->reads == TXN_READS_COMPLETION;
+    if (line != NULL && editor->reads == TXN_READS_LINE)
+        take_keys(&line->keys, (const void *)response, failure);
+    if (line != NULL && editor->reads == TXN_READS_LEASE) take_lease(&line->lease, (const void *)response);
     editor->reads = TXN_READS_NOTHING;
-    if (line != NULL) take_keys(&line->keys, response, failure);
     if (!completes) return;
     txn_completion_take(editor->completion, response);
     continue_completion(editor);
@@ -562,5 +580,6 @@ void txn_editor_refresh(struct txn_editor *editor, bool counts_ranges)
             struct txn_line *line = &editor->draft.lines[part][i];
             if (line->words.count > 0 && (counts_ranges || line->range_end.size == 0))
                 line->keys.is_due = true;
+            line->lease.is_due = line->lease.id != 0;
         }
 }

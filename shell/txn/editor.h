@@ -5,11 +5,12 @@
  *
  * A frontend edits the line under the cursor with its own line editor. It passes the text to txn_editor_type, calls a
  * function for any other key, and then takes `line` and `cursor` back. It shows txn_layout (layout.h), and reads from
- * the cluster the keys that the editor asks for. There is no I/O here. */
+ * the cluster what the editor asks for. There is no I/O here. */
 #ifndef SHELL_TXN_EDITOR_H
 #define SHELL_TXN_EDITOR_H
 
 #include "shell/txn/draft.h"
+#include "shell/txn/read.h"
 #include "tools/value/value.h"
 
 struct txn_completion;
@@ -32,8 +33,14 @@ struct txn_editor {
     size_t recalled;      /* how many entries back the draft came from; 0: new or edited */
 
     struct txn_completion *completion; /* a Tab completion that is waiting for a read, or NULL */
-    enum { TXN_READS_NOTHING, TXN_READS_COMPLETION, TXN_READS_LINE, TXN_READS_CANCELED } reads;
-    uint64_t read_serial; /* identifies the line whose keys are being read */
+    enum {
+        TXN_READS_NOTHING,
+        TXN_READS_COMPLETION,
+        TXN_READS_LINE,
+        TXN_READS_LEASE,
+        TXN_READS_CANCELED
+    } reads;
+    uint64_t read_serial; /* identifies the line whose keys or lease are being read */
 };
 
 void txn_editor_deinit(struct txn_editor *editor);
@@ -74,7 +81,7 @@ void txn_editor_paste(struct txn_editor *editor, struct bytes text);
 /* ---- The history. Entries are shell commands, and a draft is saved before it is replaced ---- */
 
 /* Writes the draft as the command `txn OPTIONS if ... end`, adding --edit if `opens_editor`. A draft with a
- * mistake always gets --edit, followed by its lines as typed. */
+ * mistake always gets --edit, followed by its lines as typed, with the lines `then` and `else` between the parts. */
 void txn_editor_write_entry(struct txn_editor *editor, bool opens_editor, const char *options,
                             struct buf *out);
 /* Adds an entry to the history, if the text is a transaction. */
@@ -86,16 +93,15 @@ void txn_editor_save_draft(struct txn_editor *editor);
 bool txn_editor_load(struct txn_editor *editor, struct bytes text, struct buf *reason);
 void txn_editor_set_parts(struct txn_editor *editor, const struct line_part *parts);
 
-/* ---- Reading keys from the cluster, one request at a time ---- */
+/* ---- Reading keys and leases from the cluster, one request at a time ---- */
 
 /* Fills in the next read that the editor needs, valid until the next call. Returns false if there is none, or one is
  * in flight. */
-bool txn_editor_wants(struct txn_editor *editor, Etcdserverpb__RangeRequest *request);
+bool txn_editor_wants(struct txn_editor *editor, struct txn_read *read);
 /* Delivers the response to the read from txn_editor_wants. If the read failed, pass NULL and the error
  * text. */
-void txn_editor_take(struct txn_editor *editor, const Etcdserverpb__RangeResponse *response,
-                     const char *failure);
-/* Schedules the draft's keys to be read again. Ranges are counted again only with `counts_ranges`; use that
+void txn_editor_take(struct txn_editor *editor, const ProtobufCMessage *response, const char *failure);
+/* Schedules the draft's keys and leases to be read again. Ranges are counted again only with `counts_ranges`; use that
  * sparingly, because counting is expensive for a member. */
 void txn_editor_refresh(struct txn_editor *editor, bool counts_ranges);
 

@@ -17,10 +17,15 @@ bool txn_paste_is_command(const struct words *words)
     return has_txn;
 }
 
+const char *const txn_paste_headings[LINE_PARTS] = {"if", "then", "else"};
+
 enum line_part_name txn_paste_prompt(struct bytes line)
 {
     enum line_part_name part = LINE_IF;
-    while (part < LINE_PARTS && !txn_is_prompt(bytes_trim(line, WHITE_SPACE), part)) part++;
+    line = bytes_trim(line, WHITE_SPACE);
+    while (part < LINE_PARTS && !txn_is_prompt(line, part) &&
+           !bytes_equal(line, bytes_from_string(txn_paste_headings[part])))
+        part++;
     return part;
 }
 

@@ -10,6 +10,8 @@
 enum txn_line_kind { TXN_ITEM, TXN_BLANK, TXN_COMMENT, TXN_PROMPT, TXN_COMMAND, TXN_RESULT };
 
 enum txn_line_kind txn_paste_kind(struct bytes line);
+/* These words, alone on a line, count as the prompts of the parts. */
+extern const char *const txn_paste_headings[LINE_PARTS];
 /* The part that a prompt begins; LINE_PARTS for any other line. */
 enum line_part_name txn_paste_prompt(struct bytes line);
 /* Whether the words only start the editor, as "$ etcdctl txn -i" does. Other options would be lost. */

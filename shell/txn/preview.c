@@ -5,6 +5,8 @@
 #include "shell/commands/txn_caution.h"
 #include "shell/commands/txn_text.h"
 
+#include <inttypes.h>
+
 enum { USUAL_OPERATIONS_MAX = 128 }; /* the default of --max-txn-ops */
 
 static void note_comparison(struct coloured *out, const struct txn_line *line,
@@ -74,6 +76,10 @@ void txn_preview_line(struct coloured *out, const struct txn_line *line, const s
 {
     const struct txn_keys *keys = &line->keys;
     if (keys->state == TXN_KEYS_UNREAD) return;
+    if (line->operation != NULL && line->lease.state == TXN_LEASE_MISSING)
+        coloured_printf(out, COLOUR_BAD, "no such lease, ");
+    if (line->operation != NULL && line->lease.state == TXN_LEASE_ALIVE)
+        coloured_printf(out, COLOUR_DIM, "ends in %" PRId64 "s, ", line->lease.left);
     if (keys->state == TXN_KEYS_UNREADABLE)
         coloured_printf(out, COLOUR_DIM, "? %s", keys->failure);
     else if (line->compare != NULL)
@@ -140,6 +146,9 @@ const char *txn_preview_caution(const struct txn_draft *draft, struct txn_place 
     if (line == NULL || line->words.count == 0) return NULL;
     const char *denial = denial_of(draft, line, arena);
     if (denial != NULL) return arena_printf(arena, "permission denied: %s", denial);
+    if (line->lease.state == TXN_LEASE_MISSING)
+        return arena_printf(arena, "the lease %016" PRIx64 " does not exist, so %s", (uint64_t)line->lease.id,
+                            line->compare != NULL ? "no key has it" : "this fails");
     if (place.line == USUAL_OPERATIONS_MAX)
         return arena_printf(arena,
                             "a part with more than %d lines is refused, unless --max-txn-ops is raised",
@@ -149,6 +158,11 @@ const char *txn_preview_caution(const struct txn_draft *draft, struct txn_place 
 }
 
 /* ---- The summary ---- */
+
+static const char *when_part_runs(const struct txn_draft *draft, enum line_part_name part)
+{
+    return part == LINE_ELSE ? " on failure" : draft->counts[LINE_IF] > 0 ? " on success" : "";
+}
 
 static void note_denial(struct coloured *out, const struct txn_draft *draft)
 {
@@ -160,6 +174,17 @@ static void note_denial(struct coloured *out, const struct txn_draft *draft)
     if (denial != NULL)
         coloured_printf(out, COLOUR_BAD, "It will be refused, whichever part would run: %s. ", denial);
     arena_free(arena);
+}
+
+static void note_missing_lease(struct coloured *out, const struct txn_draft *draft, enum line_part_name part)
+{
+    for (size_t i = 0; i < draft->counts[part]; i++) {
+        const struct txn_lease *lease = &draft->lines[part][i].lease;
+        if (lease->state != TXN_LEASE_MISSING) continue;
+        coloured_printf(out, COLOUR_BAD, "It will be refused%s: the lease %016" PRIx64 " does not exist. ",
+                        when_part_runs(draft, part), (uint64_t)lease->id);
+        return;
+    }
 }
 
 static void note_comparisons(struct coloured *out, const struct txn_draft *draft)
@@ -191,7 +216,7 @@ static void note_deletions(struct coloured *out, const struct txn_draft *draft, 
                    (line->range_end.size == 0 || !line->keys.is_due);
     }
     if (is_known && count == 0) return;
-    const char *when = part == LINE_ELSE ? " on failure" : draft->counts[LINE_IF] > 0 ? " on success" : "";
+    const char *when = when_part_runs(draft, part);
     if (is_known) /* ranges may overlap */
         coloured_printf(out, COLOUR_DANGER, "It deletes %s%lld key%s%s. ",
                         lines > 1 && ranges > 0 ? "up to " : "", (long long)count, plural(count), when);
@@ -202,6 +227,8 @@ static void note_deletions(struct coloured *out, const struct txn_draft *draft, 
 void txn_preview_draft(struct coloured *out, const struct txn_draft *draft)
 {
     note_denial(out, draft);
+    note_missing_lease(out, draft, LINE_THEN);
+    note_missing_lease(out, draft, LINE_ELSE);
     note_comparisons(out, draft);
     note_deletions(out, draft, LINE_THEN);
     note_deletions(out, draft, LINE_ELSE);

@@ -27,18 +27,22 @@ bool fuzz_seed(size_t number, struct buf *out)
     return true;
 }
 
-/* Each key that is asked for exists, with the whole input as its value. */
+/* Each key that is asked for exists, with the whole input as its value. Leases cannot be read. */
 static void answer_reads(struct txn_editor *editor, struct bytes value)
 {
-    for (Etcdserverpb__RangeRequest request; txn_editor_wants(editor, &request);) {
+    for (struct txn_read read; txn_editor_wants(editor, &read);) {
+        if (read.method != API_METHOD_RANGE) {
+            txn_editor_take(editor, NULL, "refused");
+            continue;
+        }
         Mvccpb__KeyValue kv = MVCCPB__KEY_VALUE__INIT, *kvs[] = {&kv};
         Etcdserverpb__RangeResponse response = ETCDSERVERPB__RANGE_RESPONSE__INIT;
-        kv.key = request.key;
+        kv.key = read.range.key;
         kv.value = message_binary(value);
         response.kvs = kvs;
         response.count = 1;
-        response.n_kvs = !request.count_only;
-        txn_editor_take(editor, &response, NULL);
+        response.n_kvs = !read.range.count_only;
+        txn_editor_take(editor, &response.base, NULL);
     }
 }
 

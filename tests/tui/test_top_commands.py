@@ -124,7 +124,7 @@ def test_a_line_goes_on_after_a_command_that_had_the_terminal(top, server):
 
 def test_a_transaction_is_a_form(top, server):
     server.client.fill([(b"/app/rps", b"500"), (b"/app/other", b"x")])
-    top.send(":txn -i", ENTER).wait("transaction   not complete", "if all of these hold", "[ send ]")
+    top.send(":txn -i", ENTER).wait(like("╭ transaction +not complete"), "if all of these hold", "[ send ]")
     top.send("val", TAB).wait('value("')
     top.send("/app/r", TAB).wait('value("/app/rps')
     top.send('") = "500').wait('= "500', absent="not closed")

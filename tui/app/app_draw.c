@@ -29,7 +29,7 @@ static void add_key(struct app *app, const struct binding *binding, int *room)
 {
     if (binding == NULL || (binding->flags & BINDING_BOTTOM) == 0 || !app_can_run(app, binding)) return;
     for (size_t i = 0; i < app->button_count; i++)
-        if (app->buttons[i].binding == binding) return;
+        if (strcmp(app->buttons[i].label, app_label(app, binding)) == 0) return;
     add_button(app, binding, app_label(app, binding), room);
 }
 
@@ -39,10 +39,11 @@ static const char *state_text(const struct app *app)
     return app->place[0] != 0 ? app->place : app->is_paused ? "paused: z resumes" : app->badge;
 }
 
-/* Lays out the key hints. Back, help and menu are always at the right; the common list keys come first at the left. */
+/* Lays out the key hints. Back, help, menu and txn are always at the right; the common list keys come first at the left. */
 static void layout_buttons(struct app *app)
 {
-    static const uint32_t at_right[] = {'q', '?', ':'}, of_lists[] = {INPUT_ENTER, 'a', 'e', 'x', 'y', '/'},
+    static const uint32_t at_right[] = {'q', '?', ':', 'T'},
+                          of_lists[] = {INPUT_ENTER, 'a', 'e', 'x', 'y', '/'},
                           at_last[] = {INPUT_TAB, INPUT_BACK_TAB, 'Z', ']', '@'};
     const struct view *view = app_current(app);
     app->button_count = 0;

@@ -96,6 +96,11 @@ static void run_undo(struct view *view, struct app *app)
     app_run(app, &(struct app_job){.line = "undo"});
 }
 
+static const char *why_not_transaction(const struct view *view)
+{
+    return view->type == &view_transaction ? "this is its editor" : NULL;
+}
+
 static void run_next_view(struct view *view, struct app *app)
 {
     (void)view;
@@ -291,6 +296,13 @@ static const struct binding common[] = {
      run_filter,
      why_not_filter,
      filter_label},
+    {{'T'},
+     "T",
+     "txn",
+     "write a transaction (if, then, else), beginning with the selected key or lease",
+     BINDING_BOTTOM | BINDING_CHANGES,
+     view_transaction_open,
+     .why_not = why_not_transaction},
     {{'Z'},
      "Z",
      "undo",

@@ -259,6 +259,9 @@ void view_keys_reveal(struct view *view, struct bytes key, bool is_revealed);
  * room. */
 void view_transaction_clear(struct view *view);
 bool view_transaction_add(struct view *view, struct bytes key, bool is_prefix);
+/* For a binding: opens the form, filled with the keys or the lease that are selected in the view `from`. If there are
+ * none, the form keeps its draft. */
+void view_transaction_open(struct view *from, struct app *app);
 bool view_transaction_is_unsent(struct view *view);
 /* Takes a command line for txn, which may be `txn if ... end`. */
 bool view_transaction_load(struct view *view, const char *line, struct buf *reason);

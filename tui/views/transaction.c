@@ -4,21 +4,23 @@
 #include "shell/txn/layout.h"
 #include "shell/txn/preview.h"
 #include "tui/app/app.h"
+#include "tui/app/frame.h"
 #include "tui/views/text_box.h"
 
+#include <stdio.h>
 #include <sys/param.h>
 
 enum {
-    HEADER = 2,
-    FOOTER = 2, /* rows for a horizontal line and the hint */
-    MARGIN = 1,
+    HEADER = FRAME_TOP + 1, /* rows above the form, with the top edge of its frame */
+    FOOTER = 2,             /* rows for the bottom edge and the hint */
+    MARGIN = 2,
     INDENT = 4,
     FILL_MAX = 100,
     VALUE_FILLED_MAX = 4096, /* larger values, and Secrets, are not filled in */
 };
 
-/* The ids of requests. Each new form takes the next id from ID_FILL on, so that answers for an older form are
- * dropped. */
+/* The ids of requests. Each new form takes the next FILL_MAX ids from ID_FILL on, so that answers for an older form
+ * are dropped. */
 enum { ID_EDITOR, ID_ACCESS, ID_FILL };
 
 struct transaction {
@@ -34,7 +36,7 @@ struct transaction {
     /* Counts calls of `layout` since the last Enter. Handling a key makes one call, so a higher count means that a
      * frame was drawn in between. */
     size_t layouts;
-    Etcdserverpb__RangeRequest read;
+    struct txn_read read;
     /* For a user who may read all keys, the model does not know which ones are writable. The form asks for that when
      * it is opened, and after a command. */
     struct access access;
@@ -66,7 +68,7 @@ void view_transaction_clear(struct view *view)
     arena_reset(transaction->arena);
     transaction->wanted = (struct words){0};
     transaction->wanted_asked = 0;
-    transaction->fill_id++;
+    transaction->fill_id += FILL_MAX;
 }
 
 static void add_line(struct transaction *transaction, enum line_part_name part, const struct words *words)
@@ -106,6 +108,15 @@ static void add_key(struct transaction *transaction, const Mvccpb__KeyValue *kv)
     add_operation(transaction, LINE_ELSE, "get", NULL, pair, 1);
 }
 
+/* Adds a template that creates the key, unless somebody else is faster. */
+static void add_missing_key(struct transaction *transaction, struct bytes key)
+{
+    struct bytes guard[] = {BYTES_LITERAL("create"), key, BYTES_LITERAL("="), BYTES_LITERAL("0")};
+    add_line(transaction, LINE_IF, &(struct words){guard, LINE_VALUE + 1});
+    add_operation(transaction, LINE_THEN, "put", NULL, (struct bytes[]){key, BYTES_EMPTY}, 2);
+    add_operation(transaction, LINE_ELSE, "get", NULL, &key, 1);
+}
+
 bool view_transaction_add(struct view *view, struct bytes key, bool is_prefix)
 {
     struct transaction *transaction = transaction_of(view);
@@ -117,10 +128,47 @@ bool view_transaction_add(struct view *view, struct bytes key, bool is_prefix)
     return true;
 }
 
+/* Leaves the cursor where the key of a put with this lease belongs. */
+static void add_lease(struct transaction *transaction, struct bytes id)
+{
+    const char *line =
+        arena_printf(transaction->arena, "put --lease=%s ", arena_string(transaction->arena, id));
+    txn_editor_go(&transaction->editor, (struct txn_place){LINE_THEN, SIZE_MAX});
+    txn_editor_type(&transaction->editor, bytes_from_string(line), strlen(line));
+}
+
+static bool is_subject(struct place place)
+{
+    return (place.view == &view_keys && place.id.size + place.scope.size > 0) ||
+           (place.view == &view_leases && place.id.size > 0);
+}
+
+/* The reference that the user has moved to, or else the selected row, or else what that row refers to. */
+static struct place subject_of(const struct view *from, const struct app *app)
+{
+    const struct pane_line *line = from->pane != NULL ? pane_current(from->pane) : NULL;
+    bool refers = line != NULL && is_subject(line->target);
+    return refers && (from->pane->at.has_focus || !is_subject(app_place(app))) ? line->target
+                                                                               : app_place(app);
+}
+
+void view_transaction_open(struct view *from, struct app *app)
+{
+    struct view *form = app_view(app, &view_transaction);
+    struct place subject = subject_of(from, app);
+    if (is_subject(subject) || transaction_of(form)->state != EDITING) view_transaction_clear(form);
+    if (is_subject(subject) && subject.view == &view_leases)
+        add_lease(transaction_of(form), subject.id);
+    else if (is_subject(subject))
+        view_transaction_add(form, subject.id.size > 0 ? subject.id : subject.scope,
+                             subject.is_prefix || subject.id.size == 0);
+    app_open(app, &view_transaction);
+}
+
 bool view_transaction_load(struct view *view, const char *line, struct buf *reason)
 {
     if (transaction_of(view)->state != EDITING) view_transaction_clear(view);
-    transaction_of(view)->fill_id++;
+    transaction_of(view)->fill_id += FILL_MAX;
     return txn_editor_load(editor_of(view), bytes_from_string(line), reason);
 }
 
@@ -140,28 +188,32 @@ static bool next_request(struct view *view, struct key_request *request)
         return true;
     }
     if (transaction->wanted_asked < transaction->wanted.count) {
-        *request = (struct key_request){.id = transaction->fill_id,
+        *request = (struct key_request){.id = transaction->fill_id + transaction->wanted_asked,
                                         .kind = KEY_REQUEST_VALUE,
-                                        .key = transaction->wanted.items[transaction->wanted_asked++]};
+                                        .key = transaction->wanted.items[transaction->wanted_asked]};
+        transaction->wanted_asked++;
         return true;
     }
+    if (transaction->state != EDITING || !txn_editor_wants(&transaction->editor, &transaction->read))
+        return false;
     *request = (struct key_request){.id = ID_EDITOR,
                                     .kind = KEY_REQUEST_CALL,
-                                    .method = API_METHOD_RANGE,
-                                    .message = &transaction->read.base};
-    return transaction->state == EDITING && txn_editor_wants(&transaction->editor, &transaction->read);
+                                    .method = transaction->read.method,
+                                    .message = &transaction->read.message};
+    return true;
 }
 
 static void answer(struct view *view, const struct key_answer *answer)
 {
     struct transaction *transaction = transaction_of(view);
     if (answer->id == ID_EDITOR)
-        txn_editor_take(&transaction->editor, (const Etcdserverpb__RangeResponse *)answer->message,
-                        answer->error);
+        txn_editor_take(&transaction->editor, answer->message, answer->error);
     else if (answer->access != NULL)
         (void)access_update(&transaction->access, answer->access);
-    else if (answer->id == transaction->fill_id && answer->kv_count > 0)
+    else if (answer->id >= transaction->fill_id && answer->kv_count > 0)
         add_key(transaction, answer->kvs[0]);
+    else if (answer->id >= transaction->fill_id && answer->error == NULL)
+        add_missing_key(transaction, transaction->wanted.items[answer->id - transaction->fill_id]);
 }
 
 static void tick(struct view *view, struct app *app)
@@ -203,10 +255,6 @@ static void run_edit(struct view *view, struct app *app)
 static void run_send(struct view *view, struct app *app)
 {
     struct txn_editor *editor = editor_of(view);
-    if (txn_draft_is_empty(&editor->draft)) {
-        app_message(app, MODEL_WARNING, "not sent: the transaction is empty");
-        return;
-    }
     if (!txn_editor_finish(editor)) return;
     struct buf blocks = {0}, statement = {0};
     txn_draft_write_blocks(&editor->draft, &blocks);
@@ -231,7 +279,7 @@ static void run_enter(struct view *view, struct app *app)
     transaction_of(view)->layouts = 0;
     if (txn_editor_is_at_end(editor)) {
         /* Send only if the user has seen the form: an unbracketed paste may end in an extra Enter. */
-        if (was_shown) run_send(view, app);
+        if (was_shown) app_press(app, INPUT_CONTROL('X'));
         return;
     }
     txn_editor_enter(editor, false);
@@ -279,10 +327,7 @@ static bool take_key(struct view *view, struct app *app, uint32_t key)
     struct txn_editor *editor = editor_of(view);
     struct prompt *line = &transaction_of(view)->line;
     if (transaction_of(view)->state == SENDING) return key != INPUT_CONTROL('C') && key != INPUT_ESCAPE;
-    if (transaction_of(view)->state != EDITING && (key == INPUT_ENTER || key == INPUT_CONTROL('X'))) {
-        app_message(app, MODEL_NOTE, "it was already sent; to send it again, press e and then Ctrl-X");
-        return true;
-    }
+    (void)app;
     if (transaction_of(view)->state != EDITING || txn_editor_is_at_end(editor)) return false;
     prompt_start(line, "", buf_bytes(&editor->line));
     line->cursor = editor->cursor;
@@ -301,12 +346,27 @@ static void take_paste(struct view *view, struct app *app, const char *text)
         app_message(app, MODEL_WARNING, "%s", buf_string(&editor_of(view)->notice));
 }
 
-static const char *label_of(const struct view *view, const struct model *model, const struct binding *binding)
+static const char *why_not_type(const struct view *view)
 {
     bool is_editing = ((const struct transaction *)view)->state == EDITING;
-    bool edits = binding->run == run_send || binding->run == run_complete || binding->run == run_enter;
-    (void)model;
-    return (is_editing ? binding->run == run_edit : edits) ? NULL : binding->label;
+    return is_editing ? NULL : "it was already sent; to send it again, press e and then Ctrl-X";
+}
+
+static const char *why_not_send(const struct view *view)
+{
+    bool is_empty = txn_draft_is_empty(&((const struct transaction *)view)->editor.draft);
+    return is_empty ? "the transaction is empty" : why_not_type(view);
+}
+
+static const char *why_not_complete(const struct view *view)
+{
+    bool is_at_end = txn_editor_is_at_end(&((const struct transaction *)view)->editor);
+    return why_not_type(view) == NULL && is_at_end ? "the cursor is on no line" : why_not_type(view);
+}
+
+static const char *why_not_edit(const struct view *view)
+{
+    return why_not_type(view) == NULL ? "it is being edited" : NULL;
 }
 
 static const struct binding bindings[] = {
@@ -315,19 +375,22 @@ static const struct binding bindings[] = {
      "send",
      "send the transaction",
      BINDING_BOTTOM | BINDING_CHANGES,
-     .run = run_send},
+     run_send,
+     .why_not = why_not_send},
     {{INPUT_TAB},
      "Tab",
      "complete",
-     "complete a name, an option or a key, or insert the key's value",
+     "complete a name, an option, a key or a lease, or insert the key's value",
      BINDING_BOTTOM,
-     .run = run_complete},
+     run_complete,
+     .why_not = why_not_complete},
     {{INPUT_ENTER},
      "Enter",
      "next",
      "go to the next line; on an empty line, to the next part",
      BINDING_BOTTOM,
-     .run = run_enter},
+     run_enter,
+     .why_not = why_not_type},
     {{INPUT_CONTROL('N')},
      "^N",
      "new",
@@ -341,7 +404,13 @@ static const struct binding bindings[] = {
      "back to the previous view; the form is kept",
      BINDING_BOTTOM,
      .run = view_leave},
-    {{'e'}, "e", "edit", "after it was sent: open it in the editor again", BINDING_BOTTOM, .run = run_edit},
+    {{'e'},
+     "e",
+     "edit",
+     "after it was sent: open it in the editor again",
+     BINDING_BOTTOM,
+     run_edit,
+     .why_not = why_not_edit},
     {{INPUT_UP}, "Up", "up", "to the line above", 0, .run = view_up},
     {{INPUT_DOWN}, "Down", "down", "to the line below", 0, .run = view_down},
     {{INPUT_PAGE_UP}, "PgUp", "page up", "a page up in the result", 0, .run = view_page_up},
@@ -412,7 +481,7 @@ static void draw_coloured(struct canvas *canvas, int y, const struct coloured *t
     int x = MARGIN;
     for (size_t at = 0, end = 0; at < text->text.size; at = end) {
         end = coloured_run_end(text, at);
-        x += canvas_put(canvas, x, y, canvas->width - x, text_box_style(text->colours.data[at]),
+        x += canvas_put(canvas, x, y, canvas->width - MARGIN - x, text_box_style(text->colours.data[at]),
                         bytes_of(text->text.data + at, end - at));
     }
 }
@@ -422,7 +491,8 @@ static void draw_row(const struct transaction *transaction, struct canvas *canva
     const struct txn_layout *rows = &transaction->rows;
     bool is_here = index == rows->cursor_row;
     draw_coloured(canvas, y, &rows->rows[index].text);
-    if (rows->rows[index].kind == TXN_ROW_HEADING) canvas_restyle(canvas, 0, y, canvas->width, STYLE_HEADING);
+    if (rows->rows[index].kind == TXN_ROW_HEADING)
+        canvas_restyle(canvas, MARGIN, y, canvas->width - 2 * MARGIN, STYLE_HEADING);
     if (index == transaction->button_row)
         canvas_restyle(canvas, MARGIN + 2, y, (int)strlen("[ send ]"), is_here ? STYLE_SELECTED : STYLE_KEY);
     if (is_here) canvas_text(canvas, MARGIN, y, STYLE_ACCENT, canvas->glyphs->cursor);
@@ -439,20 +509,23 @@ static void draw(const struct view *view, const struct model *model, struct canv
                                           [UNANSWERED] = "ended with an error"};
     const struct transaction *transaction = (const struct transaction *)view;
     const struct txn_editor *editor = &transaction->editor;
+    const struct panel frame = {0, FRAME_TOP, canvas->width, (int)transaction->height + PANEL_FRAME};
+    int x = panel_draw(canvas, frame, STYLE_TITLE, "transaction");
     (void)model;
     for (size_t i = 0; i < transaction->height && transaction->top + i < transaction->rows.count; i++)
         draw_row(transaction, canvas, transaction->top + i, HEADER + (int)i);
     struct txn_place wrong;
+    char ready[32];
+    snprintf(ready, sizeof(ready), "%s can be sent", canvas->glyphs->good);
     canvas_text(canvas, 1, 0, STYLE_TITLE, "transaction");
     if (transaction->state != EDITING)
-        canvas_text(canvas, 15, 0, transaction->state == RAN_THEN ? STYLE_GOOD : STYLE_WARNING,
-                    transaction->is_dry ? "a dry run" : results[transaction->state]);
+        panel_remark(canvas, frame, x, transaction->state == RAN_THEN ? STYLE_GOOD : STYLE_WARNING,
+                     transaction->is_dry ? "a dry run" : results[transaction->state]);
     else if (txn_draft_is_empty(&editor->draft) || txn_draft_find_mistake(&editor->draft, &wrong))
-        canvas_text(canvas, 15, 0, STYLE_DIM, "not complete");
+        panel_remark(canvas, frame, x, STYLE_DIM, "not complete");
     else
-        canvas_printf(canvas, 15, 0, STYLE_GOOD, "%s can be sent", canvas->glyphs->good);
+        panel_remark(canvas, frame, x, STYLE_GOOD, ready);
     if (canvas->height <= HEADER + FOOTER + 1) return;
-    int y = canvas->height - 1 - FOOTER;
     struct coloured hint = {0};
     if (transaction->state == EDITING)
         txn_layout_hint(&hint, editor);
@@ -464,8 +537,7 @@ static void draw(const struct view *view, const struct model *model, struct canv
     else
         coloured_printf(&hint, COLOUR_DIM, "e edits it again; Ctrl-N begins a new one");
     if (hint.text.size == 0) coloured_printf(&hint, COLOUR_DIM, "Enter sends it");
-    view_draw_rule(canvas, y);
-    draw_coloured(canvas, y + 1, &hint);
+    draw_coloured(canvas, frame.y + frame.height, &hint);
     coloured_deinit(&hint);
 }
 
@@ -475,7 +547,7 @@ static void click(struct view *view, struct app *app, int x, int y)
     size_t row = transaction->top + (size_t)(y - HEADER);
     if (y < HEADER || y >= HEADER + (int)transaction->height || row >= transaction->rows.count) return;
     if (row == transaction->button_row && x < MARGIN + (int)strlen("  [ send ]"))
-        run_send(view, app);
+        app_press(app, INPUT_CONTROL('X'));
     else if (transaction->rows.rows[row].kind == TXN_ROW_LINE)
         txn_editor_go(&transaction->editor, transaction->rows.rows[row].place);
 }
@@ -507,7 +579,6 @@ static void deinit(struct view *view)
 const struct view_type view_transaction = {
     .name = "transaction",
     .is_unlisted = true,
-    .parent = &view_keys,
     .size = sizeof(struct transaction),
     VIEW_BINDINGS(bindings),
     .init = init,
@@ -519,7 +590,6 @@ const struct view_type view_transaction = {
     .layout = layout,
     .draw = draw,
     .click = click,
-    .hint = label_of,
     .take_key = take_key,
     .take_paste = take_paste,
     .move = move_by,
