@@ -63,7 +63,7 @@ def do_jobs(top: Terminal, keys: int) -> None:
     measure(top, "scroll it into the past", [PAGE_UP * 5] * 60)
     top.send("/load000000000007", ENTER, UP)
     measure(top, "filter the whole history", [UP] * 60)
-    top.wait(like("NEW +load000000000007"), limit=PATIENCE)
+    top.wait(like("new +load000000000007"), limit=PATIENCE)
     measure(top, "afterwards", [UP] * 10)
 
 

@@ -105,7 +105,7 @@ def test_a_stream_says_who_has_made_a_change(etcdtop, member):
     top.send(":watch k\r")
     top.wait("no changes to exactly this key yet", absent=["opening"])
     member.http("/v3/kv/put", {"key": "aw=="}, {"User-Agent": "curl/8"})
-    top.wait("BY", like(r"by 127\.0\.0\.1:\d+ \(curl/8\)"))
+    top.wait("BY", like(r"by +127\.0\.0\.1:\d+ \(curl/8\)"))
 
 
 def test_an_etcdtop_that_polls_is_not_among_the_busiest_clients(etcdtop, member):

@@ -39,11 +39,11 @@ def test_a_filter_finds_what_the_stream_has_dropped_and_scrolling_ends_at_the_co
 
     top = open_top(etcdtop, member, width=100)
     top.send(":watch --prefix /app/ --rev=4", ENTER).wait("2,000 events in revisions 15 to 35", "busy02999")
-    top.send("/wanted", ENTER).wait("2 matches in revisions 4 to 35; scroll up", like("DELETE +/app/wanted-late"), absent="wanted-early")
-    top.send(UP, UP).wait("3 matches in revisions 3 to 35; earlier ones are compacted", like("^▸.*wanted-early"))
+    top.send("/wanted", ENTER).wait("2 matches in revisions 4 to 35; scroll up", like("delete +/app/wanted-late"), absent="wanted-early")
+    top.send(UP, UP).wait("3 matches in revisions 3 to 35; earlier ones are compacted", like("^│▸.*wanted-early"))
     assert b"no event in" not in top.raw
-    top.send(ESCAPE).wait(like("^▸.*wanted-early"), "busy00000", "scroll down for later ones")
-    top.send("G").wait(like("^▸.*busy02999"))
+    top.send(ESCAPE).wait(like("^│▸.*wanted-early"), "busy00000", "scroll down for later ones")
+    top.send("G").wait(like("^│▸.*busy02999"))
     top.send("/nowhere", ENTER).wait("no event in these revisions matches", "0 matches in revisions 3 to 35")
 
 
@@ -56,7 +56,7 @@ def test_a_paused_stream_stands_still_and_loses_nothing(etcdtop, member):
     top.send("z").wait("paused, 0 new")
     flood(member.client, 5000)
     top.wait("paused, 5.0k new", "/app/first", "/app/second", absent="busy")
-    top.send(UP, "z").wait(like("^▸.*/app/first"), "busy00000")
+    top.send(UP, "z").wait(like("^│▸.*/app/first"), "busy00000")
 
 
 @RELEASES
@@ -104,11 +104,11 @@ def test_no_list_of_keys_is_empty_while_the_member_is_silent(etcdtop, member):
     member.client.delete(b"/app/gone")
     top = open_top(etcdtop, member)
     member.freeze()
-    for keys, title in ("K", " keys "), ("X", " keys › deleted "), (":watch --prefix /app/ --rev=1\r", " stream "):
+    for keys, title in ("K", " keys "), ("X", " keys › deleted "), (":watch --prefix /app/ --rev=1\r", " events "):
         shown = top.send(keys).wait(like(rf"\A.*{title}"), like("reading|stopped"))
         assert not re.search("no (keys|deleted|changes)", shown)
     member.thaw()
-    top.wait(like("DELETE +/app/gone"), "the whole history")
+    top.wait(like("delete +/app/gone"), "the whole history")
 
 
 def test_no_list_of_replicated_things_is_empty_without_a_quorum(etcdtop, sandbox):
@@ -150,7 +150,7 @@ def test_the_viewer_has_all_of_a_value_that_the_stream_has_cut(etcdtop, member):
         member.client.put(b"large", b"line\n" * 5000 + end)
     top = open_top(etcdtop, member)
     top.send(":watch large --rev=2", ENTER).wait("2 events")
-    top.send("y").wait("not copied")
+    top.send("y").wait("copy: the stream has only the start", "both values begin alike")
     top.send(RIGHT).wait("+ the end·")
 
 

@@ -160,7 +160,7 @@ def test_streams_end_with_a_switch_and_stored_data_stay_read_only(etcdtop, serve
     enter(top, "put k v").wait("disabled by --read-only")
     enter(top, "ctx -").wait("as-changed", "connected to")
     enter(top, "\\unwatch 1").wait("there is no watch 1")
-    enter(top, f"put $key again; watch $key --rev={server.client.revision()}").wait(like("PUT.*again"), "Z undoes it")
+    enter(top, f"put $key again; watch $key --rev={server.client.revision()}").wait(like("put .*again"), "Z undoes it")
     assert enter(top, "exit").ended() == 0
 
 

@@ -6,7 +6,7 @@ from harness import users
 from harness.client import rpc
 from harness.terminal import CLEAR, ENTER, ESCAPE, like
 
-TITLES = {"r": " raft  term", "w": " watches  ", "l": " leases  ", "m": " members  ", "d": " database   ",
+TITLES = {"r": " raft  term", "w": " streams  ", "l": " leases  ", "m": " members  ", "d": " database   ",
           "v": " metrics  of m1", "u": " users  authentication is disabled"}
 
 
@@ -83,9 +83,9 @@ def test_raft_shows_how_far_members_are(top, server):
 
 
 def test_watches_are_counted(top, server, sandbox):
-    top.send("w").wait("0 watchers", "No watcher is behind")
+    top.send("w").wait("0 watchers", "none is behind")
     watcher = sandbox.spawn(*server.ctl_command("watch", "--prefix", "a"))
-    top.wait("1 watcher ", like("m1 +1 +1 +0 +0"))
+    top.send(":watchers", ENTER).wait("1 watcher,", like("m1 +1 +1 +0 +0"))
     top.send("t", "F").wait(like("sent +1 watcher "))
     top.send("w")
     watcher.kill()
@@ -113,7 +113,7 @@ def test_views_fill_a_large_terminal(etcdtop, member):
         member.ctl(*words)
     top = etcdtop("-d", "200ms", on=member.address, width=200, height=60)
     top.wait("HEALTHY", like(r"··· +0%"))
-    for key, wanted in {"t": "read latency", "w": "events/s to watchers", "l": "│ leased", "d": like("2.0G +0% ········"),
+    for key, wanted in {"t": "read latency", ":watchers\r": "events/s to watchers", "l": "│ leased", "d": like("2.0G +0% ········"),
                         "r": "entries behind the leader", "u": '│ read        "k"', "v": "╭ etcd_"}.items():
         top.send(key).wait(wanted, like(r"╯\n.*q back\Z"))
     top.send("W").wait("MOSTLY", "REQUEST", absent="╭")

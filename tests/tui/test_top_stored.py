@@ -35,4 +35,4 @@ def test_the_deleted_keys_of_an_archive_are_listed(sandbox, terminal, monkeypatc
     top = terminal(OURS.etcdtop, "--from", "backups", width=120)
     top.wait("kept", f"backups  up to revision {revision}")
     top.send("X").wait("AT REVISION", like(rf"lost +{revision}"), absent=("bring back",))
-    top.send("q", "w").wait(like(rf"stream .* revision {revision} .*backups"))
+    top.send("q", "w").wait(like(rf"events .* revision {revision} .*backups"))

@@ -22,16 +22,16 @@ def test_a_line_of_the_keys_view_is_followed_and_changes_are_shown(top, server):
     top.send("K").wait("2 keys", "/app/")
     top.send("w").wait("/app/...", "no changes to these keys yet", absent="opening")
     put(b"/app/config", b'{"rps":800,"on":true}')
-    top.wait(like(r'PUT +/app/config +\{"rps":500→800,"on":true\}'), '-   "rps": 500', '+   "rps": 800')
+    top.wait(like(r'put +/app/config +\{"rps":500→800,"on":true\}'), '-   "rps": 500', '+   "rps": 800')
     put(b"/app/config", b'{"rps":900,"on":false}')
-    top.wait(like(r'PUT +/app/config +\{"rps":800→900,"on":true→'))
+    top.wait(like(r'put +/app/config +\{"rps":800→900,"on":true→'))
     # Of a value that is too long for its column, the start and the change are visible.
     for rate in 500, 600:
         put(b"/app/long", b'{"name":"a-name-that-takes-some-room","region":"north","rps":%d}' % rate)
-    top.wait(like(r'PUT +/app/long +\{"na.*….*"rps":500→600'))
-    top.send(":watch --prefix /app/", ENTER).wait("stream  1 of 1")  # this is the stream that is open
-    top.send("g", ENTER).wait(like("▸ +config "), "│ /app/config", '"rps": 900')  # opens the key in the tree
-    top.send("q").wait("stream  1 of 1")
+    top.wait(like(r'put +/app/long +\{"na.*….*"rps":500→600'))
+    top.send(":watch --prefix /app/", ENTER).wait("events  1 of 1")  # this is the stream that is open
+    top.send("g", ENTER).wait(like("▸ +config "), "/app/config", '"rps": 900')  # opens the key in the tree
+    top.send("q").wait("events  1 of 1")
 
 
 def test_a_watch_begins_at_a_time(top, server):
@@ -39,7 +39,7 @@ def test_a_watch_begins_at_a_time(top, server):
     then = time.time()
     server.client.put(b"/timed/after", b"v")
     top.wait("HEALTHY")
-    top.send(f":watch --prefix /timed/ --at=@{then}", ENTER).wait(like(r"\d\d:\d\d:\d\d +\d+ +NEW +/timed/after"), absent="/timed/before")
+    top.send(f":watch --prefix /timed/ --at=@{then}", ENTER).wait(like(r"\d\d:\d\d:\d\d +\d+ +new +/timed/after"), absent="/timed/before")
     top.send(":watch /timed/ --at=2001-01-01", ENTER).wait("no revision is known")
 
 
@@ -49,9 +49,9 @@ def test_the_end_of_a_lease_is_told_from_a_deletion(top, server):
     for key in b"/app/held", b"/app/dropped":
         server.client.put(key, b"v", lease=lease)
     server.client.delete(b"/app/dropped")
-    top.wait(like("NEW +/app/held"), like("DELETE +/app/dropped"))
+    top.wait(like("new +/app/held"), like("delete +/app/dropped"))
     server.client.revoke(lease)
-    top.wait(like("EXPIRED +/app/held"), like("DELETE +/app/dropped"))
+    top.wait(like("lease ended +/app/held"), like("delete +/app/dropped"))
 
 
 def test_a_stream_is_paused_and_filtered(top, server):
@@ -61,24 +61,24 @@ def test_a_stream_is_paused_and_filtered(top, server):
     top.send("z").wait("paused, 0 new")
     server.client.put(b"/app/late", b"v")
     top.wait("paused, 1 new", absent="/app/late")
-    top.send("z").wait(like("NEW +/app/late"))
+    top.send("z").wait(like("new +/app/late"))
     top.send("/", "held", ENTER).wait("/app/held", "/held", absent="/app/late")
     top.send(ESCAPE).wait("/app/late")
 
 
 def test_streams_are_listed_saved_and_ended(top, server, sandbox):
     revisions = [server.client.put(b"/old/1", b"v%d" % i).header.revision for i in range(3)]
-    top.send(f":watch --prefix /old --rev={revisions[1]}", ENTER).wait(like(r"\d\d:\d\d:\d\d +\d+ +PUT +/old/1 +v0→v1"), "v1→v2")
-    top.send("q", "w", "a", CLEAR, "k", ENTER).wait("stream  2 of 2")
-    top.send("q").wait("YOUR STREAMS", "/old...", "2 yours", like("^▸ "))
+    top.send(f":watch --prefix /old --rev={revisions[1]}", ENTER).wait(like(r"\d\d:\d\d:\d\d +\d+ +put +/old/1 +v0→v1"), "v1→v2")
+    top.send("q", "w", "a", CLEAR, "k", ENTER).wait("events  2 of 2")
+    top.send("q").wait("your streams", "1 of 2", like(r"▸1 +/old\.\.\."))
     top.send("f", CLEAR, str(sandbox.path("events")), ENTER).wait("saving to")
     server.client.put(b"/old/2", b"\xff")
-    top.wait("NEW /old/2")
+    top.wait("new /old/2")
     top.send("f").wait("is complete")
     events = list(map(json.loads, sandbox.path("events").read_text().splitlines()))
     assert [(event["type"], event["key"]) for event in events] == [("PUT", "/old/1"), ("PUT", "/old/1"), ("PUT", "/old/2")]
     assert (events[0]["value"], events[2]["value_base64"]) == ("v1", "/w==")
-    top.send("x").wait("1 yours", absent="/old...")
+    top.send("x").wait("1 of 1", absent="/old...")
 
 
 def test_an_incomplete_file_is_known_as_such(top, server, sandbox):
@@ -92,9 +92,9 @@ def test_an_incomplete_file_is_known_as_such(top, server, sandbox):
 
 def test_two_streams_stand_side_by_side(etcdtop, server):
     top = follow(etcdtop(width=170, height=40), "left")
-    follow(top, "right").wait(like("left .*│.*right "), absent="opening")
+    follow(top, "right").wait(like("╭ left .*╭ right "), absent="opening")
     server.client.fill([(b"left", b"1"), (b"right", b"2")])
-    top.wait(like("NEW +left +1 .*│.* NEW +right +2"))
+    top.wait(like("new +left +1 .*│.* new +right +2"))
 
 
 def test_nothing_is_missed_while_a_member_is_away(etcdtop, member):
@@ -121,11 +121,11 @@ def test_a_flood_leaves_the_screen_quick(etcdtop, sandbox):
     top.settle_limit = 0
     Flood(cluster, pause=0.03)
     top.wait(like(r"flood\d+"), like(r"[\d.]+k/s"))
-    top.send("q", "w", ENTER).wait("stream  1 of 1")
+    top.send("q", "w", ENTER).wait("events  1 of 1")
     took = []
     for _ in range(5):
         begun = time.monotonic()
         top.send("q", "q").wait("findings")
-        top.send("w", ENTER).wait("stream  1 of 1")
+        top.send("w", ENTER).wait("events  1 of 1")
         took.append(time.monotonic() - begun)
     assert statistics.median(took) < 2

@@ -55,7 +55,7 @@ def test_a_stream_shows_changed_fields_and_saves_no_secret(etcdtop, server, sand
     first = server.client.put(WEB, deployment()).header.revision
     server.client.put(WEB, deployment(5, generation=2))
     server.client.put(DB, secret(padding=20000))
-    top.send(f":watch --prefix /registry/ --rev={first}", ENTER).wait(like(r"PUT .*web +spec.replicas 3 → 5"), "Secret v1 shop/db")
+    top.send(f":watch --prefix /registry/ --rev={first}", ENTER).wait(like(r"put .*web +spec.replicas 3 → 5"), "Secret v1 shop/db")
     top.send("f", CLEAR, str(sandbox.path("events")), ENTER).wait("saved to")
     server.client.put(DB, secret("hunter2-made-up!", padding=20000))
     top.wait("data.password (masked, 15 bytes) → (masked, 16 bytes)")

@@ -57,10 +57,21 @@ static void serve_all(struct history_store *store)
 
 enum { WATCHED_KEYS = 2500 };
 
+/* A row of a stream also has the revision, the size and the old value. */
 static bool is_shown(const struct choice *filter, const struct change *change)
 {
-    return change->key < WATCHED_KEYS &&
-           passes(filter, change->key, (change->version > 0 ? change : change->before)->value);
+    if (change->key >= WATCHED_KEYS) return false;
+    struct buf row = {0};
+    buf_printf(&row, "%s %" PRId64 " ", history_store_key(change->key), change->revision);
+    if (change->version > 0) buf_printf(&row, "%s ", units_bytes((double)change->value.size).text);
+    if (change->version > 0) buf_append_bytes(&row, change->value);
+    buf_append_byte(&row, ' ');
+    if (change->version != 1) buf_append_bytes(&row, change->before->value);
+
+    bool is_in =
+        strstr(buf_string(&row), filter->with) != NULL && strstr(buf_string(&row), filter->without) == NULL;
+    buf_deinit(&row);
+    return is_in;
 }
 
 /* Between its ends, the window has exactly the events that match, but for those that a gap stands for. */

@@ -640,7 +640,7 @@ static const char *const synonyms[][8] = {
     {"end", "last", NULL},
     {"open", "page", "member", "client", "key", "next", "down", NULL}, /* Enter: opens the selected item */
     {"back", "close", "left", NULL},
-    {"mark", "page down", NULL}, /* Space: pages down in a text, where nothing can be marked */
+    {"mark", "page down", "pause", NULL}, /* Space, in a text and in a stream, where nothing can be marked */
     {"open", "page", "member", "client", "right", NULL},
     {"grant", "attach", NULL}, /* + gives something to the selected item */
     {"file", "snapshot", NULL},

@@ -235,6 +235,15 @@ void app_begin_command(struct app *app, struct bytes text);
 const char *app_word(struct app *app, struct bytes word);
 /* The user's watch streams. app_watch opens the stream for this range, and makes it if there is none. */
 void app_watch(struct app *app, struct bytes key, struct bytes range_end);
+/* Opens an automatic stream for each readable range that has no stream, and selects the first. Returns false if no range
+ * is known to be readable. */
+bool app_watch_all(struct app *app);
+/* Stops and resumes the automatic streams; call it at each refresh. Returns false if it has closed them, because the
+ * permissions have changed. */
+bool app_pace_streams(struct app *app);
+struct place app_place_of_stream(const struct stream *stream, struct arena *arena);
+/* For the bindings that open a stream. */
+const char *app_why_not_watch(const struct view *view);
 /* Returns NULL after showing why the line is invalid. */
 struct stream *app_watch_line(struct app *app, const char *line);
 void app_unwatch(struct app *app, struct stream *stream);

@@ -297,7 +297,7 @@ bool app_command_watches(struct app *app, const struct words *words)
                     word_string(words, 1));
         return false;
     }
-    app_open(app, &view_watches);
+    app_open(app, &view_streams);
     if (number > 0) app_unwatch(app, app->streams.items[number - 1]);
     return true;
 }

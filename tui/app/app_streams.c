@@ -1,35 +1,62 @@
-/* The user's watch streams: creating, ending and saving them. */
+/* The watch streams: creating, ending and saving them. */
 #include "tui/app/app_internal.h"
 
+#include "api/keys.h"
 #include "tui/app/runner.h"
 
 #include <assert.h>
+#include <inttypes.h>
 
 const struct feed_source *app_feeds(const struct app *app)
 {
     return &app->feeds;
 }
 
+struct place app_place_of_stream(const struct stream *stream, struct arena *arena)
+{
+    return (struct place){&view_stream,
+                          .scope = bytes_from_string(arena_printf(arena, "%" PRIu64, stream->serial))};
+}
+
+const char *app_why_not_watch(const struct view *view)
+{
+    return app_is_past(view->app) ? "only the present can be watched" : NULL;
+}
+
 static void show_stream(struct app *app, size_t at)
 {
-    app->streams.selected = at;
+    view_stream.go(app_view(app, &view_stream), app,
+                   app_place_of_stream(app->streams.items[at], app->scratch));
     app_open(app, &view_stream);
+}
+
+static void start_stream(struct app *app, struct stream *stream)
+{
+    stream->values = app->edges.values;
+    stream->serial = ++app->streams.last_serial;
+    app->streams.items[app->streams.count++] = stream;
+    stream_start(stream, &app->feeds);
 }
 
 static struct stream *add_stream(struct app *app, struct stream *stream)
 {
-    struct stream_list *streams = &app->streams;
-    if (streams->count == STREAMS_MAX) {
-        app_message(app, MODEL_WARNING, "%d streams are already open: close one (x in the watches view)",
+    if (app->streams.count == STREAMS_MAX) {
+        app_message(app, MODEL_WARNING, "%d streams are already open: close one (x in the streams view)",
                     STREAMS_MAX);
         stream_free(stream);
         return NULL;
     }
-    stream->values = app->edges.values;
-    streams->items[streams->count] = stream;
-    stream_start(stream, &app->feeds);
-    show_stream(app, streams->count++);
+    start_stream(app, stream);
+    show_stream(app, app->streams.count - 1);
     return stream;
+}
+
+static bool has_range(const struct stream *stream, struct access_range range)
+{
+    /* No key is empty, so a range from there begins with the lowest key. */
+    struct bytes own = stream->key.size > 0 ? buf_bytes(&stream->key) : KEY_OPEN_END;
+    return bytes_equal(own, range.key.size > 0 ? range.key : KEY_OPEN_END) &&
+           bytes_equal(buf_bytes(&stream->range_end), range.end);
 }
 
 /* Shows the running stream for this range. Returns NULL if there is none. */
@@ -37,9 +64,9 @@ static struct stream *show_stream_of(struct app *app, struct bytes key, struct b
 {
     for (size_t i = 0; i < app->streams.count; i++) {
         struct stream *stream = app->streams.items[i];
-        if (watch_feed_has_failed(&stream->feed) || !bytes_equal(buf_bytes(&stream->key), key) ||
-            !bytes_equal(buf_bytes(&stream->range_end), range_end))
+        if (watch_feed_has_failed(&stream->feed) || !has_range(stream, (struct access_range){key, range_end}))
             continue;
+        stream_adopt(stream, app->present);
         show_stream(app, i);
         return stream;
     }
@@ -106,8 +133,62 @@ void app_unwatch(struct app *app, struct stream *stream)
     stream_free(stream);
     streams->count--;
     memmove(&streams->items[at], &streams->items[at + 1], (streams->count - at) * sizeof(streams->items[0]));
-    if (streams->selected > 0 && streams->selected >= streams->count) streams->selected--;
+    if (streams->selected > 0 && (streams->selected > at || streams->selected >= streams->count))
+        streams->selected--;
 }
+
+/* ---- Automatic streams ---- */
+
+static bool is_watched(const struct stream_list *streams, struct access_range range)
+{
+    for (size_t i = 0; i < streams->count; i++)
+        if (has_range(streams->items[i], range)) return true;
+    return false;
+}
+
+static void pace_streams(struct app *app)
+{
+    for (size_t i = 0; i < app->streams.count; i++)
+        stream_pace(app->streams.items[i], app->present, app_has_open(app, &view_stream));
+}
+
+bool app_watch_all(struct app *app)
+{
+    const struct access *access = &app->present->access;
+    struct stream_list *streams = &app->streams;
+    size_t before = streams->count, ranges = 0;
+    if (!access->is_known || app->present->revision <= 0) return false;
+
+    struct access_range range;
+    for (bool has_more = access_first_readable(access, KEY_OPEN_END, KEY_OPEN_END, &range);
+         has_more && ranges++ < WATCH_BUDGET_RANGES && streams->count < STREAMS_MAX;
+         has_more = access_next_readable(access, KEY_OPEN_END, &range)) {
+        if (is_watched(streams, range)) continue;
+        struct stream *stream = stream_new(range.key, range.end, 0);
+        stream->budget = &streams->budget;
+        start_stream(app, stream);
+    }
+    if (ranges > WATCH_BUDGET_RANGES)
+        app_message(app, MODEL_NOTE, "only the first %d of your ranges are watched; a adds another",
+                    WATCH_BUDGET_RANGES);
+    if (streams->count > before) streams->selected = before;
+    streams->generation = access->generation;
+    pace_streams(app);
+    return ranges > 0;
+}
+
+bool app_pace_streams(struct app *app)
+{
+    struct stream_list *streams = &app->streams;
+    size_t before = streams->count;
+    watch_budget_tick(&streams->budget, app->present);
+    for (size_t i = streams->count; streams->generation != app->present->access.generation && i-- > 0;)
+        if (streams->items[i]->budget != NULL) app_unwatch(app, streams->items[i]);
+    pace_streams(app);
+    return streams->count == before;
+}
+
+/* ---- Prompts ---- */
 
 static bool is_listed(const struct app *app, const struct stream *stream)
 {
@@ -148,9 +229,11 @@ void app_ask_for_stream(struct app *app, struct stream *replaced)
 static void take_path(struct view *view, struct app *app, const char *const *answers)
 {
     (void)view;
-    if (is_listed(app, app->asked_stream) &&
-        app->edges.save(app->edges.context, app->asked_stream, answers[0]))
-        app_message(app, MODEL_NOTE, "saving to %s: f stops saving", answers[0]);
+    if (!is_listed(app, app->asked_stream) ||
+        !app->edges.save(app->edges.context, app->asked_stream, answers[0]))
+        return;
+    stream_adopt(app->asked_stream, app->present);
+    app_message(app, MODEL_NOTE, "saving to %s: f stops saving", answers[0]);
 }
 
 void app_report_file_errors(struct app *app)

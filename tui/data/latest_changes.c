@@ -1,18 +1,8 @@
 #include "tui/data/latest_changes.h"
 
 #include "base/container.h"
-#include "base/duration.h"
 
 #include <sys/param.h>
-
-enum {
-    REVISIONS_PER_SECOND = 100,
-    BYTES_PER_SECOND = 128 << 10,
-    BURST_BYTES = 1 << 20,
-    EVENT_OVERHEAD = 256
-};
-
-#define REST (15 * SECOND)
 
 static void stop(struct latest_changes *changes)
 {
@@ -23,7 +13,6 @@ static void rest(struct latest_changes *changes)
 {
     stop(changes);
     changes->is_busy = true;
-    changes->rests_until = changes->ticked + REST;
 }
 
 static void on_event(struct feed *feed, struct position at, const Mvccpb__Event *event, int64_t wall)
@@ -42,28 +31,25 @@ static void on_event(struct feed *feed, struct position at, const Mvccpb__Event 
         changes->count += changes->count < LATEST_CHANGES_KEPT;
     }
 
-    changes->credit -= (double)(EVENT_OVERHEAD + event->kv->key.len);
-    if (at.revision > changes->started_at) changes->credit -= (double)event->kv->value.len;
-    if (changes->credit < 0) rest(changes);
+    watch_budget_charge(&changes->budget, event);
+    if (watch_budget_is_spent(&changes->budget)) rest(changes);
 }
 
-/* It begins a little in the past, so that a quiet cluster shows something. But it does not fetch a burst again. */
 static void start(struct latest_changes *changes, const struct model *model, const struct feed_source *source)
 {
     static const struct feed_reader reader = {.on_event = on_event};
     const struct bytes all = BYTES_LITERAL("\0");
-    int64_t first = MAX(model->revision + 1 - (changes->is_busy ? 0 : LATEST_CHANGES_KEPT), 1);
+    int64_t first = watch_budget_start(&changes->budget, model, changes->is_busy);
     if (changes->generation != model->access.generation || changes->is_busy) changes->count = 0;
     if (changes->count > 0) first = MAX(first, changes->items[0].revision + 1);
     arena_free(changes->arena);
     changes->arena = arena_new();
     changes->generation = model->access.generation;
     changes->is_busy = false;
-    changes->started_at = model->revision;
 
     struct access_range range;
     for (bool has_more = access_first_readable(&model->access, all, all, &range);
-         has_more && changes->feed_count < LATEST_CHANGES_RANGES;
+         has_more && changes->feed_count < WATCH_BUDGET_RANGES;
          has_more = access_next_readable(&model->access, all, &range)) {
         struct latest_feed *one = &changes->feeds[changes->feed_count++];
         *one = (struct latest_feed){{arena_copy(changes->arena, range.key),
@@ -77,19 +63,13 @@ static void start(struct latest_changes *changes, const struct model *model, con
 void latest_changes_tick(struct latest_changes *changes, const struct model *model,
                          const struct feed_source *source)
 {
-    double seconds = (double)(model->now - changes->ticked) / SECOND,
-           revisions = (double)(model->revision - changes->revision);
-    bool has_rate = changes->revision > 0 && model->revision > 0;
-    changes->ticked = model->now;
-    changes->revision = model->revision;
-    changes->credit = MIN(changes->credit + seconds * BYTES_PER_SECOND, BURST_BYTES);
-
-    if (has_rate && revisions > REVISIONS_PER_SECOND * MAX(seconds, 1)) rest(changes);
+    watch_budget_tick(&changes->budget, model);
+    if (watch_budget_is_spent(&changes->budget)) rest(changes);
     if (changes->feeds[0].feed.state == FEED_REWOUND)
         changes->generation--; /* as after new permissions, begin anew */
     if (source == NULL || changes->generation != model->access.generation) stop(changes);
-    if (source != NULL && changes->feed_count == 0 && has_rate && model->access.is_known &&
-        model->now >= changes->rests_until)
+    if (source != NULL && changes->feed_count == 0 && changes->budget.knows_rate && model->access.is_known &&
+        !watch_budget_is_spent(&changes->budget))
         start(changes, model, source);
 }
 

@@ -1,14 +1,14 @@
 /* latest_changes: the last few changes of keys, for the overview.
  *
- * Nobody has asked for this watch, so it must cost the cluster next to nothing. It runs only while the overview is shown
- * and writes are few, and rests after a burst. Values are dropped as they arrive. There is no I/O here. */
+ * Nobody has asked for this watch, so it runs only while the overview is shown, and within a budget (watch_budget.h).
+ * Values are dropped as they arrive. There is no I/O here. */
 #ifndef TUI_DATA_LATEST_CHANGES_H
 #define TUI_DATA_LATEST_CHANGES_H
 
-#include "tools/triage/collect/model.h"
+#include "tui/data/watch_budget.h"
 #include "tui/data/watch_feed.h"
 
-enum { LATEST_CHANGES_KEPT = 16, LATEST_CHANGES_RANGES = 16 };
+enum { LATEST_CHANGES_KEPT = 16 };
 
 /* Zero-initialised means empty. It must not be moved. */
 struct latest_changes {
@@ -24,14 +24,11 @@ struct latest_changes {
     struct latest_feed {
         struct feed feed;
         struct latest_changes *owner;
-    } feeds[LATEST_CHANGES_RANGES];
+    } feeds[WATCH_BUDGET_RANGES];
     size_t feed_count;
     struct arena *arena;
-    uint64_t generation;      /* of the permissions that the feeds follow */
-    int64_t ticked, revision; /* at the last refresh */
-    int64_t rests_until;
-    int64_t started_at; /* the revision after which events are live */
-    double credit;      /* bytes that may still arrive */
+    uint64_t generation; /* of the permissions that the feeds follow */
+    struct watch_budget budget;
 };
 
 /* Call this at each refresh. `source` is NULL while nobody looks. */

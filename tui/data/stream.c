@@ -51,6 +51,21 @@ void stream_name(const struct stream *stream, struct buf *out)
     if (!key_is_open_end(end)) buf_append_bytes(out, end);
 }
 
+size_t stream_list_find(const struct stream_list *list, uint64_t serial)
+{
+    size_t at = 0;
+    while (at < list->count && list->items[at]->serial != serial) at++;
+    return at;
+}
+
+const char *stream_state_name(const struct stream *stream)
+{
+    if (watch_feed_has_failed(&stream->feed)) return "ended";
+    if (stream->feed.state == FEED_OPENING || stream->feed.state == FEED_BROKEN) return "opening";
+    if (stream->window.is_paused) return "paused";
+    return stream->feed.state == FEED_IDLE ? "resting" : "live";
+}
+
 /* ---- Incoming events ---- */
 
 /* Whether the cluster has not reached the stream's start revision yet. The window stays empty until it has. */
@@ -84,12 +99,22 @@ static void add(struct stream *stream, struct stream_event *event, const Mvccpb_
     stream_window_update(&stream->window);
 }
 
+static void rest_if_spent(struct stream *stream)
+{
+    if (!watch_budget_is_spent(stream->budget) || watch_feed_has_failed(&stream->feed)) return;
+    watch_feed_stop(&stream->feed);
+    stream->has_rested = true;
+}
+
 static void on_event(struct feed *feed, struct position at, const Mvccpb__Event *from, int64_t wall)
 {
     struct stream *stream = CONTAINER(feed, struct stream, feed);
     if (stream->recent.end.revision == 0) stream->recent.begin.revision = feed->first;
     stream->count++;
     add(stream, stream_event_new(at, from, at.revision > feed->present ? wall : 0), from);
+    if (stream->budget == NULL) return;
+    watch_budget_charge(stream->budget, from);
+    rest_if_spent(stream);
 }
 
 static void on_gap(struct feed *feed, struct position from)
@@ -110,7 +135,40 @@ void stream_start(struct stream *stream, const struct feed_source *source)
                                  .source = source,
                                  .start_time = stream->start_time};
     stream_window_init(&stream->window, &stream->feed, &stream->recent, &stream->values);
-    watch_feed_start(&stream->feed, (struct position){stream->start_revision, 0});
+    if (stream->budget == NULL) watch_feed_start(&stream->feed, (struct position){stream->start_revision, 0});
+}
+
+/* Starts the feed of an automatic stream where it has stopped or, if that is too long ago, behind a gap. */
+static void resume(struct stream *stream, const struct model *model)
+{
+    struct position from = {watch_budget_start(stream->budget, model, stream->has_rested), 0};
+    struct position end = stream->recent.end;
+    stream->has_rested = false;
+    if (!position_is_before(end, from)) {
+        from = end;
+    } else if (end.revision != 0) {
+        struct stream_event *gap = stream_event_new_gap(end, from);
+        gap->is_skipped = true;
+        add(stream, gap, NULL);
+    }
+    watch_feed_start(&stream->feed, from);
+}
+
+void stream_pace(struct stream *stream, const struct model *model, bool is_seen)
+{
+    if (stream->budget == NULL || watch_feed_has_failed(&stream->feed)) return;
+    if (watch_budget_is_spent(stream->budget))
+        rest_if_spent(stream);
+    else if (!is_seen)
+        watch_feed_stop(&stream->feed);
+    else if (stream->feed.state == FEED_IDLE)
+        resume(stream, model);
+}
+
+void stream_adopt(struct stream *stream, const struct model *model)
+{
+    if (stream->budget != NULL && stream->feed.state == FEED_IDLE) resume(stream, model);
+    stream->budget = NULL;
 }
 
 void stream_retry(struct stream *stream)
@@ -139,13 +197,16 @@ void stream_pause(struct stream *stream, bool paused)
 
 struct completeness stream_completeness(const struct stream *stream)
 {
+    if (stream->has_rested)
+        return completeness_stopped("a watches without limits",
+                                    "too many or too large writes to follow unasked");
     if (is_in_future(stream))
         return completeness_within("waiting for revision %s", units_grouped(stream->start_revision).text);
     return completeness_worse(watch_feed_completeness(&stream->feed),
                               stream_window_completeness(&stream->window));
 }
 
-/* ---- Telling lease expiry from deletion ---- */
+/* ---- Telling the end of a lease from a deletion ---- */
 
 /* Returns the event `number` places from the end, counting through the recent events and then through the window.
  * Returns NULL if there are no more. */
@@ -172,7 +233,7 @@ int64_t stream_next_lease(struct stream *stream)
 void stream_take_lease_state(struct stream *stream, int64_t lease, bool has_ended)
 {
     /* A lease that ends deletes all its keys in one revision. So of the events with this lease, only those of the
-     * newest revision can be the expiry. */
+     * newest revision can be its end. */
     int64_t last = 0;
     struct stream_event *event;
     for (size_t i = 0; (event = event_from_end(stream, i)) != NULL; i++) {

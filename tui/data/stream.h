@@ -1,13 +1,17 @@
-/* stream: a watch that the user has opened in etcdtop.
+/* stream: a watch that is open in etcdtop.
  *
  * A feed (watch_feed.h) delivers the events. The stream stores the newest ones, measures their rate, and can save them to a
  * file. Its window (stream_window.h) holds the events on the screen, which may be older. The only I/O is in
- * stream_file.h. */
+ * stream_file.h.
+ *
+ * A stream that the user has asked for misses nothing. An automatic one has a budget (watch_budget.h): it rests while
+ * nobody looks or the budget is spent, and a gap marks what it has skipped. */
 #ifndef TUI_DATA_STREAM_H
 #define TUI_DATA_STREAM_H
 
 #include "tools/triage/ring.h"
 #include "tui/data/stream_window.h"
+#include "tui/data/watch_budget.h"
 
 #include <stdio.h>
 
@@ -17,8 +21,11 @@ struct stream {
     int64_t start_revision;      /* 0: from the current revision */
     int64_t start_time;          /* if not 0, from the first revision after this time */
     struct value_options values; /* how values are decoded for summaries, the filter and the file */
+    struct watch_budget *budget; /* of an automatic stream; otherwise NULL */
+    uint64_t serial;             /* tells it from all other streams */
 
     struct feed feed;
+    bool has_rested;           /* the budget has stopped the feed */
     struct event_queue recent; /* the newest events of the feed, without regard to the filter */
     struct stream_window window;
     uint64_t count, counted; /* events so far, and at the last stream_tick */
@@ -31,23 +38,35 @@ struct stream {
     bool file_error_is_reported;
 };
 
-/* The user's own streams, in the order of their creation. */
+/* The open streams, in the order of their creation. */
 enum { STREAMS_MAX = 32 };
 struct stream_list {
     struct stream *items[STREAMS_MAX];
     size_t count, selected;
+    uint64_t last_serial;
+    struct watch_budget budget; /* the automatic streams share it */
+    uint64_t generation;        /* of the permissions that they were opened for */
 };
+
+/* Returns the stream's index, or list->count if it has been closed. */
+size_t stream_list_find(const struct stream_list *list, uint64_t serial);
 
 struct stream *stream_new(struct bytes key, struct bytes range_end, int64_t start_revision)
     __attribute__((returns_nonnull, warn_unused_result));
-/* Starts watching. `source` is borrowed. */
+/* Starts watching; an automatic stream only at stream_pace. `source` is borrowed. */
 void stream_start(struct stream *stream, const struct feed_source *source);
+/* Stops or resumes an automatic stream. Call this after each watch_budget_tick. */
+void stream_pace(struct stream *stream, const struct model *model, bool is_seen);
+/* Makes an automatic stream one that the user has asked for. */
+void stream_adopt(struct stream *stream, const struct model *model);
 /* Restarts those of the stream's watches that have failed. */
 void stream_retry(struct stream *stream);
 /* Accepts NULL. */
 void stream_free(struct stream *stream);
 /* Writes "KEY", "KEY..." for a prefix, or "KEY to END". */
 void stream_name(const struct stream *stream, struct buf *out);
+/* "live", "opening", "paused", "resting" or "ended". */
+const char *stream_state_name(const struct stream *stream);
 /* Call this at each refresh, with the seconds since the previous one. */
 void stream_tick(struct stream *stream, double seconds);
 void stream_pause(struct stream *stream, bool paused);

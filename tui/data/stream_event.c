@@ -2,9 +2,11 @@
 
 #include "api/message.h"
 #include "base/memory.h"
+#include "shell/present/value_text.h"
 #include "tui/data/value_paint.h"
 
 #include <assert.h>
+#include <inttypes.h>
 #include <stdlib.h>
 
 enum { RING = 2 * STREAM_EVENTS_MAX };
@@ -55,6 +57,7 @@ void stream_event_release(struct stream_event *event)
     buf_deinit(&event->after.value);
     buf_deinit(&event->before.value);
     buf_deinit(&event->summary);
+    buf_deinit(&event->author);
     free(event);
 }
 
@@ -68,26 +71,50 @@ bool stream_event_is_cut(const struct stream_event *event)
     return event->after_size > event->after.value.size || event->before_size > event->before.value.size;
 }
 
+/* Writes the cells beside kind and value, one on each line. */
+static void write_cells(const struct stream_event *event, struct buf *out)
+{
+    int64_t revision = event->after.mod_revision;
+    value_format_line(buf_bytes(&event->key), out);
+    buf_printf(out, "\n%s\n%" PRId64 "\n%s\n", units_grouped(revision).text, revision,
+               stream_event_size(event).text);
+    /* A time shows as the hour or as the date, depending on when it is looked at. */
+    buf_printf(out, "%s\n%s\n", stream_event_time(event, event->after.time).text,
+               stream_event_time(event, 1).text);
+    buf_append_bytes(out, buf_bytes(&event->author));
+    buf_append_byte(out, '\n');
+    buf_append_bytes(out, buf_bytes(&event->summary));
+}
+
+static void write_value(const struct stream_event *event, const struct key_version *version,
+                        const Mvccpb__KeyValue *whole, const struct value_options *options, struct buf *out)
+{
+    if (version->version == 0) return;
+    value_searched_text(buf_bytes(&event->key),
+                        whole != NULL ? message_bytes(whole->value) : buf_bytes(&version->value),
+                        version->mod_revision, options, out);
+}
+
 bool stream_event_passes(const struct stream_event *event, const Mvccpb__Event *from,
                          const struct filter *filter, const struct value_options *options)
 {
     if (filter == NULL || event->kind == STREAM_GAP) return true;
-    bool is_put = stream_event_is_put(event);
-    const struct key_version *version = is_put ? &event->after : &event->before;
-    const Mvccpb__KeyValue *whole = from == NULL ? NULL : is_put ? from->kv : from->prev_kv;
-    struct bytes key = buf_bytes(&event->key);
-    struct bytes stored = whole != NULL ? message_bytes(whole->value) : buf_bytes(&version->value);
-    struct buf shown = {0};
-    value_searched_text(key, stored, version->mod_revision, options, &shown);
+    struct buf cells = {0}, before = {0}, after = {0};
+    write_cells(event, &cells);
+    write_value(event, &event->before, from != NULL ? from->prev_kv : NULL, options, &before);
+    write_value(event, &event->after, from != NULL ? from->kv : NULL, options, &after);
 
-    /* A deletion may still turn out to be a lease expiry, so try each kind that the event may get. */
+    /* A deletion may still turn out to be the end of a lease, so try each kind that the event may get. */
     enum stream_kind last = event->lease_check == LEASE_CHECK_DONE ? event->kind : STREAM_GONE;
     bool passes = false;
     for (enum stream_kind kind = event->kind; kind <= last && !passes; kind++) {
-        const struct bytes fields[] = {key, bytes_from_string(stream_kind_name(kind)), buf_bytes(&shown)};
+        const struct bytes fields[] = {buf_bytes(&event->key), bytes_from_string(stream_kind_name(kind)),
+                                       buf_bytes(&cells), buf_bytes(&before), buf_bytes(&after)};
         passes = filter_passes_fields(filter, fields, sizeof(fields) / sizeof(fields[0]));
     }
-    buf_deinit(&shown);
+    buf_deinit(&cells);
+    buf_deinit(&before);
+    buf_deinit(&after);
     return passes;
 }
 
@@ -108,11 +135,27 @@ void stream_event_summarize(struct stream_event *event, const struct value_optio
     event->is_summarized = true;
 }
 
+struct moment_text stream_event_time(const struct stream_event *event, int64_t now)
+{
+    struct moment_text text = {"earlier"};
+    if (event->wall != 0) return moment_brief(event->wall, event->wall);
+    if (event->after.time != 0) text = moment_brief(event->after.time, now);
+    if (strchr(text.text, ' ') == NULL) return text;
+    memmove(text.text, text.text + strlen("20"), strlen("26-01-02"));
+    text.text[strlen("26-01-02")] = 0;
+    return text;
+}
+
+struct unit_text stream_event_size(const struct stream_event *event)
+{
+    return stream_event_is_put(event) ? units_bytes((double)event->after_size) : (struct unit_text){""};
+}
+
 const char *stream_kind_name(enum stream_kind kind)
 {
-    static const char *const names[] = {
-        [STREAM_CREATED] = "NEW",         [STREAM_CHANGED] = "PUT", [STREAM_DELETED] = "DELETE",
-        [STREAM_LEASE_ENDED] = "EXPIRED", [STREAM_GONE] = "GONE",   [STREAM_GAP] = "GAP"};
+    static const char *const names[] = {[STREAM_CREATED] = "new",    [STREAM_CHANGED] = "put",
+                                        [STREAM_DELETED] = "delete", [STREAM_LEASE_ENDED] = "lease ended",
+                                        [STREAM_GONE] = "gone",      [STREAM_GAP] = "gap"};
     return names[kind];
 }
 

@@ -3,6 +3,8 @@
 #ifndef TUI_DATA_STREAM_EVENT_H
 #define TUI_DATA_STREAM_EVENT_H
 
+#include "base/moment.h"
+#include "tools/triage/units.h"
 #include "tools/value/value.h"
 #include "tui/data/filter.h"
 #include "tui/data/key_version.h"
@@ -20,7 +22,7 @@ enum stream_kind {
     STREAM_DELETED,     /* deleted by a request, as far as is known */
     STREAM_LEASE_ENDED, /* deleted because its lease expired or was revoked */
     STREAM_GONE,        /* deleted or expired: the event predates the stream, and its lease has ended */
-    STREAM_GAP,         /* not an event: history before this revision was compacted before it was read */
+    STREAM_GAP,         /* not an event: history before this revision was compacted, or not watched */
 };
 
 /* When a key with a lease is deleted, the cluster is asked once whether the lease has ended. */
@@ -38,7 +40,9 @@ struct stream_event {
     struct key_version after, before;
     size_t after_size, before_size;
     struct buf summary; /* one line that describes an encoded value or its changes */
+    struct buf author;  /* who has made the change; empty: not known */
     bool is_summarized, is_timed;
+    bool is_skipped; /* a gap that was left on purpose, so the server may still have its events */
     enum lease_check lease_check;
     uint64_t filter_number; /* identifies the filter for which `passes` was computed */
     bool passes;
@@ -54,14 +58,18 @@ void stream_event_release(struct stream_event *event);
 
 bool stream_event_is_put(const struct stream_event *event);
 bool stream_event_is_cut(const struct stream_event *event);
-/* Whether the event's key, kind and value pass the filter. `from` has the uncut values, and may be NULL. A gap always
+/* Whether all that a row shows of the event passes the filter. `from` has the uncut values, and may be NULL. A gap always
  * passes. */
 bool stream_event_passes(const struct stream_event *event, const Mvccpb__Event *from,
                          const struct filter *filter, const struct value_options *options);
 /* Fills event->summary, once. The view calls this for visible events only, because most are never seen. */
 void stream_event_summarize(struct stream_event *event, const struct value_options *options,
                             const char *arrow);
-/* Returns the name shown for the kind, such as "PUT", "NEW", "DELETE" or "EXPIRED". */
+/* In eight columns: the time of day, or only the date if it is of another day than `now`. */
+struct moment_text stream_event_time(const struct stream_event *event, int64_t now);
+/* The size of the value that was put; "" for other events. */
+struct unit_text stream_event_size(const struct stream_event *event);
+/* Returns the name shown for the kind, such as "put", "new", "delete" or "lease ended". */
 const char *stream_kind_name(enum stream_kind kind);
 
 /* ---- Queues ---- */

@@ -483,6 +483,24 @@ void stream_window_go_to_end(struct stream_window *window)
     stream_window_update(window);
 }
 
+void stream_window_go_to(struct stream_window *window, struct position at, size_t top)
+{
+    if (window->origin == 0) return;
+    if (position_is_before(at, window->events.begin) || !position_is_before(at, window->events.end))
+        start_over(window, at, true);
+    window->selected = event_queue_find(&window->events, at);
+    window->top = top;
+    window->is_pinned = true;
+    keep_selection_visible(window);
+    stream_window_update(window);
+}
+
+struct stream_event *stream_window_visible(const struct stream_window *window, size_t row)
+{
+    if (row >= window->height || window->top + row >= window->events.count) return NULL;
+    return event_queue_at(&window->events, window->top + row);
+}
+
 struct stream_event *stream_window_selected(const struct stream_window *window)
 {
     return window->events.count == 0 ? NULL : event_queue_at(&window->events, window->selected);

@@ -63,6 +63,10 @@ void stream_window_move(struct stream_window *window, long rows);
 /* Goes to the stream's first event or, if it is already there, to the oldest event that the server has. */
 void stream_window_go_to_start(struct stream_window *window);
 void stream_window_go_to_end(struct stream_window *window);
+/* Selects the event at this position, reading it again if it has left the window, and holds the selection there. */
+void stream_window_go_to(struct stream_window *window, struct position at, size_t top);
+/* The event on this visible row, or NULL. */
+struct stream_event *stream_window_visible(const struct stream_window *window, size_t row);
 /* The selected event, or NULL if the window is empty. */
 struct stream_event *stream_window_selected(const struct stream_window *window);
 

@@ -1,0 +1,106 @@
+"""The tab "watch", which opens on live events, and the transaction editor that T opens from any view."""
+import time
+
+import pytest
+from harness import users
+from harness.programs import ETCD35, OURS
+from harness.terminal import CLEAR, ENTER, ESCAPE, TAB, UP, like
+from harness.waiting import wait_for
+
+SEND = "\x18"
+
+
+def wait_until_unwatched(member):
+    wait_for("the member has no watcher", lambda: member.metric("etcd_debugging_mvcc_watcher_total") == 0)
+
+
+@pytest.mark.parametrize("release", [OURS, ETCD35], ids=["ours", "etcd"])
+def test_the_tab_opens_on_events_and_each_leads_to_its_key_and_lease(etcdtop, sandbox, release):
+    member = sandbox.member(release=release).start()
+    lease = member.client.grant(1000).ID
+    member.client.put(b"/app/limits", b'{"rps":500}')
+    top = etcdtop(on=member.address)
+    top.wait("HEALTHY")
+    top.send("4").wait("all keys", "live", like("new +/app/limits"))
+    member.client.put(b"/app/limits", b'{"rps":800}', lease=lease)
+    top.wait('-   "rps": 500', '+   "rps": 800', like(f"lease +→ {lease:016x}"))
+
+    top.send(ENTER).wait(like("› keys"))
+    member.client.put(b"/app/later", b"v")
+    top.send("q").wait(like("▸.*put +/app/limits"), "/app/later", "End follows")
+    top.send(TAB, "j", ENTER).wait(like(f"▸{lease:016x}"))
+    top.send("q", ESCAPE).wait(like("▸.*put +/app/limits"))
+    top.send("4").wait("WATCHERS", "none is behind")
+    top.send("4").wait("your streams", "all keys")
+
+
+def test_the_filter_finds_revisions_sizes_and_old_values(etcdtop, member):
+    member.client.fill([(b"first", b"v")])
+    member.client.put(b"second", b"before")
+    for _ in range(1000):
+        member.client.put(b"other", b"v")
+    member.client.put(b"third", b"x" * 777)
+    revision = member.client.put(b"second", b"after").header.revision
+    top = etcdtop(on=member.address)
+    top.wait("HEALTHY")
+    top.send("4").wait("third", "second")
+    for text, shown, hidden in (f"{revision:,}", "second", "third"), ("777B", "third", "second"), ("before", "second", "third"):
+        top.send("/", CLEAR, text, ENTER).wait(shown, "1 match", absent=hidden)
+
+
+def test_the_tab_watches_only_while_it_is_shown_and_rests_after_large_values(etcdtop, member):
+    top = etcdtop(on=member.address)
+    top.wait("HEALTHY")
+    top.send("7").wait("APPLIED")
+    wait_until_unwatched(member)
+    top.send("4").wait("no changes to these keys yet", absent="opening")
+    top.send("7")
+    wait_until_unwatched(member)
+    for i in range(30):
+        member.client.put(b"unseen%02d" % i, b"v")
+    time.sleep(2)  # for the dashboard to learn the revision
+    top.send("4").wait("unseen29")
+    top.send("g").wait("not watched, to spare the cluster", "watch --rev=2")
+
+    for _ in range(3):
+        member.client.put(b"large", b"x" * 600_000)
+    top.wait("resting", "too many or too large writes")
+    wait_until_unwatched(member)
+    top.send("a", ENTER).wait("1 of 1", "live", absent="resting")
+    for _ in range(3):
+        member.client.put(b"large", b"y" * 600_000)
+    member.client.put(b"small", b"v")
+    top.send("G").wait(like("new +small"), absent="resting")
+
+
+def test_a_limited_user_sees_all_readable_prefixes(etcdtop, member):
+    root = users.enable(member)
+    root.add_role("reader", (users.READ, b"/app/", b"/app0"), (users.READ, b"/config/", b"/config0"))
+    root.add_user("alice", "pw", "reader")
+    top = etcdtop("--user=alice:pw", on=member.address)
+    top.wait("alice")
+    top.send("4").wait("/app/...", "/config/...", absent="opening")
+    for key in b"/app/a", b"/secret/b", b"/config/c":
+        root.put(key, b"v")
+    top.wait(like("▸.*new +/app/a"), like("new +/config/c"), absent="/secret")
+    top.send(TAB).wait(like("▸.*new +/config/c"))
+
+
+def test_T_begins_with_the_selected_event_or_lease(etcdtop, member):
+    lease = member.client.grant(1000).ID
+    member.client.put(b"/gone", b"v")
+    member.client.delete(b"/gone")
+    revision = member.client.put(b"/there", b"v").header.revision
+    top = etcdtop(on=member.address)
+    top.wait("HEALTHY", "T txn")
+    top.send("4").wait("/there")
+    top.send("T").wait(f'mod("/there") = "{revision}"', "put /there v")
+    top.send(ESCAPE, UP, "T").wait('create("/gone") = "0"', absent="/there")
+    top.send(ESCAPE, "7", "T").wait('create("/gone") = "0"')  # nothing is selected there, so the draft stays
+
+    top.send(ESCAPE, "9").wait(like(f"▸{lease:016x}"))
+    top.send("T", "/held up").wait(f"put --lease={lease:016x} /held up", like(r"ends in \d+s"))
+    top.send(ENTER, "put --lease=", TAB).wait(like(f"put --lease={lease:016x} +│"))
+    top.send(CLEAR, "put --lease=abc /lost v", ENTER).wait("It will be refused: the lease 0000000000000abc does not exist")
+    top.send(UP, CLEAR, SEND).wait("the then part ran")
+    assert member.client.get(b"/held").kvs[0].lease == lease

@@ -1,0 +1,34 @@
+/* watch_budget: limits the load of watches that nobody has asked for, so that they cost the cluster next to nothing.
+ *
+ * Such watches run only while writes are few and small. After a burst they rest for a while. There is no I/O here. */
+#ifndef TUI_DATA_WATCH_BUDGET_H
+#define TUI_DATA_WATCH_BUDGET_H
+
+#include "tools/triage/collect/model.h"
+
+#include "kv.pb-c.h"
+
+enum {
+    WATCH_BUDGET_PAST = 16,   /* revisions before the present with which a watch may begin */
+    WATCH_BUDGET_RANGES = 16, /* the most watches at a time */
+};
+
+/* Zero-initialised is valid. */
+struct watch_budget {
+    int64_t ticked, revision; /* at the last refresh */
+    bool knows_rate;          /* of the cluster's writes */
+    int64_t rests_until;
+    int64_t started_at; /* the revision after which events are live */
+    double credit;      /* bytes that may still arrive */
+};
+
+/* Call this at each refresh, also while nothing is watched. */
+void watch_budget_tick(struct watch_budget *budget, const struct model *model);
+/* While this holds, the watches must be stopped. */
+bool watch_budget_is_spent(const struct watch_budget *budget);
+/* Returns the revision at which a watch may begin. That is a little in the past, so that a quiet cluster shows something.
+ * But a watch that has rested does not fetch the burst again. */
+int64_t watch_budget_start(struct watch_budget *budget, const struct model *model, bool has_rested);
+void watch_budget_charge(struct watch_budget *budget, const Mvccpb__Event *event);
+
+#endif

@@ -1,0 +1,431 @@
+/* Lays out and draws the events view: a table for each stream that fits, and below them the selected change. */
+#include "tui/views/stream_internal.h"
+
+#include "api/keys.h"
+#include "base/array.h"
+#include "base/text.h"
+#include "tui/app/short_names.h"
+#include "tui/data/fetch_status.h"
+#include "tui/data/value_paint.h"
+#include "tui/views/stream_value.h"
+#include "tui/views/text_box.h"
+#include "tui/views/watchers.h"
+
+#include <inttypes.h>
+#include <sys/param.h>
+
+enum {
+    TABLE_WIDTH = 78,   /* the least for tables side by side */
+    TABLE_HEIGHT = 5,   /* and above each other */
+    SUMMARY_LEAST = 16, /* the height from which there is a line about all watchers */
+    GAP = 2,            /* between columns */
+    AUTHOR_MOST = 24,
+    VALUE_LEAST = 16,
+    VALUE_WISHED = 28, /* before the size or the author get any room */
+};
+
+enum { TIME, REVISION, KIND, KEY, AUTHOR, VALUE, SIZE };
+
+static const char *const titles[STREAM_COLUMNS] = {"TIME", "REV", "EVENT", "KEY", "BY", "VALUE", "SIZE"};
+
+static struct completeness completeness_of(const struct stream *stream, const struct model *model)
+{
+    return fetch_status_replicated(model, stream_completeness(stream));
+}
+
+struct completeness stream_view_completeness(const struct view *view, const struct model *model)
+{
+    if (stream_view_stream(view) != NULL) return completeness_of(stream_view_stream(view), model);
+    if (!model->access.is_known || model->revision <= 0)
+        return fetch_status_replicated(model, completeness_reading(0, "which keys you may watch"));
+    return completeness_of_prefix(&model->access, BYTES_EMPTY);
+}
+
+/* ---- Columns ---- */
+
+static void read_keys(const struct stream_window *window, struct short_names *names)
+{
+    names->are_keys = true;
+    for (const struct stream_event *event; (event = stream_window_visible(window, names->count)) != NULL;)
+        short_names_add(names, buf_bytes(&event->key));
+}
+
+static void widen(int *width, struct bytes text)
+{
+    *width = MAX(*width, canvas_measure(text));
+}
+
+static void measure_columns(struct stream_table *table, const struct model *model)
+{
+    const struct stream_window *window = &table->stream->window;
+    int *widths = table->widths;
+    if (table->measured_serial != table->stream->serial) memset(table->widths, 0, sizeof(table->widths));
+    table->measured_serial = table->stream->serial;
+
+    struct short_names names = {.count = 0};
+    read_keys(window, &names);
+    widths[KEY] = MAX(widths[KEY], short_names_width(&names));
+    for (size_t row = 0; row < names.count; row++) {
+        const struct stream_event *event = stream_window_visible(window, row);
+        widen(&widths[TIME], bytes_from_string(stream_event_time(event, model->wall).text));
+        widen(&widths[REVISION], bytes_from_string(units_grouped(event->after.mod_revision).text));
+        widen(&widths[KIND], bytes_from_string(stream_kind_name(event->kind)));
+        widen(&widths[SIZE], bytes_from_string(stream_event_size(event).text));
+        widen(&widths[AUTHOR], buf_bytes(&event->author));
+    }
+    short_names_deinit(&names);
+    widths[AUTHOR] = MIN(widths[AUTHOR], AUTHOR_MOST);
+    for (size_t column = 0; column < STREAM_COLUMNS; column++)
+        if (column != AUTHOR) widen(&widths[column], bytes_from_string(titles[column]));
+}
+
+/* The key gets its width first, and the value what is left. */
+static void place_columns(struct stream_table *table)
+{
+    enum { KEY_LEAST = 14 };
+    struct panel inside = panel_inside(table->panel);
+    int widths[STREAM_COLUMNS] = {[KIND] = table->widths[KIND]};
+    int room = inside.width - widths[KIND] - GAP;
+    for (size_t column = TIME; column <= REVISION; column++) {
+        if (room - table->widths[column] - GAP < KEY_LEAST) continue;
+        widths[column] = table->widths[column];
+        room -= widths[column] + GAP;
+    }
+    widths[KEY] = MIN(table->widths[KEY], room);
+    room -= widths[KEY] + GAP;
+
+    static const size_t extras[] = {AUTHOR, SIZE};
+    for (size_t i = 0; i < ARRAY_COUNT(extras); i++) {
+        size_t column = extras[i];
+        int left = room - table->widths[column] - GAP;
+        bool replaces_value = column == SIZE && room < VALUE_LEAST && left + GAP >= 0;
+        if (table->widths[column] == 0 || (left < VALUE_WISHED && !replaces_value)) continue;
+        widths[column] = table->widths[column];
+        room = left;
+    }
+    if (room >= VALUE_LEAST) widths[VALUE] = room;
+
+    table->columns.count = 0;
+    for (size_t column = 0; column < STREAM_COLUMNS; column++) {
+        if (widths[column] <= 0) continue;
+        enum table_align align = column == REVISION || column == SIZE ? TABLE_RIGHT : TABLE_LEFT;
+        table->columns.shown[table->columns.count++] =
+            (struct table_slot){column, titles[column], align, inside.x, widths[column]};
+        inside.x += widths[column] + GAP;
+    }
+}
+
+/* ---- The pane ---- */
+
+static void describe_gap(const struct stream *stream, const struct stream_event *gap, struct pane *pane)
+{
+    pane_title(pane, "rev %s to %s", units_grouped(gap->at.revision).text,
+               units_grouped(gap->end.revision - 1).text);
+    if (!gap->is_skipped) {
+        pane_say(pane, NULL, STYLE_WARNING,
+                 "These revisions were compacted, so their events cannot be read.");
+        return;
+    }
+    pane_say(
+        pane, NULL, STYLE_NORMAL,
+        "To spare the cluster, nothing was watched while you were in another tab or writes were too many. "
+        "A watch that you ask for misses nothing.");
+
+    struct buf line = {0};
+    buf_printf(&line, "watch --rev=%" PRId64 " -- ", gap->at.revision);
+    text_go_quote(&line, buf_bytes(&stream->key));
+    if (stream->range_end.size > 0) {
+        buf_append_byte(&line, ' ');
+        text_go_quote(&line, buf_bytes(&stream->range_end));
+    }
+    if (bytes_equal(buf_bytes(&stream->key), KEY_OPEN_END) &&
+        key_is_open_end(buf_bytes(&stream->range_end))) {
+        buf_clear(&line);
+        buf_printf(&line, "watch --rev=%" PRId64 " --prefix \"\"", gap->at.revision);
+    }
+    pane_command(pane, "see them", buf_string(&line));
+    buf_deinit(&line);
+}
+
+static void describe_change(const struct stream_event *event, const struct glyphs *glyphs, struct pane *pane)
+{
+    if (event->before.mod_revision > 0)
+        pane_title(pane, "rev %s %s %s", units_grouped(event->before.mod_revision).text, glyphs->arrow,
+                   units_grouped(event->at.revision).text);
+    else
+        pane_title(pane, "rev %s", units_grouped(event->at.revision).text);
+    if (stream_event_is_cut(event))
+        pane_remark(pane, "the start of the value; Right shows all");
+    else if (stream_event_is_put(event))
+        pane_remark(pane, "version %" PRId64 ", %s", event->after.version, stream_event_size(event).text);
+
+    pane_key(pane, "key", buf_bytes(&event->key));
+    if (event->kind == STREAM_LEASE_ENDED || event->kind == STREAM_GONE)
+        pane_say(pane, "lease", STYLE_NORMAL, "%016" PRIx64 ", which has ended%s", (uint64_t)event->lease,
+                 event->kind == STREAM_GONE ? "; the key may have been deleted before" : "");
+    else if (event->lease != 0)
+        pane_link(pane, "lease", place_of_lease(event->lease, pane->arena), "%016" PRIx64,
+                  (uint64_t)event->lease);
+    pane_say(pane, "by", STYLE_NORMAL, "%s", arena_string(pane->arena, buf_bytes(&event->author)));
+}
+
+static void describe(struct stream_view *own)
+{
+    const struct stream_event *event = stream_view_event(&own->view);
+    pane_begin(&own->pane, own->view.app,
+               event != NULL ? bytes_of(&event->at, sizeof(event->at)) : BYTES_EMPTY);
+    if (event != NULL && event->kind == STREAM_GAP)
+        describe_gap(stream_view_stream(&own->view), event, &own->pane);
+    else if (event != NULL)
+        describe_change(event, app_glyphs(own->view.app), &own->pane);
+}
+
+/* ---- Layout ---- */
+
+/* Shows the group of streams that contains the selected one. Streams stand side by side. A limited user has an automatic
+ * one for each range, and those belong together, so they stand above each other. */
+static void place_tables(struct stream_view *own, struct panel area)
+{
+    const struct stream_list *streams = own->streams;
+    size_t begin = 0, end = streams->count;
+    bool is_stacked = end > 0 && streams->items[streams->selected]->budget != NULL;
+    if (is_stacked) {
+        for (begin = streams->selected; begin > 0 && streams->items[begin - 1]->budget != NULL;) begin--;
+        for (end = streams->selected; end < streams->count && streams->items[end]->budget != NULL;) end++;
+    }
+    size_t room = (size_t)MAX(is_stacked ? area.height / TABLE_HEIGHT : area.width / TABLE_WIDTH, 1);
+    size_t count = MIN(MIN(room, end - begin), STREAM_TABLES_MAX);
+    own->table_count = count;
+    if (count == 0) return;
+
+    size_t first = MIN(begin + (streams->selected - begin) / count * count, end - count);
+    for (size_t i = 0; i < count; i++) {
+        int left = (int)(count - i);
+        own->tables[i].stream = streams->items[first + i];
+        own->tables[i].panel = is_stacked ? panel_take_rows(&area, area.height / left)
+                                          : panel_take_columns(&area, area.width / left);
+    }
+}
+
+static void show_events(struct stream_view *own, struct stream_table *table)
+{
+    struct stream_window *window = &table->stream->window;
+    stream_window_show(window, own->view.filter, (size_t)MAX(panel_inside(table->panel).height - 1, 1));
+    for (size_t row = 0; stream_window_visible(window, row) != NULL; row++)
+        stream_event_summarize(stream_window_visible(window, row), &table->stream->values,
+                               app_glyphs(own->view.app)->arrow);
+}
+
+void stream_view_layout(struct view *view, const struct model *model, int width, int height)
+{
+    struct stream_view *own = (struct stream_view *)view;
+    struct stream *stream = stream_view_stream(view);
+    own->has_summary = height >= SUMMARY_LEAST && model->begun != 0;
+    struct panel body = {0, FRAME_TOP, width, MAX(height - FRAME_TOP - own->has_summary, 0)};
+    own->is_sent = false;
+    view->pane = &own->pane;
+    if (stream != NULL) stream_window_show(&stream->window, view->filter, stream->window.height);
+    /* New events must not take away the one whose details are being read. */
+    if (stream != NULL && own->pane.at.has_focus) stream->window.is_pinned = true;
+
+    const struct stream_event *selected = stream_view_event(view);
+    if (selected == NULL || selected != own->revealed || selected->at.revision != own->revealed_revision)
+        own->revealed = NULL;
+    place_tables(own, own->frame.table); /* streams may have been closed since the last layout */
+    stream_view_find_authors(own);
+    describe(own);
+
+    /* Events and values have no end, so both parts take all that they can get. */
+    frame_layout(&own->frame, body, (struct frame_wish){width, body.height, .value_height = body.height},
+                 &own->pane);
+    place_tables(own, own->frame.table);
+    for (struct stream_table *table = own->tables; table < own->tables + own->table_count; table++) {
+        show_events(own, table);
+        measure_columns(table, model);
+        place_columns(table);
+    }
+    view->tells_completeness =
+        selected == NULL || completeness_of(stream, model).state == COMPLETENESS_COMPLETE;
+}
+
+/* ---- Drawing ---- */
+
+static enum style style_of(enum stream_kind kind)
+{
+    static const enum style styles[] = {
+        [STREAM_CREATED] = STYLE_GOOD,        [STREAM_CHANGED] = STYLE_ACCENT, [STREAM_DELETED] = STYLE_BAD,
+        [STREAM_LEASE_ENDED] = STYLE_WARNING, [STREAM_GONE] = STYLE_WARNING,   [STREAM_GAP] = STYLE_WARNING};
+    return styles[kind];
+}
+
+static void draw_event(const struct table_row *line, const struct stream_event *event,
+                       const struct model *model)
+{
+    table_put(line, KIND, style_of(event->kind), stream_kind_name(event->kind));
+    table_put(line, REVISION, STYLE_NORMAL, units_grouped(event->after.mod_revision).text);
+    if (event->kind == STREAM_GAP) return;
+    table_put(line, TIME, STYLE_DIM, stream_event_time(event, model->wall).text);
+    table_put(line, SIZE, STYLE_DIM, stream_event_size(event).text);
+
+    struct table_slot author = table_slot(line->layout, AUTHOR), value = table_slot(line->layout, VALUE);
+    if (author.width > 0)
+        canvas_put(line->canvas, author.x, line->y, author.width, STYLE_DIM, buf_bytes(&event->author));
+    if (value.width > 0) stream_value_draw(line->canvas, value.x, line->y, value.width, event);
+}
+
+static void draw_events(const struct stream_table *table, const struct model *model, struct canvas *canvas,
+                        bool has_focus)
+{
+    const struct stream_window *window = &table->stream->window;
+    struct panel inside = panel_inside(table->panel);
+    struct table_slot key = table_slot(&table->columns, KEY);
+    struct short_names names = {.count = 0};
+    read_keys(window, &names);
+    short_names_fit(&names, canvas->glyphs, key.width);
+
+    table_draw_header(canvas, &table->columns, inside.y);
+    for (size_t row = 0; row < names.count; row++) {
+        const struct stream_event *event = stream_window_visible(window, row);
+        const struct table_row line = {canvas, &table->columns, .y = inside.y + 1 + (int)row};
+        draw_event(&line, event, model);
+        if (event->kind == STREAM_GAP)
+            canvas_left(canvas, key.x, line.y, inside.x + inside.width - key.x, STYLE_WARNING,
+                        event->is_skipped ? "not watched, to spare the cluster"
+                                          : "earlier events were compacted and cannot be read");
+        else
+            short_names_draw(&names, row, canvas, key.x, line.y, key.width, STYLE_NORMAL);
+    }
+    short_names_deinit(&names);
+    if (has_focus)
+        view_draw_cursor(canvas, inside.x - 1, inside.y + 1 + (int)(window->selected - window->top),
+                         inside.width + 2);
+}
+
+static const char *why_empty(const struct stream *stream)
+{
+    if (stream->window.filter != NULL) return "no event in these revisions matches; Esc shows all";
+    if (stream->window.is_paused) return "no changes before the pause; z resumes";
+    return stream->range_end.size == 0 ? "no changes to exactly this key yet; e watches a prefix"
+                                       : "no changes to these keys yet; e watches other keys";
+}
+
+/* Writes what the stream is doing, and returns the style for it. */
+static enum style write_state(const struct stream *stream, const struct glyphs *glyphs, struct buf *out)
+{
+    bool is_live = stream->feed.state == FEED_LIVE && !stream->window.is_paused;
+    if (is_live) buf_printf(out, "%s ", glyphs->good);
+    buf_append_string(out, stream_state_name(stream));
+    if (stream->window.is_paused)
+        buf_printf(out, ", %s new", units_whole((double)(stream->count - stream->paused_count)).text);
+    if (is_live && ring_at(&stream->rates, 0) >= 0)
+        buf_printf(out, "  %s/s", units_whole(ring_at(&stream->rates, 0)).text);
+    if (is_live && stream->window.is_pinned) buf_append_string(out, "  End follows");
+    return watch_feed_has_failed(&stream->feed) ? STYLE_BAD : is_live ? STYLE_GOOD : STYLE_WARNING;
+}
+
+static void draw_table_frame(const struct stream_table *table, struct canvas *canvas, bool is_chosen)
+{
+    const struct stream *stream = table->stream;
+    struct buf name = {0}, state = {0}, file = {0};
+    stream_name(stream, &name);
+    enum style style = write_state(stream, canvas->glyphs, &state);
+    if (stream->file != NULL) buf_printf(&file, "saved to %s", stream->file_name);
+    if (stream->file_error != 0) buf_append_string(&file, "SAVING FAILED");
+
+    struct panel left = table->panel;
+    int x = panel_draw(canvas, left, STYLE_TITLE, "");
+    left.width = panel_remark_right(canvas, left, x, style, buf_string(&state)) + 1 - left.x;
+    x = panel_remark(canvas, left, x, is_chosen ? STYLE_KEY : STYLE_TITLE, buf_string(&name));
+    panel_remark(canvas, left, x, stream->file_error != 0 ? STYLE_BAD : STYLE_NORMAL, buf_string(&file));
+    buf_deinit(&name);
+    buf_deinit(&state);
+    buf_deinit(&file);
+}
+
+static void draw_table(const struct stream_view *own, const struct stream_table *table,
+                       const struct model *model, struct canvas *canvas)
+{
+    const struct stream *stream = table->stream;
+    struct completeness state = completeness_of(stream, model);
+    struct panel inside = panel_inside(table->panel), bottom = table->panel;
+    bool has_focus = stream == stream_view_stream(&own->view);
+    if (inside.height < 1) return;
+
+    draw_table_frame(table, canvas, has_focus && own->table_count > 1);
+    bottom.y += bottom.height - 1;
+    if (state.state == COMPLETENESS_COMPLETE)
+        panel_remark(canvas, bottom, bottom.x + 1, STYLE_DIM, state.text);
+    if (stream->window.events.count == 0)
+        view_draw_empty(canvas, inside.x, inside.y, inside.width, &state, why_empty(stream));
+    else if (inside.height > 1)
+        draw_events(table, model, canvas, has_focus);
+}
+
+static void draw_difference(const struct stream_view *own, const struct stream_event *event,
+                            struct canvas *canvas)
+{
+    struct panel area = pane_rest(&own->pane);
+    if (area.height < 1) return;
+    if (stream_event_is_cut(event) &&
+        bytes_equal(buf_bytes(&event->before.value), buf_bytes(&event->after.value))) {
+        canvas_left(canvas, area.x, area.y, area.width, STYLE_DIM, "(both values begin alike)");
+        return;
+    }
+
+    const struct value_look look = {area.width, stream_view_values(&own->view), canvas->glyphs};
+    struct text_box box = {.count = 0};
+    /* In a low pane, unchanged lines make way for the changed ones. */
+    for (size_t context = 2; context-- > 0 && (box.count == 0 || box.count > (size_t)area.height);) {
+        coloured_clear(&box.text);
+        value_paint_change(&box.text, buf_bytes(&event->key), buf_bytes(&event->before.value),
+                           buf_bytes(&event->after.value), context, &look);
+        text_box_split(&box, canvas->glyphs, 0);
+    }
+    text_box_fit(&box, (size_t)area.height);
+    text_box_draw(&box, canvas, area.x, area.y, area.width);
+
+    struct panel bottom = own->pane.panel;
+    bottom.y += bottom.height - 1;
+    if (box.count > (size_t)area.height)
+        panel_remark_right(canvas, bottom, bottom.x + 1, STYLE_DIM, "Right shows the rest");
+    text_box_deinit(&box);
+}
+
+static void draw_top_line(const struct stream_view *own, const struct model *model, struct canvas *canvas)
+{
+    int x = 1 + canvas_text(canvas, 1, 0, STYLE_TITLE, own->view.type->name);
+    if (own->streams->count > 0)
+        x += 2 + canvas_printf(canvas, x + 2, 0, STYLE_NORMAL, "%zu of %zu", own->streams->selected + 1,
+                               own->streams->count);
+    if (own->view.filter[0] != 0)
+        canvas_printf(canvas, x + 2, 0, STYLE_WARNING, "/%s", own->view.filter);
+    else if (model->revision > 0)
+        canvas_printf(canvas, x + 2, 0, STYLE_DIM, "revision %s", units_grouped(model->revision).text);
+}
+
+static void draw_summary(const struct model *model, struct canvas *canvas, int y)
+{
+    struct buf text = {0};
+    enum style style = watchers_summarize(model, &text);
+    canvas_printf(canvas, 1, y, style, "%s. Press 4 again to see them.", buf_string(&text));
+    buf_deinit(&text);
+}
+
+void stream_view_draw(const struct view *view, const struct model *model, struct canvas *canvas)
+{
+    const struct stream_view *own = (const struct stream_view *)view;
+    const struct stream_event *event = stream_view_event(view);
+    const struct panel body = own->frame.body, inside = panel_inside(body);
+    draw_top_line(own, model, canvas);
+    for (size_t i = 0; i < own->table_count; i++) draw_table(own, &own->tables[i], model, canvas);
+    if (own->table_count == 0 && inside.height > 0) {
+        struct completeness state = stream_view_completeness(view, model);
+        panel_draw(canvas, body, STYLE_TITLE, view->type->name);
+        view_draw_empty(canvas, inside.x, inside.y, inside.width, &state,
+                        "no stream is open; a watches a prefix");
+    }
+
+    pane_draw(&own->pane, canvas);
+    if (event != NULL && event->kind != STREAM_GAP) draw_difference(own, event, canvas);
+    if (own->has_summary) draw_summary(model, canvas, body.y + body.height);
+}

@@ -1,0 +1,74 @@
+/* The state of the events view, for its parts: stream.c has the keys, stream_draw.c the screen, and stream_requests.c
+ * asks the cluster what a watch does not tell. */
+#ifndef TUI_VIEWS_STREAM_INTERNAL_H
+#define TUI_VIEWS_STREAM_INTERNAL_H
+
+#include "tui/app/app.h"
+#include "tui/app/frame.h"
+#include "tui/data/member_poll.h"
+#include "tui/screen/table.h"
+
+enum { STREAM_TABLES_MAX = 4, STREAM_ASKED_MAX = 400, STREAM_COLUMNS = 7 };
+
+/* A stream that is on the screen. */
+struct stream_table {
+    struct stream *stream;
+    struct panel panel;
+    struct table_layout columns;
+    /* What each column needs. It only grows while this stream is shown, so that columns do not jump. */
+    int widths[STREAM_COLUMNS];
+    uint64_t measured_serial;
+};
+
+struct stream_view {
+    struct view view;
+    struct stream_list *streams;
+    bool is_sent;    /* to one stream, since the last layout */
+    bool awaits_all; /* the automatic streams are to be opened as soon as the permissions are known */
+
+    /* Set by stream_view_layout. */
+    struct stream_table tables[STREAM_TABLES_MAX];
+    size_t table_count;
+    struct frame frame;
+    struct pane pane;
+    bool has_summary; /* a line about the watchers of all programs */
+
+    /* The event whose Secret is shown, as long as it stays selected; NULL: none. */
+    const struct stream_event *revealed;
+    int64_t revealed_revision; /* guards against a later event reusing the address of `revealed` */
+
+    struct member_poll authors; /* asks each member which clients made the visible changes */
+    Cetcdpb__AuthorsRequest authors_request;
+    int64_t revisions[STREAM_ASKED_MAX];
+    /* Asks a member for the times of events that were read from the history, which have no arrival time. */
+    Cetcdpb__RevisionTimesRequest times_request;
+    int64_t timed_revisions[STREAM_ASKED_MAX];
+    /* The events whose times are being fetched, each with a reference. */
+    struct stream_event *timed[STREAM_ASKED_MAX];
+    size_t timed_count;
+    size_t leases_asked; /* the number of pending lease lookups */
+};
+
+/* ---- stream.c ---- */
+
+/* The selected stream and its selected event, which may be a gap; or NULL. */
+struct stream *stream_view_stream(const struct view *view);
+const struct stream_event *stream_view_event(const struct view *view);
+/* How the values of the selected event are shown. */
+struct value_options stream_view_values(const struct view *view);
+
+/* ---- stream_draw.c ---- */
+
+void stream_view_layout(struct view *view, const struct model *model, int width, int height);
+void stream_view_draw(const struct view *view, const struct model *model, struct canvas *canvas);
+struct completeness stream_view_completeness(const struct view *view, const struct model *model);
+
+/* ---- stream_requests.c ---- */
+
+/* Gives the visible events the authors that are known, and has the others asked for. */
+void stream_view_find_authors(struct stream_view *own);
+bool stream_view_next_request(struct view *view, struct key_request *request);
+void stream_view_answer(struct view *view, const struct key_answer *answer);
+void stream_view_drop_requests(struct stream_view *own);
+
+#endif
