@@ -166,7 +166,7 @@ bool access_needs_login(const struct access *access)
 
 /* ---- Describing ---- */
 
-static void describe_range(struct access_range range, struct buf *out)
+void access_describe_range(struct access_range range, struct buf *out)
 {
     bool is_one_key = range.end.size == range.key.size + 1 && bytes_starts_with(range.end, range.key) &&
                       range.end.data[range.key.size] == 0;
@@ -212,7 +212,7 @@ void access_describe(const struct access *access, struct buf *out)
     if (count == 0) buf_append_string(out, "no keys");
     for (size_t i = 0; i < named; i++) {
         if (i > 0) buf_append_string(out, i + 1 == count ? " and " : ", ");
-        describe_range(access->ranges[i], out);
+        access_describe_range(access->ranges[i], out);
     }
     if (named < count) buf_printf(out, " and %zu more ranges", count - named);
 }

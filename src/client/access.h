@@ -70,6 +70,8 @@ enum access_share access_to_prefix(const struct access *access, struct bytes pre
 /* Whether nothing can be done before a new login. */
 bool access_needs_login(const struct access *access);
 
+/* Appends a range in a few words that are safe to show: "/app/", "app*", "a up to c", "a onwards". */
+void access_describe_range(struct access_range range, struct buf *out);
 /* Appends one line that is safe to show, such as "alice may read /app/ and /shared/config". */
 void access_describe(const struct access *access, struct buf *out);
 /* Returns the line of access_describe as a string in the arena. */
