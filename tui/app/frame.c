@@ -47,6 +47,13 @@ void frame_layout(struct frame *frame, struct panel body, struct frame_wish wish
         frame->table = panel_take_rows(&rest, has_charts ? wish.table_height
                                                          : table_height_above(rest.height, wish.table_height,
                                                                               frame->pane_height));
+
+    /* A table that takes the whole height may still leave room below the pane at its side. */
+    if (is_beside && wish.has_charts && !has_charts &&
+        rest.height - frame->pane_height >= CHART_HEIGHT_LEAST) {
+        frame->charts = rest;
+        rest = panel_take_rows(&frame->charts, frame->pane_height);
+    }
     pane_layout(pane, rest);
 }
 

@@ -124,6 +124,7 @@ static void fill(struct list *list, const struct model *model)
     list->column_count = type->column_count;
     list->remark = "";
     list->figure_height = 0;
+    list->selects_last = false;
     list->row_count = list->note_count = 0;
     list->completeness = type->fill(list, model);
     list->unfiltered_count = list->row_count;
@@ -133,7 +134,7 @@ static void fill(struct list *list, const struct model *model)
 /* ---- Filtering ---- */
 
 /* Every cell counts, also one that a narrow screen leaves out. */
-static bool passes(const struct list *list, const struct row *row, const struct filter *filter)
+bool list_passes(const struct list *list, const struct row *row, const struct filter *filter)
 {
     struct buf text = {0};
     struct cell cell = {.text = {0}};
@@ -165,7 +166,7 @@ static void filter_rows(struct list *list)
         bool is_kept = false;
         size = family_size(list, first);
         for (size_t i = first; i < first + size && !is_kept; i++)
-            is_kept = passes(list, &list->rows[i], list->view.matcher);
+            is_kept = list_passes(list, &list->rows[i], list->view.matcher);
         if (!is_kept) continue;
         memmove(&list->rows[kept], &list->rows[first], size * sizeof(*list->rows));
         kept += size;
@@ -236,6 +237,7 @@ static void follow_selection(struct list *list)
     size_t at = 0;
     while (follows && at < list->row_count && !bytes_equal(list->rows[at].id, buf_bytes(&list->selected)))
         at++;
+    if (list->selects_last && list->row_count > 0) at = list->row_count - 1;
     if (at < list->row_count) select_row(list, at);
 
     selection_fit(&list->window, list->row_count, list->window.height);
@@ -309,7 +311,7 @@ bool list_find(struct view *view, const struct model *model, const char *text, b
     (void)model;
     for (size_t step = 0; step < list->row_count && !is_found; step++) {
         at = (at + (forward ? 1 : list->row_count - 1)) % list->row_count;
-        is_found = passes(list, &list->rows[at], sought);
+        is_found = list_passes(list, &list->rows[at], sought);
     }
     filter_free(sought);
     if (!is_found) return false;

@@ -99,6 +99,7 @@ struct list {
     const struct column *columns;
     size_t column_count;
     int figure_height;
+    bool selects_last; /* for a list that follows its end */
 
     /* The browser's own. */
     struct completeness completeness;
@@ -174,6 +175,7 @@ struct completeness list_completeness(const struct view *view, const struct mode
 void list_arrange(struct list *list, const struct model *model);
 /* Empties the cell, and has the list fill it. The caller frees cell->text. */
 void list_read_cell(const struct list *list, const struct row *row, size_t column, struct cell *cell);
+bool list_passes(const struct list *list, const struct row *row, const struct filter *filter);
 bool list_is_marked(const struct list *list, const struct row *row);
 
 /* ---- For the app ---- */
