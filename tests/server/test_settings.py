@@ -222,7 +222,7 @@ def test_etcdtop_shows_and_changes_a_setting(sandbox, member):
     top.send("e", "512MiB\r").wait(f"set {QUOTA}=512MiB at all members?", "Now it is 2147483648")
     top.send("\r").wait("not done")
     assert shown(member, QUOTA) == [("2147483648", "default")]
-    top.send("e", "1GiB\r", "y").wait("1073741824 (override)", absent="2147483648")
+    top.send("e", "1GiB\r", "y").wait("1073741824 (override)", absent="2147483648 (default)")
     top.send("x").wait("own configuration?")
     top.send("y").wait("2147483648 (default)")
 

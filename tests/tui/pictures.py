@@ -103,7 +103,7 @@ def take_pictures(sandbox, folder):
     top.send(":triage", ENTER).wait("m3")
     top.pump(3)
     take("triage")
-    top.send("J").wait("log  m3", "etcd.log")
+    top.send("J").wait("log of m3", "etcd.log")
     take("log")
     cluster[2].start()
     make_waves(30)

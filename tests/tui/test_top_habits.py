@@ -11,7 +11,7 @@ ESCAPE_DELAY = 0.2  # seconds, as in tui/screen/screen.c
 @pytest.mark.quick
 def test_views_have_names(top):
     for name, title in (("raft", "raft  term"), ("keys", "all keys"), ("watches", "your streams"), ("leases", "leases  "),
-                        ("members", "members  "), ("database", "database  "), ("users", "users  "), ("metrics", "metrics  of"),
+                        ("members", "members  "), ("database", "database  "), ("users", "users  "), ("metrics", "metrics of"),
                         ("overview", "findings")):
         top.send(f":{name}", ENTER).wait(f" {title}")
     top.send(":ra", TAB, ENTER).wait("raft  term")
@@ -62,8 +62,10 @@ def test_a_search_of_keys_goes_on_at_the_other_end(top, server):
 
 def test_a_search_of_a_table_goes_on_with_n(top):
     top.send("v").wait("etcd_cluster_version")
-    top.send("/", "put_total", ENTER, ESCAPE).wait("etcd_cluster_version")
-    top.send("n").wait(like("^▸ .*put_total"))
+    top.send("/", "put_total", ENTER).wait("/put_total")
+    top.send(ESCAPE).wait(absent="/put_total")
+    top.send("g").wait("etcd_cluster_version")
+    top.send("n").wait(like("▸.*put_total"))
 
 
 def test_tables_are_sorted_and_keep_their_columns(top, etcdtop):

@@ -4,10 +4,10 @@ import re
 import pytest
 from harness import users
 from harness.client import rpc
-from harness.terminal import CLEAR, ENTER, ESCAPE, like
+from harness.terminal import CLEAR, ENTER, ESCAPE, F5, like
 
 TITLES = {"r": " raft  term", "w": " streams  ", "l": " leases  ", "m": " members  ", "d": " database   ",
-          "v": " metrics  of m1", "u": " users  authentication is disabled"}
+          "v": " metrics of m1", "u": " users  authentication is disabled"}
 
 
 @pytest.fixture
@@ -31,7 +31,7 @@ def test_a_digit_goes_through_the_views_of_its_tab_and_old_names_work(top):
     for keys, title in (("5", "clients"), ("5", "requests"), ("5", "slow"), ("5", "rules"), ("6", "members"),
                         (":sizes\r", "du"), (":limits\r", "rules"), (":settings\r", "config")):
         top.send(keys).wait(like(rf"\A {title} "))
-    top.mouse(0, 75, 1)
+    top.mouse(0, 66, 1)
     top.wait(TITLES["u"])
 
 
@@ -50,7 +50,8 @@ def test_the_members_urls_are_never_cut(etcdtop, sandbox):
 def test_a_setting_that_all_members_share_is_written_once(etcdtop, sandbox):
     top = etcdtop(on=sandbox.cluster().start()[0].address)
     top.wait("m3")
-    top.send(":settings", ENTER).wait("all: 2147483648 (default)", "m1 (flag)", "m3 (flag)")
+    top.send(":settings", ENTER).wait(like(r"quota-backend-bytes +2147483648 \(default\) +│"))
+    top.send("/", "^name$", ENTER).wait(like(r"name +differs +m1 \(flag\) +m2 \(flag\) +m3 \(flag\)"))
 
 
 @pytest.mark.parametrize(("settings", "sign"), [({}, "▆"), ({"NO_COLOR": "1"}, "░")], ids=["colour", "none"])
@@ -113,8 +114,8 @@ def test_views_fill_a_large_terminal(etcdtop, member):
         member.ctl(*words)
     top = etcdtop("-d", "200ms", on=member.address, width=200, height=60)
     top.wait("HEALTHY", like(r"··· +0%"))
-    for key, wanted in {"t": "read latency", ":watchers\r": "events/s to watchers", "l": "│ leased", "d": like("2.0G +0% ········"),
-                        "r": "entries behind the leader", "u": '│ read        "k"', "v": "╭ etcd_"}.items():
+    for key, wanted in {"t": "read latency", ":watchers\r": "events/s to watchers", "l": "→ leased", "d": like("2.0G +0% ········"),
+                        "r": "entries behind the leader", "u": 'read  → "k"', "v": "╭ etcd_"}.items():
         top.send(key).wait(wanted, like(r"╯\n.*q back\Z"))
     top.send("W").wait("MOSTLY", "REQUEST", absent="╭")
     top.send("K").wait("most written keys")
@@ -178,12 +179,13 @@ def test_an_alarm_is_shown_while_it_lasts(own, member):
 
 
 def test_metrics_are_filtered_and_counted(top, server):
-    top.send("v").wait("metrics  of m1", "etcd_cluster_version")
+    top.send("v").wait("metrics of m1", "etcd_cluster_version")
     before = int(server.metric("etcd_mvcc_put_total"))
     top.send("/", "mvcc_put_total", ENTER).wait("/mvcc_put_total", like(rf"etcd_mvcc_put_total +{before}\b"))
     server.client.put(b"k", b"1")
     top.wait(like(rf"etcd_mvcc_put_total +{before + 1}\b"))
-    top.send(ESCAPE).wait("etcd_cluster_version")
+    top.send(ESCAPE).wait(absent="/mvcc_put_total")
+    top.send("g").wait("etcd_cluster_version")
 
 
 def test_users_and_roles_are_shown_and_deleted(etcdtop, member):
@@ -191,15 +193,17 @@ def test_users_and_roles_are_shown_and_deleted(etcdtop, member):
     member.ctl(input="user add bob --no-password\nuser add ann --no-password\nuser grant-role ann reader\n")
     own = etcdtop(on=member.address)  # only now: it asks for the users seldom
     own.wait("HEALTHY")
-    text = own.send("u").wait("authentication is disabled", like("ann +reader"), "no role", like('read +prefix "a"'),
-                              'read, write "b" up to "d"', like('write +"x"'))
+    text = own.send("u").wait("authentication is disabled", like("ann +reader"), "no role", like('read +→ prefix "a"'),
+                              like('readwrite +→ "b" up to "d"'), like('write +→ "x"'))
     assert text.index("ann") < text.index("bob")
     own.send("/", "bob", ENTER).wait("/bob", absent="ann")
     own.send("x").wait("Delete user bob? [y/N]")
     own.send("y").wait("User bob deleted")
     own.send(ESCAPE).wait("ann", absent="bob")
-    own.send("E").wait("root user does not exist")
+    own.send("E").wait("Create root now?")
+    own.send("n").wait(absent="Create root now?")
     member.ctl(input="user add root --no-password\nuser grant-role root root\n")
+    own.send(F5).wait(like("root +root"))
     own.send("E").wait("Enable authentication?")
     own.send("n").wait("authentication is disabled", "not done")
 

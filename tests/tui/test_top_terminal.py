@@ -138,11 +138,11 @@ def test_users_and_roles_are_made_in_their_view(etcdtop, sandbox):
     top.send("a", "ann b", ENTER).wait(like(r"Password of ann b:.*\Z"))  # keys are an answer once it is in the bottom line
     top.send("secret", ENTER).wait(like(r"again for confirmation:.*\Z"))
     top.send("secret", ENTER).wait("User ann b created")
-    top.send("A", "readers", ENTER).wait("Role readers created", like("^▸ readers"))
-    top.send("e", "+", "/app/", ENTER, ENTER).wait(like('readers +read +prefix "/app/"'))
-    top.send("g", "+", TAB).wait("role to grant to ann b: readers")
+    top.send("A", "readers", ENTER).wait("Role readers created", like("▸readers"))
+    top.send("e", "+", "/app/", ENTER, ENTER).wait(like("readers +nobody +/app/ +nothing"))
+    top.send("u", "+", TAB).wait("role to grant to ann b: readers")
     top.send(ENTER).wait("is granted", like("ann b +readers"))
-    top.send("G", "-", ENTER).wait(like("readers +nothing"))
+    top.send(ENTER, "-", ENTER).wait(like("readers +ann b +nothing"))
 
 
 def test_large_revisions_keep_their_digits(sandbox, etcdtop, member):

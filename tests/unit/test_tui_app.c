@@ -337,7 +337,7 @@ static void no_view_or_action_hides_a_command(void **state)
 
 static void all_lists_have_the_same_keys_and_a_tab_begins_with_its_key(void **state)
 {
-    static const struct view_type *const lists[] = {&view_keys,    &view_leases,  &view_auth,
+    static const struct view_type *const lists[] = {&view_keys,    &view_leases,  &view_users,
                                                     &view_members, &view_streams, &view_stream};
     (void)state;
     begin(true, false);

@@ -19,8 +19,9 @@ static const struct list {
     const struct view_type *type;
     const char *filter, *item, *none;
 } lists[] = {
-    {&view_auth, NULL, "user-", "none yet"},
-    {&view_auth, NULL, "/permitted-", "no roles"},
+    {&view_users, NULL, "user-", "none yet"},
+    {&view_users, NULL, "/permitted-", "no roles"},
+    {&view_roles, NULL, "/permitted-", "nobody"},
     {&view_leases, NULL, "0000000000000a0", "no leases"},
     {&view_leases, "leased", "/leased-", "nothing here"},
     {&view_clients, NULL, "host-", "no other client"},

@@ -17,7 +17,7 @@ static const struct view_type *const tabs[][TAB_VIEWS] = {
     {&view_clients, &view_requests, &view_slow_log, &view_rules},
     {&view_members, &view_maintenance, &view_config, &view_metrics},
     {&view_raft},
-    {&view_auth, &view_contexts, &view_commands},
+    {&view_users, &view_roles, &view_contexts, &view_commands},
     {&view_leases},
 };
 static const char *const names[] = {"overview", "triage", "keys",  "watch", "clients",

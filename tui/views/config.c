@@ -1,20 +1,19 @@
 /* The config view shows the members' settings side by side, and changes them after asking. */
-#include "api/message.h"
 #include "rules/setting_table.h"
-#include "tui/app/sheet.h"
+#include "tui/app/list.h"
 #include "tui/data/member_poll.h"
 
-enum { NAME_WIDTH = 30 };
+#include <sys/param.h>
 
 struct config {
-    struct sheet sheet;
+    struct list list;
     struct member_poll poll;
-    struct buf subject; /* what a prompt or question is about: NAME, and then NAME=VALUE */
-    struct buf before;  /* the value that it has had so far */
-    /* `layout` rebuilds the rest from the responses. */
-    struct arena *arena;
-    struct setting_table table;
-    const char *members[MODEL_MEMBERS_MAX];
+    struct buf before; /* the value that the subject of a prompt has had so far */
+    /* The members that have answered, in the order of a row's cells. `fill` sets them. */
+    struct config_member {
+        const char *name;
+        uint64_t serial;
+    } members[MODEL_MEMBERS_MAX];
     size_t count;
 };
 
@@ -37,108 +36,126 @@ static void answer(struct view *view, const struct key_answer *answer)
 static void deinit(struct view *view)
 {
     member_poll_clear(&((struct config *)view)->poll);
-    buf_deinit(&((struct config *)view)->subject);
     buf_deinit(&((struct config *)view)->before);
-    arena_free(((struct config *)view)->arena);
 }
 
-static struct completeness completeness(const struct view *view, const struct model *model)
+/* ---- The list ---- */
+
+enum { SETTING, VALUE, FIRST_MEMBER };
+
+static const struct column columns[FIRST_MEMBER] = {
+    [SETTING] = {"SETTING", COLUMN_NAME, .help = "the name of its flag"},
+    [VALUE] = {"VALUE", COLUMN_TEXT, .help = "the value that all members share, and where it comes from"},
+};
+
+/* Each member has a column. A narrow screen leaves out the last ones, but the pane has all. */
+static void add_columns(struct config *own)
 {
-    if (view_lacks_our_server(model)) return completeness_stopped(NULL, VIEW_NEEDS_OURS);
-    return member_poll_completeness(&((const struct config *)view)->poll, model, "the settings");
+    size_t count = MIN(FIRST_MEMBER + own->count, TABLE_COLUMNS_MAX);
+    struct column *all = arena_alloc(own->list.arena, count * sizeof(*all));
+    memcpy(all, columns, sizeof(columns));
+    for (size_t i = FIRST_MEMBER; i < count; i++)
+        all[i] = (struct column){own->members[i - FIRST_MEMBER].name, COLUMN_TEXT, (int)i,
+                                 .help = "the value at this member, if the members differ"};
+    own->list.columns = all;
+    own->list.column_count = own->count > 1 ? count : FIRST_MEMBER;
 }
 
-static void layout(struct view *view, const struct model *model, int width, int height)
+static struct completeness fill(struct list *list, const struct model *model)
 {
-    struct config *own = (struct config *)view;
+    struct config *own = (struct config *)list;
     void *responses[MODEL_MEMBERS_MAX];
-    arena_free(own->arena);
-    own->arena = arena_new();
-    own->count = member_poll_responses(&own->poll, responses);
-    for (size_t i = 0; i < own->count; i++) {
-        responses[i] = message_copy(responses[i], own->arena); /* the next answer frees the original */
-        const Cetcdpb__SettingStatus *name = setting_find(responses[i], "name");
-        own->members[i] = name == NULL ? "?" : name->value;
+    own->count = 0;
+    for (const struct polled_member *each = own->poll.members; each < own->poll.members + own->poll.count;
+         each++) {
+        if (each->response == NULL) continue;
+        const Cetcdpb__SettingStatus *name = setting_find(each->response, "name");
+        responses[own->count] = each->response;
+        own->members[own->count++] =
+            (struct config_member){arena_strdup(list->arena, name == NULL ? "?" : name->value), each->serial};
     }
+    add_columns(own);
 
-    const struct setting_table all = setting_table_of(responses, own->count, own->arena);
-    own->table = (struct setting_table){.rows = all.rows};
-    for (size_t i = 0; i < all.count; i++)
-        if (sheet_passes(&own->sheet, all.rows[i].name)) all.rows[own->table.count++] = all.rows[i];
-    sheet_layout(view, model, width, height);
+    const struct setting_table table = setting_table_of(responses, own->count, list->arena);
+    for (size_t i = 0; i < table.count; i++) {
+        const struct setting_row *row = &table.rows[i];
+        list_add(list, (struct row){bytes_from_string(row->name), .item = row});
+        for (size_t k = 0; k < own->count; k++)
+            if (row->cells[k] != NULL && row->cells[k]->ignored[0] != 0)
+                list_note(list, STYLE_WARNING, "%s, %s: %s", own->members[k].name, row->name,
+                          row->cells[k]->ignored);
+    }
+    if (view_lacks_our_server(model)) return completeness_stopped(NULL, VIEW_NEEDS_OURS);
+    return member_poll_completeness(&own->poll, model, "the settings");
+}
+
+static const char *text_at(const struct config *own, const struct setting_row *row, size_t member)
+{
+    return setting_cell_text(row->cells[member], own->list.arena);
 }
 
 static bool is_same_everywhere(const struct config *own, const struct setting_row *row)
 {
-    const char *first = setting_cell_text(row->cells[0], own->arena);
     for (size_t i = 1; i < own->count; i++)
-        if (strcmp(setting_cell_text(row->cells[i], own->arena), first) != 0) return false;
+        if (strcmp(text_at(own, row, i), text_at(own, row, 0)) != 0) return false;
     return true;
 }
 
-/* What all members share is written once, so that differences stand out. A NULL row stands for the header. */
-static void write_cells(const struct config *own, struct page *page, int y, enum style style,
-                        const struct setting_row *row)
+/* What all members share is written once, so that differences stand out. */
+static void cell(const struct list *list, const void *item, size_t column, struct cell *cell)
 {
-    int width = (page->width - NAME_WIDTH - 2) / (int)own->count;
-    if (y < 0) return;
-    canvas_left(page->canvas, 2, y, NAME_WIDTH - 1, style, row == NULL ? "SETTING" : row->name);
-    if (row != NULL && own->count > 1 && is_same_everywhere(own, row)) {
-        canvas_left(page->canvas, 2 + NAME_WIDTH, y, page->width - NAME_WIDTH - 3, style,
-                    arena_printf(own->arena, "all: %s", setting_cell_text(row->cells[0], own->arena)));
-        return;
-    }
-    for (size_t i = 0; i < own->count && width > 1; i++)
-        canvas_left(page->canvas, 2 + NAME_WIDTH + (int)i * width, y, width - 1, style,
-                    row == NULL ? own->members[i] : setting_cell_text(row->cells[i], own->arena));
+    const struct config *own = (const struct config *)list;
+    const struct setting_row *row = item;
+    enum style style = row->differs ? STYLE_ACCENT : row->is_notable ? STYLE_NORMAL : STYLE_DIM;
+    bool is_shared = is_same_everywhere(own, row);
+    if (column == SETTING)
+        cell_text(cell, style, "%s", row->name);
+    else if (column == VALUE)
+        cell_text(cell, style, "%s", is_shared ? text_at(own, row, 0) : "differs");
+    else if (row->cells[column - FIRST_MEMBER] == NULL)
+        cell_unknown(cell);
+    else if (!is_shared)
+        cell_text(cell, style, "%s", text_at(own, row, column - FIRST_MEMBER));
 }
 
-static void write_page(const struct sheet *sheet, struct page *page, const struct model *model)
+static void describe(const struct list *list, const void *item, struct pane *pane)
 {
-    const struct config *own = (const struct config *)sheet;
-    if (own->table.count == 0)
-        page_empty(page, sheet, completeness(&sheet->view, model), "no member lists its settings");
-    else
-        write_cells(own, page, page_line(page), STYLE_HEADING, NULL);
-
-    for (size_t i = 0; i < own->table.count; i++) {
-        const struct setting_row *row = &own->table.rows[i];
-        write_cells(own, page, page_row(page, NULL),
-                    row->differs      ? STYLE_ACCENT
-                    : row->is_notable ? STYLE_NORMAL
-                                      : STYLE_DIM,
-                    row);
-        for (size_t k = 0; k < own->count; k++)
-            if (row->cells[k] != NULL)
-                page_paragraph(page, own->members[k], STYLE_WARNING, row->cells[k]->ignored);
+    const struct config *own = (const struct config *)list;
+    const struct setting_row *row = item;
+    pane->keeps_enter = true;
+    pane_title(pane, "%s", row->name);
+    pane_remark(pane, row->is_changeable ? "can be changed while running" : "a change needs a restart");
+    for (size_t i = 0; i < own->count; i++) {
+        const Cetcdpb__SettingStatus *status = row->cells[i];
+        pane_link(pane, NULL, place_of_member(own->members[i].serial, pane->arena), "%s: %s",
+                  own->members[i].name, text_at(own, row, i));
+        if (status == NULL) continue;
+        pane_say(pane, "   its own value", STYLE_NORMAL, "%s", status->configured);
+        pane_say(pane, "   override ignored", STYLE_WARNING, "%s", status->ignored);
     }
 }
 
-/* ---- Key bindings ---- */
+static const struct list_type config_list = {
+    .title = "settings",
+    .none = "no member lists its settings",
+    LIST_COLUMNS(columns),
+    .fill = fill,
+    .cell = cell,
+    .describe = describe,
+};
 
-/* Notes the selected setting, because a refresh may move the rows. Returns NULL if there is none. */
-static const struct setting_row *choose_subject(struct config *own)
-{
-    if (own->sheet.selected >= own->table.count) return NULL;
-    const struct setting_row *row = &own->table.rows[own->sheet.selected];
-    buf_clear(&own->subject);
-    buf_append_string(&own->subject, row->name);
-    buf_clear(&own->before);
-    buf_append_string(&own->before, is_same_everywhere(own, row)
-                                        ? setting_cell_text(row->cells[0], own->arena)
-                                        : "not the same everywhere");
-    return row;
-}
+/* ---- Keys ---- */
 
+/* The subject is a NAME, or NAME=VALUE once the value has been typed. */
 static void run_on_subject(struct view *view, struct app *app, const char *verb)
 {
     app_command(app, app_format(app, "config %s %s", verb,
-                                app_word(app, buf_bytes(&((struct config *)view)->subject))));
+                                app_word(app, buf_bytes(&((struct list *)view)->subject))));
 }
 
 static void run_show(struct view *view, struct app *app)
 {
-    if (choose_subject((struct config *)view) != NULL) run_on_subject(view, app, "show");
+    run_on_subject(view, app, "show");
 }
 
 static void set(struct view *view, struct app *app)
@@ -149,24 +166,29 @@ static void set(struct view *view, struct app *app)
 static void take_value(struct view *view, struct app *app, const char *const *answers)
 {
     struct config *own = (struct config *)view;
-    buf_append_byte(&own->subject, '=');
-    buf_append_bytes(&own->subject, bytes_trim(bytes_from_string(answers[0]), " "));
-    app_ask(app, set, "set %s at all members? Now it is %s.", buf_string(&own->subject),
+    buf_append_byte(&own->list.subject, '=');
+    buf_append_bytes(&own->list.subject, bytes_trim(bytes_from_string(answers[0]), " "));
+    app_ask(app, set, "set %s at all members? Now it is %s.", buf_string(&own->list.subject),
             buf_string(&own->before));
 }
 
 static void run_set(struct view *view, struct app *app)
 {
-    const struct setting_row *row = choose_subject((struct config *)view);
-    if (row == NULL) return;
+    struct config *own = (struct config *)view;
+    const struct setting_row *row = list_item(view);
     const struct app_field field = {.label = row->name,
                                     .hint = "For a limited time, use :config set NAME=VALUE --for 15m.",
                                     .may_be_empty = true};
-    if (row->is_changeable)
-        app_prompt(app, &field, 1, take_value);
-    else
-        app_message(app, MODEL_NOTE, "to change %s, edit each member's configuration and restart it",
-                    row->name);
+    buf_clear(&own->before);
+    buf_append_string(&own->before,
+                      is_same_everywhere(own, row) ? text_at(own, row, 0) : "not the same everywhere");
+    app_prompt(app, &field, 1, take_value);
+}
+
+static const char *why_not_set(const struct view *view)
+{
+    const struct setting_row *row = list_item(view);
+    return row->is_changeable ? NULL : "to change this, edit each member's configuration and restart it";
 }
 
 static void reset(struct view *view, struct app *app)
@@ -176,15 +198,35 @@ static void reset(struct view *view, struct app *app)
 
 static void run_reset(struct view *view, struct app *app)
 {
-    const struct setting_row *row = choose_subject((struct config *)view);
-    if (row != NULL) app_ask(app, reset, "return %s to each member's own configuration?", row->name);
+    app_ask(app, reset, "return %s to each member's own configuration?",
+            buf_string(&((struct list *)view)->subject));
 }
 
+static const char *why_not_reset(const struct view *view)
+{
+    const struct setting_row *row = list_item(view);
+    for (size_t i = 0; i < ((const struct config *)view)->count; i++) {
+        const Cetcdpb__SettingStatus *status = row->cells[i];
+        if (status == NULL) continue;
+        if (status->source == CETCDPB__SETTING_STATUS__SOURCE__OVERRIDE || status->ignored[0] != 0)
+            return NULL;
+    }
+    return "this setting has no override";
+}
+
+enum { CHANGES = BINDING_CHANGES | BINDING_ROOT | BINDING_ROW };
+
 static const struct binding bindings[] = {
-    {{INPUT_ENTER}, "Enter", "open", "show the values in full", BINDING_BOTTOM, .run = run_show},
-    LIST_EDIT("change the setting at all members; asks first", BINDING_CHANGES | BINDING_ROOT, run_set),
-    LIST_DELETE("remove", "remove the override; asks first", BINDING_CHANGES | BINDING_ROOT, run_reset),
-    SHEET_BINDINGS,
+    {{INPUT_ENTER},
+     "Enter",
+     "open",
+     "show the values in full",
+     BINDING_BOTTOM | BINDING_ROW,
+     .run = run_show},
+    LIST_EDIT("set or change the setting at all members; asks first", CHANGES, run_set,
+              .why_not = why_not_set),
+    LIST_DELETE("remove", "reset the setting: remove its override; asks first", CHANGES, run_reset,
+                .why_not = why_not_reset),
 };
 
 const struct view_type view_config = {
@@ -193,16 +235,12 @@ const struct view_type view_config = {
     .saved_name = "settings",
     .help = "the members' settings, and where they come from",
     .size = sizeof(struct config),
+    .legend = "colour\tthe members have different values; a dim setting has its default everywhere\n",
     VIEW_BINDINGS(bindings),
-    VIEW_FILTER,
-    SHEET_FUNCTIONS,
-    .completeness = completeness,
+    LIST(config_list),
     .deinit = deinit,
     .enter = tick,
     .tick = tick,
     .next_request = next_request,
     .answer = answer,
-    .layout = layout,
-    .draw = sheet_draw,
-    .write = write_page,
 };

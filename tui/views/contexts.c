@@ -1,50 +1,38 @@
 /* The contexts view lets the user switch clusters. It lists the saved contexts, and the cluster that etcdtop started
  * with. */
-#include "tui/app/sheet.h"
-
 #include "shell/base/context.h"
+#include "tui/app/list.h"
 #include "tui/views/field.h"
 
+#define AS_STARTED "-"
+
 struct contexts_view {
-    struct sheet sheet;
+    struct list list;
     struct arena *arena;
     struct contexts contexts;
     struct error *error; /* why the contexts could not be read, or NULL */
-    const char *present; /* the name of the context in use, or NULL */
-    const char *user;
-};
-
-enum { COLUMN_MARK, COLUMN_NAME, COLUMN_USER, COLUMN_ENDPOINTS, COLUMNS };
-
-static const struct table_column columns[COLUMNS] = {
-    {"", 1, 0, TABLE_LEFT, 0},
-    {"CONTEXT", 22, 0, TABLE_LEFT, 0},
-    {"USER", 12, 0, TABLE_LEFT, 1},
-    {"ENDPOINTS", 20, 200, TABLE_LEFT, 1},
 };
 
 static void deinit(struct view *view)
 {
-    struct contexts_view *list = (struct contexts_view *)view;
-    arena_free(list->arena);
-    error_free(list->error);
+    struct contexts_view *own = (struct contexts_view *)view;
+    arena_free(own->arena);
+    error_free(own->error);
 }
 
 static void load(struct view *view, struct app *app)
 {
-    struct contexts_view *list = (struct contexts_view *)view;
-    struct app_identity identity = app_identity(app);
+    struct contexts_view *own = (struct contexts_view *)view;
+    const char *first = app_identity(app).first_endpoint;
     deinit(view);
-    list->arena = arena_new();
-    list->error = app_read_contexts(app, &list->contexts, list->arena);
-    list->present = identity.context == NULL && identity.is_at_first ? "-" : identity.context;
-    list->user = identity.user;
+    own->arena = arena_new();
+    own->error = app_read_contexts(app, &own->contexts, own->arena);
 
-    if (list->error != NULL)
-        list->contexts.count = 0;
-    else if (identity.first_endpoint != NULL)
-        list->contexts.items[list->contexts.count++] =
-            (struct context){"-", {[CONTEXT_ENDPOINTS] = identity.first_endpoint}};
+    if (own->error != NULL)
+        own->contexts.count = 0;
+    else if (first != NULL)
+        own->contexts.items[own->contexts.count++] =
+            (struct context){AS_STARTED, {[CONTEXT_ENDPOINTS] = first}};
 }
 
 static void reload(struct view *view, struct app *app)
@@ -52,83 +40,103 @@ static void reload(struct view *view, struct app *app)
     if (((struct contexts_view *)view)->arena != NULL) load(view, app);
 }
 
+enum { CONTEXT, USER, ENDPOINTS };
+
+static const struct column columns[] = {
+    [CONTEXT] = {"CONTEXT", COLUMN_NAME, .help = "the name of a saved connection"},
+    [USER] = {"USER", COLUMN_NAME, 1, .help = "who logs in"},
+    [ENDPOINTS] = {"ENDPOINTS", COLUMN_TEXT, .help = "the members' addresses, or the domain that lists them"},
+};
+
+static struct completeness fill(struct list *list, const struct model *model)
+{
+    const struct contexts_view *own = (const struct contexts_view *)list;
+    (void)model;
+    if (own->error != NULL) return completeness_stopped(NULL, "not read: %s", own->error->text);
+
+    for (const struct context *each = own->contexts.items; each < own->contexts.items + own->contexts.count;
+         each++)
+        list_add(list, (struct row){bytes_from_string(each->name), .item = each});
+    list_note(list, STYLE_DIM, ":context set NAME --endpoints=... adds a context.");
+    return completeness_complete();
+}
+
+static bool is_present(const struct list *list, const struct context *context)
+{
+    struct app_identity identity = app_identity(list->view.app);
+    const char *present = identity.context == NULL && identity.is_at_first ? AS_STARTED : identity.context;
+    return present != NULL && strcmp(present, context->name) == 0;
+}
+
+static const char *user_of(const struct list *list, const struct context *context)
+{
+    const char *user =
+        is_present(list, context) ? app_identity(list->view.app).user : context->values[CONTEXT_USER];
+    return user != NULL ? user : "";
+}
+
+static const char *name_of(const struct context *context)
+{
+    return strcmp(context->name, AS_STARTED) == 0 ? AS_STARTED " (as started)" : context->name;
+}
+
 static const char *address_of(const struct context *context)
 {
-    return context
-        ->values[context->values[CONTEXT_ENDPOINTS] != NULL ? CONTEXT_ENDPOINTS : CONTEXT_DISCOVERY];
+    const char *const *values = context->values;
+    const char *address = values[values[CONTEXT_ENDPOINTS] != NULL ? CONTEXT_ENDPOINTS : CONTEXT_DISCOVERY];
+    return address != NULL ? address : "";
 }
 
-static bool is_shown(const struct sheet *sheet, const struct context *context)
+static void cell(const struct list *list, const void *item, size_t column, struct cell *cell)
 {
-    struct buf row = {0};
-    buf_printf(&row, "%s\n%s", context->name, address_of(context));
-    bool passes = sheet_passes(sheet, buf_string(&row));
-    buf_deinit(&row);
-    return passes;
+    enum style style = is_present(list, item) ? STYLE_ACCENT : STYLE_NORMAL;
+    if (column == CONTEXT)
+        cell_text(cell, style, "%s%s", is_present(list, item) ? "* " : "", name_of(item));
+    else
+        cell_text(cell, style, "%s", column == USER ? user_of(list, item) : address_of(item));
 }
 
-static void write_row(const struct contexts_view *list, struct page *page, const struct table_layout *layout,
-                      const struct context *context)
+static void describe(const struct list *list, const void *item, struct pane *pane)
 {
-    bool is_present = list->present != NULL && strcmp(list->present, context->name) == 0;
-    const char *user = is_present ? list->user : context->values[CONTEXT_USER];
-    enum style style = is_present ? STYLE_ACCENT : STYLE_NORMAL;
-
-    const struct table_row row = {page->canvas, layout, .y = page_row(page, NULL)};
-    table_put(&row, COLUMN_MARK, style, is_present ? "*" : "");
-    table_put(&row, COLUMN_NAME, style, strcmp(context->name, "-") == 0 ? "- (as started)" : context->name);
-    table_put(&row, COLUMN_USER, style, user != NULL ? user : "");
-    table_put(&row, COLUMN_ENDPOINTS, style, address_of(context));
+    pane_title(pane, "context %s", name_of(item));
+    if (is_present(list, item)) pane_remark(pane, "in use");
+    pane_say(pane, "endpoints", STYLE_NORMAL, "%s", address_of(item));
+    pane_say(pane, "user", STYLE_NORMAL, "%s", user_of(list, item));
 }
 
-static void write_page(const struct sheet *sheet, struct page *page, const struct model *model)
+static const struct list_type contexts_list = {
+    .none = "no context is saved",
+    LIST_COLUMNS(columns),
+    .fill = fill,
+    .cell = cell,
+    .describe = describe,
+};
+
+static void run_connect(struct view *view, struct app *app)
 {
-    const struct contexts_view *list = (const struct contexts_view *)sheet;
-    (void)model;
-    if (list->error != NULL) {
-        page_paragraph(page, "not read", STYLE_WARNING, list->error->text);
-        return;
-    }
-
-    struct table_layout layout;
-    page_table(page, &layout, columns, COLUMNS);
-    for (size_t i = 0; i < list->contexts.count; i++)
-        if (is_shown(sheet, &list->contexts.items[i]))
-            write_row(list, page, &layout, &list->contexts.items[i]);
-
-    page_line(page);
-    page_note(page, STYLE_DIM, ":context set NAME --endpoints=... adds a context.");
+    const struct context *context = list_item(view);
+    app_run(app, &(struct app_job){.line = app_format(app, "\\connect %s", field_word(app, context->name))});
 }
 
-static void choose(struct sheet *sheet, struct app *app)
+static const char *why_not_log_in(const struct view *view)
 {
-    const struct contexts_view *list = (const struct contexts_view *)sheet;
-    for (size_t i = 0, row = 0; i < list->contexts.count; i++) {
-        const struct context *context = &list->contexts.items[i];
-        if (!is_shown(sheet, context) || row++ != sheet->selected) continue;
-
-        app_run(app,
-                &(struct app_job){.line = app_format(app, "\\connect %s", field_word(app, context->name))});
-        return;
-    }
-}
-
-static const char *hint(const struct view *view, const struct model *model, const struct binding *binding)
-{
-    (void)view;
-    (void)model;
-    return binding->run == app_log_in ? "change user" : binding->label;
+    return app_takes_commands(view->app) ? NULL : "there is no cluster to log in to";
 }
 
 static const struct binding bindings[] = {
-    {{INPUT_ENTER}, "Enter", "open", "move to this cluster", BINDING_BOTTOM, .run = sheet_choose},
+    {{INPUT_ENTER},
+     "Enter",
+     "connect",
+     "switch to this cluster",
+     BINDING_BOTTOM | BINDING_ROW,
+     .run = run_connect},
     {{'e'},
      "e",
-     "edit",
+     "change user",
      "log in to the present cluster as another user",
      BINDING_BOTTOM | BINDING_ANYWHERE,
-     .run = app_log_in},
-    SHEET_BINDINGS,
+     app_log_in,
+     .why_not = why_not_log_in},
 };
 
 const struct view_type view_contexts = {
@@ -136,16 +144,10 @@ const struct view_type view_contexts = {
     .aliases = {"ctx"},
     .help = "switch to another cluster or user",
     .size = sizeof(struct contexts_view),
+    .legend = "*\tthe context in use\n",
     VIEW_BINDINGS(bindings),
-    SHEET_FUNCTIONS,
-    VIEW_FILTER,
-    .completeness = view_always_complete,
-    .hint = hint,
+    LIST(contexts_list),
     .deinit = deinit,
     .enter = load,
     .reload = reload,
-    .layout = sheet_layout,
-    .draw = sheet_draw,
-    .write = write_page,
-    .choose = choose,
 };

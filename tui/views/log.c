@@ -1,26 +1,33 @@
 /* The log view shows the last lines that a member on this host has logged, with repeats folded and the selected line in
- * full. */
+ * full. It follows the end for as long as the last line is selected. */
 #include "base/duration.h"
-#include "base/memory.h"
-#include "base/wrap.h"
-#include "tui/app/sheet.h"
+#include "tui/app/list.h"
 #include "tui/data/host_reader.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { HEADER = 2, DETAIL_ROWS = 5, DETAIL_LEAST = 14, X_LEVEL = 11, X_MESSAGE = 17 };
+#define HEX_DIGITS "0123456789abcdef"
+
+/* The texts of a row are made once, and not for each frame. */
+struct log_row {
+    struct member_log_line line; /* its texts belong to the source */
+    struct bytes id, whole;      /* the latter is the message with its details */
+};
 
 struct log_view {
-    struct view view;
+    struct list list;
     enum { LOG_UNAVAILABLE, LOG_AWAITED, LOG_THERE } state;
     size_t wanted;
     struct local_log source;
-    struct member_log shown; /* the lines that pass the filter; their texts belong to `source` */
-    struct selection rows;
-    int detail_rows;
-    bool is_paused; /* the user has scrolled up, so new lines are not shown */
     bool is_unfolded, only_warnings;
+
+    /* The rows, and the filter that they were chosen for. */
+    struct arena *arena;
+    struct log_row *rows;
+    size_t count;
+    const char *filter; /* NULL: they must be chosen anew */
 };
 
 static struct log_view *log_of(struct view *view)
@@ -28,23 +35,10 @@ static struct log_view *log_of(struct view *view)
     return (struct log_view *)view;
 }
 
-static bool passes(const struct member_log_line *line, const struct filter *filter)
+/* Whether the user has scrolled up, so that new lines are not shown. */
+static bool is_paused(const struct log_view *own)
 {
-    const struct bytes fields[] = {bytes_from_string(line->message), bytes_from_string(line->details)};
-    return filter_passes_fields(filter, fields, 2);
-}
-
-static void choose_lines(struct log_view *own)
-{
-    const struct member_log *log = &own->source.log;
-    free(own->shown.lines);
-    own->shown = (struct member_log){.lines = mem_alloc(log->count * sizeof(*log->lines))};
-    for (size_t i = 0; i < log->count; i++)
-        if ((!own->only_warnings || log->lines[i].level >= LOG_WARN) &&
-            passes(&log->lines[i], own->view.matcher))
-            own->shown.lines[own->shown.count++] = log->lines[i];
-    if (!own->is_unfolded) member_log_fold(&own->shown);
-    own->is_paused = false;
+    return own->filter != NULL && own->list.window.selected + 1 < own->list.window.count;
 }
 
 void view_log_await(struct view *view)
@@ -60,27 +54,15 @@ size_t view_log_wanted(const struct view *view)
 void view_log_take(struct view *view, struct local_log *log)
 {
     struct log_view *own = log_of(view);
-    if (own->is_paused) return;
+    if (is_paused(own)) return;
     member_log_deinit(&own->source.log);
     own->source = *log;
     log->log = (struct member_log){0};
     own->state = LOG_THERE;
-    choose_lines(own);
+    own->filter = NULL;
 }
 
-static void layout(struct view *view, const struct model *model, int width, int height)
-{
-    struct log_view *own = log_of(view);
-    (void)model;
-    (void)width;
-    view->tells_completeness = own->source.log.count == 0;
-    own->detail_rows = height >= DETAIL_LEAST ? DETAIL_ROWS : 0;
-    if (!own->is_paused) own->rows.selected = SIZE_MAX;
-    int rows = height - HEADER - own->detail_rows;
-    selection_fit(&own->rows, own->shown.count, rows > 0 ? (size_t)rows : 1);
-}
-
-/* ---- Drawing ---- */
+/* ---- Cells ---- */
 
 static enum model_severity severity_of(const struct member_log_line *line)
 {
@@ -96,184 +78,209 @@ static struct unit_text time_of(const struct model *model, int64_t wall)
     return text;
 }
 
-/* Writes the text with the names of members in place of their ids, and returns it. */
-static const char *with_names(const struct model *model, const char *text, struct buf *out)
+/* The member whose id begins the text, or NULL. Sets *size to the length of the hexadecimal number there. */
+static const struct model_member *member_at(const struct model *model, const char *text, size_t *size)
 {
     enum { ID_LEAST = 12, ID_MOST = 16 };
-    buf_clear(out);
-    while (*text != 0) {
-        size_t size = strspn(text, "0123456789abcdef");
-        bool is_id = size >= ID_LEAST && size <= ID_MOST;
-        const struct model_member *member =
-            is_id ? model_member_by_id(model, strtoull(text, NULL, 16)) : NULL;
-        if (size == 0) size = 1;
-        buf_append_bytes(out, member != NULL && member->name[0] != 0 ? bytes_from_string(member->name)
-                                                                     : bytes_of(text, size));
-        text += size;
-    }
-    return buf_string(out);
+    *size = strspn(text, HEX_DIGITS);
+    if (*size < ID_LEAST || *size > ID_MOST) return NULL;
+    const struct model_member *member = model_member_by_id(model, strtoull(text, NULL, 16));
+    return member != NULL && member->name[0] != 0 ? member : NULL;
 }
 
-static void draw_line(struct canvas *canvas, int y, const struct model *model,
-                      const struct member_log_line *line)
+/* Appends the text with the names of members in place of their ids. */
+static void write_with_names(const struct model *model, const char *text, struct buf *out)
 {
+    const char *unwritten = text;
+    for (size_t size; *(text += strcspn(text, HEX_DIGITS)) != 0; text += size) {
+        const struct model_member *member = member_at(model, text, &size);
+        if (member == NULL) continue;
+        buf_append(out, unwritten, (size_t)(text - unwritten));
+        buf_append_string(out, member->name);
+        unwritten = text + size;
+    }
+    buf_append_string(out, unwritten);
+}
+
+enum { TIME, LEVEL, REPEATS, MESSAGE, COLUMNS };
+
+static const struct column columns[COLUMNS] = {
+    [TIME] = {"TIME", COLUMN_NAME, .help = "when it was logged"},
+    [LEVEL] = {"LEVEL", COLUMN_NAME, .help = "how grave it is; warnings and errors are coloured"},
+    [REPEATS] = {"N", COLUMN_NUMBER,
+                 .help = "so many lines that differ only in their numbers are folded into this last one"},
+    [MESSAGE] = {"MESSAGE", COLUMN_TEXT, .help = "with its fields, and with members' names for their ids"},
+};
+
+static void cell(const struct list *list, const void *item, size_t column, struct cell *cell)
+{
+    const struct member_log_line *line = &((const struct log_row *)item)->line;
     enum style style = view_severity_style(severity_of(line));
-    canvas_text(canvas, 2, y, STYLE_DIM, time_of(model, line->wall).text);
-    canvas_text(canvas, X_LEVEL, y, line->level < LOG_WARN ? STYLE_DIM : style, log_level_name(line->level));
-    int x = X_MESSAGE;
-    if (line->count > 1) x += canvas_printf(canvas, x, y, STYLE_ACCENT, "%zux ", line->count);
-    struct buf text = {0};
-    x += canvas_text(canvas, x, y, style, with_names(model, line->message, &text));
-    canvas_text(canvas, x + 2, y, STYLE_DIM, with_names(model, line->details, &text));
-    buf_deinit(&text);
-}
-
-/* Draws wrapped text on the rows from y up to `end`, and returns the next free row. Excess text is cut off. */
-static int draw_wrapped(struct canvas *canvas, int y, int end, enum style style, const char *text)
-{
-    const struct wrap wrap = {.columns = canvas->width - 3};
-    for (; text[0] != 0 && y < end && canvas->width > 4; y++) {
-        struct bytes line = y + 1 == end ? bytes_from_string(text) : wrap_next(&text, wrap);
-        canvas_put(canvas, 2, y, canvas->width - 2, style, line);
+    if (column == TIME) {
+        cell_text(cell, STYLE_DIM, "%s", time_of(list->model, line->wall).text);
+        cell->number = (double)line->wall;
+    } else if (column == LEVEL) {
+        cell_text(cell, line->level < LOG_WARN ? STYLE_DIM : style, "%s", log_level_name(line->level));
+        cell->number = line->level;
+    } else if (column == MESSAGE) {
+        write_with_names(list->model, line->message, &cell->text);
+        if (line->details[0] != 0) buf_append_string(&cell->text, "  ");
+        write_with_names(list->model, line->details, &cell->text);
+        cell->style = style;
+    } else if (line->count > 1) {
+        cell_text(cell, STYLE_ACCENT, "%zux", line->count);
+        cell->number = (double)line->count;
     }
-    return y;
 }
 
-static void draw_detail(const struct log_view *own, const struct model *model, struct canvas *canvas)
+/* ---- Rows ---- */
+
+static struct log_row row_of(const struct member_log_line *line, size_t number, struct arena *arena)
 {
-    const struct member_log_line *line = &own->shown.lines[own->rows.selected];
-    int y = HEADER + (int)own->rows.height, end = y + own->detail_rows;
-    view_draw_rule(canvas, y);
-    int x = 1 + canvas_printf(canvas, 1, y, STYLE_DIM, " %s ", own->source.log.source);
-    if (line->count > 1)
-        canvas_printf(canvas, x, y, STYLE_ACCENT, " the last of %zu since %s ", line->count,
-                      time_of(model, line->first_wall).text);
-    y = draw_wrapped(canvas, y + 1, end, view_severity_style(severity_of(line)), line->message);
-    draw_wrapped(canvas, y, end, STYLE_NORMAL, line->details);
+    return (struct log_row){*line,
+                            bytes_from_string(arena_printf(arena, "%" PRId64 ".%zu", line->wall, number)),
+                            bytes_from_string(arena_printf(arena, "%s  %s", line->message, line->details))};
 }
 
-static struct completeness completeness(const struct view *view, const struct model *model)
+static void collect_lines(struct log_view *own, const struct filter *filter, struct member_log *shown)
 {
-    const struct log_view *own = (const struct log_view *)view;
+    const struct member_log *log = &own->source.log;
+    for (size_t i = 0; i < log->count; i++) {
+        if (own->only_warnings && log->lines[i].level < LOG_WARN) continue;
+        if (filter != NULL) {
+            const struct log_row row = row_of(&log->lines[i], i, own->list.arena);
+            if (!list_passes(&own->list, &(struct row){.item = &row, .more = row.whole}, filter)) continue;
+        }
+        shown->lines[shown->count++] = log->lines[i];
+    }
+}
+
+/* Lines are filtered before they are folded, so that a fold hides no match. If no single line passes, the filter may
+ * still name the size of a fold. */
+static void choose_rows(struct log_view *own)
+{
+    arena_free(own->arena);
+    own->arena = arena_new();
+    own->filter = arena_strdup(own->arena, own->list.view.filter);
+
+    struct member_log shown = {.lines =
+                                   arena_alloc(own->arena, own->source.log.count * sizeof(*shown.lines))};
+    collect_lines(own, own->list.view.matcher, &shown);
+    if (shown.count == 0) collect_lines(own, NULL, &shown);
+    if (!own->is_unfolded) member_log_fold(&shown);
+
+    own->count = shown.count;
+    own->rows = arena_alloc(own->arena, shown.count * sizeof(*own->rows));
+    for (size_t i = 0; i < shown.count; i++) own->rows[i] = row_of(&shown.lines[i], i, own->arena);
+}
+
+static struct completeness completeness(const struct log_view *own, const struct model *model)
+{
     const struct member_log *log = &own->source.log;
     if (own->state == LOG_UNAVAILABLE) return completeness_stopped(NULL, "a recording has no logs");
     if (own->state == LOG_AWAITED) return completeness_reading(0, "the log");
     if (own->source.members == 0)
-        return completeness_stopped(NULL, "no member of this cluster was found on this host; run etcdtop on "
-                                          "a member's host to see its log");
-    if (log->count == 0)
-        return completeness_stopped(NULL, "%s", log->problem != NULL ? log->problem : "no line was read");
+        return completeness_stopped(NULL, "no member of this cluster was found on this host");
+    if (log->count == 0) return completeness_stopped(NULL, "no line was read");
     if (log->lines[0].wall == 0) return completeness_within("the last %zu lines", log->count);
     return completeness_within("the last %zu lines, since %s", log->count,
                                time_of(model, log->lines[0].wall).text);
 }
 
-static void draw(const struct view *view, const struct model *model, struct canvas *canvas)
+static struct completeness fill(struct list *list, const struct model *model)
 {
-    const struct log_view *own = (const struct log_view *)view;
-    int x = 3 + canvas_text(canvas, 1, 0, STYLE_TITLE, "log");
-    x += canvas_text(canvas, x, 0, STYLE_ACCENT, own->source.name) + 2;
-    if (view->filter[0] != 0) x += canvas_printf(canvas, x, 0, STYLE_WARNING, "/%s", view->filter) + 2;
-    if (own->only_warnings) x += canvas_text(canvas, x, 0, STYLE_WARNING, "warnings") + 2;
-    if (own->is_paused) canvas_text(canvas, x, 0, STYLE_WARNING, "paused: End follows");
-    if (own->shown.count == 0) {
-        struct completeness lines = completeness(view, model);
-        struct buf text = {0};
-        completeness_write_empty(&lines, "no line matches the filter", &text);
-        draw_wrapped(canvas, HEADER, canvas->height - 1, STYLE_DIM, buf_string(&text));
-        buf_deinit(&text);
-        return;
+    struct log_view *own = log_of(&list->view);
+    const struct local_log *source = &own->source;
+    if (own->filter != NULL && strcmp(own->filter, list->view.filter) != 0) own->filter = NULL;
+    list->selects_last = !is_paused(own);
+    if (own->filter == NULL) choose_rows(own);
+    for (const struct log_row *row = own->rows; row < own->rows + own->count; row++)
+        list_add(list, (struct row){row->id, row, row->whole, .more = row->whole});
+
+    if (source->name[0] != 0) list->title = arena_printf(list->arena, "log of %s", source->name);
+    if (source->log.count > 0)
+        list_remark(list, "%s%s", own->only_warnings ? "only warnings, " : "",
+                    list->selects_last ? "following" : "paused: End follows");
+    if (own->state == LOG_THERE && source->members == 0)
+        list_note(list, STYLE_DIM, "Run etcdtop on a member's host to see its log.");
+    if (source->log.count == 0 && source->log.problem != NULL)
+        list_note(list, STYLE_WARNING, "%s", source->log.problem);
+    return completeness(own, model);
+}
+
+static void describe_members(const struct model *model, const char *text, struct pane *pane)
+{
+    uint64_t last = 0;
+    for (size_t size; *(text += strcspn(text, HEX_DIGITS)) != 0; text += size) {
+        const struct model_member *member = member_at(model, text, &size);
+        if (member == NULL || member->serial == last) continue;
+        pane_link(pane, "member", place_of_member(member->serial, pane->arena), "%s", member->name);
+        last = member->serial;
     }
-    for (size_t i = 0; i < own->rows.height && own->rows.top + i < own->shown.count; i++) {
-        int y = HEADER + (int)i;
-        draw_line(canvas, y, model, &own->shown.lines[own->rows.top + i]);
-        if (own->rows.top + i == own->rows.selected) view_draw_cursor(canvas, 0, y, canvas->width - 1);
-    }
-    if (own->detail_rows > 0) draw_detail(own, model, canvas);
 }
 
-/* ---- Key bindings ---- */
-
-static void move_by(struct view *view, long rows)
+static void describe(const struct list *list, const void *item, struct pane *pane)
 {
-    struct log_view *own = log_of(view);
-    selection_move(&own->rows, rows);
-    own->is_paused = own->rows.selected + 1 < own->rows.count;
+    const struct log_row *row = item;
+    const struct member_log_line *line = &row->line;
+    pane_title(pane, "%s", ((const struct log_view *)list)->source.log.source);
+    if (line->count > 1)
+        pane_remark(pane, "the last of %zu since %s", line->count,
+                    time_of(list->model, line->first_wall).text);
+    pane_say(pane, NULL, view_severity_style(severity_of(line)), "%s", line->message);
+    pane_say(pane, NULL, STYLE_NORMAL, "%s", line->details);
+    describe_members(list->model, arena_string(pane->arena, row->whole), pane);
 }
 
-static long page_size(const struct view *view)
-{
-    return (long)((const struct log_view *)view)->rows.height;
-}
+static const struct list_type log_list = {
+    .none = "there are no warnings or errors; I shows all lines",
+    LIST_COLUMNS(columns),
+    .fill = fill,
+    .cell = cell,
+    .describe = describe,
+};
 
-static void click(struct view *view, struct app *app, int x, int y)
-{
-    const struct selection *rows = &log_of(view)->rows;
-    (void)app;
-    (void)x;
-    if (y >= HEADER && y < HEADER + (int)rows->height)
-        move_by(view, (long)rows->top + y - HEADER - (long)rows->selected);
-}
-
-static void filter(struct view *view, const char *text)
-{
-    view_set_filter(view, text);
-    choose_lines(log_of(view));
-}
-
-static bool find(struct view *view, const struct model *model, const char *text, bool forward)
-{
-    struct log_view *own = log_of(view);
-    size_t count = own->shown.count;
-    (void)model;
-    struct filter *sought = filter_new(text);
-    bool is_found = false;
-    for (size_t step = 1; step <= count && !is_found; step++) {
-        size_t at = (own->rows.selected + (forward ? step : count - step)) % count;
-        is_found = passes(&own->shown.lines[at], sought);
-        if (is_found) move_by(view, (long)at - (long)own->rows.selected);
-    }
-    filter_free(sought);
-    return is_found;
-}
+/* ---- Keys ---- */
 
 static void run_warnings(struct view *view, struct app *app)
 {
     (void)app;
     log_of(view)->only_warnings = !log_of(view)->only_warnings;
-    choose_lines(log_of(view));
+    log_of(view)->filter = NULL;
+}
+
+static const char *warnings_label(const struct view *view)
+{
+    return ((const struct log_view *)view)->only_warnings ? "all" : "warnings";
 }
 
 static void run_fold(struct view *view, struct app *app)
 {
     (void)app;
     log_of(view)->is_unfolded = !log_of(view)->is_unfolded;
-    choose_lines(log_of(view));
+    log_of(view)->filter = NULL;
+}
+
+static const char *fold_label(const struct view *view)
+{
+    return ((const struct log_view *)view)->is_unfolded ? "fold" : "unfold";
+}
+
+static const char *why_no_lines(const struct view *view)
+{
+    return ((const struct log_view *)view)->source.log.count == 0 ? "the log has no lines" : NULL;
 }
 
 static void run_next(struct view *view, struct app *app)
 {
     (void)app;
     log_of(view)->wanted++;
-    log_of(view)->is_paused = false;
+    log_of(view)->filter = NULL;
 }
 
-static void run_copy(struct view *view, struct app *app)
+static const char *why_no_next(const struct view *view)
 {
-    const struct log_view *own = log_of(view);
-    if (own->shown.count == 0) return;
-    const struct member_log_line *line = &own->shown.lines[own->rows.selected];
-    app_copy(app, bytes_from_string(app_format(app, "%s  %s", line->message, line->details)), "the line");
-}
-
-static const char *hint(const struct view *view, const struct model *model, const struct binding *binding)
-{
-    const struct log_view *own = (const struct log_view *)view;
-    (void)model;
-    if (binding->run == run_next) return own->source.members > 1 ? "next member" : NULL;
-    if (own->source.log.count == 0) return NULL;
-    if (binding->run == run_warnings && own->only_warnings) return "all";
-    return binding->run == run_fold && !own->is_unfolded ? "unfold" : binding->label;
+    return ((const struct log_view *)view)->source.members > 1 ? NULL : "no other member is on this host";
 }
 
 static const struct binding bindings[] = {
@@ -282,17 +289,23 @@ static const struct binding bindings[] = {
      "warnings",
      "toggle between all lines and only warnings and errors",
      BINDING_BOTTOM,
-     .run = run_warnings},
-    {{'F'}, "F", "fold", "toggle folding of repeated lines", BINDING_BOTTOM, .run = run_fold},
-    {{INPUT_TAB}, "Tab", "next", "the log of the next member on this host", BINDING_BOTTOM, .run = run_next},
-    LIST_COPY("copy the selected line", run_copy),
-    SHEET_BINDINGS,
+     run_warnings,
+     why_no_lines,
+     warnings_label},
+    {{'F'}, "F", "fold", "fold or unfold repeated lines", BINDING_BOTTOM, run_fold, why_no_lines, fold_label},
+    {{INPUT_TAB},
+     "Tab",
+     "next member",
+     "the log of the next member on this host",
+     BINDING_BOTTOM,
+     run_next,
+     .why_not = why_no_next},
 };
 
 static void deinit(struct view *view)
 {
     member_log_deinit(&log_of(view)->source.log);
-    free(log_of(view)->shown.lines);
+    arena_free(log_of(view)->arena);
 }
 
 const struct view_type view_log = {
@@ -303,16 +316,6 @@ const struct view_type view_log = {
     .help = "the log or journal of the member on this host",
     .size = sizeof(struct log_view),
     VIEW_BINDINGS(bindings),
+    LIST(log_list),
     .deinit = deinit,
-    .completeness = completeness,
-    .layout = layout,
-    .draw = draw,
-    .click = click,
-    .hint = hint,
-    .move = move_by,
-    .page = page_size,
-    .wheel_rows = 3,
-    .filter = filter,
-    .filter_text = view_filter_text,
-    .find = find,
 };

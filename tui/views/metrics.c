@@ -4,13 +4,11 @@
 #include "base/memory.h"
 #include "tools/triage/collect/metrics_text.h"
 #include "tools/triage/units.h"
-#include "tui/app/sheet.h"
+#include "tui/app/list.h"
 #include "tui/data/fetch_status.h"
-#include "tui/screen/chart.h"
 #include "tui/views/panels.h"
 
 #include <math.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 struct sample {
@@ -20,15 +18,13 @@ struct sample {
 };
 
 struct metrics {
-    struct sheet sheet;
+    struct list list;
     uint64_t serial; /* serial of the member; 0: the first one */
     struct sample *samples;
     size_t count;
-    size_t *rows, row_count; /* the samples that pass the filter, in order; set by `layout` */
     struct model_fetch fetch;
     bool wanted;
     uint64_t generation; /* of the model, when the histories were last extended */
-    struct panel pane;
     uint64_t next_id;
     uint64_t outdated_id; /* answers up to this one are older than what is shown, or of another member */
 };
@@ -51,7 +47,7 @@ static void forget(struct metrics *metrics)
 {
     drop(metrics->samples, metrics->count);
     metrics->samples = NULL;
-    metrics->count = metrics->row_count = 0;
+    metrics->count = 0;
     metrics->fetch = (struct model_fetch){0};
     metrics->outdated_id = metrics->next_id;
     metrics->wanted = true;
@@ -97,7 +93,7 @@ static void answer(struct view *view, const struct key_answer *answer)
     fetch_status_record(&metrics->fetch, answer);
     if (answer->error != NULL) return;
     metrics->samples = NULL;
-    metrics->count = metrics->row_count = 0;
+    metrics->count = 0;
     struct bytes text = answer->page;
     struct metrics_line line;
     size_t at = 0;
@@ -142,112 +138,92 @@ static void tick(struct view *view, struct app *app)
     metrics->wanted = true;
 }
 
-/* ---- the page that is shown ---- */
+/* ---- the list ---- */
 
-/* On a wide terminal, values stay near their names. */
-static const struct table_column columns[] = {{"METRIC", 10, 100, TABLE_LEFT, 0},
-                                              {"VALUE", 12, 0, TABLE_RIGHT, 0},
-                                              {"CHANGE", 11, 0, TABLE_RIGHT, 0}};
+enum { METRIC, VALUE, CHANGE };
 
-enum { COLUMNS = sizeof(columns) / sizeof(columns[0]), CHART_FROM = 150 /* columns */ };
-
-static struct sheet_value sample_value(const void *context, size_t item, size_t column)
-{
-    const struct sample *sample = &((const struct metrics *)context)->samples[item];
-    struct sheet_value value = {.number = column == 1   ? sample->value
-                                          : column == 2 ? fabs(sample->rate)
-                                                        : NAN};
-    if (column == 0) snprintf(value.text, sizeof(value.text), "%s", sample->name);
-    return value;
-}
-
-static void write_sample(struct page *page, const struct table_layout *layout, const struct sample *sample)
-{
-    int y = page_row(page, NULL);
-    if (y < 0) return;
-    char text[32];
-    canvas_middle(page->canvas, layout->shown[0].x, y, layout->shown[0].width, STYLE_NORMAL,
-                  bytes_from_string(sample->name));
-    snprintf(text, sizeof(text), fabs(sample->value) >= 1e5 && fabs(sample->value) < 1e12 ? "%.0f" : "%.6g",
-             sample->value);
-    table_put(&(struct table_row){page->canvas, layout, y, .is_live = true}, 1, STYLE_NORMAL, text);
-    if (isnan(sample->rate) || sample->rate == 0) return;
-    snprintf(text, sizeof(text), "%+.3g/s", sample->rate);
-    table_put(&(struct table_row){page->canvas, layout, .y = y}, 2, STYLE_DIM, text);
-}
+static const struct column columns[] = {
+    [METRIC] = {"METRIC", COLUMN_NAME, .help = "its name and labels; the buckets of histograms are left out"},
+    [VALUE] = {"VALUE", COLUMN_NUMBER, .help = "its latest value"},
+    [CHANGE] = {"CHANGE", COLUMN_NUMBER, .help = "per second, since the refresh before; empty: none"},
+};
 
 /* Turns to the first member at the start, and when the shown one has left. */
-static void metrics_layout(struct view *view, const struct model *model, int width, int height)
+static struct completeness fill(struct list *list, const struct model *model)
 {
-    struct metrics *metrics = metrics_of(view);
+    struct metrics *metrics = metrics_of(&list->view);
     if (model_member_by_serial(model, metrics->serial) == NULL && model->member_count > 0) {
         forget(metrics);
         metrics->serial = model->members[0]->serial;
     }
-
-    metrics->rows = mem_realloc(metrics->rows, (metrics->count + 1) * sizeof(*metrics->rows));
-    metrics->row_count = 0;
-    sheet_order(&metrics->sheet, metrics->rows, metrics->count, sample_value, metrics);
     for (size_t i = 0; i < metrics->count; i++)
-        if (sheet_passes(&metrics->sheet, metrics->samples[metrics->rows[i]].name))
-            metrics->rows[metrics->row_count++] = metrics->rows[i];
+        list_add(list,
+                 (struct row){bytes_from_string(metrics->samples[i].name), .item = &metrics->samples[i]});
 
-    if (width >= CHART_FROM) {
-        metrics->pane = panel_layout_sheet(view, model, width, height);
-        return;
-    }
-    /* Names are long, so here the charts get only the rows that a filter leaves free. */
-    sheet_layout(view, model, width, height);
-    int y = SHEET_HEADER + (int)metrics->sheet.lines + 1;
-    metrics->pane = (struct panel){0, y, width, height - y >= CHART_HEIGHT_LEAST ? height - y : 0};
-}
-
-static struct completeness completeness(const struct view *view, const struct model *model)
-{
-    const struct metrics *metrics = (const struct metrics *)view;
     const struct model_member *member = model_member_by_serial(model, metrics->serial);
+    if (member != NULL)
+        list->title = arena_printf(list->arena, "metrics of %s", model_member_label(member).text);
     if (member != NULL && member->endpoint[0] == 0)
         return completeness_stopped(NULL, "this member has no address yet");
     return fetch_status_of(model, &metrics->fetch, "the metrics");
 }
 
-static void write_page(const struct sheet *sheet, struct page *page, const struct model *model)
+static void cell(const struct list *list, const void *item, size_t column, struct cell *cell)
 {
-    const struct metrics *metrics = (const struct metrics *)sheet;
-    struct table_layout layout;
-    page_own_table(page, sheet, &layout);
-    for (size_t i = 0; i < metrics->row_count; i++)
-        write_sample(page, &layout, &metrics->samples[metrics->rows[i]]);
-    if (page->row_count == 0)
-        page_empty(page, sheet, completeness(&sheet->view, model), "the page has no metrics");
+    const struct sample *sample = item;
+    (void)list;
+    if (column == METRIC) {
+        buf_append_string(&cell->text, sample->name);
+    } else if (column == VALUE) {
+        bool is_whole = fabs(sample->value) >= 1e5 && fabs(sample->value) < 1e12;
+        cell_text(cell, STYLE_NORMAL, is_whole ? "%.0f" : "%.6g", sample->value);
+        cell->number = sample->value;
+    } else if (!isnan(sample->rate) && sample->rate != 0) {
+        cell_text(cell, STYLE_DIM, "%+.3g/s", sample->rate);
+        cell->number = fabs(sample->rate);
+    }
 }
 
-static void draw(const struct view *view, const struct model *model, struct canvas *canvas)
+static void describe(const struct list *list, const void *item, struct pane *pane)
+{
+    const struct sample *sample = item;
+    uint64_t serial = ((const struct metrics *)list)->serial;
+    const struct model_member *member = model_member_by_serial(list->model, serial);
+    int name_size = (int)strcspn(sample->name, "{");
+    pane_title(pane, "%.*s", name_size, sample->name);
+    pane_say(pane, "labels", STYLE_NORMAL, "%s", sample->name + name_size);
+    if (member != NULL)
+        pane_link(pane, "member", place_of_member(serial, pane->arena), "%s",
+                  model_member_label(member).text);
+}
+
+static void draw_charts(const struct list *list, struct canvas *canvas, struct panel area)
 {
     static const enum panel_chart charts[] = {CHART_CPU, CHART_MEMORY, CHARTS};
     static const struct ring empty;
-    const struct metrics *metrics = (const struct metrics *)view;
-    struct panel rest = metrics->pane;
-    sheet_draw(view, model, canvas);
-    if (rest.height <= 0 || metrics->sheet.selected >= metrics->row_count) return;
-    const struct sample *sample = &metrics->samples[metrics->rows[metrics->sheet.selected]];
+    const struct sample *sample = list_item(&list->view);
+    if (sample == NULL) return;
+
     char *title = mem_printf("%s%s", sample->name, is_counter(sample) ? " per second" : "");
-    panel_draw_history(canvas, panel_take_rows(&rest, rest.height < 24 ? rest.height : rest.height / 2),
-                       model, title, sample->history == NULL ? &empty : sample->history,
+    panel_draw_history(canvas, panel_take_rows(&area, area.height < 24 ? area.height : area.height / 2),
+                       list->model, title, sample->history == NULL ? &empty : sample->history,
                        strstr(title, "_bytes") != NULL         ? units_bytes
                        : strstr(title, "_seconds_sum") != NULL ? units_seconds
                                                                : units_count);
     free(title);
-    panel_draw_charts(canvas, rest, model, charts, metrics->serial);
+    panel_draw_charts(canvas, area, list->model, charts, ((const struct metrics *)list)->serial);
 }
 
-static void headline(const struct sheet *sheet, const struct model *model, struct buf *out)
-{
-    const struct metrics *metrics = (const struct metrics *)sheet;
-    const struct model_member *member = model_member_by_serial(model, metrics->serial);
-    if (member != NULL) buf_printf(out, "of %s", model_member_label(member).text);
-    if (member != NULL && metrics->count > 0) buf_printf(out, ", %zu values", metrics->count);
-}
+static const struct list_type metrics_list = {
+    .none = "the page has no metrics",
+    LIST_COLUMNS(columns),
+    .fill = fill,
+    .cell = cell,
+    .describe = describe,
+    .draw_figure = draw_charts,
+};
+
+/* ---- keys ---- */
 
 static void run_next_member(struct view *view, struct app *app)
 {
@@ -261,17 +237,24 @@ static void run_next_member(struct view *view, struct app *app)
     forget(metrics);
 }
 
+static const char *why_no_next_member(const struct view *view)
+{
+    return app_model(view->app)->member_count > 1 ? NULL : "there is no other member";
+}
+
 static const struct binding bindings[] = {
-    {{INPUT_TAB}, "Tab", "next", "the next member", BINDING_BOTTOM, .run = run_next_member},
-    {{'s'}, "s", "sort", "sort by the next column", 0, .run = sheet_sort_next},
-    {{'S'}, "S", "reverse", "reverse the sort order", 0, .run = sheet_sort_reverse},
-    SHEET_BINDINGS,
+    {{INPUT_TAB},
+     "Tab",
+     "next member",
+     "the metrics of the next member",
+     BINDING_BOTTOM,
+     run_next_member,
+     .why_not = why_no_next_member},
 };
 
 static void deinit(struct view *view)
 {
     drop(metrics_of(view)->samples, metrics_of(view)->count);
-    free(metrics_of(view)->rows);
 }
 
 const struct view_type view_metrics = {
@@ -281,16 +264,9 @@ const struct view_type view_metrics = {
     .help = "every metric of a member",
     .size = sizeof(struct metrics),
     VIEW_BINDINGS(bindings),
-    SHEET_FUNCTIONS,
-    SHEET_COLUMNS(columns),
-    VIEW_FILTER,
+    LIST(metrics_list),
     .deinit = deinit,
     .tick = tick,
-    .completeness = completeness,
-    .layout = metrics_layout,
-    .draw = draw,
-    .write = write_page,
-    .headline = headline,
     .next_request = next_request,
     .answer = answer,
 };

@@ -1,0 +1,105 @@
+"""etcdtop's lists of users and roles: who may do what, and every change to that."""
+import pytest
+from harness import users
+from harness.programs import ETCD34, ETCD35, OURS
+from harness.terminal import DOWN, ENTER, TAB, like
+
+
+@pytest.fixture(params=[OURS, ETCD34, ETCD35])
+def fresh(request, sandbox):
+    return sandbox.member("--bcrypt-cost=4", release=request.param).start()
+
+
+@pytest.fixture
+def guarded(sandbox):
+    """A member at which alice may write /app/ and read /config/, and bob has no role."""
+    member = sandbox.member("--bcrypt-cost=4").start()
+    member.client.fill([(b"/app/color", b"blue"), (b"/config/limits", b"1")])
+    member.root = users.enable(member, "pw")
+    member.root.add_role("app", (users.READWRITE, b"/app/", b"/app0"))
+    member.root.add_role("viewer", (users.READ, b"/config/", b"/config0"))
+    member.root.add_user("alice", "pw", "app", "viewer")
+    member.root.add_user("bob", "pw")
+    return member
+
+
+def answer(top, prompt, text):
+    """Keys are an answer once the prompt is in the bottom line."""
+    top.wait(like(prompt + r".*\Z"))
+    return top.send(text, ENTER)
+
+
+def test_references_lead_from_a_user_to_its_role_and_keys(etcdtop, guarded):
+    top = etcdtop("--user=root:pw", on=guarded.address)
+    top.send("u").wait(like("▸alice +app, viewer +/app/, /config/ +/app/"), like("root +root +everything +everything"))
+    top.send(ENTER).wait(like("▸app +alice +/app/ +/app/"), "role app")
+    top.send(TAB, DOWN, ENTER).wait("╭ user alice")
+    top.send("q").wait("╭ role app")
+    top.send(TAB, ENTER).wait("color", absent=["limits", "/config/"])
+
+
+def test_the_answer_names_the_grant_and_its_command_allows_what_is_missing(etcdtop, guarded):
+    top = etcdtop("--user=root:pw", on=guarded.address)
+    top.send("u").wait("user alice")
+    top.send("c", "/config/limits", ENTER).wait(
+        like("alice +app, viewer +yes +no"), like("bob +no roles +no +no"), 'the role viewer may only read prefix "/config/"',
+        "role grant-permission app write /config/limits")
+    top.send(ENTER, ENTER).wait(like("alice +app, viewer +yes +yes"), 'the role app may write "/config/limits"')
+    guarded.ctl("--user=alice:pw", "put", "/config/limits", "2")
+
+    top.send("c", "/config/", ENTER).wait(like("alice +app, viewer +yes +partly"))
+    top.send(DOWN).wait("role add bob &&")
+    top.send(ENTER, ENTER).wait(like("bob +bob +no +yes"))
+    guarded.ctl("--user=bob:pw", "put", "/config/new", "3")
+
+
+def test_a_limited_user_learns_what_to_ask_root_for(etcdtop, guarded):
+    top = etcdtop("--user=alice:pw", on=guarded.address)
+    top.wait("leader")
+    top.send("u").wait("user alice")
+    top.send("c", "/other", ENTER).wait(like("root can run +role grant-permission app write /other"), absent="bob")
+
+
+def test_every_shape_of_permission_is_granted_and_revoked(etcdtop, fresh):
+    fresh.ctl("role", "add", "r")
+    top = etcdtop(on=fresh.address)
+    top.send(":roles", ENTER).wait("role r")
+    for words, answers, shown in (("grant permission prefix", ["a b", "write"], '"a b"'),
+                                  ("grant permission prefix", ["c/", "read"], 'prefix "c/"'),
+                                  ("grant range", ["d", "f", "readwrite"], '"d" up to "f"'),
+                                  ("grant from-key", ["x", "read"], 'from "x"')):
+        top.send(f":{words}", ENTER, *(text + ENTER for text in answers)).wait(like(f"{answers[-1]} +→ {shown}"))
+    assert "[d, f)" in fresh.ctl("role", "get", "r").stdout
+
+    top.send(TAB, DOWN, DOWN, "-", ENTER, ENTER).wait('from "x"', absent='"d" up to "f"')
+    top.send("-", ENTER).wait('prefix "c/"', absent='from "x"')
+    top.send("-", ENTER).wait('"a b"', absent='prefix "c/"')
+    top.send("-", ENTER).wait(like("r +nobody +nothing +nothing"))
+
+
+def test_a_user_without_a_password_gets_and_loses_a_role(etcdtop, member):
+    member.ctl("role", "add", "r")
+    top = etcdtop(on=member.address)
+    top.wait("HEALTHY")
+    top.send(":add user without password", ENTER, "web", ENTER).wait(like("▸web +no roles"))
+    top.send(ENTER, "8").wait("role r")
+    top.send("U", "web", ENTER).wait(like("▸r +web"))
+    top.send("u").wait(like("▸web +r "))
+    top.send("-", ENTER).wait(like("▸web +no roles"))
+
+
+def test_enabling_authentication_creates_root_and_logs_in(etcdtop, fresh):
+    top = etcdtop(on=fresh.address)
+    top.wait("HEALTHY")
+    top.send(":enable auth", ENTER).wait("Create root now?")
+    top.send("y")
+    answer(top, "Password of root:", "made-up")
+    answer(top, "again for confirmation:", "made-up").wait("Enable authentication?")
+    top.send("y")
+    answer(top, "Password:", "made-up").wait(like("^ root"), like("root +root +everything"))
+    top.send(":put k v", ENTER).wait("Z undoes it")
+    assert fresh.ctl("get", "k", status=None).returncode != 0
+
+    top.send("E").wait("without a password?")
+    top.send("y").wait("Authentication Disabled")
+    assert "v" in fresh.ctl("get", "k").stdout
