@@ -1,5 +1,8 @@
 #include "shell/base/shell.h"
+#include "client/access_query.h"
+#include "shell/base/denial.h"
 
+#include "api/message.h"
 #include "base/duration.h"
 #include "base/escape.h"
 #include "base/iso_time.h"
@@ -181,6 +184,7 @@ static void close_client(struct shell *shell)
     else if (shell->client != NULL)
         blocking_clear_interrupt(shell->client);
     shell->client = NULL;
+    shell->denied = NULL;
     shell->client_is_own = false;
     source_close(shell->source);
     shell->source = NULL;
@@ -316,6 +320,20 @@ void shell_explain_refusal(struct shell *shell, const char *text)
         shell_hint(shell, "`user add root` creates it");
 }
 
+void shell_explain_denial(struct shell *shell)
+{
+    const ProtobufCMessage *request = shell->denied;
+    shell->denied = NULL;
+    if (request == NULL) return;
+
+    struct denial denial = denial_of(access_query_wait_for_writes(shell->client), request, shell->arena);
+    if (denial.remedy != NULL && shell->streams.manner == SHELL_CONVERSING)
+        shell_hint(shell,
+                   arena_printf(shell->arena, "%s; root can allow it: %s", denial.reason, denial.remedy));
+    else if (denial.reason != NULL)
+        shell_hint(shell, denial.reason);
+}
+
 int shell_fail(struct shell *shell, int code, const char *format, ...)
 {
     struct buf text = {0}, line = {0};
@@ -332,6 +350,7 @@ int shell_fail(struct shell *shell, int code, const char *format, ...)
     write_sink(shell->streams.failure.write != NULL ? &shell->streams.failure : &shell->streams.err,
                buf_bytes(&line));
     shell_explain_refusal(shell, buf_string(&text));
+    if (shell->streams.manner == SHELL_CONVERSING) shell_explain_denial(shell);
     buf_deinit(&text);
     buf_deinit(&line);
     return code;
@@ -447,6 +466,11 @@ struct client_error *shell_call(struct shell *shell, enum client_rpc rpc, const 
     struct client_error *error = call(shell, rpc, request, patience, endpoint, &message);
     if (response != NULL) memcpy(response, &message, sizeof(void *));
     note_timeout(shell, error);
+
+    bool is_about_keys =
+        rpc == CLIENT_RANGE || rpc == CLIENT_PUT || rpc == CLIENT_DELETE_RANGE || rpc == CLIENT_TXN;
+    bool is_denied = is_about_keys && client_error_is(error, API_ERROR_PERMISSION_DENIED);
+    shell->denied = is_denied ? message_copy(request, shell->arena) : NULL;
     return error;
 }
 

@@ -163,6 +163,7 @@ struct shell {
     int64_t command_timeout;
     const struct flag_value *own_endpoints; /* if the command's line has --endpoints; else NULL */
     bool has_timed_out;                     /* a call of this command got no answer, or found no leader */
+    const ProtobufCMessage *denied;         /* its last call, if the user lacks a permission for that */
     bool comparisons_failed;                /* the command was a transaction that took its second branch */
     struct endpoint_hashes hashes;          /* the result of the last `endpoint hashkv` */
 
@@ -259,6 +260,9 @@ int shell_fail_error(struct shell *shell, int code, struct error *error);
 int shell_status_of(struct shell *shell, int code, struct error *error);
 /* Says what to do about the server's error in the text, if that is known. shell_fail does it by itself. */
 void shell_explain_refusal(struct shell *shell, const char *text);
+/* If the command's last call was denied, says once for which keys. A user who is present also learns the grant that
+ * is missing, and shell_fail does it for them by itself. */
+void shell_explain_denial(struct shell *shell);
 /* After has_timed_out: says so if the member has no leader. */
 void shell_explain_timeout(struct shell *shell, struct blocking_client *client);
 /* Checks a parsed line against its command's row, and runs it. Both etcdctl and etcdutl start every command here. */

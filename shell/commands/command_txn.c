@@ -4,7 +4,6 @@
 #include "base/arena_text.h"
 #include "base/array.h"
 #include "base/escape.h"
-#include "client/access_query.h"
 #include "shell/commands/commands.h"
 #include "shell/commands/txn_caution.h"
 #include "shell/commands/txn_grammar.h"
@@ -185,20 +184,6 @@ static void explain_result(struct shell *shell, const Etcdserverpb__TxnRequest *
                                    &(struct failure){shell, request->compare}));
 }
 
-/* The server does not say which line the user may not run. */
-static void explain_denial(struct shell *shell, const Etcdserverpb__TxnRequest *request)
-{
-    const struct access *access = access_query_wait_for_writes(shell->client);
-    const char *denial = NULL;
-    for (size_t i = 0; i < request->n_compare && denial == NULL; i++)
-        denial = txn_caution_denial(access, request->compare[i], NULL, shell->arena);
-    for (size_t i = 0; i < request->n_success && denial == NULL; i++)
-        denial = txn_caution_denial(access, NULL, request->success[i], shell->arena);
-    for (size_t i = 0; i < request->n_failure && denial == NULL; i++)
-        denial = txn_caution_denial(access, NULL, request->failure[i], shell->arena);
-    if (denial != NULL) shell_hint(shell, denial);
-}
-
 /* A one-shot command neither asks nor remembers. */
 static void tell_way_back(struct shell *shell, const Etcdserverpb__TxnRequest *request,
                           const Etcdserverpb__TxnResponse *response)
@@ -250,9 +235,8 @@ static int run_txn(struct shell *shell, const struct invocation *line)
     ProtobufCMessage *response;
     struct client_error *error = shell_call(shell, CLIENT_TXN, &request.base, SHELL_PATIENT, NULL, &response);
     if (error != NULL) {
-        bool is_denied = client_error_is(error, API_ERROR_PERMISSION_DENIED);
         status = shell_fail_call(shell, SHELL_FAILED, error);
-        if (is_denied && (edits || !is_one_shot)) explain_denial(shell, &request);
+        if (edits || !is_one_shot) shell_explain_denial(shell);
         return status;
     }
     shell->comparisons_failed = !((const Etcdserverpb__TxnResponse *)response)->succeeded;

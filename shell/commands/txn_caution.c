@@ -1,7 +1,7 @@
 #include "shell/commands/txn_caution.h"
 
 #include "api/message.h"
-#include "base/escape.h"
+#include "shell/base/denial.h"
 
 #include <ctype.h>
 #include <errno.h>
@@ -28,24 +28,7 @@ struct access_range txn_caution_keys(const Etcdserverpb__Compare *compare,
 const char *txn_caution_denial(const struct access *access, const Etcdserverpb__Compare *compare,
                                const Etcdserverpb__RequestOp *operation, struct arena *arena)
 {
-    if (access == NULL) return NULL;
-    if (access_needs_login(access)) return access_text(access, arena);
-    struct access_range keys = txn_caution_keys(compare, operation);
-    bool writes =
-        compare == NULL && operation->request_case != ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE;
-    bool reads = !writes || (operation->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT
-                                 ? operation->request_put->prev_kv
-                                 : operation->request_delete_range->prev_kv);
-    bool lacks_write = writes && access->writes != NULL && !access_covers(access->writes, keys.key, keys.end);
-    if (!lacks_write && (!reads || access_covers(access, keys.key, keys.end))) return NULL;
-
-    struct buf text = {0};
-    escape_line(&text, bytes_from_string(access->user != NULL ? access->user : "this user"));
-    buf_printf(&text, " may not %s %s", lacks_write ? "write" : "read",
-               keys.end.size > 0 ? "the whole range from " : "");
-    escape_line(&text, keys.key);
-    if (writes && !lacks_write) buf_append_string(&text, ", as --prev-kv does");
-    return arena_take_text(arena, &text);
+    return denial_of(access, compare != NULL ? &compare->base : &operation->base, arena).reason;
 }
 
 /* Returns the value as a reader takes it: in lower case, and without white space and quotes around it. */

@@ -94,13 +94,14 @@ static bool is_same(const struct access *a, const struct access *b)
         if (!bytes_equal(a->ranges[i].key, b->ranges[i].key) ||
             !bytes_equal(a->ranges[i].end, b->ranges[i].end))
             return false;
-    return is_same(a->writes, b->writes);
+    return grants_are_equal(&a->grants, &b->grants) && is_same(a->writes, b->writes);
 }
 
 bool access_update(struct access *access, const struct access *learnt)
 {
     if (access->is_known && (learnt->kind == ACCESS_UNDETERMINED || is_same(access, learnt))) return false;
     access_reset(access, learnt->kind, learnt->user);
+    access->grants = grants_copy(&learnt->grants, access->arena);
     for (size_t i = 0; i < learnt->range_count; i++)
         access_allow(access, learnt->ranges[i].key, learnt->ranges[i].end);
     if (learnt->writes != NULL) {

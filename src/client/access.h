@@ -15,6 +15,7 @@
 
 #include "base/arena.h"
 #include "base/buf.h"
+#include "client/grants.h"
 
 /* [key, end). An end of "\0" means no upper bound, and the single key k is [k, k + "\0"). */
 struct access_range {
@@ -38,6 +39,7 @@ struct access {
     struct access_range *ranges; /* sorted; they neither overlap nor adjoin */
     size_t range_count;
     struct access *writes; /* the keys that the user may write, in the same form; NULL: all, or not known */
+    struct grants grants;  /* where the ranges come from, if access_query has read the roles */
     struct arena *arena;
 };
 

@@ -15,13 +15,22 @@
 
 #include "rpc.pb-c.h"
 
+/* One of the user's roles. They are asked for at once, and answer in any order. */
+struct role_call {
+    struct query *query;
+    const char *name;
+    const Etcdserverpb__AuthRoleGetResponse *response; /* NULL: the role does not exist */
+};
+
 struct query {
     struct operation watch;
     struct client *client;
     struct client_call_options options;
     char *endpoint, *user;
     struct access learnt;
-    size_t roles_awaited;
+    struct role_call *roles; /* in the arena of `learnt` */
+    size_t role_count, roles_awaited;
+    bool has_failed_role;
     bool needs_writes;
     access_query_fn *done;
     void *context;
@@ -80,26 +89,42 @@ static enum access_kind kind_after(const struct client_error *error)
     return client_error_is_of_login(error) ? ACCESS_LOGIN_REFUSED : ACCESS_UNDETERMINED;
 }
 
-static void on_role(void *context, struct client_reply *reply)
+static void take_roles(struct query *query)
 {
-    struct query *query = context;
     struct access *learnt = &query->learnt;
-    const Etcdserverpb__AuthRoleGetResponse *role = (const void *)reply->response;
-    if (role == NULL && !client_error_is(reply->error, API_ERROR_ROLE_NOT_FOUND))
-        access_reset(learnt, ACCESS_UNDETERMINED, query->user);
-    for (size_t i = 0; role != NULL && learnt->is_limited && i < role->n_perm; i++) {
-        struct bytes key = message_bytes(role->perm[i]->key), end = message_bytes(role->perm[i]->range_end);
-        if (role->perm[i]->permtype != AUTHPB__PERMISSION__TYPE__WRITE) access_allow(learnt, key, end);
-        if (role->perm[i]->permtype != AUTHPB__PERMISSION__TYPE__READ) access_allow(learnt->writes, key, end);
-    }
-    if (--query->roles_awaited > 0) return;
+    for (const struct role_call *role = query->roles; role < query->roles + query->role_count; role++)
+        if (role->response != NULL)
+            grants_add_role(&learnt->grants, role->name, role->response->perm, role->response->n_perm,
+                            learnt->arena);
 
-    if (learnt->is_limited && access_covers(learnt, KEY_OPEN_END, KEY_OPEN_END)) {
+    for (size_t i = 0; i < learnt->grants.count; i++) {
+        const struct grant *grant = &learnt->grants.items[i];
+        if ((grant->rights & GRANT_READ) != 0) access_allow(learnt, grant->key, grant->end);
+        if ((grant->rights & GRANT_WRITE) != 0) access_allow(learnt->writes, grant->key, grant->end);
+    }
+
+    if (access_covers(learnt, KEY_OPEN_END, KEY_OPEN_END)) {
         learnt->kind = ACCESS_ALL;
         learnt->is_limited = false;
         learnt->range_count = 0;
     }
     finish(query);
+}
+
+static void on_role(void *context, struct client_reply *reply)
+{
+    struct role_call *role = context;
+    struct query *query = role->query;
+    if (reply->response != NULL)
+        role->response = (const void *)message_copy(reply->response, query->learnt.arena);
+    else if (!client_error_is(reply->error, API_ERROR_ROLE_NOT_FOUND))
+        query->has_failed_role = true;
+    if (--query->roles_awaited > 0) return;
+
+    if (query->has_failed_role)
+        finish_as(query, ACCESS_UNDETERMINED);
+    else
+        take_roles(query);
 }
 
 static void on_user(void *context, struct client_reply *reply)
@@ -108,7 +133,7 @@ static void on_user(void *context, struct client_reply *reply)
     const Etcdserverpb__AuthUserGetResponse *user = (const void *)reply->response;
     enum access_kind kind = user == NULL ? kind_after(reply->error) : ACCESS_BY_ROLES;
     for (size_t i = 0; user != NULL && i < user->n_roles; i++)
-        if (strcmp(user->roles[i], "root") == 0) kind = ACCESS_ALL;
+        if (strcmp(user->roles[i], GRANTS_ROOT) == 0) kind = ACCESS_ALL;
     /* If authentication is off, all keys are readable: etcd 3.4 refused the watch only because of a stale
      * token. */
     if (user != NULL && query->client->auth_disabled) kind = ACCESS_ALL;
@@ -119,11 +144,15 @@ static void on_user(void *context, struct client_reply *reply)
 
     access_reset(&query->learnt, ACCESS_BY_ROLES, query->user);
     access_limit_writes(&query->learnt);
-    query->roles_awaited = user->n_roles;
+    query->role_count = query->roles_awaited = user->n_roles;
+    query->roles = arena_zalloc(query->learnt.arena, user->n_roles * sizeof(*query->roles));
     for (size_t i = 0; i < user->n_roles; i++) {
         Etcdserverpb__AuthRoleGetRequest request = ETCDSERVERPB__AUTH_ROLE_GET_REQUEST__INIT;
         request.role = user->roles[i];
-        client_call(query->client, CLIENT_ROLE_GET, &request.base, &query->options, on_role, query);
+        query->roles[i] =
+            (struct role_call){query, .name = arena_strdup(query->learnt.arena, user->roles[i])};
+        client_call(query->client, CLIENT_ROLE_GET, &request.base, &query->options, on_role,
+                    &query->roles[i]);
     }
 }
 

@@ -44,6 +44,18 @@ struct grants grants_copy(const struct grants *grants, struct arena *arena)
     return copy;
 }
 
+bool grants_are_equal(const struct grants *a, const struct grants *b)
+{
+    if (a->first_role == NULL || b->first_role == NULL) return a->first_role == b->first_role;
+    if (a->count != b->count || strcmp(a->first_role, b->first_role) != 0) return false;
+    for (size_t i = 0; i < a->count; i++) {
+        const struct grant *one = &a->items[i], *other = &b->items[i];
+        if (strcmp(one->role, other->role) != 0 || one->rights != other->rights) return false;
+        if (!bytes_equal(one->key, other->key) || !bytes_equal(one->end, other->end)) return false;
+    }
+    return true;
+}
+
 /* Old releases of etcd have stored permissions with an empty key, which allow nothing. */
 static bool gives(const struct grant *grant, enum grant_rights right)
 {

@@ -32,6 +32,7 @@ struct grants {
 void grants_add_role(struct grants *grants, const char *role, Authpb__Permission *const *permissions,
                      size_t count, struct arena *arena);
 struct grants grants_copy(const struct grants *grants, struct arena *arena);
+bool grants_are_equal(const struct grants *a, const struct grants *b);
 /* Resets `access` to the keys for which the grants give this right. */
 void grants_merge(const struct grants *grants, enum grant_rights right, struct access *access);
 

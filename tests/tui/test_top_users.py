@@ -103,3 +103,15 @@ def test_enabling_authentication_creates_root_and_logs_in(etcdtop, fresh):
     top.send("E").wait("without a password?")
     top.send("y").wait("Authentication Disabled")
     assert "v" in fresh.ctl("get", "k").stdout
+
+
+def test_a_denial_names_the_grant_that_is_missing(etcdtop, guarded):
+    top = etcdtop("--user=alice:pw", on=guarded.address, width=200)
+    top.wait("leader")
+    for line, grant in (("put /config/limits 2", "app write /config/limits"), ("del /other", "app write /other"),
+                        ("get --prefix /secret/", "--prefix app read /secret/")):
+        top.send(f":{line}", ENTER).wait("permission denied", f"root can allow it: role grant-permission {grant}")
+
+    for script in {"input": "put /other 1\n"}, {}:
+        done = guarded.ctl("--user=alice:pw", *([] if script else ["put", "/other", "1"]), status=1, **script)
+        assert "permission denied" in done.stderr and "Hint" not in done.stderr and "may not" not in done.stderr

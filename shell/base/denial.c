@@ -1,0 +1,80 @@
+#include "shell/base/denial.h"
+
+#include "api/message.h"
+#include "base/escape.h"
+#include "shell/base/grant_text.h"
+
+#include "rpc.pb-c.h"
+
+struct search {
+    const struct access *access;
+    struct arena *arena;
+    struct denial found;
+};
+
+/* `note` ends the reason. */
+static void need(struct search *search, enum grant_rights right, ProtobufCBinaryData first,
+                 ProtobufCBinaryData range_end, const char *note)
+{
+    const struct access *access = search->access;
+    const struct access *allowed = right == GRANT_WRITE ? access->writes : access;
+    struct bytes key = message_bytes(first), end = message_bytes(range_end);
+    if (search->found.reason != NULL || allowed == NULL || access_covers(allowed, key, end)) return;
+
+    struct buf text = {0};
+    escape_line(&text, bytes_from_string(access->user != NULL ? access->user : "this user"));
+    buf_printf(&text, " may not %s %s", grant_rights_name(right),
+               end.size > 0 ? "the whole range from " : "");
+    escape_line(&text, key);
+    buf_append_string(&text, note);
+    search->found.reason = arena_take_text(search->arena, &text);
+    if (access->user == NULL) return;
+
+    struct grant_answer answer = grants_check(&access->grants, right, key, end, search->arena);
+    search->found.remedy = grant_text_remedy(access->user, answer.missing, search->arena);
+}
+
+static void need_write(struct search *search, ProtobufCBinaryData key, ProtobufCBinaryData end,
+                       bool has_prev_kv)
+{
+    need(search, GRANT_WRITE, key, end, "");
+    if (has_prev_kv) need(search, GRANT_READ, key, end, ", as --prev-kv does");
+}
+
+static void check(struct search *search, const void *request)
+{
+    const ProtobufCMessageDescriptor *kind = ((const ProtobufCMessage *)request)->descriptor;
+    if (kind == &etcdserverpb__range_request__descriptor) {
+        const Etcdserverpb__RangeRequest *range = request;
+        need(search, GRANT_READ, range->key, range->range_end, "");
+    } else if (kind == &etcdserverpb__compare__descriptor) {
+        const Etcdserverpb__Compare *compare = request;
+        need(search, GRANT_READ, compare->key, compare->range_end, "");
+    } else if (kind == &etcdserverpb__put_request__descriptor) {
+        const Etcdserverpb__PutRequest *put = request;
+        need_write(search, put->key, (ProtobufCBinaryData){0}, put->prev_kv);
+    } else if (kind == &etcdserverpb__delete_range_request__descriptor) {
+        const Etcdserverpb__DeleteRangeRequest *deletion = request;
+        need_write(search, deletion->key, deletion->range_end, deletion->prev_kv);
+    } else if (kind == &etcdserverpb__request_op__descriptor) {
+        /* All kinds of operation share one pointer. */
+        const Etcdserverpb__RequestOp *operation = request;
+        if (operation->request_case != ETCDSERVERPB__REQUEST_OP__REQUEST__NOT_SET)
+            check(search, operation->request_range);
+    } else if (kind == &etcdserverpb__txn_request__descriptor) {
+        const Etcdserverpb__TxnRequest *txn = request;
+        for (size_t i = 0; i < txn->n_compare; i++) check(search, txn->compare[i]);
+        for (size_t i = 0; i < txn->n_success; i++) check(search, txn->success[i]);
+        for (size_t i = 0; i < txn->n_failure; i++) check(search, txn->failure[i]);
+    }
+}
+
+struct denial denial_of(const struct access *access, const ProtobufCMessage *request, struct arena *arena)
+{
+    struct search search = {access, .arena = arena};
+    if (access != NULL && access_needs_login(access))
+        search.found.reason = access_text(access, arena);
+    else if (access != NULL)
+        check(&search, request);
+    return search.found;
+}

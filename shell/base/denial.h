@@ -1,0 +1,19 @@
+/* denial: finds out for which keys of a request the user lacks a permission, which the server never says.
+ *
+ * A request is a range, put, delete or transaction, or one comparison or operation of a transaction. There is no I/O
+ * here. */
+#ifndef SHELL_BASE_DENIAL_H
+#define SHELL_BASE_DENIAL_H
+
+#include "client/access.h"
+
+struct denial {
+    const char
+        *reason; /* such as "web may not write /a"; NULL: the request is allowed, or that is not known */
+    const char *remedy; /* the commands with which root can allow these keys; or NULL */
+};
+
+/* Of the first keys that are denied. `access` may be NULL, and the request may be any message. */
+struct denial denial_of(const struct access *access, const ProtobufCMessage *request, struct arena *arena);
+
+#endif
