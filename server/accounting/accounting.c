@@ -675,7 +675,9 @@ static void answer(void *context, struct node *node, const struct node_request *
     const struct caller *left_out = dashboard_of(accounting, node, request);
     const Cetcdpb__ClientListRequest *list = request->message;
     if (origin->method == API_METHOD_CLIENT_LIST && list->n_leases > 0) {
+        size_t count = list->n_leases < SUMMARY_LEASE_STATES_MAX ? list->n_leases : SUMMARY_LEASE_STATES_MAX;
         list_lease_states(node_lessor(node), list, now, arena, response);
+        ledger_list_grantees(accounting->ledger, list->leases, count, arena, response);
     } else if (origin->method == API_METHOD_CLIENT_LIST && list->trust) {
         trust_report_write(accounting, arena, response);
     } else if (origin->method == API_METHOD_CLIENT_LIST) {

@@ -200,6 +200,25 @@ static Cetcdpb__Client *client_to_message(const struct listing *listing, const s
     return message;
 }
 
+void ledger_list_grantees(const struct ledger *ledger, const int64_t *leases, size_t count, struct arena *arena,
+                          Cetcdpb__ClientListResponse *response)
+{
+    response->clients = arena_alloc(arena, count * sizeof(void *));
+    for (size_t i = 0; i < count; i++) {
+        const struct ledger_lease *lease = NULL;
+        HASH_FIND(hh, ledger->leases, &leases[i], sizeof(leases[i]), lease);
+        if (lease == NULL || lease->client == ledger->others) continue;
+
+        Cetcdpb__Client *message = (void *)message_new(&cetcdpb__client__descriptor, arena);
+        message->id = arena_strdup(arena, lease->client->id);
+        message->caller = name_of(lease->client, arena);
+        message->connection_count = lease->client->connection_count;
+        message->leases = arena_alloc(arena, sizeof(*message->leases));
+        message->leases[message->n_leases++] = lease->id;
+        response->clients[response->n_clients++] = message;
+    }
+}
+
 /* ---- all clients ---- */
 
 static void list_clients(struct listing *listing, Cetcdpb__ClientListResponse *response)

@@ -43,6 +43,7 @@ struct model_finding {
     Cetcdpb__Resource resource; /* what is at fault; unspecified if the facts do not decide */
     uint64_t member;            /* the serial of the member at fault; 0: none or several */
     uint64_t subject;           /* distinguishes findings with the same code */
+    char client[16];            /* the id of the client at fault; "": none, or not known */
     bool hurts;                 /* clients are affected */
     bool is_guess;              /* `cause` only lists candidates */
     bool offers_rule;           /* `command` holds a client back */

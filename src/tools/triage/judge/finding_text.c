@@ -264,6 +264,7 @@ void finding_text_write(const struct facts *facts, const struct model_verdict *v
                                .brief = row->brief,
                                .state = row->state};
     snprintf(finding->id, sizeof(finding->id), "%.*s", catalogue_id_size(row->code), row->code);
+    if (phrase.client != NULL) snprintf(finding->client, sizeof(finding->client), "%s", phrase.client);
 
     phrase_write(finding->text, sizeof(finding->text), &phrase, row->text);
     size_t used = strlen(finding->text);
