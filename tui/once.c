@@ -1,10 +1,10 @@
 #include "tui/once.h"
 
-#include "tui/app/sheet.h"
+#include "tui/app/view.h"
 
-static void append(const struct canvas *canvas, int from, struct buf *out)
+static void append(const struct canvas *canvas, struct buf *out)
 {
-    for (int y = from; y < canvas->height; y++) {
+    for (int y = 0; y < canvas->height; y++) {
         canvas_row_text(canvas, y, out);
         buf_append_byte(out, '\n');
     }
@@ -14,10 +14,10 @@ void once_text(const struct model *model, int width, const struct glyphs *glyphs
 {
     struct canvas canvas = {.cells = NULL};
     view_overview_print(model, &canvas, width, glyphs);
-    append(&canvas, 0, out);
+    append(&canvas, out);
     if (model->finding_count > 0) {
         view_triage_print(model, &canvas, width, glyphs);
-        append(&canvas, SHEET_HEADER, out);
+        append(&canvas, out);
     }
     canvas_deinit(&canvas);
 }

@@ -105,8 +105,8 @@ void ledger_list(struct ledger *ledger, const Cetcdpb__ClientListRequest *reques
                  const struct caller *left_out, struct arena *arena, Cetcdpb__ClientListResponse *response);
 /* Sets response->clients to the clients that were granted these leases through this member. Each entry has a client's
  * names and one lease, but no load. */
-void ledger_list_grantees(const struct ledger *ledger, const int64_t *leases, size_t count, struct arena *arena,
-                          Cetcdpb__ClientListResponse *response);
+void ledger_list_grantees(const struct ledger *ledger, const int64_t *leases, size_t count,
+                          struct arena *arena, Cetcdpb__ClientListResponse *response);
 /* Calls `visit` with the owner of each connection that matches `target` (ClientKillRequest.target). If the
  * target is a client id, returns that client, allocated in `arena`; otherwise NULL. */
 Cetcdpb__Caller *ledger_match(struct ledger *ledger, const char *target,

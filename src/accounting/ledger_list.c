@@ -200,8 +200,8 @@ static Cetcdpb__Client *client_to_message(const struct listing *listing, const s
     return message;
 }
 
-void ledger_list_grantees(const struct ledger *ledger, const int64_t *leases, size_t count, struct arena *arena,
-                          Cetcdpb__ClientListResponse *response)
+void ledger_list_grantees(const struct ledger *ledger, const int64_t *leases, size_t count,
+                          struct arena *arena, Cetcdpb__ClientListResponse *response)
 {
     response->clients = arena_alloc(arena, count * sizeof(void *));
     for (size_t i = 0; i < count; i++) {

@@ -90,7 +90,7 @@ shell/repl               base api value accounting fs mvcc net client shell/pres
 shell                    base shell/base shell/repl
 tui/screen               base net triage
 tui/data                 base api incident value host fs net client triage shell/present shell/commands tui/screen triage/collect
-                         triage/judge
+                         triage/judge accounting
 tui/app                  base api value host fs net http client triage shell/present shell/base shell/commands shell/repl tui/screen
                          tui/data triage/collect
 tui/views                base api playback value host accounting client triage shell/present shell/base shell/commands shell/txn

@@ -29,7 +29,7 @@ def test_among_200_clients_the_three_that_misbehave_are_on_top(etcdtop, cluster)
     top.until("they are on top", lambda: all(re.search(pattern, first_rows(top, 4)) for pattern in (
         r"\(reader\).*Range \(any key\)", r"\(watcher\).*Watch /events/", r"\(leaser\).*LeaseGrant")))
     top.send("/watcher\r", "\r")
-    top.wait("agent     watcher", like(r"/events/… +\S+ revisions behind"), crowd.watcher.address)
+    top.wait(like("agent +watcher"), like(r"/events/… +\S+ revisions behind"), crowd.watcher.address)
     top.send("x")
     top.wait("Close 1 connection of 127.0.0.1 (watcher)?")
     top.send("y")
@@ -39,7 +39,7 @@ def test_among_200_clients_the_three_that_misbehave_are_on_top(etcdtop, cluster)
     top.send(":requests\r")
     top.wait("Range /config/…", "Put /events/…")
     top.send("\t")
-    top.wait("slow  requests", "steps", "TOOK")
+    top.wait("slow requests", "steps", "TOOK")
 
 
 @pytest.mark.quick

@@ -105,11 +105,11 @@ def test_a_lease_is_granted_and_gets_keys(etcdtop, server):
     top = etcdtop("-d", "10s")  # what is made shows without a refresh
     top.wait("rev ")
     top.send(":grant lease", ENTER, "soon", ENTER).wait("not a duration")
-    top.send(CLEAR, "1h", ENTER).wait("granted with TTL(3600s)", like(r"^▸ \w+ +(59|60)m"))
+    top.send(CLEAR, "1h", ENTER).wait("granted with TTL(3600s)", like(r"▸\w+ +(59|60)m"))
     top.send("+", "new", ENTER).wait("value:")
-    top.send("v", ENTER).wait("│ new")
+    top.send("v", ENTER).wait("→ new")
     top.send("+", "old", ENTER).wait("Delete it when this lease expires?")
-    top.send("y").wait("│ old")
+    top.send("y").wait("→ old")
     assert stored(server) == {b"new": b"v", b"old": b"kept"}
     assert {kv.lease for kv in server.client.everything().kvs} == {server.client.leases()[-1]}
 

@@ -7,7 +7,7 @@ import termios
 
 import pytest
 from harness.programs import ETCD35, OURS
-from harness.terminal import DOWN, END, ENTER, ESCAPE, F1, F3, F10, HOME, LEFT, PAGE_DOWN, RIGHT, UP, like
+from harness.terminal import DOWN, END, ENTER, ESCAPE, F1, F3, F10, HOME, LEFT, PAGE_DOWN, RIGHT, TAB, UP, like
 from harness.waiting import wait_for
 
 LEAVES_THE_SCREEN = b"\x1b[?1049l"
@@ -136,8 +136,10 @@ def test_it_uses_no_more_colours_than_it_may(etcdtop, variables, colours):
 @pytest.mark.quick
 def test_a_finding_is_explained_and_its_next_command_runs(degraded):
     degraded.send("t").wait(like(r"triage  \d finding"), "evidence", "connect: connection", "maybe", "who reaches whom",
-                            "next      etcdctl member list -w table", "from here down", "DEGRADED")
-    degraded.wait(like(r"^ +maybe [\s\S]*^ +do [\s\S]*^ +next [\s\S]*^ +evidence "))
+                            like("next +→ etcdctl member list -w table"), "DEGRADED")
+    degraded.wait(like(r"^│ maybe [\s\S]*^│ do [\s\S]*^│ next [\s\S]*^│ evidence "))
+    degraded.send(TAB, "G").wait("from here down")
+    degraded.send(TAB)
     degraded.send("y").wait("copied the whole report")
     assert b"next      etcdctl member list -w table" in degraded.clipboard()
     degraded.send(ENTER).wait(":member list -w table", "PEER ADDRS", "m1")

@@ -87,7 +87,7 @@ def test_watches_are_counted(top, server, sandbox):
     top.send("w").wait("0 watchers", "none is behind")
     watcher = sandbox.spawn(*server.ctl_command("watch", "--prefix", "a"))
     top.send(":watchers", ENTER).wait("1 watcher,", like("m1 +1 +1 +0 +0"))
-    top.send("t", "F").wait(like("sent +1 watcher "))
+    top.send("t", "F").wait("sent, 1 watcher,")
     top.send("w")
     watcher.kill()
     top.wait("0 watchers")
@@ -98,8 +98,8 @@ def test_leases_show_time_and_keys_and_can_be_revoked(etcdtop, server):
     server.client.put(b"with/lease", b"v", lease=int(lease, 16))
     top = etcdtop()  # only now: it asks for the list of leases seldom
     top.wait("HEALTHY")
-    top.send("l").wait("2 in total", like(f"{lease} +1[56]m +16m +1 +with/lease"), like(rf"{other} +3\dm +33m +0"))
-    top.send("/", lease, ENTER).wait("keys of the selected lease", "│ with/lease", absent=other)
+    top.send("l").wait("2 in total", like(rf"{lease} +1[56]m \S+ +16m +1 +with/lease"), like(rf"{other} +3\dm \S+ +33m +0"))
+    top.send("/", lease, ENTER).wait(like("key +→ with/lease"), absent=other)
     top.send("R").wait(f"lease {lease} keepalived with TTL(1000)")
     for answer, outcome, keys_left in ("n", "not done", 1), ("y", f"lease {lease} revoked", 0):
         top.send("x").wait(f"Revoke lease {lease} and delete its key with/lease? [y/N]")
@@ -117,7 +117,7 @@ def test_views_fill_a_large_terminal(etcdtop, member):
     for key, wanted in {"t": "read latency", ":watchers\r": "events/s to watchers", "l": "→ leased", "d": like("2.0G +0% ········"),
                         "r": "entries behind the leader", "u": 'read  → "k"', "v": "╭ etcd_"}.items():
         top.send(key).wait(wanted, like(r"╯\n.*q back\Z"))
-    top.send("W").wait("MOSTLY", "REQUEST", absent="╭")
+    top.send("W").wait("MOSTLY", like("│ requests "))
     top.send("K").wait("most written keys")
 
 

@@ -36,10 +36,11 @@ def test_incidents_have_a_line_each_under_one_axis(sandbox, terminal):
     top = terminal(OURS.etcdtop, sandbox.path("log"), width=80, height=24)
     axis = like("│06:00 +│12:00 +│18:00")
     top.wait("triage  timeline")
-    top.send("s").wait(axis, *(like(f"{hour + 1} . 0{hour}:12:00 .* the disk stalled") for hour in range(4)), "1 of 21", " do ")
+    top.send("s").wait(axis, *(like(f"{hour + 2} +0{hour}:12:00 .* the disk stalled") for hour in range(3)), "1 of 21", " do ")
     top.send("G").wait(axis, "21 of 21", "disk is full", " do ")
     top.send("/", "full", ENTER).wait("1 of 1")
-    top.send(ESCAPE).wait(" 1 of 21")
+    top.send(ESCAPE).wait("21 of 21")
+    top.send("g").wait(" 1 of 21")
     top.send("n").wait("21 of 21")
     for size in (36, 16), (20, 3), (200, 60):
         top.resize(*size)

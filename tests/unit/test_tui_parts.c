@@ -645,6 +645,12 @@ static const char *const synonyms[][8] = {
     {"grant", "attach", NULL}, /* + gives something to the selected item */
     {"file", "snapshot", NULL},
     {"bring back", "revert", NULL},
+    {"add", "grant", NULL},
+    {"delete", "release", NULL},
+    {"revoke", "detach", NULL}, /* - takes something from the selected item */
+    {"edit", "since", NULL},
+    {"fold", "unfold", NULL},
+    {"member", "open", "go there", "text", NULL},
 };
 
 static bool mean_the_same(const char *a, const char *b)

@@ -18,7 +18,7 @@ static const struct view_type *const tabs[][TAB_VIEWS] = {
     {&view_members, &view_maintenance, &view_config, &view_metrics},
     {&view_raft},
     {&view_users, &view_roles, &view_contexts, &view_commands},
-    {&view_leases},
+    {&view_leases, &view_locks},
 };
 static const char *const names[] = {"overview", "triage", "keys",  "watch", "clients",
                                     "members",  "raft",   "users", "leases"};

@@ -7,6 +7,7 @@ enum {
     PANE_WIDTH_LEAST = 44,
     BELOW_LEAST = 10, /* rows of the body */
     CHART_HEIGHT_LEAST = 6,
+    TABLE_HEIGHT_LEAST = 6,
 };
 
 int frame_table_width(struct panel body, int wish, const struct pane *pane)
@@ -16,11 +17,12 @@ int frame_table_width(struct panel body, int wish, const struct pane *pane)
     return is_beside ? MAX(wish, body.width / 2) : body.width;
 }
 
-/* If the two do not fit above each other, the table keeps three fifths, or all that the pane leaves. */
-static int table_height_above(int body, int table, int pane)
+/* If the two do not fit above each other, the table keeps its share, or all that the pane leaves. */
+static int table_height_above(int body, struct frame_wish wish, int pane)
 {
     if (body < BELOW_LEAST) return body;
-    return MIN(table, MAX(body * 3 / 5, body - pane));
+    int share = wish.favours_pane ? MAX(body / 3, TABLE_HEIGHT_LEAST) : body * 3 / 5;
+    return MIN(wish.table_height, MAX(share, body - pane));
 }
 
 void frame_layout(struct frame *frame, struct panel body, struct frame_wish wish, struct pane *pane)
@@ -44,9 +46,9 @@ void frame_layout(struct frame *frame, struct panel body, struct frame_wish wish
     else if (needed == 0)
         frame->table = panel_take_rows(&rest, rest.height);
     else
-        frame->table = panel_take_rows(&rest, has_charts ? wish.table_height
-                                                         : table_height_above(rest.height, wish.table_height,
-                                                                              frame->pane_height));
+        frame->table =
+            panel_take_rows(&rest, has_charts ? wish.table_height
+                                              : table_height_above(rest.height, wish, frame->pane_height));
 
     /* A table that takes the whole height may still leave room below the pane at its side. */
     if (is_beside && wish.has_charts && !has_charts &&

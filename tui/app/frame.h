@@ -14,6 +14,7 @@ struct frame_wish {
     int table_width, table_height;
     int value_height; /* rows below the pane's lines, for pane_rest */
     bool has_charts;
+    bool favours_pane; /* if the two do not fit above each other, the table keeps only a few rows */
 };
 
 /* Zero-initialised is valid. A part of height 0 is not shown. */

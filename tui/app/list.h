@@ -73,6 +73,8 @@ struct list_type {
     size_t column_count;
     /* For a ranking: the selection stays on the top row, whichever that is, until the user moves it. */
     bool starts_at_top;
+    /* The details matter more than the number of visible rows: on a low screen, the table gives way to the pane. */
+    bool favours_pane;
 
     /* Adds all rows, in their natural order, and says whether they are complete. Called before each draw and key. */
     struct completeness (*fill)(struct list *list, const struct model *model);

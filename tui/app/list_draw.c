@@ -212,6 +212,7 @@ static void layout_table(struct list *list, struct panel body)
                             (struct panel){.width = frame_table_width(body, wish.table_width, &list->pane) -
                                                     MARGINS});
     wish.table_height = PANEL_FRAME + 1 + (int)MIN(list->row_count, (size_t)CANVAS_SIZE_MAX) + notes;
+    wish.favours_pane = list->view.type->list->favours_pane;
     frame_layout(&list->frame, body, wish, &list->pane);
 
     struct panel inside = panel_inside(list->frame.table);

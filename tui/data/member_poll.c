@@ -73,6 +73,13 @@ size_t member_poll_responses(const struct member_poll *poll, void *responses[MOD
     return count;
 }
 
+bool member_poll_is_unsupported(const struct member_poll *poll)
+{
+    for (size_t i = 0; i < poll->count; i++)
+        if (!poll->members[i].lacks_method) return false;
+    return poll->count > 0;
+}
+
 static const struct model_fetch *fetch_of(const void *context, const struct model_member *member)
 {
     static const struct model_fetch not_asked;

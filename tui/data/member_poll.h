@@ -35,6 +35,8 @@ bool member_poll_next(struct member_poll *poll, enum api_method_id method, const
 void member_poll_answer(struct member_poll *poll, const struct key_answer *answer);
 /* Collects the members' responses, and returns their number. They are valid until the poll changes. */
 size_t member_poll_responses(const struct member_poll *poll, void *responses[MODEL_MEMBERS_MAX]);
+/* Whether every member has answered that it does not know the method. */
+bool member_poll_is_unsupported(const struct member_poll *poll);
 /* Tells which members' responses are missing. `what` names the list, as in "the clients". */
 struct completeness member_poll_completeness(const struct member_poll *poll, const struct model *model,
                                              const char *what);

@@ -1,251 +1,85 @@
 /* The leases with their remaining time and their keys. A lease is requested now and then while it is visible,
  * and the selected one at every refresh. A filter needs the keys of all leases, so it has each requested once. */
+#include "tui/views/leases.h"
+
 #include "base/duration.h"
-#include "base/memory.h"
-#include "base/text.h"
-#include "shell/commands/kv_request.h"
-#include "tools/triage/units.h"
-#include "tui/app/list.h"
+#include "shell/present/value_text.h"
 #include "tui/data/fetch_status.h"
-#include "tui/views/field.h"
+#include "tui/views/client_lists.h"
 #include "tui/views/panels.h"
 
 #include <inttypes.h>
-#include <math.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <sys/param.h>
 
-enum { KEYS_SHOWN = 200, ASKED_MAX = 64, REFUSAL_PAUSE_SECONDS = 3 };
+enum { LOCKS_SHOWN = 10 };
 
-struct lease {
-    int64_t id;
-    bool is_due;      /* as soon as it is visible */
-    bool is_searched; /* it has been read since the filter was set */
-    bool answered;    /* the last time; otherwise `failure` may say why not */
-    bool is_refused;
-    char *failure;
-    int64_t left, granted, at; /* seconds; at: monotonic time of the answer */
-    size_t key_count;
-    struct arena *arena;          /* for the first KEYS_SHOWN keys */
-    struct bytes *keys, searched; /* the latter has them as lines of text */
-};
+/* ---- Asking ---- */
 
-struct leases {
-    struct list list;
-    struct lease *known; /* those of the model, sorted by id */
-    size_t known_count;
-    int64_t listed_at;        /* when the model got that list */
-    int64_t searched_at;      /* when the first answer for the filter came; 0: none has */
-    int64_t asked[ASKED_MAX]; /* the lease of each request under way, by its id less one; 0: none */
-    bool is_filtered;
-    int64_t now, refused_at; /* of the last refresh, and of the last refusal; 0: there was none */
-    uint64_t access_generation;
-    struct buf key; /* that is being attached, quoted */
-};
-
-static struct leases *leases_of(struct view *view)
+static void want_locks(struct leases *leases)
 {
-    return (struct leases *)view;
-}
-
-static int compare_ids(const void *a, const void *b)
-{
-    int64_t first = ((const struct lease *)a)->id, second = ((const struct lease *)b)->id;
-    return (first > second) - (first < second);
-}
-
-/* NULL: it is not listed. */
-static struct lease *find(const struct leases *leases, int64_t id)
-{
-    if (leases->known_count == 0) return NULL;
-    return bsearch(&(struct lease){.id = id}, leases->known, leases->known_count, sizeof(struct lease),
-                   compare_ids);
-}
-
-static const struct lease *selected(const struct leases *leases)
-{
-    return list_item(&leases->list.view);
-}
-
-static void free_known(struct leases *leases)
-{
-    for (size_t i = 0; i < leases->known_count; i++) {
-        arena_free(leases->known[i].arena);
-        free(leases->known[i].failure);
+    const struct lease *lease = lease_table_find(&leases->table, leases->table.chosen);
+    struct bytes name;
+    for (size_t i = 0, count = 0; lease != NULL && i < lease_keys_kept(lease) && count < LOCKS_SHOWN; i++) {
+        if (!lock_name_of(lease->keys[i], lease->id, &name)) continue;
+        lock_table_want(&leases->locks, name);
+        count++;
     }
-    free(leases->known);
-}
-
-static void reload(struct view *view, struct app *app);
-
-/* Keeps what is known about the leases that are still listed. */
-static void follow_list(struct leases *leases, const struct model *model)
-{
-    leases->now = model->now;
-    if (leases->access_generation != model->access.generation) reload(&leases->list.view, NULL);
-    leases->access_generation = model->access.generation;
-    if (leases->listed_at == model->lease_list.answered && leases->known_count == model->lease_id_count)
-        return;
-    struct lease *known = mem_zalloc(model->lease_id_count + 1, sizeof(*known));
-    for (size_t i = 0; i < model->lease_id_count; i++) {
-        struct lease *old = find(leases, model->lease_ids[i]),
-                     blank = {.id = model->lease_ids[i], .is_due = true};
-        known[i] = old != NULL ? *old : blank;
-        if (old != NULL) *old = blank;
-    }
-    qsort(known, model->lease_id_count, sizeof(*known), compare_ids);
-
-    free_known(leases);
-    leases->known = known;
-    leases->known_count = model->lease_id_count;
-    leases->listed_at = model->lease_list.answered;
-}
-
-/* ---- asking ---- */
-
-/* The place of the lease in `asked`; ASKED_MAX: it is not there. */
-static size_t place_of(const struct leases *leases, int64_t id)
-{
-    size_t place = 0;
-    while (place < ASKED_MAX && leases->asked[place] != id) place++;
-    return place;
-}
-
-/* Nothing tells beforehand whose keys a lease holds, and a series of refusals looks like a broken client. So after
- * the first one, only the selected lease is tried. */
-static bool may_ask(const struct leases *leases, const struct lease *lease)
-{
-    if (place_of(leases, lease->id) != ASKED_MAX) return false;
-    if (leases->refused_at == 0 || lease->answered) return true;
-    return lease == selected(leases) && !lease->is_refused &&
-           leases->now - leases->refused_at >= REFUSAL_PAUSE_SECONDS * SECOND;
-}
-
-static struct lease *next_due(const struct leases *leases)
-{
-    for (size_t nth = 0; list_visible(&leases->list.view, nth) != NULL; nth++) {
-        const struct lease *lease = list_visible(&leases->list.view, nth)->item;
-        if (lease->is_due && may_ask(leases, lease)) return find(leases, lease->id);
-    }
-    for (size_t i = 0; leases->list.view.matcher != NULL && i < leases->known_count; i++)
-        if (!leases->known[i].is_searched && may_ask(leases, &leases->known[i])) return &leases->known[i];
-    return NULL;
 }
 
 static bool next_request(struct view *view, struct key_request *request)
 {
     struct leases *leases = leases_of(view);
-    size_t place = place_of(leases, 0);
-    struct lease *lease = place < ASKED_MAX ? next_due(leases) : NULL;
-    if (lease == NULL) return false;
+    const struct lease *selected = list_item(view);
+    leases->table.chosen = selected != NULL ? selected->id : 0;
+    lease_clients_want(&leases->clients, app_model(view->app), &leases->table.chosen, selected != NULL);
+    want_locks(leases);
 
-    lease->is_due = false;
-    leases->asked[place] = lease->id;
-    *request = (struct key_request){.id = place + 1, .kind = KEY_REQUEST_LEASE, .lease = lease->id};
-    return true;
-}
-
-static void keep_keys(struct lease *lease, const struct key_answer *answer)
-{
-    struct buf lines = {0};
-    arena_free(lease->arena);
-    lease->arena = arena_new_sized(256);
-    lease->key_count = answer->key_count;
-    lease->keys = arena_alloc(lease->arena, MIN(answer->key_count, KEYS_SHOWN) * sizeof(*lease->keys));
-    for (size_t i = 0; i < answer->key_count && i < KEYS_SHOWN; i++) {
-        lease->keys[i] = arena_copy(lease->arena, bytes_of(answer->keys[i].data, answer->keys[i].len));
-        value_format_line(lease->keys[i], &lines);
-        buf_append_byte(&lines, '\n');
-    }
-    lease->searched = arena_take_bytes(lease->arena, &lines);
+    for (size_t nth = 0; list_visible(view, nth) != NULL; nth++)
+        if (lease_table_ask(&leases->table, ((const struct lease *)list_visible(view, nth)->item)->id,
+                            request))
+            return true;
+    if (lease_clients_next(&leases->clients, request) || lock_table_next(&leases->locks, request))
+        return true;
+    return view->matcher != NULL && lease_table_search(&leases->table, request);
 }
 
 static void answer(struct view *view, const struct key_answer *answer)
 {
     struct leases *leases = leases_of(view);
-    struct lease *lease = find(leases, leases->asked[answer->id - 1]);
-    leases->asked[answer->id - 1] = 0;
-    if (lease == NULL) return;
-    if (leases->searched_at == 0) leases->searched_at = answer->now;
-
-    free(lease->failure);
-    lease->failure = answer->error != NULL ? mem_strdup(answer->error) : NULL;
-    lease->is_refused = answer->is_refused;
-    if (answer->is_refused) leases->refused_at = answer->now;
-    lease->answered = answer->error == NULL;
-    lease->is_searched = true;
-    lease->left = answer->left;
-    lease->granted = answer->granted;
-    lease->at = answer->now;
-    keep_keys(lease, answer);
+    if (answer->kind == KEY_REQUEST_LEASE)
+        lease_table_answer(&leases->table, answer);
+    else if (answer->kind == KEY_REQUEST_CALL)
+        lease_clients_answer(&leases->clients, answer);
+    else
+        lock_table_answer(&leases->locks, answer);
 }
 
 static void tick(struct view *view, struct app *app)
 {
     struct leases *leases = leases_of(view);
-    /* Their clients may have renewed them. */
-    for (size_t i = 0; i < leases->known_count; i++) {
-        struct lease *lease = &leases->known[i];
-        lease->is_due |=
-            lease == selected(leases) || app_model(app)->now - lease->at > MODEL_LEASES_SECONDS * SECOND;
-    }
-}
-
-static void read_again(struct leases *leases)
-{
-    leases->searched_at = 0;
-    for (size_t i = 0; i < leases->known_count; i++) {
-        leases->known[i].is_due = true;
-        leases->known[i].is_searched = false;
-    }
+    lease_table_refresh(&leases->table, app_model(app));
+    lease_clients_refresh(&leases->clients, app_model(app));
+    want_locks(leases);
+    lock_table_refresh(&leases->locks);
 }
 
 static void reload(struct view *view, struct app *app)
 {
     (void)app;
-    leases_of(view)->refused_at = 0;
-    read_again(leases_of(view));
+    lease_table_reload(&leases_of(view)->table);
 }
 
-/* ---- how much is known ---- */
-
-static struct completeness completeness_of_keys(const struct lease *lease, const struct model *model)
+static void deinit(struct view *view)
 {
-    if (lease->is_refused) return completeness_refused("this user may not read its keys");
-    if (lease->failure != NULL) return completeness_stopped(COMPLETENESS_RETRY, "%s", lease->failure);
-    return lease->answered ? completeness_complete()
-                           : fetch_status_of(model, &(struct model_fetch){0}, "the keys");
+    struct leases *leases = leases_of(view);
+    lease_table_deinit(&leases->table);
+    lease_clients_deinit(&leases->clients);
+    lock_table_deinit(&leases->locks);
+    buf_deinit(&leases->key);
 }
 
-static struct completeness completeness(const struct view *view, const struct model *model)
-{
-    const struct leases *leases = (const struct leases *)view;
-    struct completeness list = fetch_status_of_leases(model);
-    if (list.state == COMPLETENESS_COMPLETE && leases->refused_at != 0 && leases->known_count > 0)
-        return completeness_refused("some leases hold the keys of others; select one to try it");
-    if (view->matcher == NULL || list.state != COMPLETENESS_COMPLETE || leases->known_count == 0) return list;
-    if (model->is_replayed) return completeness_stopped(NULL, "the recording lacks the keys");
-
-    size_t searched = 0, failed = 0, cut = 0;
-    for (size_t i = 0; i < leases->known_count; i++) {
-        searched += leases->known[i].is_searched;
-        failed += leases->known[i].failure != NULL;
-        cut += leases->known[i].key_count > KEYS_SHOWN;
-    }
-    if (searched < leases->known_count)
-        return completeness_reading((double)searched / (double)leases->known_count, "the keys of the leases");
-    if (failed > 0)
-        return completeness_stopped(COMPLETENESS_RETRY, "the keys of %zu of the leases cannot be read",
-                                    failed);
-    if (cut > 0) return completeness_stopped(NULL, "only %d keys of each lease are searched", KEYS_SHOWN);
-
-    int64_t age = model->now - leases->searched_at;
-    if (age <= MODEL_LEASES_SECONDS * SECOND) return list;
-    return completeness_within("their keys as of %s ago; F5 reloads", units_age(age).text);
-}
-
-/* ---- the list ---- */
+/* ---- The list ---- */
 
 enum { LEASE, LEFT, TTL, KEYS, FIRST_KEY };
 
@@ -259,25 +93,53 @@ static const struct column columns[] = {
     [FIRST_KEY] = {"FIRST KEY", COLUMN_KEY, .help = "one of these keys"},
 };
 
+static struct completeness completeness(const struct leases *leases, const struct model *model)
+{
+    if (!leases->is_filtered) return lease_table_completeness(&leases->table, model);
+    struct completeness state = lease_table_search_completeness(&leases->table, model);
+    for (size_t i = 0; state.state == COMPLETENESS_COMPLETE && i < leases->table.count; i++)
+        if (leases->table.leases[i].key_count > LEASE_KEYS_KEPT)
+            return completeness_stopped(NULL, "only %d keys of each lease are searched", LEASE_KEYS_KEPT);
+    return state;
+}
+
+/* The model's list is fetched seldom, and may be refused. So the lease that a reference names gets a row of its own,
+ * until the list has it or the user selects another. */
+static void follow_model(struct leases *leases, const struct model *model)
+{
+    int64_t selected = (int64_t)strtoull(buf_string(&leases->list.selected), NULL, 16);
+    if (leases->list.is_awaited) leases->sought = selected;
+    if (leases->sought != selected || model->is_replayed) leases->sought = 0;
+    lease_table_follow(&leases->table, model, leases->sought);
+
+    bool is_refused = fetch_status_of_leases(model).state == COMPLETENESS_REFUSED;
+    if (leases->sought != 0 && !is_refused && lease_table_find(&leases->table, leases->sought)->is_listed)
+        leases->sought = 0;
+}
+
+static void add_row(struct leases *leases, int64_t id)
+{
+    const struct lease *lease = lease_table_find(&leases->table, id);
+    list_add(&leases->list,
+             (struct row){place_of_lease(id, leases->list.arena).id, lease, .more = lease->searched});
+}
+
 static struct completeness fill(struct list *list, const struct model *model)
 {
     struct leases *leases = leases_of(&list->view);
-    follow_list(leases, model);
-    if (list->view.matcher != NULL && !leases->is_filtered) read_again(leases);
+    follow_model(leases, model);
+    if (list->view.matcher != NULL && !leases->is_filtered) lease_table_reload(&leases->table);
     leases->is_filtered = list->view.matcher != NULL;
-    if (fetch_status_of_leases(model).state == COMPLETENESS_REFUSED) return completeness(&list->view, model);
+    if (leases->sought != 0) add_row(leases, leases->sought);
+    if (fetch_status_of_leases(model).state == COMPLETENESS_REFUSED) return completeness(leases, model);
 
-    for (size_t i = 0; i < model->lease_id_count; i++) {
-        const struct lease *lease = find(leases, model->lease_ids[i]);
-        list_add(list,
-                 (struct row){place_of_lease(lease->id, list->arena).id, lease, .more = lease->searched});
-    }
+    for (size_t i = 0; i < model->lease_id_count; i++) add_row(leases, model->lease_ids[i]);
     if (model->lease_list.answered != 0)
         list_remark(list, "%s in total, fetched %s ago", units_count(model->leases).text,
                     units_age(model_age(model, &model->lease_list)).text);
     else
         list_remark(list, "%s in total", units_count(model->leases).text);
-    return completeness(&list->view, model);
+    return completeness(leases, model);
 }
 
 static int64_t left_now(const struct lease *lease, const struct model *model)
@@ -295,7 +157,7 @@ static void cell(const struct list *list, const void *item, size_t column, struc
         cell_refused(cell);
     } else if (!lease->answered) {
         cell_unknown(cell);
-    } else if (lease->left < 0) {
+    } else if (lease_has_ended(lease)) {
         if (column == LEFT) cell_text(cell, STYLE_WARNING, "has ended");
     } else if (column == LEFT) {
         cell_number(cell, (double)left, units_age(left * SECOND));
@@ -309,22 +171,94 @@ static void cell(const struct list *list, const void *item, size_t column, struc
     }
 }
 
-static void describe(const struct list *list, const void *item, struct pane *pane)
-{
-    const struct lease *lease = item;
-    pane_title(pane, "lease %016" PRIx64, (uint64_t)lease->id);
-    for (size_t i = 0; i < lease->key_count && i < KEYS_SHOWN; i++)
-        pane_key(pane, i > 0 ? "" : lease->key_count == 1 ? "key" : "keys", lease->keys[i]);
-    if (lease->key_count > KEYS_SHOWN)
-        pane_say(pane, "", STYLE_DIM, "and %s more",
-                 units_grouped((int64_t)lease->key_count - KEYS_SHOWN).text);
-    if (lease->key_count > 0) return;
+/* ---- The details ---- */
 
-    struct completeness keys = completeness_of_keys(lease, list->model);
+static void describe_renewals(const struct leases *leases, const struct lease *lease, struct pane *pane)
+{
+    if (lease->renewed_at == 0 || !app_takes_commands(pane->app)) return;
+    struct unit_text ago = units_age(MAX(leases->list.model->now - lease->renewed_at, 0));
+    if (lease->renewed_before != 0)
+        pane_say(pane, "renewed", STYLE_NORMAL, "%s ago, and %s before that", ago.text,
+                 units_age(lease->renewed_at - lease->renewed_before + SECOND / 2).text);
+    else if (lease_clients_is_never_renewed(&leases->clients, lease->id))
+        pane_say(pane, "renewed", STYLE_NORMAL, "never; granted %s ago", ago.text);
+    else
+        pane_say(pane, "renewed", STYLE_NORMAL, "or granted %s ago", ago.text);
+}
+
+static void describe_keys(const struct lease *lease, const struct model *model, size_t first, size_t end,
+                          struct pane *pane)
+{
+    for (size_t i = first; i < end; i++)
+        pane_key(pane,
+                 i > first               ? ""
+                 : first > 0             ? "more keys"
+                 : lease->key_count == 1 ? "key"
+                                         : "keys",
+                 lease->keys[i]);
+    if (lease->key_count > 0 || first > 0) return;
+
+    struct completeness keys = lease_completeness(lease, model);
     struct buf why = {0};
     completeness_write_empty(&keys, "none", &why);
-    pane_say(pane, "keys", STYLE_DIM, "%s", buf_string(&why));
-    buf_deinit(&why);
+    pane_say(pane, "keys", STYLE_DIM, "%s", arena_take_text(pane->arena, &why));
+}
+
+static void describe_lock(const struct lock_queue *lock, struct bytes key, struct pane *pane)
+{
+    const struct place place = {&view_locks, .id = lock->name};
+    const char *kind = lock_is_election(lock) ? "election" : "lock";
+    struct buf text = {0};
+    size_t ahead = 0;
+    value_format_line(lock->name, &text);
+    const char *name = arena_take_text(pane->arena, &text);
+    while (ahead < lock->count && !bytes_equal(lock->keys[ahead].key, key)) ahead++;
+
+    if (ahead == lock->count)
+        pane_link(pane, "lock", place, "%s; its place in the queue is not known", name);
+    else if (ahead > 0)
+        pane_link(pane, "waits for", place, "the %s %s; %zu %s ahead", kind, name, ahead,
+                  ahead == 1 ? "is" : "are");
+    else if (lock->count == 1)
+        pane_link(pane, lock_is_election(lock) ? "leads" : "holds", place, "the %s %s; nobody is waiting",
+                  kind, name);
+    else
+        pane_link(pane, lock_is_election(lock) ? "leads" : "holds", place, "the %s %s; %zu %s waiting", kind,
+                  name, lock->count - 1, lock->count == 2 ? "is" : "are");
+}
+
+/* The first keys come before the other references, so that Enter leads to a key. */
+static void describe(const struct list *list, const void *item, struct pane *pane)
+{
+    enum { KEYS_FIRST = 3 };
+    const struct leases *leases = (const struct leases *)list;
+    const struct lease *lease = item;
+    const Cetcdpb__Client *client = lease_clients_find(&leases->clients, lease->id);
+    size_t first_keys = MIN(lease->key_count, KEYS_FIRST);
+    pane_title(pane, "lease %016" PRIx64, (uint64_t)lease->id);
+    if (lease_has_ended(lease)) {
+        pane_say(pane, NULL, STYLE_WARNING, "It has expired or was revoked, and its keys are deleted.");
+        return;
+    }
+
+    describe_renewals(leases, lease, pane);
+    describe_keys(lease, list->model, 0, first_keys, pane);
+    if (client != NULL)
+        pane_client(pane, "client", client->id, client->caller);
+    else
+        pane_say(pane, "client", STYLE_DIM, "%s", lease_clients_why_unknown(&leases->clients, list->model));
+    for (size_t i = 0; i < lease_keys_kept(lease); i++) {
+        struct bytes name;
+        const struct lock_queue *lock =
+            lock_name_of(lease->keys[i], lease->id, &name) ? lock_table_find(&leases->locks, name) : NULL;
+        if (lock != NULL) describe_lock(lock, lease->keys[i], pane);
+    }
+
+    if (lease->key_count > first_keys)
+        describe_keys(lease, list->model, first_keys, lease_keys_kept(lease), pane);
+    if (lease->key_count > LEASE_KEYS_KEPT)
+        pane_say(pane, "", STYLE_DIM, "and %s more",
+                 units_grouped((int64_t)lease->key_count - LEASE_KEYS_KEPT).text);
 }
 
 static void draw_charts(const struct list *list, struct canvas *canvas, struct panel area)
@@ -342,157 +276,15 @@ static const struct list_type leases_list = {
     .draw_figure = draw_charts,
 };
 
-/* ---- keys ---- */
-
-/* The command asks for confirmation itself. */
-static void run_revoke(struct view *view, struct app *app)
-{
-    (void)app;
-    list_command(view, "lease revoke");
-}
-
-static void run_keep_alive(struct view *view, struct app *app)
-{
-    (void)app;
-    list_command(view, "lease keep-alive --once");
-}
-
-static void select_granted(struct view *view, struct app *app, const struct app_outcome *outcome)
-{
-    const char *output = arena_string(app_scratch(app), outcome->output);
-    const char *id = strchr(output, ' '); /* etcd's format: "lease ID granted ..." */
-    if (outcome->status == 0 && id != NULL)
-        list_select(view, place_of_lease((int64_t)strtoull(id, NULL, 16), app_scratch(app)).id);
-}
-
-/* In whole seconds; 0 if it is neither a number nor a duration. */
-static int64_t seconds_of(struct bytes answer)
-{
-    char text[32];
-    int64_t number;
-    if (answer.size >= sizeof(text)) return 0;
-    snprintf(text, sizeof(text), "%.*s", (int)answer.size, (const char *)answer.data);
-    return kv_parse_ttl(text, &number) ? number : 0;
-}
-
-static const char *check_time(struct bytes answer)
-{
-    return seconds_of(answer) > 0 ? NULL : "not a duration: use 60, 10m or 1h";
-}
-
-static void grant(struct view *view, struct app *app, const char *const *answers)
-{
-    (void)view;
-    const char *line = app_format(app, "lease grant %" PRId64, seconds_of(bytes_from_string(answers[0])));
-    app_run(app, &(struct app_job){.line = line, .is_for_programs = true, .then = select_granted});
-}
-
-static void run_grant(struct view *view, struct app *app)
-{
-    (void)view;
-    app_prompt(app,
-               &(struct app_field){.label = "TTL of the new lease",
-                                   .hint = "Seconds, or 10m, 1h.",
-                                   .text = BYTES_LITERAL("10m"),
-                                   .check = check_time},
-               1, grant);
-}
-
-static void attach_existing(struct view *view, struct app *app)
-{
-    struct leases *leases = leases_of(view);
-    const char *line = app_format(app, "put --ignore-value --lease=%s -- %s",
-                                  buf_string(&leases->list.subject), buf_string(&leases->key));
-    app_run(app, &(struct app_job){.line = line, .done = "the key now expires with this lease"});
-}
-
-static void attach_new(struct view *view, struct app *app, const char *const *answers)
-{
-    struct leases *leases = leases_of(view);
-    const char *key = buf_string(&leases->key);
-    const char *text =
-        app_format(app, "create(%s) = \"0\"\n\nput --lease=%s -- %s %s\n\n\n", key,
-                   buf_string(&leases->list.subject), key, field_quoted(app, field_bytes(app, answers[0])));
-    app_run(app, &(struct app_job){.line = "txn",
-                                   .title = app_format(app, "add %s", key),
-                                   .input = bytes_from_string(text),
-                                   .is_for_programs = true,
-                                   .done = app_format(app, "added %s, which expires with this lease", key),
-                                   .conflict = "the key was created in the meantime"});
-}
-
-static void go_on_attaching(struct view *view, struct app *app, const struct app_outcome *outcome)
-{
-    static const struct app_field value = {.label = "value",
-                                           .hint = FIELD_QUOTES,
-                                           .may_be_empty = true,
-                                           .check = value_check_line};
-    if (outcome->status != 0) return;
-    if (!app_may_ask(app, view))
-        app_message(app, MODEL_NOTE, "no key was attached");
-    else if (outcome->comparisons_failed)
-        app_ask(app, attach_existing, "%.200s exists and keeps its value. Delete it when this lease expires?",
-                buf_string(&leases_of(view)->key));
-    else
-        app_prompt(app, &value, 1, attach_new);
-}
-
-/* A transaction without operations tells whether the key is new. */
-static void look_for_key(struct view *view, struct app *app, const char *const *answers)
-{
-    const char *key = field_quoted(app, field_bytes(app, answers[0]));
-    buf_clear(&leases_of(view)->key);
-    buf_append_string(&leases_of(view)->key, key);
-    app_run(app,
-            &(struct app_job){.line = "txn",
-                              .input = bytes_from_string(app_format(app, "create(%s) = \"0\"\n\n\n\n", key)),
-                              .is_for_programs = true,
-                              .then = go_on_attaching});
-}
-
-static void run_attach(struct view *view, struct app *app)
-{
-    static const struct app_field key = {.label = "key",
-                                         .hint = "New or existing, it will expire with this lease.",
-                                         .takes = WORD_KEY,
-                                         .check = value_check_line};
-    (void)view;
-    app_prompt(app, &key, 1, look_for_key);
-}
-
-static const struct binding bindings[] = {
-    LIST_ADD("grant a new lease with a TTL", BINDING_CHANGES, run_grant),
-    LIST_EDIT("attach a key to the lease, or renew it", BINDING_CHANGES | BINDING_ROW, app_offer_edits),
-    LIST_DELETE("revoke", "revoke the selected lease, which deletes its keys", BINDING_CHANGES | BINDING_ROW,
-                run_revoke),
-    {{'+'},
-     "+",
-     "attach",
-     "attach a new or an existing key to the lease",
-     BINDING_BOTTOM | BINDING_CHANGES | BINDING_EDITS | BINDING_ROW,
-     .run = run_attach},
-    {{'R'},
-     "R",
-     "renew",
-     "renew the selected lease once (keep alive)",
-     BINDING_BOTTOM | BINDING_CHANGES | BINDING_EDITS | BINDING_ROW,
-     .run = run_keep_alive},
-};
-
-static void deinit(struct view *view)
-{
-    struct leases *leases = leases_of(view);
-    free_known(leases);
-    buf_deinit(&leases->key);
-}
-
 const struct view_type view_leases = {
     .name = "leases",
     .keys = {'l'},
     .shown = "l",
     .help = "the leases and their keys",
+    .legend = "renewed\tas the time left tells, to within a second; a new leader also renews all leases\n"
+              "client\tthe one that was granted the lease; another may renew it\n",
     .size = sizeof(struct leases),
-    VIEW_BINDINGS(bindings),
+    VIEW_BINDINGS(leases_bindings),
     LIST(leases_list),
     .deinit = deinit,
     .tick = tick,

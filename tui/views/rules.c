@@ -1,67 +1,103 @@
-/* The rules view lists the operator's rules, and removes them. The views of clients.c make new ones. */
+/* The operator's rules, which block, throttle or cap clients. The lists of clients and requests suggest new ones. */
 #include "tools/triage/load_text.h"
 #include "tools/triage/remedy.h"
-#include "tui/app/sheet.h"
+#include "tui/views/client_lists.h"
 
-static struct completeness completeness(const struct view *view, const struct model *model)
+enum { NAME, RULE, REFUSED, DELAYED, ENDS };
+
+static const struct column columns[] = {
+    [NAME] = {"NAME", COLUMN_NAME, .help = "by which commands know it"},
+    [RULE] = {"RULE", COLUMN_TEXT, .help = "what it does to whom, in the words of `etcdctl rule`"},
+    [REFUSED] = {"REFUSED", COLUMN_NUMBER, .help = "the requests that it has refused, at all members"},
+    [DELAYED] = {"DELAYED", COLUMN_NUMBER, 1, .help = "the requests that it has made wait"},
+    [ENDS] = {"ENDS IN", COLUMN_NUMBER, 2, .help = "the time until it is removed; empty: it stays"},
+};
+
+static struct completeness fill(struct list *list, const struct model *model)
 {
+    for (size_t i = 0; i < model->clients.rule_count; i++) {
+        const Cetcdpb__RuleStatus *status = &model->clients.rules[i];
+        list_add(list, (struct row){bytes_from_string(status->rule->name), status,
+                                    .more = bytes_from_string(status->rule->reason)});
+    }
     if (view_lacks_our_server(model)) return completeness_stopped(NULL, VIEW_NEEDS_OURS);
     if (model->members_up > 0 && !model->clients.takes_rules)
         return completeness_stopped(
             NULL, "no member has listed its rules; that needs this release and the root role");
-    return view_members_completeness(view, model);
+    return view_members_completeness(&list->view, model);
 }
 
-static void write_rule(struct page *page, const struct model *model, const Cetcdpb__RuleStatus *status)
+static void cell(const struct list *list, const void *item, size_t column, struct cell *cell)
 {
-    struct arena *arena = arena_new();
-    canvas_left(page->canvas, 2, page_row(page, NULL), page->width - 3, STYLE_ACCENT, status->rule->name);
-    page_paragraph(page, "rule", STYLE_NORMAL, remedy_text(status->rule, arena));
-    page_paragraph(page, "reason", STYLE_NORMAL, status->rule->reason);
-    page_paragraph(page, "requests", STYLE_NORMAL,
-                   arena_printf(arena, "%s refused, %s delayed%s", units_count((double)status->refused).text,
-                                units_count((double)status->delayed).text,
-                                status->rule->observe ? " if it did not only observe" : ""));
+    const Cetcdpb__RuleStatus *status = item;
+    double count = (double)(column == REFUSED ? status->refused : status->delayed);
+    if (column == NAME)
+        cell_text(cell, clients_not_enforcing(list->model, status->rule) != 0 ? STYLE_WARNING : STYLE_ACCENT,
+                  "%s", status->rule->name);
+    else if (column == RULE)
+        cell_text(cell, STYLE_NORMAL, "%s", remedy_text(status->rule, list->arena));
+    else if (column != ENDS)
+        cell_number(cell, count, units_count(count));
+    else if (status->milliseconds_left > 0)
+        cell_number(cell, (double)status->milliseconds_left, load_text_age(status->milliseconds_left / 1000));
+}
+
+static void describe(const struct list *list, const void *item, struct pane *pane)
+{
+    const struct model *model = list->model;
+    const Cetcdpb__RuleStatus *status = item;
+    const Cetcdpb__ClientListResponse *busiest = model->clients.now;
+    pane_title(pane, "rule %s", status->rule->name);
+    pane_say(pane, "rule", STYLE_NORMAL, "%s", remedy_text(status->rule, pane->arena));
+    pane_say(pane, "reason", STYLE_NORMAL, "%s", status->rule->reason);
+    pane_say(pane, "requests", STYLE_NORMAL, "%s refused, %s delayed%s",
+             units_count((double)status->refused).text, units_count((double)status->delayed).text,
+             status->rule->observe ? " if it did not only observe" : "");
     if (status->milliseconds_left > 0)
-        page_paragraph(page, "ends in", STYLE_NORMAL, load_text_age(status->milliseconds_left / 1000).text);
+        pane_say(pane, "ends in", STYLE_NORMAL, "%s", load_text_age(status->milliseconds_left / 1000).text);
+    for (size_t i = 0; busiest != NULL && i < busiest->n_clients; i++)
+        if (remedy_applies(status->rule, busiest->clients[i]))
+            pane_client(pane, "applies to", busiest->clients[i]->id, busiest->clients[i]->caller);
 
     uint64_t lacking = clients_not_enforcing(model, status->rule);
     for (size_t i = 0; i < model->member_count; i++)
         if ((lacking >> i & 1) != 0)
-            page_paragraph(page, "not at", STYLE_WARNING, model_member_label(model->members[i]).text);
-    arena_free(arena);
+            pane_link(pane, "not at", place_of_member(model->members[i]->serial, pane->arena), "%s",
+                      model_member_label(model->members[i]).text);
 }
 
-static void write_page(const struct sheet *sheet, struct page *page, const struct model *model)
+static const struct list_type rules_list = {
+    .none = "no rules; a adds one, and Q in the clients view suggests one",
+    LIST_COLUMNS(columns),
+    .fill = fill,
+    .cell = cell,
+    .describe = describe,
+};
+
+static const char *why_not_add(const struct view *view)
 {
-    for (size_t i = 0; i < model->clients.rule_count; i++) write_rule(page, model, &model->clients.rules[i]);
-    if (model->clients.rule_count == 0)
-        page_empty(page, sheet, completeness(&sheet->view, model),
-                   "no rules; Q in the clients view makes one");
+    return app_model(view->app)->clients.takes_rules ? NULL : "no member has said that it takes rules";
 }
 
-/* The rule is named on the command line, so that a refresh cannot change which one is removed. */
-static void run_remove(struct view *view, struct app *app)
-{
-    const struct model_clients *clients = &app_model(app)->clients;
-    size_t selected = ((const struct sheet *)view)->selected;
-    if (selected >= clients->rule_count) return;
-    app_begin_command(app,
-                      bytes_from_string(
-                          app_format(app, "rule remove %s",
-                                     app_word(app, bytes_from_string(clients->rules[selected].rule->name)))));
-}
-
-static void run_next(struct view *view, struct app *app)
+static void run_add(struct view *view, struct app *app)
 {
     (void)view;
-    app_switch(app, &view_requests);
+    app_begin_command(app, BYTES_LITERAL("rule "));
+}
+
+/* The command does not ask, so the user confirms it on the command line. */
+static void run_remove(struct view *view, struct app *app)
+{
+    const char *line = app_format(app, "rule remove %s", app_word(app, list_selected(view)->name));
+    app_begin_command(app, bytes_from_string(line));
 }
 
 static const struct binding bindings[] = {
-    LIST_DELETE("remove", "remove the rule; Enter confirms", BINDING_CHANGES | BINDING_ROOT, run_remove),
-    {{INPUT_TAB}, "Tab", "next", "go on to the requests", BINDING_BOTTOM, .run = run_next},
-    SHEET_BINDINGS,
+    LIST_ADD("add a rule that blocks, throttles or caps; Tab completes it", BINDING_CHANGES | BINDING_ROOT,
+             run_add, .why_not = why_not_add),
+    LIST_DELETE("remove", "remove the rule; Enter confirms", BINDING_CHANGES | BINDING_ROOT | BINDING_ROW,
+                run_remove),
+    BINDING_NEXT_LIST,
 };
 
 const struct view_type view_rules = {
@@ -69,11 +105,8 @@ const struct view_type view_rules = {
     .aliases = {"limits"},
     .saved_name = "limits",
     .help = "the rules that block, throttle or cap clients",
-    .size = sizeof(struct sheet),
+    .legend = "yellow name\ta member does not enforce the rule; the details name it\n",
+    .size = sizeof(struct list),
     VIEW_BINDINGS(bindings),
-    SHEET_FUNCTIONS,
-    .completeness = completeness,
-    .layout = sheet_layout,
-    .draw = sheet_draw,
-    .write = write_page,
+    LIST(rules_list),
 };

@@ -1,212 +1,48 @@
-/* The timeline view shows the members' states along one time axis, and below it a numbered row for each episode. The
- * selected episode is told in full under the list. */
-#include "base/array.h"
+/* What has happened: a numbered row for each episode, below a chart of the members' states. */
 #include "base/duration.h"
 #include "base/moment.h"
 #include "tools/playback/recorder_data.h"
-#include "tools/triage/report/timeline_report.h"
-#include "tui/app/sheet.h"
+#include "tui/app/list.h"
+#include "tui/views/timeline_chart.h"
 
-#include <stdio.h>
-#include <string.h>
-#include <time.h>
+#include <inttypes.h>
 
 #define REACH (24 * HOUR) /* how far back the timeline goes by default */
 
-enum {
-    DAY_SECONDS = 86400,
-    LANE_X = 14,
-    LANE_WIDTH_MIN = 20,
-    CHART_LINES = 3, /* besides the lanes: the times, the episodes' numbers and the legend */
-    ROWS_MIN = 4,
-    DETAIL_LINES = 7, /* a long list leaves these to the selected episode */
-};
+enum { CHART_LINES = 3 }; /* besides the lanes: the times, the episodes' numbers and the legend */
 
 struct timeline_view {
-    struct sheet sheet;
+    struct list list;
     int64_t reach, since;
     bool has_source, is_of_files;
-    const struct timeline *timeline;     /* borrowed until the next app_history; NULL: it is being read */
-    size_t order[TIMELINE_EPISODES_MAX]; /* the episodes that pass the filter */
-    size_t count;
-    size_t first, rows; /* the visible part of `order`; only the list scrolls */
-    struct span axis;   /* all zeros if there is no chart */
-    int time_width;
-    bool is_by_time; /* sort by time instead of by severity */
+    const struct timeline *timeline; /* borrowed until the next app_history; NULL: it is being read */
 };
 
-static const struct episode *episode_at(const struct timeline_view *view, size_t row)
+static const struct timeline *shown_timeline(const struct view *view)
 {
-    return &view->timeline->episodes[view->order[row]];
+    return ((const struct timeline_view *)view)->timeline;
 }
 
-/* ---- The chart ---- */
-
-static int lane_width(const struct page *page)
+/* An episode's number is its rank, the worst first. */
+static size_t number_of(const struct list *list, const struct episode *episode)
 {
-    return page->width - LANE_X - 1;
+    return (size_t)(episode - shown_timeline(&list->view)->episodes) + 1;
 }
 
-/* Divides the span as timeline_lane does. */
-static int column_of(const struct page *page, struct span span, int64_t time)
+/* ---- The list ---- */
+
+enum { NUMBER, BEGAN, LASTED, EPISODE };
+
+static const struct column columns[] = {
+    [NUMBER] = {"#", COLUMN_NUMBER,
+                .help = "its rank, the worst first; the chart has the number where it begins"},
+    [BEGAN] = {"BEGAN", COLUMN_NUMBER, .help = "in local time"},
+    [LASTED] = {"LASTED", COLUMN_NUMBER, .help = "with + if it was not over at the end of what was read"},
+    [EPISODE] = {"EPISODE", COLUMN_TEXT, .help = "a cause, together with its effects"},
+};
+
+static struct completeness completeness(const struct timeline_view *view)
 {
-    int64_t cell = span_length(span) / lane_width(page) + 1;
-    return LANE_X + (int)((clamp_int64(time, span.begin, span.end) - span.begin) / cell);
-}
-
-/* Writes round local times. They have a date if the span is longer than a day. */
-static void write_axis(struct page *page, struct span span)
-{
-    static const int steps[] = {1,   5,   10,   15,   30,    60,    120,  300,
-                                600, 900, 1800, 3600, 10800, 21600, 43200}; /* seconds */
-    int y = page_line(page);
-    bool has_dates = span_length(span) > 24 * HOUR;
-    int64_t step = 0, least = span_length(span) / lane_width(page) * (has_dates ? 13 : 10) / SECOND;
-    for (size_t i = 0; i < ARRAY_COUNT(steps) && step <= least; i++) step = steps[i];
-    if (step <= least) step = (least / DAY_SECONDS + 1) * DAY_SECONDS;
-
-    struct tm local;
-    time_t at = (time_t)(span.begin / SECOND);
-    if (y < 0 || localtime_r(&at, &local) == NULL) return;
-    for (at += step - (at + local.tm_gmtoff) % step;
-         at <= span.end / SECOND && localtime_r(&at, &local) != NULL; at += step) {
-        char text[16];
-        int x = column_of(page, span, at * SECOND);
-        size_t size = strftime(text, sizeof(text),
-                               has_dates   ? "%m-%d %H:%M"
-                               : step < 60 ? "%H:%M:%S"
-                                           : "%H:%M",
-                               &local);
-        if (x + (int)size < page->width)
-            canvas_printf(page->canvas, x, y, STYLE_DIM, "%s%s", page->glyphs->vertical, text);
-    }
-}
-
-static void write_lanes(struct page *page, const struct timeline *timeline, struct span span)
-{
-    const struct {
-        enum style style;
-        const char *glyph;
-    } looks[] = {[TIMELINE_UNSEEN] = {STYLE_DIM, " "},
-                 [TIMELINE_RUNS] = {STYLE_DIM, page->glyphs->horizontal},
-                 [TIMELINE_LEADS] = {STYLE_ACCENT, page->glyphs->leader},
-                 [TIMELINE_NO_LEADER] = {STYLE_WARNING, "?"},
-                 [TIMELINE_FAULT] = {STYLE_WARNING, page->glyphs->shade},
-                 [TIMELINE_DOWN] = {STYLE_BAD, "x"}};
-    write_axis(page, span);
-    for (size_t i = 0; i < timeline->member_count; i++) {
-        enum timeline_state cells[CANVAS_SIZE_MAX];
-        int y = page_line(page);
-        if (y < 0) continue;
-        timeline_chart_lane(timeline, i, span, cells, (size_t)lane_width(page));
-        canvas_middle(page->canvas, 2, y, LANE_X - 3, STYLE_ACCENT,
-                      bytes_from_string(timeline->members[i].name));
-        for (int k = 0; k < lane_width(page); k++)
-            canvas_text(page->canvas, LANE_X + k, y, looks[cells[k]].style, looks[cells[k]].glyph);
-    }
-}
-
-/* Writes the row's number where its episode begins, unless it would touch another number. */
-static void draw_number(struct page *page, const struct timeline_view *view, size_t row, int y)
-{
-    const struct episode *episode = episode_at(view, row);
-    char number[24];
-    int size = snprintf(number, sizeof(number), "%zu", row + 1);
-    int x = (int)min_int64(column_of(page, view->axis, episode->span.begin), page->width - size - 1);
-    if (episode->span.begin <= 0 || y >= page->canvas->height || x + size >= page->canvas->width) return;
-    for (int at = x - 1; at <= x + size; at++)
-        if (canvas_cell(page->canvas, at, y)->characters[0] != ' ') return;
-    canvas_text(page->canvas, x, y,
-                row == page->selected ? STYLE_CURRENT : view_severity_style(episode->severity), number);
-}
-
-static void write_chart(struct page *page, const struct timeline_view *view)
-{
-    write_lanes(page, view->timeline, view->axis);
-    int y = page_line(page);
-    if (y >= 0 && page->selected < view->count) draw_number(page, view, page->selected, y);
-    for (size_t row = view->first; y >= 0 && row < view->first + view->rows; row++)
-        draw_number(page, view, row, y);
-    page_note(page, STYLE_DIM, "%*s%s leads  %s runs  ? no leader  %s fault  x down", LANE_X - 2, "",
-              page->glyphs->leader, page->glyphs->horizontal, page->glyphs->shade);
-}
-
-/* ---- The page ---- */
-
-static void write_details(struct page *page, const struct timeline *timeline, const struct episode *episode)
-{
-    struct buf text = {0};
-    page_paragraph(page, episode->is_guess ? "maybe" : "likely", STYLE_NORMAL, episode->cause);
-    page_paragraph(page, "do", STYLE_NORMAL, episode->advice);
-    timeline_say_harm(timeline, episode, &text);
-    page_paragraph(page, "clients", STYLE_NORMAL, buf_string(&text));
-
-    bool has_quoted = false;
-    for (const struct episode_step *step = episode->steps; step < episode->steps + episode->step_count;
-         step++) {
-        buf_clear(&text);
-        timeline_say_step(step, &text);
-        page_paragraph(page, step->span.begin > 0 ? units_clock(step->span.begin).text : "", STYLE_NORMAL,
-                       buf_string(&text));
-        if (step->is_cause && !has_quoted) page_paragraph(page, "", STYLE_DIM, step->quote);
-        has_quoted |= step->is_cause && step->quote[0] != 0;
-    }
-    buf_deinit(&text);
-}
-
-/* Returns whether the whole title fits. */
-static bool write_row(struct page *page, const struct timeline_view *view, size_t row)
-{
-    const struct episode *episode = episode_at(view, row);
-    enum style style = view_severity_style(episode->severity);
-    int digits = snprintf(NULL, 0, "%zu", view->count), x = digits + view->time_width + 13,
-        y = page_row(page, NULL);
-    if (y >= 0) {
-        canvas_printf(page->canvas, 2, y, style, "%*zu %s", digits, row + 1,
-                      view_severity_glyph(page->glyphs, episode->severity));
-        if (episode->span.begin > 0)
-            canvas_printf(page->canvas, digits + 5, y, STYLE_NORMAL, "%*s %5s%s", view->time_width,
-                          moment_brief(episode->span.begin, view->timeline->span.end).text,
-                          units_age(max_int64(span_length(episode->span), SECOND)).text,
-                          episode->goes_on ? "+" : "");
-        canvas_put(page->canvas, x, y, page->width - x - 1, style, bytes_from_string(episode->title));
-    }
-    return x + (int)strlen(episode->title) < page->width;
-}
-
-static void write_episodes(struct page *page, const struct timeline_view *view)
-{
-    const struct episode *selected = episode_at(view, view->sheet.selected);
-    bool is_cut = false;
-    page->row_count = view->first;
-    for (size_t row = view->first; row < view->first + view->rows; row++)
-        is_cut |= !write_row(page, view, row) && row == view->sheet.selected;
-    page->row_count = view->count;
-
-    struct buf span = {0};
-    timeline_say_span(view->timeline, selected->span, &span);
-    int y = page_line(page);
-    if (y >= 0) {
-        canvas_fill(page->canvas, 1, y, page->width - 2, STYLE_DIM, page->glyphs->horizontal);
-        canvas_printf(page->canvas, 3, y, STYLE_HEADING, " %zu of %zu: %s%s ", view->sheet.selected + 1,
-                      view->count, buf_string(&span), selected->goes_on ? ", not over" : "");
-    }
-    buf_deinit(&span);
-    if (is_cut) page_paragraph(page, "", STYLE_NORMAL, selected->title);
-    write_details(page, view->timeline, selected);
-
-    /* Magnify an episode that takes only a small part of the axis, if the screen has room. */
-    struct span close = timeline_surroundings(selected);
-    bool has_room = page->at + view->timeline->member_count + CHART_LINES <= page->height;
-    if (!has_room || close.begin <= 0 || span_length(close) > span_length(view->axis) / 8) return;
-    page_heading(page, "close up");
-    write_lanes(page, view->timeline, close);
-}
-
-static struct completeness completeness(const struct view *base, const struct model *model)
-{
-    const struct timeline_view *view = (const struct timeline_view *)base;
-    (void)model;
     if (!view->has_source)
         return completeness_stopped(NULL,
                                     "a timeline needs a cluster, or etcdtop PATH with logs or a bundle");
@@ -223,126 +59,184 @@ static struct completeness completeness(const struct view *base, const struct mo
     return result;
 }
 
-static void write_page(const struct sheet *sheet, struct page *page, const struct model *model)
+/* Returns the lines about the whole timeline: its summary, what was not seen, and what was read. */
+static const char *summary_of(const struct timeline *timeline, struct arena *arena)
 {
-    const struct timeline_view *view = (const struct timeline_view *)sheet;
-    const struct timeline *timeline = view->timeline;
-    struct buf text = {0};
-    if (timeline != NULL && timeline->has_seen) {
-        timeline_say_summary(timeline, &text);
-        if ((int)text.size + 2 > page->width && timeline->failed_for >= SECOND && timeline->span.begin > 0) {
-            buf_clear(&text);
-            buf_printf(&text, "%zu incident%s since %s; calls failed during %s", timeline->incident_count,
-                       timeline->incident_count == 1 ? "" : "s", moment_brief(timeline->span.begin, 0).text,
-                       units_age(timeline->failed_for).text);
-        }
-        page_note(page, STYLE_DIM, "%s", buf_string(&text));
+    struct buf text = {0}, limit = {0};
+    if (timeline->has_seen) timeline_say_summary(timeline, &text);
+    for (size_t i = 0; timeline_say_limit(timeline, i, &limit); i++) {
+        buf_printf(&text, "%snot seen: %s", text.size > 0 ? "\n" : "", buf_string(&limit));
+        buf_clear(&limit);
     }
-    if (view->axis.begin > 0) write_chart(page, view);
-    if (view->count == 0)
-        page_empty(page, sheet, completeness(&sheet->view, model), "nothing happened in what was seen");
-    else
-        write_episodes(page, view);
-
-    buf_clear(&text);
-    for (size_t i = 0; timeline != NULL && timeline_say_limit(timeline, i, &text); i++) {
-        if (i == 0) page_heading(page, "not seen");
-        page_paragraph(page, "", STYLE_NORMAL, buf_string(&text));
-        buf_clear(&text);
-    }
-    if (timeline != NULL && timeline->reading.lines > 0) {
+    buf_deinit(&limit);
+    if (timeline->reading.lines > 0) {
+        if (text.size > 0) buf_append_byte(&text, '\n');
         timeline_say_reading(timeline, &text);
-        (void)page_line(page);
-        page_note(page, STYLE_DIM, "%s", buf_string(&text));
     }
-    buf_deinit(&text);
+    return arena_take_text(arena, &text);
 }
 
-static void headline(const struct sheet *sheet, const struct model *model, struct buf *out)
+static void remark(struct list *list, const struct timeline *timeline)
 {
-    (void)model;
-    buf_append_string(out, ((const struct timeline_view *)sheet)->is_by_time ? "by time" : "worst first");
+    const char *order = list->sort == 0 ? "worst first" : list->sort == BEGAN + 1 ? "by time" : "sorted";
+    list_remark(list, "%s; %zu incident%s", order, timeline->incident_count,
+                timeline->incident_count == 1 ? "" : "s");
+    if (timeline->failed_for >= SECOND)
+        list_remark(list, "%s, calls failed during %s", list->remark, units_age(timeline->failed_for).text);
 }
+
+static struct completeness fill(struct list *list, const struct model *model)
+{
+    const struct timeline *timeline = shown_timeline(&list->view);
+    struct completeness state = completeness((const struct timeline_view *)list);
+    (void)model;
+    if (timeline == NULL) return state;
+
+    for (size_t i = 0; i < timeline->episode_count; i++) {
+        const struct episode *episode = &timeline->episodes[i];
+        const char *id = arena_printf(list->arena, "%s %" PRId64 " %" PRIx64 " %" PRIx64, episode->code,
+                                      episode->span.begin, episode->members, episode->others);
+        list_add(list,
+                 (struct row){bytes_from_string(id), episode, .name = bytes_from_string(episode->title)});
+    }
+    if (timeline->has_seen) remark(list, timeline);
+    if (timeline->has_seen && timeline->span.begin > 0)
+        list->figure_height = CHART_LINES + (int)timeline->member_count;
+
+    struct bytes rest =
+        timeline->episode_count == 0 ? bytes_from_string(summary_of(timeline, list->arena)) : BYTES_EMPTY;
+    while (rest.size > 0)
+        list_note(list, STYLE_DIM, "%s", arena_string(list->arena, bytes_split(&rest, '\n')));
+    return state;
+}
+
+static void cell(const struct list *list, const void *item, size_t column, struct cell *cell)
+{
+    const struct episode *episode = item;
+    int64_t length = max_int64(span_length(episode->span), SECOND);
+    if (column == NUMBER) {
+        cell->number = (double)number_of(list, episode);
+        cell_text(cell, view_severity_style(episode->severity), "%zu", number_of(list, episode));
+    } else if (column == EPISODE) {
+        cell_text(cell, view_severity_style(episode->severity), "%s %s",
+                  view_severity_glyph(app_glyphs(list->view.app), episode->severity), episode->title);
+    } else if (episode->span.begin <= 0) {
+        cell_unknown(cell);
+    } else if (column == BEGAN) {
+        cell->number = (double)episode->span.begin;
+        cell_text(cell, STYLE_NORMAL, "%s",
+                  moment_brief(episode->span.begin, shown_timeline(&list->view)->span.end).text);
+    } else {
+        cell->number = (double)length;
+        cell_text(cell, STYLE_NORMAL, "%s%s", units_age(length).text, episode->goes_on ? "+" : "");
+    }
+}
+
+static void describe_steps(const struct episode *episode, struct pane *pane)
+{
+    bool has_quoted = false;
+    for (const struct episode_step *step = episode->steps; step < episode->steps + episode->step_count;
+         step++) {
+        struct buf text = {0};
+        timeline_say_step(step, &text);
+        pane_say(pane, step->span.begin > 0 ? units_clock(step->span.begin).text : "", STYLE_NORMAL, "%s",
+                 arena_take_text(pane->arena, &text));
+        if (step->is_cause && !has_quoted) pane_say(pane, "", STYLE_DIM, "%s", step->quote);
+        has_quoted |= step->is_cause && step->quote[0] != 0;
+    }
+}
+
+static void describe(const struct list *list, const void *item, struct pane *pane)
+{
+    const struct timeline *timeline = shown_timeline(&list->view);
+    const struct episode *episode = item;
+    struct buf span = {0}, harm = {0};
+    timeline_say_span(timeline, episode->span, &span);
+    timeline_say_harm(timeline, episode, &harm);
+    pane->keeps_enter = true;
+    pane_title(pane, "episode %zu", number_of(list, episode));
+    pane_remark(pane, "%s%s", arena_take_text(pane->arena, &span), episode->goes_on ? ", not over" : "");
+    pane_say(pane, "what", view_severity_style(episode->severity), "%s", episode->title);
+    pane_say(pane, episode->is_guess ? "maybe" : "likely", STYLE_NORMAL, "%s", episode->cause);
+    pane_say(pane, "do", STYLE_NORMAL, "%s", episode->advice);
+    pane_say(pane, "clients", STYLE_NORMAL, "%s", arena_take_text(pane->arena, &harm));
+    describe_steps(episode, pane);
+
+    for (size_t i = 0; i < timeline->member_count; i++) {
+        uint64_t id = ((episode->members | episode->others) >> i & 1) != 0 ? timeline->members[i].id : 0;
+        const struct model_member *member = id != 0 ? model_member_by_id(list->model, id) : NULL;
+        if (member != NULL)
+            pane_link(pane, "member", place_of_member(member->serial, pane->arena), "%s",
+                      timeline->members[i].name);
+    }
+    pane_say(pane, "in all", STYLE_DIM, "%s", summary_of(timeline, pane->arena));
+}
+
+/* ---- The chart ---- */
 
 /* Returns the time around the listed episodes or, without any, all that was seen. */
-static struct span axis_of(const struct timeline_view *view)
+static struct span axis_of(const struct list *list)
 {
+    const struct timeline *timeline = shown_timeline(&list->view);
     struct episode all = {.span = {INT64_MAX, 0}};
-    for (size_t row = 0; row < view->count; row++)
-        if (episode_at(view, row)->span.begin > 0)
-            all.span = span_join(all.span, episode_at(view, row)->span);
-    if (all.span.end == 0) return view->timeline->span;
+    for (size_t row = 0; row < list->row_count; row++) {
+        const struct episode *episode = list->rows[row].item;
+        if (episode->span.begin > 0) all.span = span_join(all.span, episode->span);
+    }
+    if (all.span.end == 0) return timeline->span;
 
-    struct span wide = timeline_surroundings(&all), seen = span_join(all.span, view->timeline->seen);
+    struct span wide = timeline_surroundings(&all), seen = span_join(all.span, timeline->seen);
     return (struct span){max_int64(wide.begin, seen.begin), min_int64(wide.end, seen.end)};
 }
 
-/* Shares the lines among the chart, the list and the details. The chart gives way on a small screen. */
-static void divide_page(struct timeline_view *view, int width, int height)
+/* Magnifies an episode that takes only a small part of the axis, if the pane has room. */
+static void draw_close_up(const struct list *list, struct canvas *canvas, struct span axis)
 {
-    int64_t room = height - SHEET_HEADER - 1 /* the summary */, count = (int64_t)view->count;
-    int64_t chart = CHART_LINES + (int64_t)view->timeline->member_count;
-    bool fits = width > LANE_X + LANE_WIDTH_MIN && room - chart > ROWS_MIN;
-    if (fits && view->timeline->has_seen && axis_of(view).begin > 0) {
-        view->axis = axis_of(view);
-        room -= chart;
+    const struct timeline *timeline = shown_timeline(&list->view);
+    struct span close = timeline_surroundings(list_item(&list->view));
+    struct panel area = pane_rest(&list->pane);
+    bool has_room =
+        area.height >= (int)timeline->member_count + CHART_LINES && area.width >= TIMELINE_CHART_WIDTH_LEAST;
+    if (!has_room || close.begin <= 0 || span_length(close) > span_length(axis) / 8) return;
+
+    panel_take_rows(&area, 1);
+    canvas_text(canvas, area.x, panel_take_rows(&area, 1).y, STYLE_HEADING, "close up");
+    timeline_chart_draw(canvas, &area, timeline, close);
+}
+
+static void draw_figure(const struct list *list, struct canvas *canvas, struct panel area)
+{
+    if (list->figure_height == 0 || area.width < TIMELINE_CHART_WIDTH_LEAST) return;
+    const struct episode *selected = list_item(&list->view);
+    struct span axis = axis_of(list);
+    timeline_chart_draw(canvas, &area, shown_timeline(&list->view), axis);
+
+    struct panel numbers = panel_take_rows(&area, 1);
+    if (selected != NULL)
+        timeline_chart_number(canvas, numbers, axis, selected->span.begin, number_of(list, selected),
+                              STYLE_CURRENT);
+    for (size_t nth = 0; list_visible(&list->view, nth) != NULL; nth++) {
+        const struct episode *episode = list_visible(&list->view, nth)->item;
+        timeline_chart_number(canvas, numbers, axis, episode->span.begin, number_of(list, episode),
+                              view_severity_style(episode->severity));
     }
-    if (count == 0) return;
-
-    int64_t rows = min_int64(count, max_int64(room - DETAIL_LINES, ROWS_MIN));
-    int64_t selected = min_int64((int64_t)view->sheet.selected, count - 1);
-    view->sheet.selected = (size_t)selected;
-    view->rows = (size_t)rows;
-    view->first =
-        (size_t)clamp_int64((int64_t)view->first, selected - rows + 1, min_int64(selected, count - rows));
-    view->time_width = (int)strlen(moment_brief(axis_of(view).begin, view->timeline->span.end).text);
+    timeline_chart_legend(canvas, area);
+    if (selected != NULL) draw_close_up(list, canvas, axis);
 }
 
-static void layout(struct view *base, const struct model *model, int width, int height)
-{
-    struct timeline_view *view = (struct timeline_view *)base;
-    view->count = 0;
-    for (size_t i = 0; view->timeline != NULL && i < view->timeline->episode_count; i++) {
-        const struct episode *episodes = view->timeline->episodes;
-        if (!sheet_passes(&view->sheet, episodes[i].title)) continue;
-        size_t at = view->count++;
-        for (;
-             view->is_by_time && at > 0 && episodes[view->order[at - 1]].span.begin > episodes[i].span.begin;
-             at--)
-            view->order[at] = view->order[at - 1];
-        view->order[at] = i;
-    }
+static const struct list_type episodes_list = {
+    .title = "episodes",
+    .none = "nothing happened in what was seen",
+    LIST_COLUMNS(columns),
+    .starts_at_top = true,
+    .favours_pane = true,
+    .fill = fill,
+    .cell = cell,
+    .describe = describe,
+    .draw_figure = draw_figure,
+};
 
-    view->axis = (struct span){0, 0};
-    view->rows = 0;
-    if (view->count > 0) view->sheet.top = 0;
-    if (view->timeline != NULL) divide_page(view, width, height);
-    sheet_layout(base, model, width, height);
-}
-
-/* Also searches the rows that are scrolled out of the list, which sheet_find would not see. */
-static bool find(struct view *base, const struct model *model, const char *text, bool forward)
-{
-    struct timeline_view *view = (struct timeline_view *)base;
-    struct filter *sought = filter_new(text);
-    bool is_found = false;
-    (void)model;
-    for (size_t i = 1; view->timeline != NULL && i <= view->count && !is_found; i++) {
-        size_t row = (view->sheet.selected + (forward ? i : view->count - i)) % view->count;
-        is_found = filter_passes(sought, bytes_from_string(episode_at(view, row)->title));
-        if (is_found) view->sheet.selected = row;
-    }
-    filter_free(sought);
-    return is_found;
-}
-
-static long page_rows(const struct view *base)
-{
-    size_t rows = ((const struct timeline_view *)base)->rows;
-    return rows > 0 ? (long)rows : sheet_page(base);
-}
-
-/* ---- Key bindings ---- */
+/* ---- Reading ---- */
 
 static void tick(struct view *base, struct app *app)
 {
@@ -370,6 +264,8 @@ static void enter(struct view *base, struct app *app)
     (keeps ? tick : read_again)(base, app);
 }
 
+/* ---- Actions ---- */
+
 static void take_since(struct view *base, struct app *app, const char *const *answers)
 {
     struct moment moment;
@@ -378,83 +274,92 @@ static void take_since(struct view *base, struct app *app, const char *const *an
     read_again(base, app);
 }
 
+static const char *why_not_since(const struct view *base)
+{
+    const struct timeline_view *view = (const struct timeline_view *)base;
+    if (!view->has_source) return "there is nothing to read a timeline from";
+    return view->is_of_files ? "the files were read whole" : NULL;
+}
+
 static void run_since(struct view *base, struct app *app)
 {
-    if (((struct timeline_view *)base)->is_of_files)
-        app_message(app, MODEL_NOTE, "the files were read whole");
-    else
-        app_prompt(app,
-                   &(struct app_field){.label = "since", .hint = "Such as 7d, 03:00 or yesterday 22:00."}, 1,
-                   take_since);
+    (void)base;
+    app_prompt(app, &(struct app_field){.label = "since", .hint = "Such as 7d, 03:00 or yesterday 22:00."}, 1,
+               take_since);
 }
 
 static void run_sort(struct view *base, struct app *app)
 {
+    struct list *list = (struct list *)base;
     (void)app;
-    ((struct timeline_view *)base)->is_by_time ^= true;
+    list->sort = list->sort == 0 ? BEGAN + 1 : 0;
+    list->descends = false;
 }
 
 /* Opens the overview at a past time: halfway through the episode's cause, but at most 30 seconds after it began. By
  * then the findings have appeared, and the charts still show how the episode began. */
-static void choose(struct sheet *sheet, struct app *app)
+static void run_go(struct view *base, struct app *app)
 {
-    const struct timeline_view *view = (const struct timeline_view *)sheet;
-    if (view->timeline == NULL || sheet->selected >= view->count) return;
-    struct span span = episode_at(view, sheet->selected)->cause_span;
-    int64_t half = (span.end - span.begin) / 2;
-    bool has_charts = recorder_data_count(app_history(app, view->since)->recorders) > 0;
-    app_go_back(app, span.begin + (half < 30 * SECOND ? half : 30 * SECOND));
+    struct span span = ((const struct episode *)list_item(base))->cause_span;
+    int64_t since = ((struct timeline_view *)base)->since;
+    bool has_charts = recorder_data_count(app_history(app, since)->recorders) > 0;
+    app_go_back(app, span.begin + min_int64(span_length(span) / 2, 30 * SECOND));
     if (has_charts) app_open(app, &view_overview);
+}
+
+static const char *why_no_timeline(const struct view *base)
+{
+    return shown_timeline(base) == NULL ? "no timeline has been read" : NULL;
 }
 
 static void run_copy(struct view *base, struct app *app)
 {
-    const struct timeline *timeline = ((struct timeline_view *)base)->timeline;
     struct buf text = {0};
-    if (timeline == NULL) return;
-    timeline_report_text(timeline, false, &text);
+    timeline_report_text(shown_timeline(base), false, &text);
     app_copy(app, buf_bytes(&text), "the timeline, for a ticket");
     buf_deinit(&text);
 }
 
-/* Opens the whole timeline in the pager. The list moves by whole episodes, and one may be taller than the screen. */
 static void run_text(struct view *base, struct app *app)
 {
-    const struct timeline *timeline = ((struct timeline_view *)base)->timeline;
     struct buf text = {0};
-    if (timeline == NULL) return;
-    timeline_report_text(timeline, true, &text);
+    timeline_report_text(shown_timeline(base), true, &text);
     view_pager_start(app_view(app, &view_pager), "timeline", false);
     view_pager_append(app_view(app, &view_pager), buf_bytes(&text));
     app_open(app, &view_pager);
     buf_deinit(&text);
 }
 
-static const char *hint(const struct view *base, const struct model *model, const struct binding *binding)
-{
-    (void)model;
-    if (binding->run == run_since) return ((const struct timeline_view *)base)->is_of_files ? NULL : "since";
-    return binding->run == sheet_choose ? "go there" : binding->run == run_text ? "text" : binding->label;
-}
-
 static const struct binding bindings[] = {
     {{INPUT_ENTER},
      "Enter",
-     "open",
+     "go there",
      "show the dashboard as it was during the selected episode",
-     BINDING_BOTTOM,
-     .run = sheet_choose},
+     BINDING_BOTTOM | BINDING_ROW,
+     .run = run_go},
     {{INPUT_RIGHT},
      "Right",
-     "open",
+     "text",
      "show all episodes with their lines as text",
      BINDING_BOTTOM,
-     .run = run_text},
-    {{'s'}, "s", "sort", "sort by time, or the worst first", BINDING_BOTTOM, .run = run_sort},
-    LIST_EDIT("choose how far back it reaches; at first that is a day", 0, run_since),
-    LIST_COPY("copy the timeline as text for a ticket", run_copy),
+     run_text,
+     .why_not = why_no_timeline},
+    {{'s'},
+     "s",
+     "sort",
+     "sort by time, or the worst first",
+     BINDING_BOTTOM,
+     run_sort,
+     .why_not = why_no_timeline},
+    {{'e'},
+     "e",
+     "since",
+     "choose how far back it reaches; at first that is a day",
+     BINDING_BOTTOM,
+     run_since,
+     .why_not = why_not_since},
+    LIST_COPY("copy the timeline as text for a ticket", run_copy, .why_not = why_no_timeline),
     {{INPUT_F(5), INPUT_CONTROL('R')}, "F5 ^R", "reload", "read up to now", 0, .run = read_again},
-    SHEET_BINDINGS,
 };
 
 const struct view_type view_timeline = {
@@ -462,21 +367,12 @@ const struct view_type view_timeline = {
     .keys = {'H'},
     .shown = "H",
     .help = "what has happened: incidents with their causes",
+    .legend = "lanes\teach member's state over time; a gap is a time that no log or recorder covers\n"
+              "red\tcalls of clients have failed\n"
+              "yellow\tan incident without failed calls; other episodes are notes\n",
     .size = sizeof(struct timeline_view),
     VIEW_BINDINGS(bindings),
-    VIEW_FILTER,
-    .move = sheet_move,
-    .page = page_rows,
-    .click = sheet_click,
-    .find = find,
-    .wheel_rows = 1,
+    LIST(episodes_list),
     .enter = enter,
     .tick = tick,
-    .completeness = completeness,
-    .layout = layout,
-    .draw = sheet_draw,
-    .write = write_page,
-    .headline = headline,
-    .choose = choose,
-    .hint = hint,
 };

@@ -1,0 +1,78 @@
+/* lease_table: what is known about each lease of the model: its time, its renewals and its keys.
+ *
+ * The model has only the ids, and each lease costs a request. So the view chooses which leases are asked for, and the
+ * table says when they are due. It does no I/O (key_request.h). A zero-initialised table is empty. */
+#ifndef TUI_DATA_LEASE_TABLE_H
+#define TUI_DATA_LEASE_TABLE_H
+
+#include "base/arena.h"
+#include "tools/triage/collect/model.h"
+#include "tui/data/key_request.h"
+
+enum { LEASE_KEYS_KEPT = 200, LEASE_REQUESTS_MAX = 64 };
+
+struct lease {
+    int64_t id;
+    bool is_listed;   /* by the model */
+    bool is_due;      /* for lease_table_ask */
+    bool is_searched; /* it has been read since lease_table_reload */
+    bool answered;    /* the last time; otherwise `failure` may say why not */
+    bool is_refused;
+    char *failure;
+    int64_t left, granted; /* seconds; `left` is negative if it has ended */
+    /* Monotonic times: of the answer, and of the last two renewals that were seen, to within a second. A grant and a
+     * change of the leader look like renewals. 0: not known. */
+    int64_t at, renewed_at, renewed_before;
+    size_t key_count;
+    struct arena *arena;          /* for the first LEASE_KEYS_KEPT keys */
+    struct bytes *keys, searched; /* the latter has them as lines of text */
+};
+
+struct lease_table {
+    struct lease *leases; /* sorted by id; valid until lease_table_follow */
+    size_t count;
+    int64_t chosen; /* the lease that the user has selected, or 0; the view sets it */
+
+    /* The table's own. */
+    size_t listed_count;
+    int64_t listed_at, unlisted;
+    int64_t asked[LEASE_REQUESTS_MAX]; /* the lease of each request under way, by its id less one; 0: none */
+    int64_t now, refused_at;           /* of the last refresh, and of the last refusal; 0: there was none */
+    uint64_t access_generation;
+};
+
+void lease_table_deinit(struct lease_table *table);
+/* Takes the model's leases, and keeps what is known about them. `unlisted` is a further lease, which the model may not
+ * have yet; or 0. */
+void lease_table_follow(struct lease_table *table, const struct model *model, int64_t unlisted);
+/* NULL: it is not in the table. */
+struct lease *lease_table_find(const struct lease_table *table, int64_t id);
+/* Call this at each refresh. The chosen lease becomes due, and so do those that were read long ago. */
+void lease_table_refresh(struct lease_table *table, const struct model *model);
+/* Makes all leases due and not searched. */
+void lease_table_reload(struct lease_table *table);
+
+/* Makes a request for this lease, if it is due. */
+bool lease_table_ask(struct lease_table *table, int64_t id, struct key_request *request);
+/* Makes a request for the next lease that has not been searched. */
+bool lease_table_search(struct lease_table *table, struct key_request *request);
+void lease_table_answer(struct lease_table *table, const struct key_answer *answer);
+
+/* The state of the list of ids, and that of the keys of all leases while lease_table_search is used. */
+struct completeness lease_table_completeness(const struct lease_table *table, const struct model *model);
+struct completeness lease_table_search_completeness(const struct lease_table *table,
+                                                    const struct model *model);
+/* The state of one lease's keys. */
+struct completeness lease_completeness(const struct lease *lease, const struct model *model);
+
+static inline bool lease_has_ended(const struct lease *lease)
+{
+    return lease->answered && lease->left < 0;
+}
+
+static inline size_t lease_keys_kept(const struct lease *lease)
+{
+    return lease->key_count < LEASE_KEYS_KEPT ? lease->key_count : LEASE_KEYS_KEPT;
+}
+
+#endif

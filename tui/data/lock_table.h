@@ -1,0 +1,70 @@
+/* lock_table: the queues of locks and elections, as their keys tell them on any etcd.
+ *
+ * Each contender creates the key NAME/LEASE, with the id of its lease in hexadecimal, and attaches it to that lease. The
+ * oldest key under NAME/ holds the lock, and the others wait in the order of their creation. The keys of an election
+ * have values.
+ *
+ * A view names the locks that it wants, again after each refresh. The table reads them in turn, LOCK_READS_MAX in each
+ * refresh. It does no I/O (key_request.h). A zero-initialised table is empty. */
+#ifndef TUI_DATA_LOCK_TABLE_H
+#define TUI_DATA_LOCK_TABLE_H
+
+#include "base/arena.h"
+#include "tui/data/key_request.h"
+
+enum {
+    LOCKS_MAX = 500,
+    LOCK_QUEUE_MAX = 1000,
+    LOCK_READS_MAX = 50,
+};
+
+struct lock_key {
+    struct bytes key;
+    int64_t lease; /* 0: the key has none, so it is no contender, but it blocks the later ones all the same */
+    int64_t created, modified;
+};
+
+struct lock_queue {
+    struct bytes name; /* without the final slash */
+    struct completeness state;
+    struct lock_key *keys; /* the oldest first; none unless `state` is complete */
+    size_t count;
+    bool has_value; /* `value` is that of the first key */
+    struct buf value;
+
+    /* The table's own. */
+    uint64_t serial, read_in; /* the latter counts refreshes */
+    bool is_wanted, is_asked, needs_value;
+    struct arena *arena;
+    uint8_t name_bytes[];
+};
+
+struct lock_table {
+    struct lock_queue *locks[LOCKS_MAX]; /* sorted by name; valid until lock_table_refresh */
+    size_t count;
+    bool is_full; /* a lock was left out */
+
+    /* The table's own. */
+    uint64_t serials, refreshes;
+    size_t reads;
+    struct buf key, range_end; /* of the last request */
+};
+
+void lock_table_deinit(struct lock_table *table);
+/* If the key has the form NAME/LEASE for this lease, sets *name and returns true. */
+bool lock_name_of(struct bytes key, int64_t lease, struct bytes *name);
+/* NULL: it is not in the table. */
+struct lock_queue *lock_table_find(const struct lock_table *table, struct bytes name);
+void lock_table_want(struct lock_table *table, struct bytes name);
+/* Call this at each refresh. Forgets the locks that were not wanted since the last one. */
+void lock_table_refresh(struct lock_table *table);
+/* The requests are of the kinds LIST and VALUE, and their ids are never 0. */
+bool lock_table_next(struct lock_table *table, struct key_request *request);
+void lock_table_answer(struct lock_table *table, const struct key_answer *answer);
+
+static inline bool lock_is_election(const struct lock_queue *lock)
+{
+    return lock->has_value && lock->value.size > 0;
+}
+
+#endif

@@ -1,0 +1,237 @@
+#include "tui/views/client_lists.h"
+
+#include "base/array.h"
+#include "tools/triage/load_text.h"
+#include "tools/triage/remedy.h"
+#include "tui/views/panels.h"
+
+#include <inttypes.h>
+#include <math.h>
+#include <stdio.h>
+#include <sys/param.h>
+
+#define NODE_SHARE_LEAST 0.005 /* less would be written as 0% */
+
+enum { DETAILS_MAX = 50 }; /* of each list about one client */
+
+/* ---- Polling ---- */
+
+void client_list_deinit(struct view *view)
+{
+    member_poll_clear(&client_list_of(view)->poll);
+}
+
+void client_list_tick(struct view *view, struct app *app)
+{
+    member_poll_refresh(&client_list_of(view)->poll, app_model(app));
+}
+
+void client_list_enter(struct view *view, struct app *app)
+{
+    member_poll_clear(&client_list_of(view)->poll);
+    client_list_tick(view, app);
+}
+
+void client_list_answer(struct view *view, const struct key_answer *answer)
+{
+    member_poll_answer(&client_list_of(view)->poll, answer);
+}
+
+bool client_list_ask(struct view *view, struct key_request *request)
+{
+    struct client_list *own = client_list_of(view);
+    cetcdpb__client_list_request__init(&own->list_request);
+    own->list_request.limit = own->list.scope.size > 0 ? DETAILS_MAX : CLIENT_LIST_MAX;
+    own->list_request.id = (char *)(uintptr_t)buf_string(&own->list.scope);
+    return member_poll_next(&own->poll, API_METHOD_CLIENT_LIST, &own->list_request.base, request);
+}
+
+/* ---- Filling ---- */
+
+struct completeness client_list_completeness(struct client_list *own, const char *what)
+{
+    if (!member_poll_is_unsupported(&own->poll))
+        return member_poll_completeness(&own->poll, own->list.model, what);
+    list_note(
+        &own->list, STYLE_DIM,
+        "The watch tab (4) shows what is written, the metrics view the calls by method, and the members' "
+        "logs have the address of each slow request (\"request stats\").");
+    return completeness_stopped(NULL, VIEW_NEEDS_OURS);
+}
+
+struct completeness client_list_merge(struct client_list *own)
+{
+    const struct model *model = own->list.model;
+    void *responses[MODEL_MEMBERS_MAX] = {0};
+    size_t count = model->is_replayed ? 0 : member_poll_responses(&own->poll, responses);
+    own->sum = summary_of_clients((void *)responses, count, own->list.arena);
+    if (own->list.scope.size > 0) return client_list_completeness(own, "the clients");
+
+    /* Before the first response, and in a recording, show the few busiest clients that the model has. */
+    if (count == 0 && model->clients.now != NULL) own->sum = model->clients.now;
+    if (!model->is_replayed) return client_list_completeness(own, "the clients");
+    return completeness_stopped(NULL, model->clients.now != NULL ? "a recording has only the busiest clients"
+                                                                 : "the recording lacks the clients");
+}
+
+/* The load of all clients, without the polling of dashboards. */
+static struct cost cost_of_all(const Cetcdpb__ClientListResponse *sum)
+{
+    struct cost all = load_of_message(sum->load).per_minute;
+    for (size_t i = 0; i < sum->n_clients; i++) {
+        if (!panel_only_polls(sum->clients[i], sum)) continue;
+        struct cost polling = load_of_message(sum->clients[i]->load).per_minute;
+        for (size_t k = 0; k < COST_MEASURES; k++) all.of[k] -= MIN(polling.of[k], all.of[k]);
+    }
+    return all;
+}
+
+void client_list_remark(struct client_list *own)
+{
+    struct list *list = &own->list;
+    if (own->sum != NULL && own->sum->n_clients > 0) {
+        struct cost all = cost_of_all(own->sum);
+        list_remark(list, "%s calls/s, %s/s out", units_whole((double)all.of[COST_CALLS] / 60).text,
+                    units_bytes(round((double)all.of[COST_BYTES_OUT] / 60)).text);
+    }
+    if (list->model->clients.rule_count > 0)
+        list_remark(list, "%s%sactive rules: %zu", list->remark, list->remark[0] != 0 ? "; " : "",
+                    list->model->clients.rule_count);
+}
+
+/* ---- Loads ---- */
+
+void cell_load(struct cell *cell, const Cetcdpb__Load *load, enum measure_id id)
+{
+    cell_number(cell, measure_of(load, id), load_text(load, id));
+    if (cell->number <= 0)
+        cell->style = STYLE_DIM;
+    else if (id == MEASURE_ERRORS || id == MEASURE_BEHIND ||
+             (id == MEASURE_BACKLOG && load->slow_watchers > 0))
+        cell->style = STYLE_WARNING;
+}
+
+const char *client_load_text(const Cetcdpb__Load *load, struct arena *arena)
+{
+    static const struct {
+        const char *one, *many;
+    } units[MEASURES_IN_TABLES] = {
+        [MEASURE_CALLS] = {" call/s", " calls/s"},
+        [MEASURE_IN] = {"/s in", "/s in"},
+        [MEASURE_OUT] = {"/s out", "/s out"},
+        [MEASURE_TIME] = {" node", " node"},
+        [MEASURE_ERRORS] = {" error/s", " errors/s"},
+        [MEASURE_WATCHERS] = {" watcher", " watchers"},
+        [MEASURE_BACKLOG] = {" backlog", " backlog"},
+        [MEASURE_BEHIND] = {" revision behind", " revisions behind"},
+        [MEASURE_LEASES] = {" lease", " leases"},
+        [MEASURE_GRANTS] = {" grant/s", " grants/s"},
+    };
+    struct buf text = {0};
+    for (enum measure_id id = 0; id < MEASURES_IN_TABLES; id++)
+        if (measure_of(load, id) > (id == MEASURE_TIME ? NODE_SHARE_LEAST : 0))
+            buf_printf(&text, "%s%s%s", text.size > 0 ? ", " : "", load_text(load, id).text,
+                       measure_of(load, id) == 1 ? units[id].one : units[id].many);
+    return text.size > 0 ? arena_take_text(arena, &text) : "idle";
+}
+
+/* ---- Names and references ---- */
+
+struct model_label client_member_label(const struct model *model, uint64_t id)
+{
+    const struct model_member *member = model_member_by_id(model, id);
+    struct model_label label;
+    if (member != NULL) return model_member_label(member);
+    snprintf(label.text, sizeof(label.text), "%" PRIx64, id);
+    return label;
+}
+
+struct place client_place_of_member(const struct model *model, uint64_t id, struct arena *arena)
+{
+    const struct model_member *member = model_member_by_id(model, id);
+    return member != NULL ? place_of_member(member->serial, arena) : (struct place){0};
+}
+
+/* A member escapes the bytes that are not printable. Such a text is not the name itself. */
+static bool is_literal(const char *text)
+{
+    return text[0] != 0 && strchr(text, '\\') == NULL;
+}
+
+struct place client_place_of_keys(const char *key, const char *range_end, struct arena *arena)
+{
+    if (!is_literal(key)) return (struct place){0};
+    if (range_end[0] == 0) return place_of_key(bytes_from_string(key));
+
+    struct buf end = {0};
+    key_request_prefix_end(bytes_from_string(key), &end);
+    bool is_prefix = bytes_equal(arena_take_bytes(arena, &end), bytes_from_string(range_end));
+    return is_prefix ? place_of_prefix(bytes_from_string(key)) : (struct place){0};
+}
+
+struct place client_place_of_kind(const Cetcdpb__RequestKind *kind)
+{
+    if (!kind->has_keys || !is_literal(kind->prefix)) return (struct place){0};
+    return (kind->exact_key ? place_of_key : place_of_prefix)(bytes_from_string(kind->prefix));
+}
+
+void pane_client(struct pane *pane, const char *label, const char *id, const Cetcdpb__Caller *caller)
+{
+    struct buf name = {0};
+    summary_write_caller(&name, caller);
+    pane_link(pane, label, id[0] != 0 ? place_of_client(id) : (struct place){0}, "%s", buf_string(&name));
+    buf_deinit(&name);
+}
+
+void pane_user_of(struct pane *pane, const Cetcdpb__Caller *caller)
+{
+    if (caller->user[0] != 0)
+        pane_link(pane, "user",
+                  is_literal(caller->user) ? place_in(&view_users, caller->user) : (struct place){0}, "%s",
+                  caller->user);
+}
+
+void pane_request_kind(struct pane *pane, const char *label, const Cetcdpb__RequestKind *kind)
+{
+    struct buf name = {0};
+    summary_write_kind(&name, kind, app_glyphs(pane->app)->ellipsis);
+    pane_link(pane, label, client_place_of_kind(kind), "%s  %s", buf_string(&name),
+              client_load_text(kind->load, pane->arena));
+    buf_deinit(&name);
+}
+
+/* ---- Actions ---- */
+
+static const struct view_type *next_list(const struct view *view)
+{
+    const struct view_type *const cycle[] = {&view_clients, &view_rules, &view_requests, &view_slow_log};
+    size_t at = 0;
+    while (cycle[at] != view->type) at++;
+    for (;;) {
+        const struct view_type *next = cycle[++at % ARRAY_COUNT(cycle)];
+        bool is_empty = next == &view_rules && app_model(view->app)->clients.rule_count == 0;
+        if (!is_empty && app_can_show(view->app, next)) return next;
+    }
+}
+
+void client_list_run_next(struct view *view, struct app *app)
+{
+    app_switch(app, next_list(view));
+}
+
+const char *client_list_next_label(const struct view *view)
+{
+    return next_list(view)->name;
+}
+
+const char *client_why_no_rule(const struct view *view, const Cetcdpb__Rule *rule)
+{
+    if (!app_model(view->app)->clients.takes_rules) return "no member has said that it takes rules";
+    return rule == NULL ? "a rule for this would hit too many; select a prefix among the requests" : NULL;
+}
+
+void client_offer_rule(struct app *app, const Cetcdpb__Rule *rule)
+{
+    const char *line = app_format(app, "rule %s" REMEDY_EXPIRY, remedy_text(rule, app_scratch(app)));
+    app_begin_command(app, bytes_from_string(line));
+}

@@ -1,0 +1,102 @@
+/* client_lists: what the views about clients share: clients.c, client.c, requests.c, slow.c and rules.c.
+ *
+ * Each member knows only its own clients. So a view polls all members while it is visible, and merges their responses. */
+#ifndef TUI_VIEWS_CLIENT_LISTS_H
+#define TUI_VIEWS_CLIENT_LISTS_H
+
+#include "accounting/summary.h"
+#include "tui/app/list.h"
+#include "tui/data/member_poll.h"
+
+enum { CLIENT_LIST_MAX = 500 }; /* the rows that each member is asked for */
+
+/* The state of a view that polls. */
+struct client_list {
+    struct list list;
+    struct member_poll poll;
+    Cetcdpb__ClientListRequest list_request;
+    Cetcdpb__SlowLogRequest slow_request;
+    const Cetcdpb__ClientListResponse *sum; /* set by client_list_merge */
+};
+
+static inline struct client_list *client_list_of(struct view *view)
+{
+    return (struct client_list *)view;
+}
+
+/* ---- Polling ---- */
+
+/* For the view_type. It also needs a `next_request`, such as client_list_ask. */
+#define CLIENT_LIST(type)                                                                                    \
+    LIST(type), .size = sizeof(struct client_list), .deinit = client_list_deinit,                            \
+                .enter = client_list_enter, .tick = client_list_tick, .reload = client_list_tick,            \
+                .answer = client_list_answer
+
+void client_list_deinit(struct view *view);
+void client_list_enter(struct view *view, struct app *app);
+void client_list_tick(struct view *view, struct app *app);
+void client_list_answer(struct view *view, const struct key_answer *answer);
+/* Asks for all clients or, if the list has a scope, for the details of the one with that id. */
+bool client_list_ask(struct view *view, struct key_request *request);
+
+/* ---- For `fill` ---- */
+
+/* Merges the responses to client_list_ask into `sum`, which lasts as long as the rows, and returns their state. */
+struct completeness client_list_merge(struct client_list *own);
+/* The state of the poll. If no member tracks its clients, it adds a note about where else to look. */
+struct completeness client_list_completeness(struct client_list *own, const char *what);
+/* Sets the remark: the load of all clients, and the number of rules. */
+void client_list_remark(struct client_list *own);
+
+/* ---- Loads ---- */
+
+/* The columns of a load, in the order of enum measure_id. */
+#define LOAD_COLUMNS                                                                                         \
+    {"CALLS/s", COLUMN_NUMBER, .help = "calls per second; on a stream, each request counts"},                \
+        {"IN/s", COLUMN_NUMBER, 5, .help = "bytes per second that the members receive"},                     \
+        {"OUT/s", COLUMN_NUMBER, .help = "bytes per second that the members send"},                          \
+        {"NODE", COLUMN_NUMBER, 3, .help = "the share of a member's time in which it serves nobody else"},   \
+        {"ERR/s", COLUMN_NUMBER, 4, .help = "calls per second that fail"},                                   \
+        {"WATCH", COLUMN_NUMBER, 4, .help = "open watchers"},                                                \
+        {"BACKLOG", COLUMN_NUMBER, 1, .help = "bytes of events that wait for the client to read them"},      \
+        {"BEHIND", COLUMN_NUMBER, 6, .help = "the revisions by which the slowest watcher is behind"},        \
+        {"LEASES", COLUMN_NUMBER, 1, .help = "leases that were granted and still exist"},                    \
+    {                                                                                                        \
+        "GRANT/s", COLUMN_NUMBER, 6, .help = "new leases per second"                                         \
+    }
+
+void cell_load(struct cell *cell, const Cetcdpb__Load *load, enum measure_id id);
+/* Returns the measures that are not zero, as "12 calls/s, 3.0K/s out, 2 watchers"; or "idle". */
+const char *client_load_text(const Cetcdpb__Load *load, struct arena *arena);
+
+/* ---- Names and references ---- */
+
+/* The member's name, or its id if the model does not know it. */
+struct model_label client_member_label(const struct model *model, uint64_t id);
+/* These return nowhere if the object is not known. A range of keys is written as in proto/clients.proto. */
+struct place client_place_of_member(const struct model *model, uint64_t id, struct arena *arena);
+struct place client_place_of_keys(const char *key, const char *range_end, struct arena *arena);
+struct place client_place_of_kind(const Cetcdpb__RequestKind *kind);
+
+/* Each adds a reference. A client's id may be "". */
+void pane_client(struct pane *pane, const char *label, const char *id, const Cetcdpb__Caller *caller);
+void pane_user_of(struct pane *pane, const Cetcdpb__Caller *caller);
+void pane_request_kind(struct pane *pane, const char *label, const Cetcdpb__RequestKind *kind);
+
+/* ---- Actions ---- */
+
+/* Tab goes from the clients to the rules, if there are any, and on to the requests and the slow ones. */
+#define BINDING_NEXT_LIST                                                                                    \
+    {                                                                                                        \
+        {INPUT_TAB}, "Tab", "next", "cycle through clients, rules, requests and slow requests",              \
+            BINDING_BOTTOM, client_list_run_next, .relabel = client_list_next_label                          \
+    }
+void client_list_run_next(struct view *view, struct app *app);
+const char *client_list_next_label(const struct view *view);
+
+/* For `why_not`: why this rule, which may be NULL, cannot be offered. */
+const char *client_why_no_rule(const struct view *view, const Cetcdpb__Rule *rule);
+/* Puts the rule on the command line, where it can be changed. The command shows its preview, and asks. */
+void client_offer_rule(struct app *app, const Cetcdpb__Rule *rule);
+
+#endif

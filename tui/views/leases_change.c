@@ -1,0 +1,247 @@
+/* The actions of the list of leases. Each runs an etcdctl command. */
+#include "shell/commands/kv_request.h"
+#include "tui/views/field.h"
+#include "tui/views/leases.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+static const char *why_not_alive(const struct view *view)
+{
+    return lease_has_ended(list_item(view)) ? "this lease has ended" : NULL;
+}
+
+static const char *why_not_command(const struct view *view)
+{
+    return app_takes_commands(view->app) ? NULL : "commands need a running cluster";
+}
+
+static const char *why_not_time_to_live(const struct view *view)
+{
+    return why_not_alive(view) != NULL ? why_not_alive(view) : why_not_command(view);
+}
+
+/* The command asks for confirmation itself. */
+static void run_revoke(struct view *view, struct app *app)
+{
+    (void)app;
+    list_command(view, "lease revoke");
+}
+
+static void run_renew(struct view *view, struct app *app)
+{
+    (void)app;
+    list_command(view, "lease keep-alive --once");
+}
+
+static void run_keep_alive(struct view *view, struct app *app)
+{
+    app_command(app, app_format(app, "lease keep-alive %s", buf_string(&leases_of(view)->list.subject)));
+}
+
+static void run_time_to_live(struct view *view, struct app *app)
+{
+    app_command(app,
+                app_format(app, "lease timetolive --keys %s", buf_string(&leases_of(view)->list.subject)));
+}
+
+static void run_list(struct view *view, struct app *app)
+{
+    (void)view;
+    app_command(app, "lease list");
+}
+
+/* ---- Granting ---- */
+
+static void select_granted(struct view *view, struct app *app, const struct app_outcome *outcome)
+{
+    const char *output = arena_string(app_scratch(app), outcome->output);
+    const char *id = strchr(output, ' '); /* etcd's format: "lease ID granted ..." */
+    if (outcome->status == 0 && id != NULL)
+        list_select(view, place_of_lease((int64_t)strtoull(id, NULL, 16), app_scratch(app)).id);
+}
+
+/* In whole seconds; 0 if it is neither a number nor a duration. */
+static int64_t seconds_of(struct bytes answer)
+{
+    char text[32];
+    int64_t number;
+    if (answer.size >= sizeof(text)) return 0;
+    snprintf(text, sizeof(text), "%.*s", (int)answer.size, (const char *)answer.data);
+    return kv_parse_ttl(text, &number) ? number : 0;
+}
+
+static const char *check_time(struct bytes answer)
+{
+    return seconds_of(answer) > 0 ? NULL : "not a duration: use 60, 10m or 1h";
+}
+
+static void grant(struct view *view, struct app *app, const char *const *answers)
+{
+    (void)view;
+    const char *line = app_format(app, "lease grant %" PRId64, seconds_of(bytes_from_string(answers[0])));
+    app_run(app, &(struct app_job){.line = line, .is_for_programs = true, .then = select_granted});
+}
+
+static void run_grant(struct view *view, struct app *app)
+{
+    (void)view;
+    app_prompt(app,
+               &(struct app_field){.label = "TTL of the new lease",
+                                   .hint = "Seconds, or 10m, 1h.",
+                                   .text = BYTES_LITERAL("10m"),
+                                   .check = check_time},
+               1, grant);
+}
+
+/* ---- Attaching and detaching ---- */
+
+static void attach_existing(struct view *view, struct app *app)
+{
+    struct leases *leases = leases_of(view);
+    const char *line = app_format(app, "put --ignore-value --lease=%s -- %s",
+                                  buf_string(&leases->list.subject), buf_string(&leases->key));
+    app_run(app, &(struct app_job){.line = line, .done = "the key now expires with this lease"});
+}
+
+static void attach_new(struct view *view, struct app *app, const char *const *answers)
+{
+    struct leases *leases = leases_of(view);
+    const char *key = buf_string(&leases->key);
+    const char *text =
+        app_format(app, "create(%s) = \"0\"\n\nput --lease=%s -- %s %s\n\n\n", key,
+                   buf_string(&leases->list.subject), key, field_quoted(app, field_bytes(app, answers[0])));
+    app_run(app, &(struct app_job){.line = "txn",
+                                   .title = app_format(app, "add %s", key),
+                                   .input = bytes_from_string(text),
+                                   .is_for_programs = true,
+                                   .done = app_format(app, "added %s, which expires with this lease", key),
+                                   .conflict = "the key was created in the meantime"});
+}
+
+static void go_on_attaching(struct view *view, struct app *app, const struct app_outcome *outcome)
+{
+    static const struct app_field value = {.label = "value",
+                                           .hint = FIELD_QUOTES,
+                                           .may_be_empty = true,
+                                           .check = value_check_line};
+    if (outcome->status != 0) return;
+    if (!app_may_ask(app, view))
+        app_message(app, MODEL_NOTE, "no key was attached");
+    else if (outcome->comparisons_failed)
+        app_ask(app, attach_existing, "%.200s exists and keeps its value. Delete it when this lease expires?",
+                buf_string(&leases_of(view)->key));
+    else
+        app_prompt(app, &value, 1, attach_new);
+}
+
+/* A transaction without operations tells whether the key is new. */
+static void look_for_key(struct view *view, struct app *app, const char *const *answers)
+{
+    const char *key = field_quoted(app, field_bytes(app, answers[0]));
+    buf_clear(&leases_of(view)->key);
+    buf_append_string(&leases_of(view)->key, key);
+    app_run(app,
+            &(struct app_job){.line = "txn",
+                              .input = bytes_from_string(app_format(app, "create(%s) = \"0\"\n\n\n\n", key)),
+                              .is_for_programs = true,
+                              .then = go_on_attaching});
+}
+
+static void run_attach(struct view *view, struct app *app)
+{
+    static const struct app_field key = {.label = "key",
+                                         .hint = "New or existing, it will expire with this lease.",
+                                         .takes = WORD_KEY,
+                                         .check = value_check_line};
+    (void)view;
+    app_prompt(app, &key, 1, look_for_key);
+}
+
+static void detach(struct view *view, struct app *app, const char *const *answers)
+{
+    const char *key = field_quoted(app, field_bytes(app, answers[0]));
+    const char *text = app_format(app, "lease(%s) = \"%s\"\n\nput --ignore-value -- %s\n\n\n", key,
+                                  buf_string(&leases_of(view)->list.subject), key);
+    app_run(app, &(struct app_job){.line = "txn",
+                                   .title = app_format(app, "detach %s", key),
+                                   .input = bytes_from_string(text),
+                                   .is_for_programs = true,
+                                   .done = app_format(app, "detached %s, which no longer expires", key),
+                                   .conflict = "that key is not attached to this lease"});
+}
+
+static const char *why_not_detach(const struct view *view)
+{
+    const struct lease *lease = list_item(view);
+    if (!lease->answered) return "its keys are not known";
+    return lease->key_count > 0 || lease_has_ended(lease) ? why_not_alive(view) : "this lease has no keys";
+}
+
+/* Suggests the key that is selected in the pane, or else the first. */
+static void run_detach(struct view *view, struct app *app)
+{
+    const struct pane_line *line = pane_current(view->pane);
+    bool is_key = line != NULL && line->target.view == &view_keys;
+    struct bytes key = is_key ? line->target.id : ((const struct lease *)list_item(view))->keys[0];
+    app_prompt(app,
+               &(struct app_field){.label = "key to detach",
+                                   .hint = "It keeps its value, and no longer expires.",
+                                   .text = field_text(app, key),
+                                   .takes = WORD_KEY,
+                                   .check = value_check_line},
+               1, detach);
+}
+
+enum { CHANGES_LEASE = BINDING_CHANGES | BINDING_ROW, EDITS_LEASE = CHANGES_LEASE | BINDING_EDITS };
+
+const struct binding leases_bindings[] = {
+    {{'a'},
+     "a",
+     "grant",
+     "grant (add) a new lease with a TTL",
+     BINDING_BOTTOM | BINDING_ANYWHERE | BINDING_CHANGES,
+     .run = run_grant},
+    LIST_DELETE("revoke", "revoke the selected lease, which deletes its keys", CHANGES_LEASE, run_revoke,
+                .why_not = why_not_alive),
+    {{'R'},
+     "R",
+     "renew",
+     "renew the selected lease once",
+     BINDING_BOTTOM | EDITS_LEASE,
+     run_renew,
+     .why_not = why_not_alive},
+    {{'&'},
+     "&",
+     "keep alive",
+     "keep the lease alive: renew it in the background until you stop the keep-alive",
+     BINDING_BOTTOM | EDITS_LEASE,
+     run_keep_alive,
+     .why_not = why_not_alive},
+    {{'+'},
+     "+",
+     "attach",
+     "attach a new or an existing key to the lease",
+     BINDING_BOTTOM | EDITS_LEASE,
+     run_attach,
+     .why_not = why_not_alive},
+    {{'-'},
+     "-",
+     "detach",
+     "detach a key from the lease, so that it does not expire",
+     BINDING_BOTTOM | EDITS_LEASE,
+     run_detach,
+     .why_not = why_not_detach},
+    LIST_EDIT("attach or detach a key, renew the lease, or keep it alive", CHANGES_LEASE, app_offer_edits,
+              .why_not = why_not_alive),
+    {.label = "timetolive",
+     .help = "show the lease's time to live and all of its keys as text",
+     .flags = BINDING_ROW,
+     .run = run_time_to_live,
+     .why_not = why_not_time_to_live},
+    {.label = "list all",
+     .help = "list the ids of all leases as text",
+     .run = run_list,
+     .why_not = why_not_command},
+};
