@@ -115,6 +115,17 @@ struct value_options keys_value_options(const struct keys_view *keys)
     return options;
 }
 
+/* In stored data, no time passes. */
+static int64_t lease_clock(const struct keys_view *keys)
+{
+    return app_takes_commands(keys->view.app) ? app_model(keys->view.app)->now : 0;
+}
+
+struct lease_time keys_lease_time(const struct keys_view *keys, int64_t lease)
+{
+    return lease_times_get(&keys->leases, lease, lease_clock(keys));
+}
+
 bool keys_defers(struct keys_view *keys, uint32_t key)
 {
     if (keys->detail.state == KEY_DETAIL_WAITING) keys->early_key = key;
@@ -408,6 +419,11 @@ static void run_sizes(struct view *view, struct app *app)
     view_sizes_open(app, key_node_path(node));
 }
 
+static const char *why_not_fold(const struct view *view)
+{
+    return ((const struct keys_view *)view)->lines.is_object ? NULL : "this is not a Kubernetes object";
+}
+
 static void run_fold(struct view *view, struct app *app)
 {
     bool *shows = &keys_of(view)->values.shows_managed_fields;
@@ -674,7 +690,13 @@ static const struct binding bindings[] = {
      "reload the keys and their counts",
      0,
      .run = run_reload},
-    {{'F'}, "F", "fold", "show or fold the managed fields of Kubernetes objects", 0, .run = run_fold},
+    {{'F'},
+     "F",
+     "fold",
+     "show or fold the managed fields of Kubernetes objects",
+     0,
+     .run = run_fold,
+     .why_not = why_not_fold},
     {{'Y'}, "Y", "copy key", "copy the key itself", 0, .run = run_copy_key, .why_not = keys_why_no_row},
     {{INPUT_RIGHT},
      "Right",
@@ -781,8 +803,7 @@ static bool keys_next_request(struct view *view, struct key_request *request)
                          : key_detail_next(&keys->detail, request) ? FROM_DETAIL
                                                                    : FROM_TREE;
     if (source == FROM_TREE && !keyspace_next(keys->keyspace, request)) source = FROM_LEASES;
-    if (source == FROM_LEASES && !lease_times_next(&keys->leases, app_model(view->app)->now, request))
-        return false;
+    if (source == FROM_LEASES && !lease_times_next(&keys->leases, lease_clock(keys), request)) return false;
     request->id = request->id * SOURCES + source;
     return true;
 }

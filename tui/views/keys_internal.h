@@ -80,6 +80,7 @@ struct completeness keys_completeness(const struct view *view, const struct mode
 struct key_sizes *keys_sizes(const struct keys_view *keys);
 
 struct value_options keys_value_options(const struct keys_view *keys);
+struct lease_time keys_lease_time(const struct keys_view *keys, int64_t lease);
 /* Whether the keys that move choose a version in the history. */
 bool keys_picks_version(const struct keys_view *keys);
 /* For an action that needs the value: if that is on its way, returns true, and has `key` pressed again when it is there. */

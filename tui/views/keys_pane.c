@@ -35,7 +35,7 @@ void keys_update_value(struct keys_view *keys)
 static void describe_lease(struct keys_view *keys, int64_t lease)
 {
     struct pane *pane = &keys->pane;
-    struct lease_time time = lease_times_get(&keys->leases, lease, app_model(pane->app)->now);
+    struct lease_time time = keys_lease_time(keys, lease);
     const char *left = time.state == LEASE_TIME_ENDED ? ", which has ended" : "";
     if (time.state == LEASE_TIME_RUNS)
         left = arena_printf(pane->arena, ", %s left of %s", units_age(time.left * SECOND).text,

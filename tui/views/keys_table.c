@@ -33,7 +33,7 @@ static int indent_of(const struct key_row *row)
 
 static void write_lease(const struct keys_view *keys, int64_t lease, struct cell *cell)
 {
-    struct lease_time time = lease_times_get(&keys->leases, lease, app_model(keys->view.app)->now);
+    struct lease_time time = keys_lease_time(keys, lease);
     if (time.state == LEASE_TIME_RUNS)
         cell_text(cell, STYLE_NORMAL, "%s", units_age(time.left * SECOND).text);
     else if (time.state == LEASE_TIME_ENDED)

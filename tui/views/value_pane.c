@@ -78,6 +78,7 @@ static void make_value(struct value_pane *pane, const struct key_detail *detail,
                                        detail->now.mod_revision, &look->options);
     value_write_label(value, &pane->label);
     pane->is_masked = value_is_masked(value);
+    pane->is_object = value_form(value) == VALUE_KUBERNETES;
     if (!detail->with_history) value_paint(&pane->box.text, value, look->columns);
     value_free(value);
 }
@@ -99,7 +100,7 @@ void value_pane_update(struct value_pane *pane, const struct key_detail *detail,
     if (!same_value) {
         coloured_clear(&pane->box.text);
         buf_clear(&pane->label);
-        pane->is_masked = false;
+        pane->is_masked = pane->is_object = false;
         pane->built_from.versions = 0;
         if (detail->state == KEY_DETAIL_THERE) make_value(pane, detail, look);
     }

@@ -12,9 +12,9 @@ struct value_pane {
     struct text_box box;
     /* In a history: where the heading of each version is in the text, the newest first. */
     size_t version_at[1 + KEY_DETAIL_HISTORY_MAX];
-    /* The format of the key's current value, and whether it is a masked Secret. */
+    /* The format of the key's current value, whether it is a masked Secret, and whether it is a Kubernetes object. */
     struct buf label;
-    bool is_masked;
+    bool is_masked, is_object;
     struct {
         int64_t revision, timed_at;
         struct value_look look;

@@ -22,7 +22,7 @@ struct viewer {
     struct panel panel; /* its first row tells the version, and the others show the box */
     struct text_box box;
     struct buf label;
-    bool is_masked;
+    bool is_masked, is_object;
     struct {
         uint64_t changes;
         struct value_look look;
@@ -198,6 +198,7 @@ static void make_text(struct viewer *viewer)
         buf_printf(&viewer->label, " %s", units_bytes((double)version->value.size).text);
     }
     viewer->is_masked = value_is_masked(value);
+    viewer->is_object = value_form(value) == VALUE_KUBERNETES;
 
     coloured_clear(&viewer->box.text);
     if (is_diff(viewer))
@@ -343,6 +344,12 @@ static long page_size(const struct view *view)
     return (long)((const struct viewer *)view)->box.height;
 }
 
+static const char *why_not_page_down(const struct view *view)
+{
+    const struct text_box *box = &((const struct viewer *)view)->box;
+    return box->top + box->height < box->count ? NULL : "this is the end of the value";
+}
+
 static void run_left(struct view *view, struct app *app)
 {
     struct viewer *viewer = viewer_of(view);
@@ -475,6 +482,11 @@ static void run_reveal(struct view *view, struct app *app)
     struct viewer *viewer = viewer_of(view);
     viewer->look.options.shows_secrets = viewer->is_revealed = !viewer->is_revealed;
     view_keys_reveal(app_view(app, &view_keys), buf_bytes(&viewer->cursor.key), viewer->is_revealed);
+}
+
+static const char *why_not_fold(const struct view *view)
+{
+    return ((const struct viewer *)view)->is_object ? NULL : "this is not a Kubernetes object";
 }
 
 static void run_fold(struct view *view, struct app *app)
@@ -641,7 +653,13 @@ static const struct binding bindings[] = {
      .run = run_copy,
      .why_not = why_no_version},
     {{'Y'}, "Y", "copy key", "copy the key itself", 0, .run = run_copy_key},
-    {{'F'}, "F", "fold", "show or fold the managed fields of Kubernetes objects", 0, .run = run_fold},
+    {{'F'},
+     "F",
+     "fold",
+     "show or fold the managed fields of Kubernetes objects",
+     0,
+     .run = run_fold,
+     .why_not = why_not_fold},
     {{'w'}, "w", "watch", "watch changes to the key", 0, .run = run_watch},
     {{'h'},
      "h",
@@ -675,7 +693,7 @@ static const struct binding bindings[] = {
      .run = run_right,
      .why_not = why_not_right},
     {{INPUT_TAB}, "Tab", "next", "back to the list", 0, .run = view_leave},
-    {{' '}, "Space", "page down", "a page down", 0, .run = view_page_down},
+    {{' '}, "Space", "page down", "a page down", 0, .run = view_page_down, .why_not = why_not_page_down},
     VIEW_MOVES,
 };
 
