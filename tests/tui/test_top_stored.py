@@ -9,11 +9,14 @@ from harness.waiting import wait_for
 def test_a_snapshot_is_browsed_without_its_cluster(sandbox, terminal, member):
     lease = member.client.grant(600).ID
     member.client.put(b"k", b"first")
-    member.client.put(b"k", b"second")
+    member.client.put(b"k", b"second", lease=lease)
     member.ctl("snapshot", "save", sandbox.path("s.db"))
     asked = member.metric("grpc_server_started_total", grpc_method="Status")
     top = terminal(OURS.etcdtop, "--from", sandbox.path("s.db"), width=120)
     top.wait("all keys", like(r"s\.db  revisions \d to 3$"), "second", absent=("raft", "edit"))
+    top.wait("10m left of 10m")
+    top.pump(2)
+    assert "10m left of 10m" in top.text()
     top.send("h").wait("first")
     top.send("q", "r").wait("the view raft needs a running cluster")
     top.send("l").wait(f"{lease:016x}")

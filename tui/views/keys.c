@@ -34,9 +34,10 @@ struct key_node *keys_selected_node(const struct keys_view *keys)
 {
     const struct key_row *row = selected_row(keys);
     if (row == NULL || row->kind != KEY_ROW_NODE) return NULL;
-    bool is_another =
-        keys->wanted.path.size > 0 && !bytes_equal(key_node_path(row->node), buf_bytes(&keys->wanted.path));
-    return is_another ? NULL : row->node;
+    if (keys->wanted.path.size == 0) return row->node;
+    bool is_wanted = row->node->is_directory == keys->wanted.is_directory &&
+                     bytes_equal(key_node_path(row->node), buf_bytes(&keys->wanted.path));
+    return is_wanted ? row->node : NULL;
 }
 
 bool keys_is_empty(const struct keys_view *keys)

@@ -199,16 +199,27 @@ void keys_layout_frame(struct keys_view *keys, struct panel body, int table_widt
 
 /* ---- Drawing ---- */
 
-static void draw_position(const struct keys_view *keys, struct canvas *canvas)
+/* The key that shows what the pane leaves out. A narrow footer has no room for it. */
+static const char *advice(const struct keys_view *keys)
+{
+    if (keys->pane.at.has_focus) return "";
+    if (keys->lines.is_masked) return "V reveals";
+    if (keys->with_history) return keys->focus_value ? "" : "Enter picks a version";
+    return keys->detail.now.version > 1 ? "h shows earlier values" : "";
+}
+
+static void draw_bottom_edge(const struct keys_view *keys, struct canvas *canvas)
 {
     const struct text_box *box = &keys->lines.box;
     struct panel edge = keys->pane.panel;
-    char text[96];
-    if (box->count <= box->height || box->height == 0) return;
+    char text[96] = "";
     edge.y += edge.height - 1;
-    snprintf(text, sizeof(text), "%s%zu-%zu of %zu", keys->focus_value ? "lines " : "Enter opens; lines ",
-             box->top + 1, box->top + box->height, box->count);
-    panel_remark_right(canvas, edge, edge.x + 1, STYLE_DIM, text);
+    if (box->count > box->height)
+        snprintf(text, sizeof(text), "%slines %zu-%zu of %zu",
+                 keys->focus_value || keys->with_history ? "" : "Enter opens; ", box->top + 1,
+                 box->top + box->height, box->count);
+    edge.width = panel_remark_right(canvas, edge, edge.x + 1, STYLE_DIM, text) + 1 - edge.x;
+    panel_remark(canvas, edge, edge.x + 1, STYLE_DIM, advice(keys));
 }
 
 void keys_draw_pane(const struct keys_view *keys, struct canvas *canvas)
@@ -221,7 +232,7 @@ void keys_draw_pane(const struct keys_view *keys, struct canvas *canvas)
     if (rest.y < area.y)
         canvas_fill(canvas, rest.x, rest.y, rest.width, STYLE_BORDER, canvas->glyphs->horizontal);
     text_box_draw(box, canvas, area.x, area.y, area.width);
-    draw_position(keys, canvas);
+    draw_bottom_edge(keys, canvas);
     if (!keys->focus_value) return;
 
     size_t row =
