@@ -248,13 +248,6 @@ void view_log_await(struct view *view);
 size_t view_log_wanted(const struct view *view);
 void view_log_take(struct view *view, struct local_log *log);
 
-/* Selects this key. */
-void view_keys_show(struct view *view, struct bytes key);
-/* If this key is selected, does what the keyboard's key `pressed` would do to it alone. Otherwise selects it. */
-void view_keys_press(struct view *view, struct app *app, struct bytes key, uint32_t pressed);
-/* Shows or masks this key's Secret, if the key is selected. */
-void view_keys_reveal(struct view *view, struct bytes key, bool is_revealed);
-
 /* Fills the transaction form: with a key as it is now, or with a whole prefix. Returns false if there is no
  * room. */
 void view_transaction_clear(struct view *view);

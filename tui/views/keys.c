@@ -1,4 +1,6 @@
 /* The keys as a tree, with the value of the selected key in the pane. */
+#include "tui/views/keys.h"
+
 #include "api/keys.h"
 #include "base/duration.h"
 #include "shell/present/value_text.h"
@@ -720,7 +722,7 @@ void view_keys_press(struct view *view, struct app *app, struct bytes key, uint3
 {
     struct keys_view *keys = keys_of(view);
     if (keys->detail.state == KEY_DETAIL_NONE || !bytes_equal(buf_bytes(&keys->detail.key), key)) {
-        view_keys_show(view, key);
+        keys_show(view, key);
         app_message(app, MODEL_NOTE, "here is the key as it is now: press %c again", (char)pressed);
         return;
     }

@@ -38,7 +38,7 @@ static void run_transaction(struct app *app, const char *text, struct app_job jo
 static void select_changed(struct view *view, struct app *app, const struct app_outcome *outcome)
 {
     (void)app;
-    if (outcome->status == 0) view_keys_show(view, buf_bytes(&keys_of(view)->change_key));
+    if (outcome->status == 0) keys_show(view, buf_bytes(&keys_of(view)->change_key));
 }
 
 /* ---- What stands in the way ---- */

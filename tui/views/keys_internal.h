@@ -92,6 +92,8 @@ void keys_open_prefix(struct keys_view *keys, struct bytes prefix);
 /* Shows all of the open prefix again, if the tree has been narrowed to a wanted key. */
 void keys_end_narrowing(struct keys_view *keys);
 void keys_want(struct keys_view *keys, struct bytes path, bool is_directory, bool may_narrow);
+/* Ends any search, and selects this key. */
+void keys_show(struct view *view, struct bytes key);
 /* Ends the wait for a row, because the user has chosen another. */
 void keys_forget_place(struct keys_view *keys);
 /* Opens and loads the directories that lead to the wanted row. Call it in each layout. */

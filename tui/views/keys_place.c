@@ -77,7 +77,7 @@ void keys_approach_wanted(struct keys_view *keys)
     }
 }
 
-void view_keys_show(struct view *view, struct bytes key)
+void keys_show(struct view *view, struct bytes key)
 {
     struct keys_view *keys = keys_of(view);
     keyspace_set_filter(keys->keyspace, "");

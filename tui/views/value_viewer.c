@@ -6,6 +6,7 @@
 #include "tui/app/frame.h"
 #include "tui/data/value_paint.h"
 #include "tui/data/version_cursor.h"
+#include "tui/views/keys.h"
 #include "tui/views/text_box.h"
 
 #include <inttypes.h>
