@@ -135,7 +135,7 @@ struct error *bolt_commit(struct bolt_tx *tx) __attribute__((warn_unused_result)
 struct bolt_commit_times {
     uint64_t rebalance, spill, write;
 };
-/* Sets the clock that measures commits; NULL: none. Call it on the writer's thread. */
+/* Sets the clock that measures commits and their syncs; NULL: none. Call it on the writer's thread. */
 void bolt_measure(struct bolt *bolt, uint64_t (*now)(void *context), void *context);
 /* Call this on the writer's thread. */
 struct bolt_commit_times bolt_commit_times(const struct bolt *bolt);

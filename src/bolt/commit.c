@@ -7,6 +7,7 @@
  * a failure means that the state on disk is unknown, so nothing is written any more.
  */
 #include "base/array.h"
+#include "base/duration.h"
 #include "base/memory.h"
 #include "bolt/db.h"
 #include "fs/fs.h"
@@ -180,13 +181,14 @@ struct page_writer {
 
 /* A large commit is synced in portions, so that a sync of the log does not have to wait for all of it. But their number
  * is limited: a commit is large because the disk has fallen behind, writes may be waiting for it, and on a network volume
- * each sync takes long however little it has to do. */
+ * each sync takes long however little it has to do. So there are only as many as add about a second of such latency. */
 static uint64_t portion_of(const struct bolt_tx *tx)
 {
     enum { PORTIONS_MAX = 8 };
     uint64_t pages = 0;
     for (size_t i = 0; i < tx->dirty_count; i++) pages += tx->dirty[i].pages;
-    uint64_t share = pages * tx->db->page_size / PORTIONS_MAX + 1;
+    uint64_t affordable = 1 + (uint64_t)SECOND / (tx->db->meta_sync_time + 1);
+    uint64_t share = pages * tx->db->page_size / (affordable < PORTIONS_MAX ? affordable : PORTIONS_MAX) + 1;
     return share > FS_PORTION ? share : FS_PORTION;
 }
 
@@ -318,7 +320,9 @@ struct error *bolt_write_changes(struct bolt_tx *tx)
     TRY(check_sources(tx));
     TRY(fail_for_good(db, sync_file(db)));
     TRY(fail_for_good(db, write_meta(db, &meta)));
+    uint64_t meta_written = clock_of(db);
     TRY(fail_for_good(db, sync_file(db)));
+    db->meta_sync_time = clock_of(db) - meta_written;
     db->times.write = clock_of(db) - placed;
     publish(tx, &meta);
     return NULL;

@@ -81,6 +81,7 @@ struct bolt {
     uint64_t (*now)(void *context); /* NULL: commits are not measured */
     void *now_context;
     struct bolt_commit_times times;
+    uint64_t meta_sync_time; /* in the last commit. A sync of one page shows the latency of the disk */
 
     /* Protected by the mutex */
     pthread_mutex_t mutex;

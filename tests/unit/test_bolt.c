@@ -1,5 +1,6 @@
 /* The API of the storage engine, on a simulated disk. */
 #include "base/buf.h"
+#include "base/duration.h"
 #include "base/rng.h"
 #include "bolt/db.h"
 #include "bolt/page.h"
@@ -951,7 +952,7 @@ static void after_a_failed_sync_nothing_is_written_any_more(void **state)
 
 struct syncs {
     struct fs_sim *sim;
-    uint64_t count, most_sectors;
+    uint64_t latency, count, most_sectors;
 };
 
 static bool note_sync(void *context, enum fs_sim_operation operation, const char *file)
@@ -965,21 +966,44 @@ static bool note_sync(void *context, enum fs_sim_operation operation, const char
     return true;
 }
 
+static uint64_t time_of_syncs(void *context)
+{
+    const struct syncs *syncs = context;
+    return syncs->count * syncs->latency;
+}
+
+enum { LARGE_ROWS = 200, LARGE_ROW_SIZE = 200 << 10 };
+
+/* Commits one row, and then many. Returns the syncs of the second commit. */
+static struct syncs syncs_of_large_commit(struct fs_sim *sim, uint64_t latency)
+{
+    struct bolt *db = two_buckets(sim, 100, 100);
+    struct syncs syncs = {.sim = sim, .latency = latency};
+    fs_sim_set_hook(sim, note_sync, &syncs);
+    bolt_measure(db, time_of_syncs, &syncs);
+    for (unsigned rows = 1; rows <= LARGE_ROWS; rows *= LARGE_ROWS) {
+        struct bolt_tx *tx;
+        syncs.count = 0;
+        must(bolt_begin_write(db, &tx));
+        struct bolt_bucket bucket = must_open_bucket(tx, "key");
+        fill(&bucket, 100, 100 + rows, LARGE_ROW_SIZE);
+        must(bolt_commit(tx));
+    }
+    fs_sim_set_hook(sim, NULL, NULL);
+    must(bolt_close(db));
+    return syncs;
+}
+
 static void a_large_commit_is_synced_in_a_few_portions(void **state)
 {
-    enum { VALUES = 200, VALUE_SIZE = 200 << 10 };
-    struct bolt *db = two_buckets(*state, 100, 100);
-    struct syncs syncs = {.sim = *state};
-    struct bolt_tx *tx;
-    must(bolt_begin_write(db, &tx));
-    struct bolt_bucket bucket = must_open_bucket(tx, "key");
-    fill(&bucket, 100, 100 + VALUES, VALUE_SIZE);
-    fs_sim_set_hook(*state, note_sync, &syncs);
-    must(bolt_commit(tx));
-    fs_sim_set_hook(*state, NULL, NULL);
+    struct syncs syncs = syncs_of_large_commit(*state, 100 * MILLISECOND);
     assert_in_range(syncs.count, 1, 12);
-    assert_in_range(syncs.most_sectors * FS_SIM_SECTOR, 1, VALUES * VALUE_SIZE / 6);
-    must(bolt_close(db));
+    assert_in_range(syncs.most_sectors * FS_SIM_SECTOR, 1, LARGE_ROWS * LARGE_ROW_SIZE / 6);
+}
+
+static void a_large_commit_is_synced_at_once_if_any_sync_is_slow(void **state)
+{
+    assert_in_range(syncs_of_large_commit(*state, 3 * SECOND).count, 1, 3);
 }
 
 /* The number of resident pages of mapped files in this process. */
@@ -1140,6 +1164,7 @@ int main(void)
         test(a_full_disk_fails_the_commit_and_keeps_the_state),
         test(after_a_failed_sync_nothing_is_written_any_more),
         test(a_large_commit_is_synced_in_a_few_portions),
+        test(a_large_commit_is_synced_at_once_if_any_sync_is_slow),
         test(forgotten_pages_leave_memory_and_come_back),
         test(readers_do_not_wait_while_pages_are_forgotten),
     };
