@@ -1,4 +1,5 @@
 """The tab "watch", which opens on live events, and the transaction editor that T opens from any view."""
+import re
 import time
 
 import pytest
@@ -46,6 +47,18 @@ def test_the_filter_finds_revisions_sizes_and_old_values(etcdtop, member):
     top.send("4").wait("third", "second")
     for text, shown, hidden in (f"{revision:,}", "second", "third"), ("777B", "third", "second"), ("before", "second", "third"):
         top.send("/", CLEAR, text, ENTER).wait(shown, "1 match", absent=hidden)
+
+
+def test_the_filter_finds_the_time_of_an_event_that_was_scrolled_to(etcdtop, member):
+    member.client.put(b"old", b"v")
+    time.sleep(1.1)  # so that only this key has its time
+    for _ in range(20):
+        member.client.put(b"new", b"v")
+    top = etcdtop(on=member.address)
+    top.wait("HEALTHY")
+    top.send("4").wait("16 events")
+    shown = top.send("g", "g").wait(like(r"▸\d\d:\d\d:\d\d .* old"))
+    top.send("/", re.search("▸([0-9:]+)", shown)[1], ENTER).wait("1 match", like("▸.* old"))
 
 
 def test_the_tab_watches_only_while_it_is_shown_and_rests_after_large_values(etcdtop, member):

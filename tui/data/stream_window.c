@@ -120,27 +120,31 @@ static bool take_newer(struct stream_window *window, struct stream_event *event)
     return true;
 }
 
-/* Extends the window from the stream's recent events. Returns false if the next event must come from the server. */
-static bool take_newer_from_memory(struct stream_window *window)
+/* Extends the window from a queue that has all events between its ends. Returns false if the next event must come from
+ * elsewhere. */
+static bool take_newer_from(struct stream_window *window, const struct event_queue *queue)
 {
-    const struct event_queue *recent = window->recent;
-    if (position_is_before(window->events.end, recent->begin)) return false;
-    size_t i = event_queue_find(recent, window->events.end);
-    /* If the window ends inside a compaction gap of the recent events, they cannot extend it. This happens when the
-     * window read a part of the gap before the compaction. */
-    if (i > 0 && position_is_before(window->events.end, event_queue_at(recent, i - 1)->end)) return false;
+    struct position limit = earlier_of(limit_of(window), queue->end);
+    if (position_is_before(window->events.end, queue->begin) ||
+        !position_is_before(window->events.end, limit))
+        return false;
+    size_t i = event_queue_find(queue, window->events.end);
+    /* If the window ends inside a compaction gap of the queue, that cannot extend it. This happens when the window read a
+     * part of the gap before the compaction. */
+    if (i > 0 && position_is_before(window->events.end, event_queue_at(queue, i - 1)->end)) return false;
 
-    for (size_t until = event_queue_find(recent, limit_of(window)); i < until; i++) {
-        if (!reapply_filter(window, event_queue_at(recent, i))) return false;
-        if (!take_newer(window, event_queue_at(recent, i))) return true;
+    for (size_t until = event_queue_find(queue, limit); i < until; i++) {
+        if (!reapply_filter(window, event_queue_at(queue, i))) return false;
+        if (!take_newer(window, event_queue_at(queue, i))) return true;
     }
-    window->events.end = limit_of(window);
+    window->events.end = limit;
     return true;
 }
 
 static void grow_down(struct stream_window *window)
 {
-    if (is_at_limit(window) || take_newer_from_memory(window)) {
+    (void)take_newer_from(window, &window->unfiltered);
+    if (is_at_limit(window) || take_newer_from(window, window->recent)) {
         watch_feed_stop(&window->newer);
     } else if (!window->is_pinned) {
         start_over(window, limit_of(window), false);
@@ -244,6 +248,8 @@ static void grow_up(struct stream_window *window)
 {
     if (window->older.state != FEED_IDLE || window->rows_wanted == 0) return;
     take_older_from(window, window->recent);
+    if (window->rows_wanted > 0 && !position_is_before(window->unfiltered.end, window->events.begin))
+        take_older_from(window, &window->unfiltered);
     struct position begin = window->events.begin, floor = floor_of(window);
     if (window->rows_wanted == 0 || !position_is_before(floor, begin)) {
         stop_older(window);
@@ -320,6 +326,7 @@ void stream_window_init(struct stream_window *window, const struct feed *feed,
 void stream_window_deinit(struct stream_window *window)
 {
     start_over(window, start_of(0), true);
+    event_queue_reset(&window->unfiltered, start_of(0));
     filter_free(window->filter);
     buf_deinit(&window->filter_text);
 }
@@ -412,10 +419,19 @@ struct completeness stream_window_completeness(const struct stream_window *windo
 
 /* ---- For the view ---- */
 
+static void keep_unfiltered(struct stream_window *window)
+{
+    event_queue_reset(&window->unfiltered, window->events.begin);
+    for (size_t i = 0; i < window->events.count; i++)
+        event_queue_append(&window->unfiltered, event_queue_at(&window->events, i));
+    window->unfiltered.end = window->events.end;
+}
+
 void stream_window_show(struct stream_window *window, const char *filter, size_t height)
 {
     window->height = height == 0 ? 1 : height;
     if (!bytes_equal(buf_bytes(&window->filter_text), bytes_from_string(filter))) {
+        if (window->filter == NULL) keep_unfiltered(window);
         buf_clear(&window->filter_text);
         buf_append_string(&window->filter_text, filter);
         filter_free(window->filter);
