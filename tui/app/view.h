@@ -248,11 +248,7 @@ void view_log_await(struct view *view);
 size_t view_log_wanted(const struct view *view);
 void view_log_take(struct view *view, struct local_log *log);
 
-/* Fills the transaction form: with a key as it is now, or with a whole prefix. Returns false if there is no
- * room. */
-void view_transaction_clear(struct view *view);
-bool view_transaction_add(struct view *view, struct bytes key, bool is_prefix);
-/* For a binding: opens the form, filled with the keys or the lease that are selected in the view `from`. If there are
+/* For a binding: opens the transaction form, filled with the keys or the lease that are selected in `from`. If there are
  * none, the form keeps its draft. */
 void view_transaction_open(struct view *from, struct app *app);
 bool view_transaction_is_unsent(struct view *view);

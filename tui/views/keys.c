@@ -550,20 +550,6 @@ static void run_mark(struct view *view, struct app *app)
     move_by(view, 1);
 }
 
-static void run_transaction(struct view *view, struct app *app)
-{
-    struct keys_view *keys = keys_of(view);
-    struct view *form = app_view(app, &view_transaction);
-    const struct key_node *marked[KEYS_MARKED_MAX];
-    size_t count = keyspace_marked(keys->keyspace, marked, KEYS_MARKED_MAX);
-    if (count > KEYS_MARKED_MAX) count = KEYS_MARKED_MAX;
-    if (count == 0 && keys_selected_node(keys) != NULL) marked[count++] = keys_selected_node(keys);
-    view_transaction_clear(form);
-    for (size_t i = 0; i < count; i++)
-        view_transaction_add(form, key_node_path(marked[i]), marked[i]->is_directory);
-    app_open(app, &view_transaction);
-}
-
 static void run_watch(struct view *view, struct app *app)
 {
     const struct key_node *node = keys_selected_node(keys_of(view));
@@ -648,12 +634,6 @@ static const struct binding bindings[] = {
      "watch changes to the key, or to all keys with the prefix",
      BINDING_BOTTOM,
      .run = run_watch},
-    {{'T'},
-     "T",
-     "txn",
-     "write a transaction, prefilled from the marked keys or the selected one",
-     BINDING_BOTTOM | BINDING_CHANGES,
-     .run = run_transaction},
     {{' ', INPUT_INSERT},
      "Space",
      "mark",
@@ -731,6 +711,17 @@ void view_keys_press(struct view *view, struct app *app, struct bytes key, uint3
     keys->version = 0;
     keys->pane.at.has_focus = false;
     app_press(app, pressed);
+}
+
+size_t view_keys_marked(struct view *view, struct place *places, size_t most)
+{
+    const struct key_node *marked[KEYS_MARKED_MAX];
+    size_t count =
+        MIN(keyspace_marked(keys_of(view)->keyspace, marked, KEYS_MARKED_MAX), MIN(most, KEYS_MARKED_MAX));
+    for (size_t i = 0; i < count; i++)
+        places[i] =
+            (struct place){&view_keys, .id = key_node_path(marked[i]), .is_prefix = marked[i]->is_directory};
+    return count;
 }
 
 void view_keys_reveal(struct view *view, struct bytes key, bool is_revealed)

@@ -1,4 +1,4 @@
-/* keys: what the value viewer asks of the keys view. Other views only refer to keys; see place.h. */
+/* keys: what the viewer and the transaction form ask of the keys view. Other views only refer to keys; see place.h. */
 #ifndef TUI_VIEWS_KEYS_H
 #define TUI_VIEWS_KEYS_H
 
@@ -6,6 +6,8 @@
 
 /* If this key is selected, does what the keyboard's key `pressed` would do to it alone. Otherwise selects it. */
 void view_keys_press(struct view *view, struct app *app, struct bytes key, uint32_t pressed);
+/* Fills in the places of the marked keys and prefixes, and returns their number. */
+size_t view_keys_marked(struct view *view, struct place *places, size_t most);
 /* Shows or masks this key's Secret, if the key is selected. */
 void view_keys_reveal(struct view *view, struct bytes key, bool is_revealed);
 

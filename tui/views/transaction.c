@@ -5,6 +5,7 @@
 #include "shell/txn/preview.h"
 #include "tui/app/app.h"
 #include "tui/app/frame.h"
+#include "tui/views/keys.h"
 #include "tui/views/text_box.h"
 
 #include <stdio.h>
@@ -60,7 +61,7 @@ static struct txn_editor *editor_of(struct view *view)
 
 /* ---- Filling the form ---- */
 
-void view_transaction_clear(struct view *view)
+static void clear_form(struct view *view)
 {
     struct transaction *transaction = transaction_of(view);
     transaction->state = EDITING;
@@ -117,17 +118,6 @@ static void add_missing_key(struct transaction *transaction, struct bytes key)
     add_operation(transaction, LINE_ELSE, "get", NULL, &key, 1);
 }
 
-bool view_transaction_add(struct view *view, struct bytes key, bool is_prefix)
-{
-    struct transaction *transaction = transaction_of(view);
-    if (transaction->wanted.count == FILL_MAX) return false;
-    if (is_prefix)
-        add_operation(transaction, LINE_THEN, "get", "--prefix", &key, 1);
-    else
-        words_add(&transaction->wanted, transaction->arena, key);
-    return true;
-}
-
 /* Leaves the cursor where the key of a put with this lease belongs. */
 static void add_lease(struct transaction *transaction, struct bytes id)
 {
@@ -139,35 +129,49 @@ static void add_lease(struct transaction *transaction, struct bytes id)
 
 static bool is_subject(struct place place)
 {
-    return (place.view == &view_keys && place.id.size + place.scope.size > 0) ||
-           (place.view == &view_leases && place.id.size > 0);
+    if (place.view == &view_keys) return place.id.size > 0 || place.scope.size > 0;
+    return (place.view == &view_value || place.view == &view_leases) && place.id.size > 0;
 }
 
-/* The reference that the user has moved to, or else the selected row, or else what that row refers to. */
-static struct place subject_of(const struct view *from, const struct app *app)
+static void add_subject(struct transaction *transaction, struct place place)
+{
+    if (place.view == &view_leases)
+        add_lease(transaction, place.id);
+    else if (place.is_prefix || place.id.size == 0)
+        add_operation(transaction, LINE_THEN, "get", "--prefix", place.id.size > 0 ? &place.id : &place.scope,
+                      1);
+    else
+        words_add(&transaction->wanted, transaction->arena, place.id);
+}
+
+/* The reference that the user has moved to, or else the marked or the selected rows, or else what that row refers to. */
+static size_t find_subjects(struct view *from, struct place subjects[FILL_MAX])
 {
     const struct pane_line *line = from->pane != NULL ? pane_current(from->pane) : NULL;
-    bool refers = line != NULL && is_subject(line->target);
-    return refers && (from->pane->at.has_focus || !is_subject(app_place(app))) ? line->target
-                                                                               : app_place(app);
+    struct place here = app_place(from->app);
+    if (line != NULL && is_subject(line->target) && (from->pane->at.has_focus || !is_subject(here))) {
+        subjects[0] = line->target;
+        return 1;
+    }
+    size_t marked = from->type == &view_keys ? view_keys_marked(from, subjects, FILL_MAX) : 0;
+    if (marked > 0) return marked;
+    subjects[0] = here;
+    return is_subject(here);
 }
 
 void view_transaction_open(struct view *from, struct app *app)
 {
     struct view *form = app_view(app, &view_transaction);
-    struct place subject = subject_of(from, app);
-    if (is_subject(subject) || transaction_of(form)->state != EDITING) view_transaction_clear(form);
-    if (is_subject(subject) && subject.view == &view_leases)
-        add_lease(transaction_of(form), subject.id);
-    else if (is_subject(subject))
-        view_transaction_add(form, subject.id.size > 0 ? subject.id : subject.scope,
-                             subject.is_prefix || subject.id.size == 0);
+    struct place subjects[FILL_MAX];
+    size_t count = find_subjects(from, subjects);
+    if (count > 0 || transaction_of(form)->state != EDITING) clear_form(form);
+    for (size_t i = 0; i < count; i++) add_subject(transaction_of(form), subjects[i]);
     app_open(app, &view_transaction);
 }
 
 bool view_transaction_load(struct view *view, const char *line, struct buf *reason)
 {
-    if (transaction_of(view)->state != EDITING) view_transaction_clear(view);
+    if (transaction_of(view)->state != EDITING) clear_form(view);
     transaction_of(view)->fill_id += FILL_MAX;
     return txn_editor_load(editor_of(view), bytes_from_string(line), reason);
 }
@@ -294,7 +298,7 @@ static void run_complete(struct view *view, struct app *app)
 
 static void run_clear(struct view *view, struct app *app)
 {
-    view_transaction_clear(view);
+    clear_form(view);
     app_message(app, MODEL_NOTE, "a new transaction; Ctrl-R brings the last one back");
 }
 
@@ -340,7 +344,7 @@ static bool take_key(struct view *view, struct app *app, uint32_t key)
 static void take_paste(struct view *view, struct app *app, const char *text)
 {
     if (transaction_of(view)->state == SENDING) return;
-    if (transaction_of(view)->state != EDITING) view_transaction_clear(view);
+    if (transaction_of(view)->state != EDITING) clear_form(view);
     txn_editor_paste(editor_of(view), bytes_from_string(text));
     if (editor_of(view)->notice.size > 0)
         app_message(app, MODEL_WARNING, "%s", buf_string(&editor_of(view)->notice));
@@ -362,6 +366,12 @@ static const char *why_not_complete(const struct view *view)
 {
     bool is_at_end = txn_editor_is_at_end(&((const struct transaction *)view)->editor);
     return why_not_type(view) == NULL && is_at_end ? "the cursor is on no line" : why_not_type(view);
+}
+
+static const char *why_not_older(const struct view *view)
+{
+    const struct txn_editor *editor = &((const struct transaction *)view)->editor;
+    return editor->history.count > editor->recalled ? NULL : "there is no earlier transaction";
 }
 
 static const char *why_not_edit(const struct view *view)
@@ -397,7 +407,13 @@ static const struct binding bindings[] = {
      "start over with an empty one; ^R brings this one back",
      BINDING_BOTTOM,
      .run = run_clear},
-    {{INPUT_CONTROL('R')}, "^R", "earlier", "the previous transaction", BINDING_BOTTOM, .run = run_older},
+    {{INPUT_CONTROL('R')},
+     "^R",
+     "earlier",
+     "the previous transaction",
+     BINDING_BOTTOM,
+     run_older,
+     .why_not = why_not_older},
     {{INPUT_ESCAPE},
      "Esc",
      "back",

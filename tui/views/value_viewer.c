@@ -569,7 +569,6 @@ static void pass_to_tree(struct viewer *viewer, struct app *app, uint32_t key)
 PASSED_TO_TREE(run_edit, 'e')
 PASSED_TO_TREE(run_delete, 'x')
 PASSED_TO_TREE(run_history, 'h')
-PASSED_TO_TREE(run_transaction, 'T')
 
 static void run_revert(struct view *view, struct app *app)
 {
@@ -683,7 +682,6 @@ static const struct binding bindings[] = {
      BINDING_CHANGES,
      .run = run_delete,
      .why_not = why_not_in_tree},
-    {{'T'}, "T", "txn", "go to the tree and write a transaction", BINDING_CHANGES, .run = run_transaction},
     {{INPUT_F(5), INPUT_CONTROL('R')}, "F5 ^R", "reload", "read the value again", 0, .run = run_reload},
     {{INPUT_LEFT}, "Left", "left", "scroll left; at the edge, go back", 0, .run = run_left},
     {{INPUT_RIGHT},
