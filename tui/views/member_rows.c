@@ -65,6 +65,12 @@ bool member_seems_lost(const struct model_member *member)
            !member->is_connected && !member->is_unseen;
 }
 
+bool member_may_change(const struct app *app)
+{
+    const struct model *model = app_model(app);
+    return app_takes_commands(app) && !model->access.is_limited && model->verdict.reads == MODEL_YES;
+}
+
 /* The member as a set of the facts' subjects, or 0. The facts are those of the last refresh, and rows may have come,
  * gone or moved since, so the peer URL identifies it. */
 static uint64_t subject_of(const struct facts *facts, const struct model_member *member)
@@ -141,7 +147,7 @@ void member_describe_trouble(const struct model *model, const struct model_membe
         if (finding->member == member->serial)
             pane_link(pane, "finding", place_in(&view_triage, ""), "%s", finding->text);
 
-    if (!app_takes_commands(pane->app)) return;
+    if (!member_may_change(pane->app)) return;
     if (member_seems_lost(member))
         pane_say(pane, "if it is lost", STYLE_WARNING, "R replaces it, step by step");
     if (member_is_unstarted(member) && member->is_learner)

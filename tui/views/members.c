@@ -33,8 +33,8 @@ static struct completeness fill(struct list *list, const struct model *model)
         list_remark(list, "voters %zu, answering %zu; learners %zu; quorum %zu", model->voters,
                     model->voters_up, learners, model->voters / 2 + 1);
 
-    for (size_t i = 0; i < model->member_count && app_takes_commands(list->view.app); i++)
-        if (member_seems_lost(model->members[i]) && model->verdict.reads == MODEL_YES)
+    for (size_t i = 0; i < model->member_count && member_may_change(list->view.app); i++)
+        if (member_seems_lost(model->members[i]))
             list_note(list, STYLE_WARNING, "%s does not answer. If it will not come back, R replaces it.",
                       model->members[i]->name);
     return member_rows_fill(list, model);

@@ -240,12 +240,14 @@ static void draw_flat(struct canvas *canvas, struct panel panel, const struct mo
         buf_printf(&text, "in the last %s", units_age((int64_t)(seconds * 1e9)).text);
         panel_remark(canvas, panel, x, STYLE_DIM, buf_string(&text));
     }
-    for (int i = 0; i < charts->count; i++) titles = MAX(titles, (int)strlen(kinds[charts->items[i]].title));
-    titles = MIN(titles, rest.width / 2);
+    for (int i = 0; i < charts->count; i++) {
+        build(&built, model, charts->items[i], only, rest.width / 2);
+        titles = MAX(titles, (int)strlen(built.chart.title));
+    }
 
     for (int i = 0; i < charts->count && rest.height > 0; i++) {
         struct panel row = panel_take_rows(&rest, 1);
-        build(&built, model, charts->items[i], only, panel.width);
+        build(&built, model, charts->items[i], only, rest.width / 2);
         buf_clear(&text);
         chart_write_flat(&built.chart, &text);
         canvas_left(canvas, row.x, row.y, titles, STYLE_DIM, built.chart.title);
