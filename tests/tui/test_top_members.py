@@ -4,7 +4,7 @@ import shutil
 
 import pytest
 from harness.programs import ETCD35, OURS
-from harness.terminal import ENTER, like
+from harness.terminal import ENTER, TAB, like
 
 
 def show_members(etcdtop, cluster, **settings):
@@ -32,6 +32,9 @@ def test_a_dead_member_is_replaced_without_any_syntax(etcdtop, sandbox, release)
     shutil.rmtree(lost.data)
 
     top.wait("m3 does not answer. If it will not come back, R replaces it.")
+    top.send("G").wait(like("finding +→ m3 "))
+    top.send(TAB, "j", ENTER).wait("members › m3 › triage", like("▸.*m3"), absent="not in the list")
+    top.send("q", TAB, "g").wait(like("▸m1 "))
     top.send("R").wait("peer URL of the new m3", lost.peer_url, like("▸m3 "))
     top.send(ENTER).wait(like("Remove member m3 .*and add it again"))
     top.send("y").until("a learner is added", lambda: roles(cluster[0]).get(""))

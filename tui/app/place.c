@@ -32,6 +32,12 @@ struct place place_of_member(uint64_t serial, struct arena *arena)
     return (struct place){&view_member, .scope = bytes_from_string(arena_printf(arena, "%" PRIu64, serial))};
 }
 
+struct place place_of_finding(const struct model_finding *finding, struct arena *arena)
+{
+    return place_in(&view_triage, arena_printf(arena, "%s %" PRIu64 " %" PRIu64, finding->id, finding->member,
+                                               finding->subject));
+}
+
 struct place place_of_client(const char *id)
 {
     return (struct place){&view_client, .scope = bytes_from_string(id)};

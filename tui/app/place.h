@@ -7,6 +7,7 @@
 
 #include "base/arena.h"
 
+struct model_finding;
 struct view_type;
 
 struct place {
@@ -25,6 +26,7 @@ struct place place_of_key(struct bytes key);
 struct place place_of_prefix(struct bytes prefix);
 struct place place_of_lease(int64_t id, struct arena *arena);
 struct place place_of_member(uint64_t serial, struct arena *arena);
+struct place place_of_finding(const struct model_finding *finding, struct arena *arena);
 struct place place_of_client(const char *id);
 /* A row of any list. */
 struct place place_in(const struct view_type *list, const char *id);

@@ -145,7 +145,7 @@ void member_describe_trouble(const struct model *model, const struct model_membe
     for (const struct model_finding *finding = model->findings;
          finding < model->findings + model->finding_count; finding++)
         if (finding->member == member->serial)
-            pane_link(pane, "finding", place_in(&view_triage, ""), "%s", finding->text);
+            pane_link(pane, "finding", place_of_finding(finding, pane->arena), "%s", finding->text);
 
     if (!member_may_change(pane->app)) return;
     if (member_seems_lost(member))

@@ -13,8 +13,6 @@ enum {
     BELOW_ROWS = 8,
     BELOW_COLUMNS = 38,
     WIDE_COLUMNS = 60,
-    PANE_ROWS = 5,
-    PANE_LEAST = 120
 };
 
 /* The `format` and `floor` of a chart, for each unit. */
@@ -276,26 +274,6 @@ void panel_draw_charts(struct canvas *canvas, struct panel area, const struct mo
     if (flat.count > 0 && area.height > PANEL_FRAME) draw_flat(canvas, area, model, &flat, only);
 }
 
-bool panel_fits_below(const struct page *page)
-{
-    return page->at + BELOW_ROWS <= page->height && page->width >= BELOW_COLUMNS;
-}
-
-void panel_draw_sheet(const struct view *view, const struct model *model, struct canvas *canvas,
-                      const enum panel_chart *charts, uint64_t only)
-{
-    const struct sheet *sheet = (const struct sheet *)view;
-    sheet_draw(view, model, canvas);
-    /* A snapshot or data directory (begun == 0) has no history to chart. */
-    if (model->begun == 0 ||
-        !panel_fits_below(
-            &(struct page){.at = sheet->lines, .height = sheet->height, .width = canvas->width}))
-        return;
-    struct panel area = {0, SHEET_HEADER + (int)sheet->lines + 1, canvas->width,
-                         (int)(sheet->height - sheet->lines) - 1};
-    panel_draw_charts(canvas, area, model, charts, only);
-}
-
 bool panel_shows_activity(struct panel area, const struct model *model)
 {
     return model->begun != 0 && area.height >= 3 * BELOW_ROWS && area.width >= WIDE_COLUMNS;
@@ -305,22 +283,5 @@ void panel_draw_activity(struct canvas *canvas, struct panel area, const struct 
 {
     if (!panel_shows_activity(area, model)) return;
     panel_draw_writers(canvas, panel_take_rows(&area, area.height * 2 / 5), model, true);
-    panel_draw_chart(canvas, area, model, CHART_REQUESTS, 0);
-}
-
-struct panel panel_layout_sheet(struct view *view, const struct model *model, int width, int height)
-{
-    const struct sheet *sheet = (const struct sheet *)view;
-    struct panel pane = {0, SHEET_HEADER, width, height - SHEET_HEADER};
-    if (width >= PANE_LEAST && pane.height >= PANE_ROWS) {
-        sheet_layout(view, model, panel_take_columns(&pane, width * 3 / 5).width, height);
-        return pane;
-    }
-    if (pane.height < 3 * PANE_ROWS) {
-        sheet_layout(view, model, width, height);
-        return (struct panel){0};
-    }
-    sheet_layout(view, model, width, height - PANE_ROWS);
-    panel_take_rows(&pane, (int)(sheet->lines < sheet->height ? sheet->lines + 1 : sheet->height));
-    return pane;
+    panel_draw_charts(canvas, area, model, (const enum panel_chart[]){CHART_REQUESTS, CHARTS}, 0);
 }

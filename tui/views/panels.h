@@ -4,7 +4,8 @@
 #define TUI_VIEWS_PANELS_H
 
 #include "accounting/load.h"
-#include "tui/app/sheet.h"
+#include "tools/triage/collect/model.h"
+#include "tools/triage/units.h"
 #include "tui/app/short_names.h"
 #include "tui/data/latest_changes.h"
 #include "tui/screen/panel.h"
@@ -47,18 +48,10 @@ void panel_draw_history(struct canvas *canvas, struct panel panel, const struct 
  * ends with CHARTS. */
 void panel_draw_charts(struct canvas *canvas, struct panel area, const struct model *model,
                        const enum panel_chart *charts, uint64_t only);
-/* Whether charts fit below the lines that have been written to the page so far. */
-bool panel_fits_below(const struct page *page);
-/* Draws the sheet, and as many of these charts as fit into the rows that it leaves free. */
-void panel_draw_sheet(const struct view *view, const struct model *model, struct canvas *canvas,
-                      const enum panel_chart *charts, uint64_t only);
 
 /* Draws the most written keys and the request rate. Draws nothing if the area is small. */
 void panel_draw_activity(struct canvas *canvas, struct panel area, const struct model *model);
 bool panel_shows_activity(struct panel area, const struct model *model);
-/* Lays out a sheet and a pane for the details of its selected row. The pane is beside the sheet on a wide terminal,
- * and otherwise below it. Returns the pane, whose height may be 0. */
-struct panel panel_layout_sheet(struct view *view, const struct model *model, int width, int height);
 
 /* ---- panel_links.c ---- */
 

@@ -39,9 +39,8 @@ static struct completeness fill(struct list *list, const struct model *model)
     struct completeness state = completeness(model);
     for (size_t i = 0; i < model->finding_count; i++) {
         const struct model_finding *finding = &model->findings[i];
-        const char *id = arena_printf(list->arena, "%s %" PRIu64 " %" PRIu64, finding->id, finding->member,
-                                      finding->subject);
-        list_add(list, (struct row){bytes_from_string(id), finding, .name = bytes_from_string(finding->text),
+        struct bytes id = place_of_finding(finding, list->arena).id;
+        list_add(list, (struct row){id, finding, .name = bytes_from_string(finding->text),
                                     .more = bytes_from_string(finding->cause)});
     }
     note_blind_spots(list, model);

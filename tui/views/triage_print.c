@@ -2,6 +2,7 @@
 #include "base/wrap.h"
 #include "tools/triage/collect/host_report.h"
 #include "tools/triage/report/report.h"
+#include "tui/app/view.h"
 #include "tui/views/panels.h"
 
 enum { MARGIN = 2, LABEL_X = 4, TEXT_X = 14, TEXT_LEAST = 20 };
