@@ -17,7 +17,7 @@ from harness.certificates import Authority, Certificates
 from harness.options import each_seed, scale
 from harness.programs import ETCD35, OURS, installed, run
 from harness.sandbox import Sandbox
-from harness.terminal import ENTER, TAB, UP, like
+from harness.terminal import ENTER, ESCAPE, TAB, UP, like
 from harness.waiting import wait_for
 from hosts import Host, as_flags, as_variables, as_yaml
 
@@ -701,7 +701,11 @@ def test_the_dashboard_shows_the_log_and_records_the_explanation(sandbox, host, 
     top.wait("local member node-1 at", "node-1 is down on this host: its disk is full")
     top.send("J").wait("journalctl -u etcd.service", like("warn +30x +apply request took too long +took=29ms"), "stop ·[31m")
     top.send(UP).wait("the last of 30 since", "paused")
-    top.send("I").wait("warnings", absent="Running")
+    top.send("/", "took=7ms", ENTER).wait(like("warn +apply request took too long +took=7ms"), absent="Running")
+    top.send(ESCAPE).wait("Running")
+    top.send("/", "30x", ENTER).wait("took=29ms", absent="Running")
+    top.send(ESCAPE).wait("Running")
+    top.send("I").wait("only warnings", absent="Running")
     top.send("F").wait("took=28ms")
     assert top.send("q", "q").ended() == 0
     replay = terminal(OURS.etcdtop, "--replay", recording)

@@ -124,7 +124,7 @@ static void fill(struct list *list, const struct model *model)
     list->column_count = type->column_count;
     list->remark = "";
     list->figure_height = 0;
-    list->selects_last = false;
+    list->selects_last = list->is_filtered = false;
     list->row_count = list->note_count = 0;
     list->completeness = type->fill(list, model);
     list->unfiltered_count = list->row_count;
@@ -247,7 +247,7 @@ static void follow_selection(struct list *list)
 void list_arrange(struct list *list, const struct model *model)
 {
     fill(list, model);
-    if (list->view.matcher != NULL) filter_rows(list);
+    if (list->view.matcher != NULL && !list->is_filtered) filter_rows(list);
     if (list->sort > 0 && list->sort <= list->column_count && list->row_count > 1) sort_rows(list);
     follow_selection(list);
 }

@@ -102,6 +102,8 @@ struct list {
     size_t column_count;
     int figure_height;
     bool selects_last; /* for a list that follows its end */
+    bool
+        is_filtered; /* a long list has left out what list_passes refuses, and keeps that from frame to frame */
 
     /* The browser's own. */
     struct completeness completeness;

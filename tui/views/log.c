@@ -142,14 +142,20 @@ static struct log_row row_of(const struct member_log_line *line, size_t number, 
                             bytes_from_string(arena_printf(arena, "%s  %s", line->message, line->details))};
 }
 
-static void collect_lines(struct log_view *own, const struct filter *filter, struct member_log *shown)
+static bool passes(const struct log_view *own, const struct log_row *row)
+{
+    const struct filter *filter = own->list.view.matcher;
+    return filter == NULL || list_passes(&own->list, &(struct row){.item = row, .more = row->whole}, filter);
+}
+
+static void collect_lines(struct log_view *own, bool filters, struct member_log *shown)
 {
     const struct member_log *log = &own->source.log;
     for (size_t i = 0; i < log->count; i++) {
         if (own->only_warnings && log->lines[i].level < LOG_WARN) continue;
-        if (filter != NULL) {
+        if (filters) {
             const struct log_row row = row_of(&log->lines[i], i, own->list.arena);
-            if (!list_passes(&own->list, &(struct row){.item = &row, .more = row.whole}, filter)) continue;
+            if (!passes(own, &row)) continue;
         }
         shown->lines[shown->count++] = log->lines[i];
     }
@@ -165,13 +171,17 @@ static void choose_rows(struct log_view *own)
 
     struct member_log shown = {.lines =
                                    arena_alloc(own->arena, own->source.log.count * sizeof(*shown.lines))};
-    collect_lines(own, own->list.view.matcher, &shown);
-    if (shown.count == 0) collect_lines(own, NULL, &shown);
+    collect_lines(own, own->list.view.matcher != NULL, &shown);
+    bool has_matches = shown.count > 0;
+    if (!has_matches) collect_lines(own, false, &shown);
     if (!own->is_unfolded) member_log_fold(&shown);
 
-    own->count = shown.count;
+    own->count = 0;
     own->rows = arena_alloc(own->arena, shown.count * sizeof(*own->rows));
-    for (size_t i = 0; i < shown.count; i++) own->rows[i] = row_of(&shown.lines[i], i, own->arena);
+    for (size_t i = 0; i < shown.count; i++) {
+        const struct log_row row = row_of(&shown.lines[i], i, own->arena);
+        if (has_matches || passes(own, &row)) own->rows[own->count++] = row;
+    }
 }
 
 static struct completeness completeness(const struct log_view *own, const struct model *model)
@@ -193,6 +203,7 @@ static struct completeness fill(struct list *list, const struct model *model)
     const struct local_log *source = &own->source;
     if (own->filter != NULL && strcmp(own->filter, list->view.filter) != 0) own->filter = NULL;
     list->selects_last = !is_paused(own);
+    list->is_filtered = true;
     if (own->filter == NULL) choose_rows(own);
     for (const struct log_row *row = own->rows; row < own->rows + own->count; row++)
         list_add(list, (struct row){row->id, row, row->whole, .more = row->whole});

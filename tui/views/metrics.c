@@ -14,6 +14,7 @@
 struct sample {
     char *name; /* with labels */
     double value, rate;
+    bool passes;          /* the filter */
     struct ring *history; /* of a counter's rate, else of the value */
 };
 
@@ -22,6 +23,7 @@ struct metrics {
     uint64_t serial; /* serial of the member; 0: the first one */
     struct sample *samples;
     size_t count;
+    char *filter; /* that the samples have been tried with; NULL: none yet */
     struct model_fetch fetch;
     bool wanted;
     uint64_t generation; /* of the model, when the histories were last extended */
@@ -109,6 +111,8 @@ static void answer(struct view *view, const struct key_answer *answer)
         ARRAY_ADD(metrics->samples, metrics->count, sample);
     }
     drop(before.samples, before.count);
+    free(metrics->filter);
+    metrics->filter = NULL;
 }
 
 static bool next_request(struct view *view, struct key_request *request)
@@ -148,6 +152,20 @@ static const struct column columns[] = {
     [CHANGE] = {"CHANGE", COLUMN_NUMBER, .help = "per second, since the refresh before; empty: none"},
 };
 
+/* There are thousands of samples, so this is done once for each answer and filter, and not for each frame. */
+static void filter_samples(struct metrics *metrics)
+{
+    const struct view *view = &metrics->list.view;
+    if (metrics->filter != NULL && strcmp(metrics->filter, view->filter) == 0) return;
+    free(metrics->filter);
+    metrics->filter = mem_strdup(view->filter);
+    for (size_t i = 0; i < metrics->count; i++) {
+        struct sample *sample = &metrics->samples[i];
+        sample->passes = view->matcher == NULL ||
+                         list_passes(&metrics->list, &(struct row){.item = sample}, view->matcher);
+    }
+}
+
 /* Turns to the first member at the start, and when the shown one has left. */
 static struct completeness fill(struct list *list, const struct model *model)
 {
@@ -156,9 +174,13 @@ static struct completeness fill(struct list *list, const struct model *model)
         forget(metrics);
         metrics->serial = model->members[0]->serial;
     }
-    for (size_t i = 0; i < metrics->count; i++)
-        list_add(list,
-                 (struct row){bytes_from_string(metrics->samples[i].name), .item = &metrics->samples[i]});
+
+    filter_samples(metrics);
+    list->is_filtered = true;
+    for (size_t i = 0; i < metrics->count; i++) {
+        const struct sample *sample = &metrics->samples[i];
+        if (sample->passes) list_add(list, (struct row){bytes_from_string(sample->name), .item = sample});
+    }
 
     const struct model_member *member = model_member_by_serial(model, metrics->serial);
     if (member != NULL)
@@ -255,6 +277,7 @@ static const struct binding bindings[] = {
 static void deinit(struct view *view)
 {
     drop(metrics_of(view)->samples, metrics_of(view)->count);
+    free(metrics_of(view)->filter);
 }
 
 const struct view_type view_metrics = {
