@@ -288,6 +288,11 @@ static void run_since(struct view *base, struct app *app)
                take_since);
 }
 
+static const char *why_not_sort(const struct view *base)
+{
+    return ((const struct list *)base)->row_count == 0 ? "there are no episodes" : NULL;
+}
+
 static void run_sort(struct view *base, struct app *app)
 {
     struct list *list = (struct list *)base;
@@ -350,7 +355,7 @@ static const struct binding bindings[] = {
      "sort by time, or the worst first",
      BINDING_BOTTOM,
      run_sort,
-     .why_not = why_no_timeline},
+     .why_not = why_not_sort},
     {{'e'},
      "e",
      "since",
