@@ -185,13 +185,6 @@ struct obstacle app_ban_of(const struct app *app, const struct binding *binding)
     return (struct obstacle){.brief = NULL};
 }
 
-static bool has_old_hint(const struct app *app, const struct binding *binding)
-{
-    const struct view_type *type = app_current(app)->type;
-    return type->hint != NULL && binding >= type->bindings &&
-           binding < type->bindings + type->binding_count && !app_only_moves(binding);
-}
-
 struct obstacle app_obstacle(const struct app *app, const struct binding *binding)
 {
     const struct view *view = app_current(app);
@@ -199,8 +192,6 @@ struct obstacle app_obstacle(const struct app *app, const struct binding *bindin
     if (ban.brief != NULL) return ban;
     if ((binding->flags & BINDING_ROW) != 0 && list_selected(view) == NULL)
         return (struct obstacle){.brief = "no row is selected"};
-    if (has_old_hint(app, binding) && view->type->hint(view, app->model, binding) == NULL)
-        return (struct obstacle){.brief = "it does not apply to what is selected"};
     return (struct obstacle){.brief = binding->why_not != NULL ? binding->why_not(view) : NULL};
 }
 
@@ -213,7 +204,6 @@ const char *app_label(const struct app *app, const struct binding *binding)
 {
     const struct view *view = app_current(app);
     if (!app_can_run(app, binding)) return binding->label;
-    if (has_old_hint(app, binding)) return view->type->hint(view, app->model, binding);
     return binding->relabel != NULL ? binding->relabel(view) : binding->label;
 }
 

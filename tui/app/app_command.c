@@ -540,8 +540,6 @@ void app_run_ends(struct app *app, struct run *run, struct app_outcome outcome)
     /* The journal and the dry run are those of the main session. */
     outcome.can_undo = outcome.can_undo && !run->is_apart;
     if (!run->is_apart) {
-        if (outcome.can_undo || (!run->job.has_page && outcome.status == SHELL_OK))
-            app->can_undo = outcome.can_undo;
         app->is_dry = outcome.is_dry;
         app_set_identity(app, app->identity);
     }

@@ -62,10 +62,10 @@ void app_show_help(struct view *view, struct app *app)
     struct buf text = {0};
     buf_printf(&text, "Keys of this view (%s)\n\n", view->type->name);
     append_bindings(app, false, &text);
-    append_columns(view, &text);
 
     buf_append_string(&text, "\nViews: the digit of their tab, a shortcut, and their name\n\n");
     append_views(app, &text);
+    append_columns(view, &text);
 
     buf_append_string(&text, "\nEverywhere\n\n");
     append_bindings(app, true, &text);

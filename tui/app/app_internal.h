@@ -119,7 +119,6 @@ struct app {
     struct app_identity identity;
     char badge[64]; /* "root@prod [dry run]", for the bottom line */
     bool is_dry;
-    bool can_undo; /* the last successful job can be undone */
 
     char message[MODEL_TEXT * 4]; /* the text of the status line; "": none */
     enum model_severity message_severity;

@@ -4,7 +4,6 @@
 #include "base/memory.h"
 #include "base/number.h"
 #include "tui/app/list.h"
-#include "tui/app/sheet.h"
 #include "tui/data/fetch_status.h"
 #include "tui/screen/bar.h"
 
@@ -27,8 +26,7 @@ const struct view_type *const view_types[VIEW_COUNT] = {
 struct view *view_new(const struct view_type *type, struct app *app)
 {
     assert(type->completeness != NULL && type->layout != NULL && type->draw != NULL);
-    assert(type->size >= (type->write != NULL ? sizeof(struct sheet) : sizeof(struct view)));
-    assert(type->list == NULL || type->size >= sizeof(struct list));
+    assert(type->size >= (type->list != NULL ? sizeof(struct list) : sizeof(struct view)));
     assert((type->where == NULL) == (type->go == NULL));
     assert(type->is_unlisted || type->help != NULL);
 

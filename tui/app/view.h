@@ -22,11 +22,8 @@
 struct app;
 struct list_type;
 struct local_log;
-struct page;
 struct pane;
 struct settings;
-struct sheet;
-struct table_column;
 struct view;
 
 enum binding_flag {
@@ -123,8 +120,6 @@ struct view_type {
     bool (*take_key)(struct view *view, struct app *app, uint32_t key);
     /* Takes pasted text, with \n between lines. NULL: it goes to the : line. */
     void (*take_paste)(struct view *view, struct app *app, const char *text);
-    /* The label of a binding in the bottom line as things are; NULL: the key would do nothing. */
-    const char *(*hint)(const struct view *view, const struct model *model, const struct binding *binding);
     /* Called at each refresh, visible or not, to record what is shown over time. */
     void (*note)(struct view *view, const struct model *model);
     /* Called, visible or not, when a change or a command of the user has ended. */
@@ -157,16 +152,6 @@ struct view_type {
     bool (*next_request)(struct view *view, struct key_request *request);
     void (*answer)(struct view *view, const struct key_answer *answer);
     bool asks_while_hidden; /* otherwise only the visible view is asked for requests */
-
-    /* Only for sheets. All except `write` are optional. */
-    void (*write)(const struct sheet *sheet, struct page *page, const struct model *model);
-    /* Writes the text after the title. */
-    void (*headline)(const struct sheet *sheet, const struct model *model, struct buf *out);
-    /* Called when a row is chosen, by Enter or by a click on the selected row. */
-    void (*choose)(struct sheet *sheet, struct app *app);
-    /* The table that can be sorted and whose columns can be hidden. */
-    const struct table_column *columns;
-    size_t column_count;
 };
 
 /* Parts of a view_type: its array of bindings, and a filter that only keeps its text in view->filter. */

@@ -232,6 +232,11 @@ static void run_copy(struct view *view, struct app *app)
     app_copy(app, buf_bytes(&pager_of(view)->text), "%zu bytes", pager_of(view)->text.size);
 }
 
+static const char *why_not_scroll(const struct view *view)
+{
+    return fits((const struct pager *)view) ? "all of the text is on the screen" : NULL;
+}
+
 static const struct binding bindings[] = {
     {{INPUT_UP, 'k'}, "Up k", "up", "a line up", 0, .run = view_up},
     {{INPUT_DOWN, 'j', INPUT_ENTER}, "Down j", "down", "a line down", 0, .run = view_down},
@@ -240,13 +245,15 @@ static const struct binding bindings[] = {
      "page up",
      "a page up",
      BINDING_BOTTOM,
-     .run = view_page_up},
+     view_page_up,
+     .why_not = why_not_scroll},
     {{INPUT_PAGE_DOWN, ' ', INPUT_CONTROL('F')},
      "PgDn Space",
      "page down",
      "a page down",
      BINDING_BOTTOM,
-     .run = view_page_down},
+     view_page_down,
+     .why_not = why_not_scroll},
     {{INPUT_HOME, 'g'}, "Home g", "start", "to the start", 0, .run = view_first},
     {{INPUT_END, 'G'}, "End G", "end", "to the end", 0, .run = view_last},
     {{INPUT_LEFT}, "Left", "left", "scroll left", 0, .run = run_left},
@@ -293,14 +300,6 @@ static struct completeness completeness(const struct view *view, const struct mo
     return completeness_stopped("! opens the shell", "a page holds %s", units_bytes(PAGER_SIZE_MAX).text);
 }
 
-/* Keys that scroll are only of use if there is more than the screen shows. */
-static const char *hint(const struct view *view, const struct model *model, const struct binding *binding)
-{
-    (void)model;
-    bool scrolls = binding->run == view_page_up || binding->run == view_page_down;
-    return scrolls && fits((const struct pager *)view) ? NULL : binding->label;
-}
-
 static void pager_deinit(struct view *view)
 {
     struct pager *pager = pager_of(view);
@@ -318,7 +317,7 @@ static long page_size(const struct view *view)
 #define PAGER                                                                                                \
     {                                                                                                        \
         .name = "text", .is_unlisted = true, .size = sizeof(struct pager), VIEW_BINDINGS(bindings),          \
-        .deinit = pager_deinit, .layout = pager_layout, .draw = pager_draw, .hint = hint, .move = scroll,    \
+        .deinit = pager_deinit, .layout = pager_layout, .draw = pager_draw, .move = scroll,                  \
         .page = page_size, .wheel_rows = 3, .filter = pager_filter, .filter_text = view_filter_text,         \
         .find = pager_find, .completeness = completeness,                                                    \
     }
