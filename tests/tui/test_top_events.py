@@ -45,7 +45,7 @@ def test_the_filter_finds_revisions_sizes_and_old_values(etcdtop, member):
     top = etcdtop(on=member.address)
     top.wait("HEALTHY")
     top.send("4").wait("third", "second")
-    for text, shown, hidden in (f"{revision:,}", "second", "third"), ("777B", "third", "second"), ("before", "second", "third"):
+    for text, shown, hidden in (f"{revision:,}", "second", "third"), ("777B", "third", "second"), ("before→after", "second", "third"):
         top.send("/", CLEAR, text, ENTER).wait(shown, "1 match", absent=hidden)
 
 
@@ -97,6 +97,10 @@ def test_a_limited_user_sees_all_readable_prefixes(etcdtop, member):
         root.put(key, b"v")
     top.wait(like("▸.*new +/app/a"), like("new +/config/c"), absent="/secret")
     top.send(TAB).wait(like("▸.*new +/config/c"))
+
+    stranger = etcdtop(on=member.address)
+    stranger.wait("login needed")
+    stranger.send("4").wait("╭ events", "refused", absent="no connection")
 
 
 def test_T_begins_with_the_selected_event_or_lease(etcdtop, member):

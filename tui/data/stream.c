@@ -198,8 +198,7 @@ void stream_pause(struct stream *stream, bool paused)
 struct completeness stream_completeness(const struct stream *stream)
 {
     if (stream->has_rested)
-        return completeness_stopped("a watches without limits",
-                                    "too many or too large writes to follow unasked");
+        return completeness_stopped("a watches without limits", "too many or too large writes");
     if (is_in_future(stream))
         return completeness_within("waiting for revision %s", units_grouped(stream->start_revision).text);
     return completeness_worse(watch_feed_completeness(&stream->feed),

@@ -3,6 +3,7 @@
 #include "api/message.h"
 #include "base/memory.h"
 #include "shell/present/value_text.h"
+#include "tui/data/diff.h"
 #include "tui/data/value_paint.h"
 
 #include <assert.h>
@@ -57,6 +58,7 @@ void stream_event_release(struct stream_event *event)
     buf_deinit(&event->after.value);
     buf_deinit(&event->before.value);
     buf_deinit(&event->summary);
+    buf_deinit(&event->change);
     buf_deinit(&event->author);
     free(event);
 }
@@ -84,6 +86,7 @@ static void write_cells(const struct stream_event *event, struct buf *out)
     buf_append_bytes(out, buf_bytes(&event->author));
     buf_append_byte(out, '\n');
     buf_append_bytes(out, buf_bytes(&event->summary));
+    buf_append_bytes(out, buf_bytes(&event->change));
 }
 
 static void write_value(const struct stream_event *event, const struct key_version *version,
@@ -118,6 +121,19 @@ bool stream_event_passes(const struct stream_event *event, const Mvccpb__Event *
     return passes;
 }
 
+static void write_change(struct stream_event *event, const char *arrow)
+{
+    struct bytes before = buf_bytes(&event->before.value), after = buf_bytes(&event->after.value);
+    while (before.size + after.size > 0) {
+        struct diff_change change = diff_next(&before, &after);
+        buf_append_bytes(&event->change, change.same);
+        if (change.before.size + change.after.size == 0) return;
+        buf_append_bytes(&event->change, change.before);
+        buf_append_string(&event->change, arrow);
+        buf_append_bytes(&event->change, change.after);
+    }
+}
+
 void stream_event_summarize(struct stream_event *event, const struct value_options *options,
                             const char *arrow)
 {
@@ -129,6 +145,8 @@ void stream_event_summarize(struct stream_event *event, const struct value_optio
         if (!value_is_as_stored(before)) value_write_label(before, &event->summary);
     } else if (!value_is_as_stored(before) || !value_is_as_stored(after)) {
         value_write_summary(before, after, arrow, &event->summary);
+    } else if (event->before.version > 0) {
+        write_change(event, arrow);
     }
     value_free(before);
     value_free(after);

@@ -40,6 +40,7 @@ struct stream_event {
     struct key_version after, before;
     size_t after_size, before_size;
     struct buf summary; /* one line that describes an encoded value or its changes */
+    struct buf change;  /* for the filter: a plain value as its row shows it, with arrows from old to new */
     struct buf author;  /* who has made the change; empty: not known */
     bool is_summarized, is_timed;
     bool is_skipped; /* a gap that was left on purpose, so the server may still have its events */
@@ -62,7 +63,7 @@ bool stream_event_is_cut(const struct stream_event *event);
  * passes. */
 bool stream_event_passes(const struct stream_event *event, const Mvccpb__Event *from,
                          const struct filter *filter, const struct value_options *options);
-/* Fills event->summary, once. The view calls this for visible events only, because most are never seen. */
+/* Fills event->summary or event->change, once. The view calls this for visible events only, because most are never seen. */
 void stream_event_summarize(struct stream_event *event, const struct value_options *options,
                             const char *arrow);
 /* In eight columns: the time of day, or only the date if it is of another day than `now`. */

@@ -403,7 +403,8 @@ static void note(struct view *view, const struct model *model)
 
 static void tick(struct view *view, struct app *app)
 {
-    member_poll_refresh(&view_of(view)->authors, app_model(app));
+    /* Members tell only root who has made a change. */
+    if (!app_model(app)->access.is_limited) member_poll_refresh(&view_of(view)->authors, app_model(app));
 }
 
 static void deinit(struct view *view)

@@ -36,7 +36,7 @@ static struct completeness completeness_of(const struct stream *stream, const st
 struct completeness stream_view_completeness(const struct view *view, const struct model *model)
 {
     if (stream_view_stream(view) != NULL) return completeness_of(stream_view_stream(view), model);
-    if (!model->access.is_known || model->revision <= 0)
+    if (!access_needs_login(&model->access) && (!model->access.is_known || model->revision <= 0))
         return fetch_status_replicated(model, completeness_reading(0, "which keys you may watch"));
     return completeness_of_prefix(&model->access, BYTES_EMPTY);
 }
@@ -399,6 +399,8 @@ static void draw_top_line(const struct stream_view *own, const struct model *mod
                                own->streams->count);
     if (own->view.filter[0] != 0)
         canvas_printf(canvas, x + 2, 0, STYLE_WARNING, "/%s", own->view.filter);
+    else if (own->table_count < own->streams->count)
+        canvas_text(canvas, x + 2, 0, STYLE_DIM, "Tab shows the next");
     else if (model->revision > 0)
         canvas_printf(canvas, x + 2, 0, STYLE_DIM, "revision %s", units_grouped(model->revision).text);
 }
