@@ -124,6 +124,10 @@ class Top(Face):
     indent = 5
     takes_unmarked_pastes = False
 
+    def rows(self):
+        """Without the sides of the frame."""
+        return [row.strip("│").rstrip() for row in super().rows()]
+
     def open(self):
         if self.terminal is None:
             self.start(OURS.etcdtop)
