@@ -12,11 +12,12 @@ from harness.waiting import wait_for
 LONG = "/app/services/checkout-europe-west/instances/"
 KEYS = {"/app/color": "blue", LONG + "10.0.2.2:8080": '{"weight": 5}', LONG + "10.0.2.3:8080": "{}",
         "/secret/plan": "x", "plain": "text"}
+WITHOUT_ROWS = {"text", "transaction", "member", "checks", "log", "timeline"}  # pages, and what needs a host or an incident
 WALK_LIMIT = 600
 
 
-def furnish(sandbox, cluster):
-    """Gives every list some rows: keys with a history, leases, a lock with a waiter, a watch, users, and a finding."""
+def furnish(sandbox, cluster, release):
+    """Gives every list some rows: keys with a history, leases, a lock with a waiter, a watch, users, a rule and a finding."""
     root = users.enable(cluster[0], "pw")
     root.add_role("app", (users.READWRITE, b"/app/", b"/app0"), (users.READ, b"plain", b""))
     root.add_user("alice", "pw", "app")
@@ -29,6 +30,11 @@ def furnish(sandbox, cluster):
     root.put(b"/app/gone", b"soon")
     run(*as_root, "del", "/app/gone")
 
+    wait_for("a learner is added", lambda: run(*as_root, "member", "add", "late", "--learner", f"--peer-urls=http://127.0.0.1:{sandbox.port()}",
+                                              status=None).returncode == 0)
+    if release is OURS:
+        run(*as_root, "rule", "throttle", "user:reports", "--requests=100")
+
     for _ in range(2):
         sandbox.spawn(*as_root, "lock", "/app/locks/billing", "--ttl=600")
     sandbox.spawn(*as_root, "watch", "--prefix", "/app/")
@@ -39,15 +45,16 @@ def furnish(sandbox, cluster):
 @pytest.fixture(scope="module", params=[OURS, ETCD35])
 def furnished(request):
     with Sandbox(in_memory=True) as sandbox:
-        cluster = sandbox.cluster([request.param] * 3, "--bcrypt-cost=4", "--auth-token-ttl=3600").start()
-        root, ended = furnish(sandbox, cluster), threading.Event()
+        every_request_is_slow = ["--warning-unary-request-duration=1us"] if request.param is OURS else []
+        cluster = sandbox.cluster([request.param] * 3, "--bcrypt-cost=4", "--auth-token-ttl=3600", *every_request_is_slow).start()
+        root, ended = furnish(sandbox, cluster, request.param), threading.Event()
 
         def keep_writing():
             while not ended.wait(2):
                 root.put(b"/app/color", b"green")
         writer = threading.Thread(target=keep_writing)
         writer.start()
-        yield cluster
+        yield request.param, cluster
         ended.set()
         writer.join()
 
@@ -57,8 +64,9 @@ def furnished(request):
 @pytest.mark.parametrize("user", ["root", "alice"])
 @pytest.mark.parametrize("width, height", [(80, 24), (120, 36)])
 def test_every_view_row_and_action(sandbox, furnished, user, width, height):
+    release, cluster = furnished
     report = sandbox.path("report")
-    walker = sandbox.terminal(built("tests/tui/walker"), f"--endpoints={furnished[0].endpoint}", f"--user={user}:pw", "--interval=100ms",
+    walker = sandbox.terminal(built("tests/tui/walker"), f"--endpoints={cluster[0].endpoint}", f"--user={user}:pw", "--interval=100ms",
                               width=width, height=height, XDG_CONFIG_HOME=sandbox.folder, WALK_REPORT=report)
     wait_for("the walk ends", lambda: not walker.read(0.2) and not walker.child.isalive(), WALK_LIMIT, pause=0)
     text = report.read_text()
@@ -66,5 +74,8 @@ def test_every_view_row_and_action(sandbox, furnished, user, width, height):
     assert walker.ended() == 0, text
 
     rows = {name: int(count) for name, count in re.findall(r"^visited (.+), (\d+) rows$", text, re.M)}
-    if "WALK_VIEW" not in os.environ:
-        assert rows["members"] == 3 and rows["keys"] > 0 and rows["leases"] == 4, text
+    if "WALK_VIEW" in os.environ:
+        return
+    assert rows["members"] == 4 and rows["keys"] > 0 and rows["leases"] == 4, text
+    if release is OURS and user == "root":
+        assert "missed" not in text and {name for name, count in rows.items() if count == 0} <= WITHOUT_ROWS, text

@@ -177,6 +177,13 @@ static void note_feed(void *context, struct feed *feed)
     (void)context, (void)feed;
 }
 
+static bool note_file(void *context, struct stream *stream, const char *path)
+{
+    (void)stream, (void)path;
+    note(context);
+    return true;
+}
+
 static void cut_edges(void)
 {
     struct app_edges *edges = &app->edges;
@@ -187,12 +194,22 @@ static void cut_edges(void)
     edges->command = note_command;
     edges->stop_command = note_stop;
     edges->go_back = note_time;
+    edges->save = note_file;
     edges->follow = edges->drop = note_feed;
     app->feeds = (struct feed_source){NULL, note_feed, note_feed};
     has_reached_edge = false;
 }
 
 enum { NO_EFFECT = 100, EFFECT, OPENS_VIEW /* plus the view's index */ };
+
+/* Some views open only after a prompt. Any prompt gets a key as its answer. */
+static void answer_prompt(void)
+{
+    if (app->mode != MODE_PROMPT || app->prompt_use != USE_FIELD) return;
+    press(INPUT_CONTROL('U'));
+    for (const char *letter = "/app/color"; *letter != 0; letter++) press((uint32_t)*letter);
+    press(INPUT_ENTER);
+}
 
 static int effect_of(const struct binding *binding, uint32_t key)
 {
@@ -206,8 +223,11 @@ static int effect_of(const struct binding *binding, uint32_t key)
     else
         app_run_binding(app, binding);
 
+    bool asks = app->mode != MODE_VIEW;
+    answer_prompt();
     if (has_reached_edge || app->mode != MODE_VIEW) return EFFECT;
     if (view() != from) return OPENS_VIEW + (int)index_of(view()->type);
+    if (asks) return EFFECT;
     return strcmp(before, picture()) != 0 || app_next_request(app, &request) ? EFFECT : NO_EFFECT;
 }
 
@@ -257,6 +277,7 @@ static void check_offered_key(const struct binding *binding)
     struct place place = place_copy(app_place(app), arena);
     size_t depth = app->depth;
     app_run_binding(app, binding);
+    answer_prompt();
     walk_view();
     return_to(depth, &place);
     arena_free(arena);

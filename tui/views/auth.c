@@ -195,10 +195,10 @@ static void toggle(struct view *view, struct app *app)
         enable(view, app);
 }
 
-/* The steps depend on the accounts, which are not known yet if the menu of another view has led here. */
+/* Enabling depends on the accounts, which are not known yet if the menu of another view has led here. */
 void auth_toggle(struct view *view, struct app *app)
 {
-    if (accounts_are_settled(auth_accounts(view)))
+    if (is_on(view) || accounts_are_settled(auth_accounts(view)))
         toggle(view, app);
     else
         auth_of(view)->wants_toggle = true;
