@@ -204,7 +204,7 @@ def test_a_user_is_picked_from_the_list_and_a_refused_new_key_keeps_its_text(etc
         member.ctl(*line.split())
     top = etcdtop("--user=root:made-up", on=member.address)
     top.send("u").wait(like("▸ann"), "enabled")
-    top.send("L").wait("Password")
+    top.send("~").wait("Password")
     top.send("made-up", ENTER).wait(like("^ ann"))
     top.send("K").wait("ann may read /app/")
     top.send("a", "/elsewhere", ENTER, "typed once", ENTER).wait("Write it anyway?")

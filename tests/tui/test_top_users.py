@@ -41,13 +41,13 @@ def test_references_lead_from_a_user_to_its_role_and_keys(etcdtop, guarded):
 def test_the_answer_names_the_grant_and_its_command_allows_what_is_missing(etcdtop, guarded):
     top = etcdtop("--user=root:pw", on=guarded.address)
     top.send("u").wait("user alice")
-    top.send("c", "/config/limits", ENTER).wait(
+    top.send("#", "/config/limits", ENTER).wait(
         like("alice +app, viewer +yes +no"), like("bob +no roles +no +no"), 'the role viewer may only read prefix "/config/"',
         "role grant-permission app write /config/limits")
     top.send(ENTER, ENTER).wait(like("alice +app, viewer +yes +yes"), 'the role app may write "/config/limits"')
     guarded.ctl("--user=alice:pw", "put", "/config/limits", "2")
 
-    top.send("c", "/config/", ENTER).wait(like("alice +app, viewer +yes +partly"))
+    top.send("#", "/config/", ENTER).wait(like("alice +app, viewer +yes +partly"))
     top.send(DOWN).wait("role add bob &&")
     top.send(ENTER, ENTER).wait(like("bob +bob +no +yes"))
     guarded.ctl("--user=bob:pw", "put", "/config/new", "3")
@@ -57,7 +57,7 @@ def test_a_limited_user_learns_what_to_ask_root_for(etcdtop, guarded):
     top = etcdtop("--user=alice:pw", on=guarded.address)
     top.wait("leader")
     top.send("u").wait("user alice")
-    top.send("c", "/other", ENTER).wait(like("root can run +role grant-permission app write /other"), absent="bob")
+    top.send("#", "/other", ENTER).wait(like("root can run +role grant-permission app write /other"), absent="bob")
 
 
 def test_every_shape_of_permission_is_granted_and_revoked(etcdtop, fresh):
@@ -83,7 +83,7 @@ def test_a_user_without_a_password_gets_and_loses_a_role(etcdtop, member):
     top.wait("HEALTHY")
     top.send(":add user without password", ENTER, "web", ENTER).wait(like("▸web +no roles"))
     top.send(ENTER, "8").wait("role r")
-    top.send("U", "web", ENTER).wait(like("▸r +web"))
+    top.send(":grant to user", ENTER, "web", ENTER).wait(like("▸r +web"))
     top.send("u").wait(like("▸web +r "))
     top.send("-", ENTER).wait(like("▸web +no roles"))
 

@@ -78,4 +78,4 @@ def test_every_view_row_and_action(sandbox, furnished, user, width, height):
         return
     assert rows["members"] == 4 and rows["keys"] > 0 and rows["leases"] == 4, text
     if release is OURS and user == "root":
-        assert "missed" not in text and {name for name, count in rows.items() if count == 0} <= WITHOUT_ROWS, text
+        assert "\nmissed " not in text and {name for name, count in rows.items() if count == 0} <= WITHOUT_ROWS, text

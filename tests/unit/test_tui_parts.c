@@ -642,15 +642,16 @@ static const char *const synonyms[][8] = {
     {"back", "close", "left", NULL},
     {"mark", "page down", "pause", NULL}, /* Space, in a text and in a stream, where nothing can be marked */
     {"open", "page", "member", "client", "right", NULL},
-    {"grant", "attach", NULL}, /* + gives something to the selected item */
+    {"grant role", "grant permission", "attach", "grow", NULL}, /* + gives something to the selected item */
     {"file", "snapshot", NULL},
     {"bring back", "revert", NULL},
-    {"add", "grant", NULL},
+    {"add", "grant", "add role", NULL},
     {"delete", "release", NULL},
-    {"revoke", "detach", NULL}, /* - takes something from the selected item */
-    {"edit", "since", NULL},
+    {"revoke role", "revoke permission", "detach", NULL}, /* - takes something from the selected item */
+    {"edit", "since", "change user", NULL},
     {"fold", "unfold", NULL},
-    {"member", "open", "go there", "text", NULL},
+    {"member", "open", "go there", "text", "connect", NULL},
+    {"next", "details", NULL}, /* Tab: goes to the next part of the screen */
 };
 
 static bool mean_the_same(const char *a, const char *b)

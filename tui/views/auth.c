@@ -27,7 +27,7 @@ struct completeness auth_fill(struct list *list, const struct model *model, enum
 
     list_remark(list, "%s", states[model->access.is_limited ? ACCOUNTS_ON : accounts->state]);
     if (rows->count > 0 && list->scope.size == 0)
-        list_note(list, STYLE_DIM, "c checks who may read or write a key.");
+        list_note(list, STYLE_DIM, "Press # to check who may read or write a key.");
     if (accounts->state == ACCOUNTS_OFF)
         list_note(list, STYLE_DIM, "Every client may do everything, until E enables authentication.");
     if (accounts->only_own) list->none = "this user has none";

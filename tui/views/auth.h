@@ -49,8 +49,8 @@ void auth_describe_unknown(struct pane *pane, const struct account *account);
 
 #define AUTH_CHANGES (BINDING_CHANGES | BINDING_ROOT)
 #define AUTH_BINDINGS                                                                                        \
-    {{'c'},                                                                                                  \
-     "c",                                                                                                    \
+    {{'#'},                                                                                                  \
+     "#",                                                                                                    \
      "check access",                                                                                         \
      "who may, or can, read or write a key? Names the permission that allows it or is missing",              \
      BINDING_BOTTOM | BINDING_ANYWHERE,                                                                      \

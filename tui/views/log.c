@@ -306,7 +306,7 @@ static const struct binding bindings[] = {
     {{'F'}, "F", "fold", "fold or unfold repeated lines", BINDING_BOTTOM, run_fold, why_no_lines, fold_label},
     {{INPUT_TAB},
      "Tab",
-     "next member",
+     "next",
      "the log of the next member on this host",
      BINDING_BOTTOM,
      run_next,

@@ -149,7 +149,7 @@ void member_describe_trouble(const struct model *model, const struct model_membe
 
     if (!member_may_change(pane->app)) return;
     if (member_seems_lost(member))
-        pane_say(pane, "if it is lost", STYLE_WARNING, "R replaces it, step by step");
+        pane_say(pane, "if it is lost", STYLE_WARNING, "press %% to replace it, step by step");
     if (member_is_unstarted(member) && member->is_learner)
         pane_say(pane, "to go on", STYLE_WARNING, "+ shows its settings, waits for it, and makes it a voter");
 }
@@ -177,5 +177,5 @@ void member_describe_stopping(const struct model *model, const struct model_memb
     /* The original etcd gives a sentence for each member, which would crowd out the rest. */
     if (answer.unchecked.count > 0)
         pane_say(pane, "not checked", STYLE_DIM, "%s%s", word_string(&answer.unchecked, 0),
-                 answer.unchecked.count > 1 ? "; o lists more" : "");
+                 answer.unchecked.count > 1 ? "; :ok-to-stop lists more" : "");
 }

@@ -18,7 +18,7 @@ static const struct column columns[] = {
                   "that size as a share of the quota, at which writes are refused"},
     [MAY_STOP] = {"MAY STOP", COLUMN_TEXT, 2,
                   "whether it may be stopped or restarted now, by the rules of `member ok-to-stop`. That "
-                  "command (o) also looks for another host's reservation"},
+                  "command also looks for another host's reservation"},
     [RELEASE] = {"VERSION", COLUMN_TEXT, 6, "the version of etcd that it reports"},
     [ID] = {"ID", COLUMN_NAME, 7, "its id, which y copies"},
     [PEER] = {"PEER", COLUMN_NAME, 8, "the URL at which the other members reach it"},
@@ -35,7 +35,8 @@ static struct completeness fill(struct list *list, const struct model *model)
 
     for (size_t i = 0; i < model->member_count && member_may_change(list->view.app); i++)
         if (member_seems_lost(model->members[i]))
-            list_note(list, STYLE_WARNING, "%s does not answer. If it will not come back, R replaces it.",
+            list_note(list, STYLE_WARNING,
+                      "%s does not answer. If it will not come back, press %% to replace it.",
                       model->members[i]->name);
     return member_rows_fill(list, model);
 }

@@ -145,7 +145,7 @@ void auth_ask_for_key(struct view *view, struct app *app)
 }
 
 static const struct binding bindings[] = {
-    {{'c'}, "c", "other key", "check the access to another key", BINDING_BOTTOM, .run = auth_ask_for_key},
+    {{'#'}, "#", "check access", "check the access to another key", BINDING_BOTTOM, .run = auth_ask_for_key},
 };
 
 const struct view_type view_permission = {
