@@ -14,6 +14,7 @@ enum lane {
     LANE_SHARED,
     LANE_OVERSIZE, /* one write that exceeds the backlog's limit by itself, so that it does not shut out the others */
     LANE_EXPRESS, /* a few cheap writes that pass the queue, because their flows have no others waiting */
+    LANE_RESTRICTED, /* the large writes that are admitted while the database lags; it is as wide as the express lane */
     LANES,
 };
 
@@ -31,7 +32,8 @@ struct admission {
     struct admission_limits limits;
     struct fair_queue waiting;
     struct fair_queue held_back; /* until a commit; among the others, they would block the queue */
-    struct proposal *proposals;  /* those from `first` to `end` are in flight */
+    TAILQ_HEAD(, admission_ticket) held_back_list; /* the same writes, in the order in which they came */
+    struct proposal *proposals;                    /* those from `first` to `end` are in flight */
     size_t first, end, capacity;
     int64_t in_flight[LANES]; /* the sums of their work */
     int64_t backlog;
@@ -55,6 +57,7 @@ struct admission *admission_new(struct admission_limits limits)
     assert(limits.backlog >= 0 && limits.backlog <= limits.in_flight);
     struct admission *admission = mem_zalloc(1, sizeof(*admission));
     admission->limits = limits;
+    TAILQ_INIT(&admission->held_back_list);
     return admission;
 }
 
@@ -89,7 +92,7 @@ static bool is_restricted(const struct admission *admission, const struct admiss
     uint64_t needed = ((uint64_t)ticket->bytes + ROW_OVERHEAD) * SMALL_WRITES;
     bool is_small = ticket->work <= express_limit(admission) &&
                     admission->uncommitted + needed <= admission->uncommitted_limit;
-    return admission_database_lags(admission) && !is_small;
+    return admission_database_lags(admission) && !is_small && !ticket->is_released;
 }
 
 /* Whether only a commit of the database can make room for this write. */
@@ -99,17 +102,18 @@ static bool needs_commit(const struct admission *admission, const struct admissi
     return is_restricted(admission, ticket) && (is_memory_short || ticket->work > express_limit(admission));
 }
 
-static bool fits_express(const struct admission *admission, const struct admission_ticket *ticket)
+static bool fits_narrow_lane(const struct admission *admission, enum lane lane, uint32_t work)
 {
-    return admission->in_flight[LANE_EXPRESS] + ticket->work <= express_limit(admission) &&
-           !needs_commit(admission, ticket);
+    return admission->in_flight[lane] + work <= express_limit(admission);
 }
 
 static enum lane lane_for_first(const struct admission *admission, const struct admission_ticket *ticket)
 {
-    if (is_restricted(admission, ticket)) return fits_express(admission, ticket) ? LANE_EXPRESS : LANE_NONE;
-
     uint32_t work = ticket->work;
+    if (needs_commit(admission, ticket)) return LANE_NONE;
+    if (is_restricted(admission, ticket))
+        return fits_narrow_lane(admission, LANE_RESTRICTED, work) ? LANE_RESTRICTED : LANE_NONE;
+
     if (work > admission->limits.backlog && admission->in_flight[LANE_OVERSIZE] == 0) return LANE_OVERSIZE;
     bool has_room = admission->backlog < admission->limits.backlog && fits_in_flight(admission, work);
     return has_room ? LANE_SHARED : LANE_NONE;
@@ -123,7 +127,14 @@ static struct fair_queue *queue_of(struct admission *admission, const struct adm
 static void put(struct admission *admission, struct admission_ticket *ticket, uint32_t cost)
 {
     ticket->is_held_back = needs_commit(admission, ticket);
+    if (ticket->is_held_back) TAILQ_INSERT_TAIL(&admission->held_back_list, ticket, link);
     fair_queue_put(queue_of(admission, ticket), &ticket->item, ticket->flow.path, ADMISSION_LEVELS, cost);
+}
+
+static void move(struct admission *admission, struct admission_ticket *ticket)
+{
+    admission_withdraw(admission, ticket);
+    put(admission, ticket, ticket->work);
 }
 
 static struct admission_ticket *first_of(const struct fair_queue *queue)
@@ -135,10 +146,8 @@ static struct admission_ticket *first_of(const struct fair_queue *queue)
 static void sort_out(struct admission *admission, const struct fair_queue *queue)
 {
     struct admission_ticket *ticket;
-    while ((ticket = first_of(queue)) != NULL && ticket->is_held_back != needs_commit(admission, ticket)) {
-        admission_withdraw(admission, ticket);
-        put(admission, ticket, ticket->work);
-    }
+    while ((ticket = first_of(queue)) != NULL && ticket->is_held_back != needs_commit(admission, ticket))
+        move(admission, ticket);
 }
 
 bool admission_admit_at_once(struct admission *admission, struct admission_ticket *ticket)
@@ -155,7 +164,8 @@ bool admission_queue(struct admission *admission, struct admission_ticket *ticke
     bool is_of_flood = admission->waiting.count == 0 && !admission_database_lags(admission);
     ticket->flow = flow;
     put(admission, ticket, ticket->work);
-    if (is_of_flood || !fits_express(admission, ticket) || !fair_item_leads(&ticket->item)) return false;
+    bool fits = !is_restricted(admission, ticket) && fits_narrow_lane(admission, LANE_EXPRESS, ticket->work);
+    if (is_of_flood || !fits || !fair_item_leads(&ticket->item)) return false;
 
     admission_withdraw(admission, ticket);
     ticket->lane = LANE_EXPRESS;
@@ -189,6 +199,7 @@ bool admission_admit_first(struct admission *admission)
 void admission_withdraw(struct admission *admission, struct admission_ticket *ticket)
 {
     fair_queue_remove(queue_of(admission, ticket), &ticket->item);
+    if (ticket->is_held_back) TAILQ_REMOVE(&admission->held_back_list, ticket, link);
     ticket->is_held_back = false;
 }
 
@@ -246,6 +257,26 @@ void admission_set_uncommitted(struct admission *admission, uint64_t bytes, uint
 {
     admission->uncommitted = bytes;
     admission->uncommitted_limit = limit;
+}
+
+/* Other writes may keep the database lagging for ever. So some are released although they would still need a commit,
+ * and the others keep their places. */
+void admission_committed(struct admission *admission)
+{
+    struct admission_ticket *ticket, *next;
+    for (ticket = TAILQ_FIRST(&admission->held_back_list); ticket != NULL; ticket = next) {
+        next = TAILQ_NEXT(ticket, link);
+        if (!needs_commit(admission, ticket)) move(admission, ticket);
+    }
+
+    int64_t released = 0;
+    while ((ticket = first_of(&admission->held_back)) != NULL && released <= admission->limits.backlog) {
+        fair_queue_take(&admission->held_back);
+        TAILQ_REMOVE(&admission->held_back_list, ticket, link);
+        ticket->is_released = true;
+        put(admission, ticket, ticket->work);
+        released += ticket->work;
+    }
 }
 
 /* It waits until half of the limit is free, so that writes are admitted in batches. */

@@ -12,6 +12,7 @@
  * with it all writes, linearizable reads and lease renewals. So once it is a third full, large writes are admitted only
  * a few at a time, and the largest not at all. From two thirds on, all large ones are held back until a commit. A write
  * is small while thousands like it would still fit, so the rest of the memory goes to ever smaller ones.
+ * Each commit releases some of the writes that are held back, in fair order, however much the database still lags.
  *
  * It reads no clock and knows nothing of requests. Not thread-safe.
  */
@@ -40,8 +41,10 @@ struct admission_ticket {
     uint32_t work;              /* set by the caller, who may revise it while the write waits; not 0 */
     uint32_t bytes;             /* of the request; set by the caller */
     bool is_held_back;          /* read-only: it waits for a commit of the database, and others pass it */
+    bool is_released;           /* private: it has waited for a commit, and is not held back again */
     uint8_t lane;               /* private */
     struct admission_flow flow; /* private */
+    TAILQ_ENTRY(admission_ticket) link; /* private */
 };
 
 struct admission *admission_new(struct admission_limits limits)
@@ -80,7 +83,9 @@ bool admission_has_in_flight(const struct admission *admission);
 void admission_idled(struct admission *admission, int64_t time);
 /* So many bytes wait for the database, of at most `limit`. */
 void admission_set_uncommitted(struct admission *admission, uint64_t bytes, uint64_t limit);
-/* Whether that holds writes back. */
+/* A commit of the database has ended. Call admission_set_uncommitted first. */
+void admission_committed(struct admission *admission);
+/* Whether what waits for the database holds writes back. */
 bool admission_database_lags(const struct admission *admission);
 /* After how much idle time to try admission_admit_first again; INT64_MAX if time alone will not help. */
 int64_t admission_retry_after(const struct admission *admission);

@@ -7,6 +7,7 @@
 
 #include "base/log_code.h"
 #include "node/healing.h"
+#include "node/queuing.h"
 #include "node/rejoin.h"
 #include "node/snapshot.h"
 #include "node/stall.h"
@@ -298,6 +299,7 @@ struct error *node_backend_committed(struct node *node, struct backend_batch *ba
     node->backend_durable = node->sealed_index;
     node->batches_committed = node->batches_sealed;
     TRY(node_notice_damage(node, backend_committed(node->backend, batch)));
+    node_queuing_committed(node);
     node_snapshot_committed(node);
     return NULL;
 }

@@ -190,11 +190,25 @@ void node_admit_write(struct node *node, struct node_request *request)
         node_queue_put(&node->queues[QUEUE_FAIR_WRITES], request);
 }
 
-/* Without a commit in flight, there is nothing that a write could wait for. */
+/* Unless a commit is in flight or about to begin, there is nothing that a write could wait for. */
 static uint64_t uncommitted_bytes(const struct node *node)
 {
-    bool is_committing = !node_backend_is_away(node) && backend_in_flight(node->backend);
-    return is_committing ? backend_pending_bytes(node->backend) : 0;
+    if (node_backend_is_away(node)) return 0;
+    bool will_commit = backend_pending_operations(node->backend) > 0 && !node_is_installing(node) &&
+                       !node_needs_repair(node);
+    return will_commit || backend_in_flight(node->backend) ? backend_pending_bytes(node->backend) : 0;
+}
+
+static void report_uncommitted(struct node *node)
+{
+    admission_set_uncommitted(node->queuing->admission, uncommitted_bytes(node),
+                              node->config.limits.backend_memory_bytes);
+}
+
+void node_queuing_committed(struct node *node)
+{
+    report_uncommitted(node);
+    admission_committed(node->queuing->admission);
 }
 
 bool node_database_lags(const struct node *node)
@@ -207,7 +221,7 @@ bool node_admit_waiting_writes(struct node *node)
     struct admission *admission = node->queuing->admission;
     struct admission_ticket *ticket;
     bool has_admitted = false;
-    admission_set_uncommitted(admission, uncommitted_bytes(node), node->config.limits.backend_memory_bytes);
+    report_uncommitted(node);
     while ((ticket = admission_first(admission)) != NULL && !node_cannot_propose(node)) {
         struct node_request *request = CONTAINER(ticket, struct node_request, node.ticket);
         if (expire(node, request)) continue; /* one that has waited for memory is behind younger ones */

@@ -23,6 +23,8 @@ bool node_reserve_answer(struct node *node, struct node_request *request, uint64
 void node_queuing_end(struct node *node, struct node_request *request);
 /* For each applied entry, whichever member has proposed it. */
 void node_queuing_applied(struct node *node, uint64_t id);
+/* A commit of the database has ended. */
+void node_queuing_committed(struct node *node);
 /* This run has spent so many nanoseconds on applying entries. */
 void node_queuing_worked(struct node *node, int64_t time);
 void node_queuing_run(struct node *node);

@@ -294,6 +294,7 @@ void story_submit_aside(struct story *story, size_t member, enum node_operation 
     message_pack(&aside->raw, message);
     aside->request =
         (struct node_request){.operation = operation, .message = message, .raw = buf_bytes(&aside->raw)};
+    aside->request.identity.origin = story->aside_origin;
     sim_cluster_submit(story->cluster, member, &aside->request);
 }
 

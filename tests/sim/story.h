@@ -27,8 +27,9 @@ struct story_watch {
 
 struct story {
     struct sim_cluster *cluster;
-    struct arena *arena;           /* holds the last response */
-    struct node_identity identity; /* shown by the next requests */
+    struct arena *arena;             /* holds the last response */
+    struct node_identity identity;   /* shown by the next requests */
+    struct node_origin aside_origin; /* of the next requests of story_submit_aside */
     /* The current request. */
     struct node_request request;
     struct buf raw;

@@ -199,6 +199,44 @@ static void a_write_does_not_wait_for_a_commit_that_has_long_been_stuck(void **s
     story_free(story);
 }
 
+static void put_aside(struct story *story, size_t member, uint32_t client,
+                      const Etcdserverpb__PutRequest *put)
+{
+    story->aside_origin.client = client;
+    story_submit_aside(story, member, NODE_PUT, &put->base);
+}
+
+/* Writes at another member keep the database lagging, and small ones keep the queue from running empty. */
+static void a_large_write_gets_its_turn_while_the_database_always_lags(void **state)
+{
+    enum { STEP = 10 * MILLISECOND, COMMIT_STEPS = 30, QUEUED = 200, CLIENTS = 8 };
+    static const uint8_t value[VALUE_SIZE];
+    (void)state;
+    struct node_limits limits = node_limits_default();
+    limits.backend_memory_bytes = MEMORY;
+    limits.admission = (struct admission_limits){200 * MICROSECOND, 200 * MICROSECOND};
+    struct story *story = story_of(&(const struct sim_cluster_options){
+        .seed = 1, .members = MEMBERS, .shortcuts = true, .limits = &limits});
+    Etcdserverpb__PutRequest small = ETCDSERVERPB__PUT_REQUEST__INIT;
+    small.key = message_binary(bytes_from_string("key"));
+    Etcdserverpb__PutRequest large = small;
+    large.value = message_binary(bytes_of(value, sizeof(value)));
+    story->identity.origin.client = 1;
+
+    for (int step = 0; !story->asked || !story->answered; step++) {
+        int64_t commit_ends = sim_cluster_clock(story->cluster, 0) + COMMIT_STEPS * STEP;
+        sim_member_stall_database(sim_cluster_member(story->cluster, 0), commit_ends);
+        for (size_t i = 0; i < 3; i++) put_aside(story, 1, 1, &large);
+        for (size_t i = story_status(story, 0).proposals_pending; i < QUEUED; i++)
+            put_aside(story, 0, 2 + i % CLIENTS, &small);
+        if (step == 4 * COMMIT_STEPS) story_submit(story, 0, NODE_PUT, &large.base);
+        story_run(story, STEP);
+    }
+    assert_non_null(story_answer(story));
+    story_run(story, 2 * SECOND);
+    story_free(story);
+}
+
 /* The hung followers still answer heartbeats, so there is no election that would extend the lease. */
 static void renewals_that_time_out_keep_the_lease(void **state)
 {
@@ -233,6 +271,7 @@ int main(void)
         cmocka_unit_test(a_stalled_leader_stays_if_no_other_could_be_elected),
         cmocka_unit_test(large_writes_harm_no_other_client_while_all_databases_hang),
         cmocka_unit_test(a_write_does_not_wait_for_a_commit_that_has_long_been_stuck),
+        cmocka_unit_test(a_large_write_gets_its_turn_while_the_database_always_lags),
         cmocka_unit_test(renewals_that_time_out_keep_the_lease),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

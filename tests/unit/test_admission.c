@@ -115,6 +115,9 @@ static void a_small_write_waits_only_for_its_turn_and_not_for_the_database(void 
     assert_true(arrives(admission, &large, 1));
     admission_proposed(admission, &large, 1);
     assert_false(arrives(admission, &next, 1));
+    struct admission_ticket express = {.work = 5 * WORK, .bytes = 100};
+    assert_true(arrives(admission, &express, 3));
+    admission_proposed(admission, &express, 2);
     for (size_t i = 0; i < 20; i++) {
         small[i] = (struct admission_ticket){.work = WORK, .bytes = 100};
         assert_false(arrives(admission, &small[i], 2));
@@ -147,6 +150,82 @@ static void a_lagging_database_does_not_slow_small_writes(void **state)
     admission_free(admission);
 }
 
+/* Each of their clients sends the next write when the last is applied, so some are always in flight. */
+static void small_writes_that_pass_the_queue_do_not_shut_out_a_large_one(void **state)
+{
+    enum { CLIENTS = 30, SMALL_WORK = 10 * MICROSECOND };
+    struct admission *admission = admission_new(limits);
+    struct admission_ticket large = {.work = 2 * WORK, .bytes = 100000},
+                            next = {.work = 4 * WORK, .bytes = 200000};
+    (void)state;
+    admission_set_uncommitted(admission, MEMORY / 2, MEMORY);
+    assert_true(arrives(admission, &large, CLIENTS));
+    admission_proposed(admission, &large, 1);
+    assert_false(arrives(admission, &next, CLIENTS));
+
+    bool is_admitted = false;
+    for (uint64_t id = 2; id < 100 * CLIENTS && !is_admitted; id++) {
+        struct admission_ticket small = {.work = SMALL_WORK, .bytes = 100};
+        if (arrives(admission, &small, id % CLIENTS))
+            admission_proposed(admission, &small, id);
+        else
+            admission_withdraw(admission, &small);
+        if (id > CLIENTS) admission_settled(admission, id - CLIENTS);
+        is_admitted = admission_first(admission) == &next && admission_admit_first(admission);
+    }
+    assert_true(is_admitted);
+    admission_free(admission);
+}
+
+static void each_commit_releases_a_few_writes_and_each_client_gets_its_turn(void **state)
+{
+    enum { FLOODS = 8, COMMITS_MAX = 20 };
+    struct admission *admission = admission_new(limits);
+    struct admission_ticket floods[FLOODS], largest = {.work = 30 * WORK, .bytes = 1500000}, *ticket;
+    (void)state;
+    admission_set_uncommitted(admission, MEMORY / 2, MEMORY);
+    assert_false(arrives(admission, &largest, FLOODS));
+    for (size_t i = 0; i < FLOODS; i++) {
+        floods[i] = (struct admission_ticket){.work = 20 * WORK, .bytes = 1000000};
+        assert_false(arrives(admission, &floods[i], i));
+    }
+    for (int commits = 0; fair_item_waits(&largest.item); commits++) {
+        assert_true(commits < COMMITS_MAX);
+        admission_committed(admission);
+        assert_true(admission_held_back(admission) > FLOODS / 2);
+        while ((ticket = admission_first(admission)) != NULL) {
+            assert_true(admission_admit_first(admission));
+            if (ticket == &largest) continue;
+            *ticket = (struct admission_ticket){.work = ticket->work, .bytes = ticket->bytes};
+            assert_false(arrives(admission, ticket, (uint64_t)(ticket - floods)));
+        }
+    }
+    for (size_t i = 0; i < FLOODS; i++) admission_withdraw(admission, &floods[i]);
+    admission_free(admission);
+}
+
+static void a_write_that_needs_no_further_commit_passes_those_that_do(void **state)
+{
+    enum { LARGE = 5 };
+    struct admission *admission = admission_new(limits);
+    struct admission_ticket large[LARGE], small = {.work = WORK, .bytes = 10000};
+    (void)state;
+    admission_set_uncommitted(admission, MEMORY / 4 * 3, MEMORY);
+    for (size_t i = 0; i < LARGE; i++) {
+        large[i] = (struct admission_ticket){.work = 30 * WORK, .bytes = 1500000};
+        assert_false(arrives(admission, &large[i], 1));
+    }
+    assert_false(arrives(admission, &small, 1));
+
+    admission_set_uncommitted(admission, MEMORY / 2, MEMORY);
+    admission_committed(admission);
+    assert_ptr_equal(admission_first(admission), &small);
+    assert_true(admission_admit_first(admission));
+    assert_true(large[LARGE - 1].is_held_back);
+    for (size_t i = 0; i < LARGE; i++) admission_withdraw(admission, &large[i]);
+    admission_free(admission);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -156,6 +235,9 @@ int main(void)
         cmocka_unit_test(while_the_database_hangs_larger_writes_leave_memory_for_smaller_ones),
         cmocka_unit_test(a_small_write_waits_only_for_its_turn_and_not_for_the_database),
         cmocka_unit_test(a_lagging_database_does_not_slow_small_writes),
+        cmocka_unit_test(small_writes_that_pass_the_queue_do_not_shut_out_a_large_one),
+        cmocka_unit_test(each_commit_releases_a_few_writes_and_each_client_gets_its_turn),
+        cmocka_unit_test(a_write_that_needs_no_further_commit_passes_those_that_do),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
