@@ -12,10 +12,11 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from client_pictures import take_client_pictures
+from harness import users
 from harness.kubernetes import deployment, secret
 from harness.programs import OURS
 from harness.sandbox import Sandbox
-from harness.terminal import DOWN, ENTER, RIGHT
+from harness.terminal import DOWN, ENTER, ESCAPE, RIGHT, UP
 
 
 def fill(client):
@@ -59,8 +60,7 @@ def take_pictures(sandbox, folder):
     cluster = sandbox.cluster()
     install(cluster[2])
     cluster.start()
-    client = cluster[0].client
-    fill(client)
+    fill(cluster[0].client)
     top = sandbox.terminal(OURS.etcdtop, "--theme=dark", "--endpoints", ",".join(member.address for member in cluster), "-d", "400ms",
                            width=120, height=36, HOST_ROOT=".")
     top.settle_limit = 0.1  # a busy cluster never rests
@@ -70,32 +70,19 @@ def take_pictures(sandbox, folder):
     make_waves(12)
     take("overview")
     top.resize(100, 26)
-    top.send("K").wait("/config/")
-    top.send(ENTER).wait("limits")
-    top.send("g", DOWN, DOWN).wait('"burst": 50')
-    take("keys")
-    top.send("g", "w").wait("no changes to ", absent="opening")
-    client.put(b"/config/limits", b'{"rps":800,"burst":50}')
-    client.put(b"/config/flags/new", b"on")
-    client.delete(b"/config/flags/beta")
-    client.put(b"/config/limits", b'{"rps":800,"burst":90}')
-    top.wait("50→90")
-    take("stream")
-    top.send("q", "r")
+    top.send("r")
     cluster.move_leader(cluster.followers()[0])
-    top.wait("raft  term", "according to the leader")
+    top.wait("MATCH")
     keep_busy(b'{"rps":%d}' % i for i in range(60))
     top.pump(1)
     take("raft")
-    client.put(b"/locks/leader", b"web-1", lease=client.grant(600).ID)
-    for words in (["user", "add", "ann:made-up"], ["role", "add", "readers"], ["user", "grant-role", "ann", "readers"],
-                  ["role", "grant-permission", "readers", "--prefix", "read", "/config/"]):
-        cluster[0].ctl(*words)
-    top.send("l").wait("/locks/leader")
-    for name in "watches", "leases", "members", "database", "users", "metrics":
-        top.send(f":{name}", ENTER).wait("defrag" if name == "database" else name)
-        top.pump(1)
-        take(name)
+    top.send("d").wait("IN-USE")
+    take("database")
+    top.send("M").wait("CHANGE")
+    top.send("/etcd_mvcc total", ENTER).wait("range_total")
+    top.send("G", UP).wait("range_total per second")
+    make_waves(20)
+    take("metrics")
     cluster[2].kill()
     top.send(":overview", ENTER).wait("what to do first")
     top.pump(2)
@@ -115,6 +102,78 @@ def take_pictures(sandbox, folder):
     top.send("H").wait("x down")
     take("timeline")
 
+    cluster.move_leader(cluster[0])
+    top.close()
+    top = sandbox.terminal(OURS.etcdtop, "--theme=dark", "--endpoints", cluster[0].address, width=120, height=32, HOST_ROOT=".")
+    top.wait("● HEALTHY")
+    cluster[2].kill()
+    top.send("m").wait("press % to replace it")
+    top.send("%").wait("peer URL of the new m3")
+    top.send(ENTER).wait("and add it again?")
+    top.send("y").wait("step 3 of 4", "not started")
+    top.send("g").pump(3)
+    take("members")
+
+
+def take_pictures_of_objects(sandbox, folder):
+    """Keys, events, leases, locks and users."""
+    def take(name):
+        top.wait("● HEALTHY")
+        top.send(f":picture {folder / name}.svg", ENTER).wait("the picture was saved to")
+
+    def grant(seconds):
+        """Through etcdctl, which the pictures then name as the lease's client."""
+        return int(member.ctl("lease", "grant", str(seconds)).stdout.split()[1], 16)
+
+    member = sandbox.member("--bcrypt-cost=4").start()
+    client = member.client
+    fill(client)
+    for i in range(3):
+        client.put(b"/services/web/%d" % i, b'{"host":"10.0.0.1%d","port":8000}' % i, lease=grant(60 + 30 * i))
+    for lease in [grant(120) for _ in range(3)]:
+        client.put(b"/locks/billing/%x" % lease, b"", lease=lease)
+    top = sandbox.terminal(OURS.etcdtop, "--theme=dark", "--endpoints", member.address, width=100, height=26)
+    top.wait("● HEALTHY")
+    top.send("K").wait("/config/")
+    top.send("G", ENTER).wait("web/")
+    top.send(DOWN, DOWN, ENTER).wait("LEASE LEFT")
+    top.send(DOWN).wait('"port": 8000')
+    take("keys")
+
+    top.send("4").wait("EVENT", absent="opening")
+    session = grant(60)
+    client.put(b"/services/api/3", b'{"host":"10.0.0.13","port":8030}', lease=session)
+    client.put(b"/config/limits", b'{"rps":800,"burst":50}')
+    client.delete(b"/config/flags/beta")
+    top.wait("delete")
+    member.ctl("lease", "revoke", f"{session:x}")
+    client.put(b"/config/limits", b'{"rps":800,"burst":90}')
+    top.wait("lease ended", "→90", f"revision {client.revision()}")
+    take("events")
+
+    top.resize(100, 21)
+    top.send("9").wait("/locks/billing/")
+    top.send("/billing", ENTER).pump(1)
+    top.send(ESCAPE).pump(10)
+    take("leases")
+    top.resize(100, 16)
+    top.send("9").wait("WAITING", "billing")
+    take("locks")
+
+    for line in ("role add app", "role grant-permission app readwrite /services/ --prefix", "role add viewer",
+                 "role grant-permission viewer read /config/ --prefix", "role add deploy",
+                 "role grant-permission deploy readwrite /config/ --prefix", "user add alice:made-up", "user add ci:made-up",
+                 "user grant-role alice app", "user grant-role alice viewer", "user grant-role ci deploy"):
+        member.ctl(*line.split())
+    users.enable(member, "made-up")
+    top.close()
+    top = sandbox.terminal(OURS.etcdtop, "--theme=dark", "--endpoints", member.address, "--user=root:made-up", width=100, height=18)
+    top.wait("● HEALTHY")
+    top.send("u").wait("alice", "/services/")
+    take("users")
+    top.send("#", "/config/limits", ENTER).wait("role grant-permission")
+    take("access")
+
 
 def take_pictures_of_values(sandbox, folder):
     def take(name):
@@ -130,18 +189,22 @@ def take_pictures_of_values(sandbox, folder):
     top.send("K").wait("largest entries")
     top.send(ENTER).wait("events/")
     take("keys-sizes")
+    top.resize(100, 16)
     top.send("U").wait("HISTORY")
     take("sizes")
     top.send("q", DOWN, ENTER).wait("shop/")
     top.send(DOWN, ENTER).wait(absent="reading")
+    top.resize(120, 26)  # wide enough for the value to stand beside the tree
     top.send(DOWN).wait("replicas: 3")
     take("object")
+    top.resize(120, 18)
     top.send("g", "w").wait("no changes to ", absent="opening")
     member.client.put(web, deployment(5, generation=2))
     member.client.put(b"/registry/secrets/shop/db", secret("a-new-made-up-one"))
     member.client.put(web, deployment(5, "web:2", generation=3))
-    top.wait("web:1 → web:2")
+    top.wait("web:1 → web:2", f"revision {member.client.revision()}", "1 watcher")
     take("changes")
+    top.resize(100, 26)
     top.send(RIGHT, "/image", ENTER).wait("diff to rev", "1 of")
     take("viewer")
 
@@ -153,4 +216,6 @@ if __name__ == "__main__":
         take_pictures(made, target)
     with Sandbox(in_memory=True) as made:
         take_client_pictures(made, target)
+    with Sandbox(in_memory=True) as made:
+        take_pictures_of_objects(made, target)
         take_pictures_of_values(made, target)
