@@ -16,6 +16,7 @@
 #include "shell/base/members.h"
 #include "shell/base/shell.h"
 #include "shell/commands/member.h"
+#include "shell/commands/storing.h"
 #include "shell/offline/cert_setup.h"
 #include "tools/host/joining.h"
 
@@ -56,8 +57,10 @@ struct replacement {
     const char *peer_urls;   /* comma separated; "": not known yet */
     const char *client_urls; /* the old member's; "" if unknown */
     const Etcdserverpb__MemberListResponse *list;
-    const char *endpoint;            /* a working voter, which gets the requests */
-    bool needs_subject;              /* check_quorum found no quorum of all voters without its subject */
+    const char *endpoint;          /* a working voter, which gets the requests */
+    bool needs_subject;            /* check_quorum found no quorum of all voters without its subject */
+    struct storing_member *others; /* the voters that check_quorum has looked at */
+    size_t other_count;
     struct member_peer_urls urls;    /* those of --peer-urls */
     const Etcdserverpb__Member *old; /* the member to remove, or NULL */
     uint64_t id;                     /* of the new member; 0: not added yet */
@@ -99,11 +102,13 @@ static int check_quorum(struct replacement *replacement, const Etcdserverpb__Mem
     const Etcdserverpb__MemberListResponse *list = replacement->list;
     const char *silent = "";
     size_t others = 0, answering = 0;
+    replacement->others = arena_alloc(shell->arena, list->n_members * sizeof(*replacement->others));
     for (size_t i = 0; i < list->n_members; i++) {
         const Etcdserverpb__Member *member = list->members[i];
         if (member->islearner || (subject != NULL && member->id == subject->id)) continue;
         const char *endpoint = members_endpoint(shell, member);
-        others++;
+        replacement->others[others++] =
+            (struct storing_member){.id = member->id, .endpoint = endpoint, .is_tested = endpoint != NULL};
         answering += endpoint != NULL;
         if (endpoint != NULL)
             replacement->endpoint = endpoint;
@@ -112,6 +117,7 @@ static int check_quorum(struct replacement *replacement, const Etcdserverpb__Mem
                                   members_title(shell, member));
     }
 
+    replacement->other_count = others;
     replacement->needs_subject = answering <= (others + 1) / 2;
     if (others == 0)
         return shell_fail(shell, SHELL_FAILED,
@@ -123,6 +129,26 @@ static int check_quorum(struct replacement *replacement, const Etcdserverpb__Mem
                       "only %zu of the %zu other voting members answer, which is not a quorum: bring back "
                       "%s, or add it to --endpoints, and run this command again",
                       answering, others, silent);
+}
+
+/* Follows check_quorum before a working voter is given up: of the others, only those count that can store an entry. */
+static int check_storing(struct replacement *replacement)
+{
+    struct shell *shell = replacement->shell;
+    size_t others = replacement->other_count, storing = 0;
+    storing_test((struct bulk_client){shell->client, shell->command_timeout}, replacement->others, others,
+                 shell->arena);
+    if (blocking_is_interrupted(shell->client))
+        return shell_fail(shell, SHELL_INTERRUPTED, "context canceled");
+    for (size_t i = 0; i < others; i++) storing += replacement->others[i].stores;
+
+    replacement->needs_subject = storing <= (others + 1) / 2;
+    if (storing > others / 2) return SHELL_OK;
+    return shell_fail(
+        shell, SHELL_FAILED,
+        "only %zu of the %zu other voting members have stored a test entry, which is not a quorum. "
+        "A disk may hang: see `etcdctl diagnose`, and run this command again",
+        storing, others);
 }
 
 enum condition { CONDITION_UNKNOWN, CONDITION_WORKS, CONDITION_LOST };
@@ -386,6 +412,7 @@ static int make_room(struct replacement *replacement)
 
     int status = check_quorum(replacement, old);
     if (status == SHELL_OK && is_live) status = check_may_remove_live(replacement, old, condition);
+    if (status == SHELL_OK && is_live) status = check_storing(replacement);
     if (status != SHELL_OK) return status;
     if (!shell_confirm(shell, "Remove member %s from the cluster, and add it again?",
                        members_title(shell, old)))
@@ -426,6 +453,7 @@ static int retire(struct replacement *replacement)
     show_step(replacement, STEP_REMOVE, NULL, NULL);
     int status = read_members(replacement);
     if (status == SHELL_OK) status = check_quorum(replacement, replacement->old);
+    if (status == SHELL_OK) status = check_storing(replacement);
     if (status != SHELL_OK) return status;
     const Etcdserverpb__Member *successor = members_with_id(replacement->list, replacement->id);
     if (successor == NULL || members_endpoint(shell, successor) == NULL)

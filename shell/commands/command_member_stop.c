@@ -5,6 +5,7 @@
 #include "shell/commands/inspection.h"
 #include "shell/commands/member.h"
 #include "shell/commands/stop_turn.h"
+#include "shell/commands/storing.h"
 #include "tools/triage/judge/tolerance.h"
 
 #include <jansson.h>
@@ -86,17 +87,10 @@ static void add_sentence(struct words *list, struct arena *arena, const char *se
 }
 
 /* Turns a yes into a no while another member has the turn, and into "unknown" if the reservation cannot be read. */
-static int take_turn(struct shell *shell, const struct flag_set *flags, struct stop_turn turn,
-                     struct tolerance_answer *answer)
+static void take_turn(const struct flag_set *flags, struct stop_turn turn, struct tolerance_answer *answer,
+                      struct arena *arena)
 {
-    struct arena *arena = shell->arena;
     if (flag_bool(flags, "reserve")) turn.reserve_for = flag_int(flags, "reserve-for");
-    struct client_options quiet = shell->options;
-    quiet.logger = NULL;
-    turn.bulk.timeout = shell->command_timeout;
-    int status = shell_dial(shell, &quiet, &turn.bulk.client);
-    if (status != SHELL_OK) return status;
-
     struct error *error = stop_turn_take(&turn, arena);
     if (error_is(error, ERROR_LOCKED)) {
         answer->may_stop = MODEL_NO;
@@ -113,7 +107,47 @@ static int take_turn(struct shell *shell, const struct flag_set *flags, struct s
                                   names));
     }
     error_free(error);
-    blocking_free(turn.bulk.client);
+}
+
+/* Returns those of the `tested` members that store a new entry. */
+static uint64_t find_storing(struct bulk_client bulk, const struct model *model, uint64_t tested,
+                             struct arena *arena)
+{
+    struct storing_member members[MODEL_MEMBERS_MAX];
+    for (size_t i = 0; i < model->member_count; i++) {
+        const struct model_member *member = model->members[i];
+        members[i] =
+            (struct storing_member){.id = member->id,
+                                    .endpoint = model_member_is_ours(model, member) ? member->endpoint : NULL,
+                                    .is_tested = (tested & facts_bit(i)) != 0};
+    }
+    storing_test(bulk, members, model->member_count, arena);
+
+    uint64_t storing = 0;
+    for (size_t i = 0; i < model->member_count; i++)
+        if (members[i].stores) storing |= facts_bit(i);
+    return storing;
+}
+
+/* Checks a yes for what watching does not show: the disks of the remaining voters, and then the reservation. Returns a
+ * shell status. */
+static int confirm(struct shell *shell, const struct flag_set *flags, const struct model *model,
+                   uint64_t stopped, struct tolerance_answer *answer)
+{
+    struct arena *arena = shell->arena;
+    struct bulk_client bulk = {.timeout = shell->command_timeout};
+    struct client_options quiet = shell->options;
+    quiet.logger = NULL;
+    int status = shell_dial(shell, &quiet, &bulk.client);
+    if (status != SHELL_OK) return status;
+
+    tolerance_confirm(model->facts, find_storing(bulk, model, answer->remaining, arena), answer, arena);
+    const struct stop_turn turn = {.bulk = bulk,
+                                   .model = model,
+                                   .stopped = stopped,
+                                   .sound = answer->remaining};
+    if (answer->may_stop == MODEL_YES) take_turn(flags, turn, answer, arena);
+    blocking_free(bulk.client);
     return SHELL_OK;
 }
 
@@ -135,9 +169,7 @@ static int examine(struct shell *shell, const struct invocation *line, struct ou
     } while (status == SHELL_OK && answer->awaits_links && shell->interrupted == 0 &&
              model->now - begun < LINKS_LONGEST);
     if (status == SHELL_OK && answer->may_stop == MODEL_YES)
-        status = take_turn(shell, &line->flags,
-                           (struct stop_turn){.model = model, .stopped = stopped, .sound = answer->remaining},
-                           answer);
+        status = confirm(shell, &line->flags, model, stopped, answer);
 
     if (answer->may_stop != MODEL_YES && model->finding_count > 0 &&
         model->findings[0].severity != MODEL_NOTE)

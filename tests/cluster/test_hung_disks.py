@@ -1,12 +1,13 @@
 """What clients get from a member whose disk hangs. tests/sim/test_sim_stalls.c tries the combinations of faults; here the clients
 are real."""
 import contextlib
+import json
 import queue
 import time
 
 import pytest
 from harness.client import grpc, refusal, rpc
-from harness.programs import ETCD35, built, run
+from harness.programs import ETCD34, ETCD35, OURS, built, run
 from harness.waiting import holds_for, wait_for
 from probing import probes, with_metrics_ports
 
@@ -19,7 +20,8 @@ def with_slow_disks(sandbox, cluster):
         delay_syncs(member, 0, 0)
         member.wrapper = [built("tests/bench/slow_sync"), sandbox.path(f"{member}.syncs")]
         sandbox.defer(delay_syncs, member, 0, 0)
-    return cluster.start().confirm_data()
+    cluster.start()
+    return cluster.confirm_data() if cluster[0].release is OURS else cluster
 
 
 def delay_syncs(member, log, database):
@@ -221,3 +223,33 @@ def test_a_log_that_is_very_slow_but_makes_progress_turns_nobody_away(sandbox):
     holds_for("it is asked", lambda: not writes.append(victim.client.later("put_", key=b"key")), 11)
     delay_syncs(victim, 0, 0)
     assert not any("unfit" in error.details() for write in writes if (error := write.exception()))
+
+
+def may_stop(at, member, *words, status):
+    return json.loads(at.ctl("member", "ok-to-stop", member.name, "-w", "json", *words, status=status).stdout)
+
+
+@pytest.mark.parametrize("release, is_hidden", [(OURS, False), (OURS, True), (ETCD35, False), (ETCD34, False)], ids=str)
+def test_ok_to_stop_does_not_count_on_a_disk_that_hangs_in_a_quiet_cluster(sandbox, release, is_hidden):
+    cluster = sandbox.cluster([release] * 3)
+    leader, victim, other = cluster
+    if is_hidden:
+        victim.flags.append(f"--advertise-client-urls=http://127.0.0.1:{sandbox.port()}")
+    with_slow_disks(sandbox, cluster).move_leader(leader)
+    revision = leader.client.revision()
+    assert may_stop(leader, other, "--wait=1m", status=0)["remaining"] == [leader.name, victim.name]
+
+    delay_syncs(victim, 1000, 1000)
+    assert victim.name not in may_stop(leader, other, "--reserve", "--command-timeout=5s", status=1)["remaining"]
+    may_stop(leader, victim, "--wait=1m", status=0)
+    assert leader.client.revision() == revision
+
+
+def test_replace_does_not_give_up_a_working_voter_for_one_whose_disk_hangs(sandbox):
+    cluster = with_slow_disks(sandbox, sandbox.cluster(3))
+    leader, (victim, other) = cluster.leader(), cluster.followers()
+    may_stop(leader, other, "--wait=1m", status=0)
+    delay_syncs(victim, 1000, 1000)
+    refused = leader.ctl("member", "replace", other.name, "--force", "--no-wait", "--command-timeout=5s", status=1)
+    assert "have stored a test entry, which is not a quorum" in refused.stderr
+    assert leader.client.put(b"key")

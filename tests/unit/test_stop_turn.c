@@ -1,6 +1,8 @@
 /* ok-to-stop and its reservation, with hosts that see each member well, badly or not at all: no yes without knowing. */
+#include "base/duration.h"
 #include "base/rng.h"
 #include "shell/commands/stop_turn.h"
+#include "shell/commands/storing.h"
 #include "tools/triage/judge/tolerance.h"
 
 #include <setjmp.h>
@@ -8,12 +10,13 @@
 
 #include <cmocka.h>
 
-enum { MEMBERS_MOST = 5, SEEDS = 20000 };
+enum { MEMBERS_MOST = 5, SEEDS = 60000 };
 
 /* What is true of a member. */
 struct process {
     enum { SERVES, IS_CUT_OFF, IS_DOWN, CONDITIONS } condition;
     int64_t started;
+    bool disk_hangs; /* which no fact shows, because nothing has been written since */
 };
 
 /* What a host learns of a member that serves. Of any other, it has at most what is stale. */
@@ -66,6 +69,22 @@ static void see_member(struct cluster *cluster, size_t index, struct model_membe
         if (holds[kind]) facts_add(facts, (struct fact){.kind = kind, .subject = index});
 }
 
+/* Whether the test entry is seen to be stored. A report may be from before the entry, or from before its arrival. */
+static bool is_seen_storing(struct cluster *cluster, size_t index, const struct model_member *member)
+{
+    const struct process *process = &cluster->processes[index];
+    if (member->is_up) return !process->disk_hangs && rng_chance(&cluster->rng, 9, 10);
+
+    int64_t asked = (int64_t)rng_below(&cluster->rng, 7000), arrived = (int64_t)rng_below(&cluster->rng, 500);
+    Cetcdpb__Report *report = report_of(process->started, cluster->arena);
+    report->age = (uint32_t)rng_below(&cluster->rng, 3000);
+    int64_t made = asked - report->age;
+    if (made > arrived) report->log_wait = process->disk_hangs ? (uint32_t)(made - arrived) : 5;
+    bool is_seen = storing_is_reported(report, asked * MILLISECOND);
+    if (made >= 1000 && !process->disk_hangs) assert_true(is_seen);
+    return is_seen;
+}
+
 /* Examines the cluster for a host that wants to stop a member. Returns whether the quorum can spare it. */
 static bool examine(struct cluster *cluster, size_t stopped, struct stop_turn *turn)
 {
@@ -73,10 +92,13 @@ static bool examine(struct cluster *cluster, size_t stopped, struct stop_turn *t
     struct facts *facts = facts_new(cluster->arena);
     facts_add(facts, (struct fact){.kind = F_MEMBERS_KNOWN, .subject = FACTS_CLUSTER});
     size_t left = 0;
+    uint64_t storing = 0;
     for (size_t i = 0; i < cluster->size; i++) {
         model->members[model->member_count++] = arena_alloc(cluster->arena, sizeof(struct model_member));
         see_member(cluster, i, model->members[i], facts);
-        left += i != stopped && cluster->processes[i].condition == SERVES;
+        left +=
+            i != stopped && cluster->processes[i].condition == SERVES && !cluster->processes[i].disk_hangs;
+        if (is_seen_storing(cluster, i, model->members[i])) storing |= facts_bit(i);
     }
     model->facts = facts;
 
@@ -84,6 +106,7 @@ static bool examine(struct cluster *cluster, size_t stopped, struct stop_turn *t
                                               rng_chance(&cluster->rng, 9, 10) ? MODEL_YES : MODEL_NOT_KNOWN};
     struct tolerance_answer answer =
         tolerance_may_stop(facts, &verdict, facts_bit(stopped), 2, cluster->arena);
+    tolerance_confirm(facts, storing, &answer, cluster->arena);
     *turn = (struct stop_turn){.model = model, .stopped = facts_bit(stopped), .sound = answer.remaining};
     if (answer.may_stop != MODEL_YES) return false;
     assert_true(verdict.reads == MODEL_YES && 2 * left > cluster->size);
@@ -100,12 +123,13 @@ static bool ask_twice(struct cluster *cluster)
     struct process *holder = &cluster->processes[0];
     bool restarts = rng_chance(&cluster->rng, 1, 2);
     if (restarts) holder->started += 60;
+    holder->disk_hangs = rng_chance(&cluster->rng, 1, 6);
     if (restarts || holder->condition == IS_CUT_OFF)
         holder->condition = rng_chance(&cluster->rng, 2, 3) ? SERVES : IS_CUT_OFF;
 
     if (!examine(cluster, 1, &second) || !call_succeeds(stop_turn_check(&second, value, cluster->arena)))
         return false;
-    assert_true(restarts && holder->condition == SERVES);
+    assert_true(restarts && holder->condition == SERVES && !holder->disk_hangs);
     return true;
 }
 
@@ -120,6 +144,7 @@ static void a_second_yes_needs_a_known_restart_and_a_known_quorum(void **state)
             bool is_well = rng_chance(&cluster.rng, 2, 3);
             cluster.processes[i].condition = is_well ? SERVES : (unsigned)rng_below(&cluster.rng, CONDITIONS);
             cluster.processes[i].started = 1000;
+            cluster.processes[i].disk_hangs = rng_chance(&cluster.rng, 1, 6);
         }
         yeses += ask_twice(&cluster);
         arena_free(cluster.arena);

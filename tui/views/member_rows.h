@@ -35,7 +35,7 @@ bool member_is_unstarted(const struct model_member *member);
 bool member_seems_lost(const struct model_member *member);
 /* Whether it is worth suggesting a change of the members: there is a quorum, and the user has the right. */
 bool member_may_change(const struct app *app);
-/* The answer of `member ok-to-stop`, except that reservations are not read. */
+/* The answer of `member ok-to-stop`, except that disks are not tested and reservations are not read. */
 struct tolerance_answer member_may_stop(const struct model *model, const struct model_member *member,
                                         struct arena *arena);
 

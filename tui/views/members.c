@@ -18,7 +18,7 @@ static const struct column columns[] = {
                   "that size as a share of the quota, at which writes are refused"},
     [MAY_STOP] = {"MAY STOP", COLUMN_TEXT, 2,
                   "whether it may be stopped or restarted now, by the rules of `member ok-to-stop`. That "
-                  "command also looks for another host's reservation"},
+                  "command also tests the others' disks, and looks for another host's reservation"},
     [RELEASE] = {"VERSION", COLUMN_TEXT, 6, "the version of etcd that it reports"},
     [ID] = {"ID", COLUMN_NAME, 7, "its id, which y copies"},
     [PEER] = {"PEER", COLUMN_NAME, 8, "the URL at which the other members reach it"},

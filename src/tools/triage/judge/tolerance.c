@@ -140,3 +140,14 @@ struct tolerance_answer tolerance_may_stop(const struct facts *facts, const stru
     }
     return answer;
 }
+
+void tolerance_confirm(const struct facts *facts, uint64_t storing, struct tolerance_answer *answer,
+                       struct arena *arena)
+{
+    for (uint64_t left = answer->remaining & ~storing; left != 0; left &= left - 1)
+        say(facts, &answer->reasons, mask_first(left),
+            "{who} was not seen to store a test entry in its log; its disk may hang", NULL, arena);
+    answer->remaining &= storing;
+    if (answer->may_stop == MODEL_YES && mask_count(answer->remaining) < answer->quorum)
+        answer->may_stop = MODEL_NOT_KNOWN;
+}

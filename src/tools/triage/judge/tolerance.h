@@ -21,8 +21,15 @@ struct tolerance_answer {
 };
 
 /* Decides whether the members in `stopped` may be stopped together: the rest keep a quorum, and those that take part
- * now could come back. Tests of links that are older than `watched` seconds prove nothing. */
+ * now could come back. Tests of links that are older than `watched` seconds prove nothing.
+ *
+ * The facts do not show a disk that hangs while nothing is written. So a yes is good enough to display, but whoever
+ * acts on it must first test the remaining voters, and call tolerance_confirm. */
 struct tolerance_answer tolerance_may_stop(const struct facts *facts, const struct model_verdict *verdict,
                                            uint64_t stopped, double watched, struct arena *arena);
+/* Counts only on those of the remaining voters that have just been seen `storing` a new entry. If they are no quorum, a
+ * yes becomes unknown. */
+void tolerance_confirm(const struct facts *facts, uint64_t storing, struct tolerance_answer *answer,
+                       struct arena *arena);
 
 #endif

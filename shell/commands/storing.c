@@ -1,0 +1,141 @@
+#include "shell/commands/storing.h"
+
+#include "base/duration.h"
+
+#define PAUSE (100 * MILLISECOND)
+/* An entry is taken to reach a member with sound links within half of this time. */
+#define REPORT_EARLIEST SECOND
+#define REPORT_INTERVAL SECOND
+
+/* A member answers once it has applied the entry. The original etcd may do that while it still writes the entry, but
+ * it takes up no later one until that write has finished. */
+enum { ENTRIES_NEEDED = 2 };
+
+static const Etcdserverpb__AlarmRequest list_alarms = ETCDSERVERPB__ALARM_REQUEST__INIT;
+
+/* ---- Members that can be asked ---- */
+
+struct trial {
+    struct storing_member *member;
+    struct client_call_options options; /* for the current entry */
+    int applied;
+};
+
+static void propose(struct blocking_inbox *inbox, struct trial *trial)
+{
+    blocking_post(inbox, CLIENT_ALARM, &list_alarms.base, &trial->options, trial);
+}
+
+/* Counts an entry, unless a balancer has led the request to another member. etcd 3.4 does not say who answers. */
+static void take_answer(struct trial *trial, const Etcdserverpb__AlarmResponse *response, int64_t timeout)
+{
+    uint64_t answerer = response->header != NULL ? response->header->member_id : 0;
+    if (answerer != 0 && answerer != trial->member->id) return;
+    trial->member->stores = ++trial->applied >= ENTRIES_NEEDED;
+    trial->options.deadline = client_deadline_after(timeout);
+}
+
+/* Whether to propose another entry after a call has ended. `error` may be NULL. */
+static bool goes_on(struct bulk_client bulk, const struct trial *trial, const struct client_error *error)
+{
+    if (trial->member->stores || client_now() >= trial->options.deadline) return false;
+    if (error == NULL && trial->applied > 0) return true;
+    bool may_pass = error == NULL || error->code == GRPC_RESOURCE_EXHAUSTED || bulk_is_uncertain(error);
+    return may_pass && bulk_pause(bulk, PAUSE);
+}
+
+static void test_directly(struct bulk_client bulk, struct storing_member *members, size_t count,
+                          struct arena *arena)
+{
+    struct blocking_inbox *inbox = blocking_inbox_new(bulk.client);
+    size_t open = 0;
+    for (size_t i = 0; i < count; i++) {
+        if (!members[i].is_tested || members[i].endpoint == NULL) continue;
+        struct trial *trial = arena_alloc(arena, sizeof(*trial));
+        *trial = (struct trial){.member = &members[i],
+                                .options = {.endpoint = members[i].endpoint,
+                                            .deadline = client_deadline_after(bulk.timeout)}};
+        propose(inbox, trial);
+        open++;
+    }
+
+    struct blocking_event event;
+    while (open > 0 && blocking_next(inbox, 0, &event) == BLOCKING_EVENT) {
+        if (event.kind == CLIENT_EVENT_MESSAGE)
+            take_answer(event.tag, (const Etcdserverpb__AlarmResponse *)event.response, bulk.timeout);
+        else if (goes_on(bulk, event.tag, event.error))
+            propose(inbox, event.tag);
+        else
+            open--;
+        blocking_event_deinit(&event);
+    }
+    blocking_inbox_free(inbox);
+}
+
+/* ---- Members that are only heard of ---- */
+
+bool storing_is_reported(const Cetcdpb__Report *report, int64_t elapsed)
+{
+    /* A log that hangs has been waiting at least since the entry arrived. */
+    int64_t made_after = elapsed - report->age * MILLISECOND;
+    return made_after >= REPORT_EARLIEST && report->log_wait * MILLISECOND < made_after / 2;
+}
+
+static bool awaits_report(const struct storing_member *member)
+{
+    return member->is_tested && member->endpoint == NULL && !member->stores;
+}
+
+static bool awaits_reports(const struct storing_member *members, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        if (awaits_report(&members[i])) return true;
+    return false;
+}
+
+/* Asks at `endpoint` for the last report of a member. */
+static void read_report(struct bulk_client bulk, const char *endpoint, struct storing_member *member,
+                        int64_t committed, struct arena *arena)
+{
+    const struct client_call_options options = {.endpoint = endpoint,
+                                                .deadline = client_deadline_after(bulk.timeout)};
+    Cetcdpb__ConditionsRequest request = CETCDPB__CONDITIONS_REQUEST__INIT;
+    Cetcdpb__ConditionsResponse *response;
+    request.n_others = 1;
+    request.others = &member->id;
+    int64_t elapsed = client_now() - committed;
+    client_error_free(
+        blocking_call(bulk.client, CLIENT_CONDITIONS, &request.base, &options, arena, &response));
+    for (size_t i = 0; response != NULL && i < response->n_others; i++)
+        if (response->others[i]->member_id == member->id)
+            member->stores = storing_is_reported(response->others[i], elapsed);
+}
+
+/* Makes sure that an entry has been committed since the test began. */
+static bool commit_entry(struct bulk_client bulk, const struct storing_member *members, size_t count,
+                         struct arena *arena)
+{
+    for (size_t i = 0; i < count; i++)
+        if (members[i].stores) return true;
+    return call_succeeds(bulk_error(bulk_call(bulk, CLIENT_ALARM, &list_alarms.base, arena, NULL)));
+}
+
+static void test_by_reports(struct bulk_client bulk, struct storing_member *members, size_t count,
+                            struct arena *arena)
+{
+    if (!awaits_reports(members, count) || !commit_entry(bulk, members, count, arena)) return;
+    int64_t committed = client_now(), end = committed + REPORT_EARLIEST + REPORT_INTERVAL + bulk.timeout;
+
+    while (awaits_reports(members, count) && client_now() < end && bulk_pause(bulk, 2 * PAUSE))
+        for (size_t i = 0; i < count; i++)
+            for (size_t asked = 0; asked < count && awaits_report(&members[i]); asked++)
+                if (members[asked].endpoint != NULL)
+                    read_report(bulk, members[asked].endpoint, &members[i], committed, arena);
+}
+
+void storing_test(struct bulk_client bulk, struct storing_member *members, size_t count, struct arena *arena)
+{
+    for (size_t i = 0; i < count; i++) members[i].stores = false;
+    test_directly(bulk, members, count, arena);
+    test_by_reports(bulk, members, count, arena);
+}
