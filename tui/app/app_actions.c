@@ -207,8 +207,23 @@ const char *app_label(const struct app *app, const struct binding *binding)
     return binding->relabel != NULL ? binding->relabel(view) : binding->label;
 }
 
+static bool is_of_visible_view(const struct app *app, const struct binding *binding)
+{
+    struct table tables[TABLES_MAX];
+    for (size_t i = 0, count = tables_of(app, tables); i < count; i++)
+        for (size_t k = 0; k < tables[i].count; k++)
+            if (binding == &tables[i].bindings[k]) return true;
+    return false;
+}
+
 void app_run_binding(struct app *app, const struct binding *binding)
 {
+    /* The footer and a menu may be older than the view, or than the focus. */
+    if (!is_of_visible_view(app, binding)) {
+        app_message(app, MODEL_NOTE, "%s: it does not apply here any more", binding->label);
+        return;
+    }
+
     struct view *view = app_current(app);
     struct obstacle obstacle = app_obstacle(app, binding);
     if (obstacle.sentence != NULL) {

@@ -35,6 +35,7 @@ struct menu {
     struct menu_item items[MENU_ITEMS_MAX];
     struct selection rows;
     bool has_selection; /* a row is highlighted; until then Enter does nothing, and Up recalls a command */
+    struct bytes row;   /* the id of the row that the edit menu is about */
     struct arena *arena;
 };
 

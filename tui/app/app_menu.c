@@ -164,6 +164,7 @@ void app_offer_edits(struct view *view, struct app *app)
             add(menu, (struct menu_item){view->type, binding, .name = binding->label, .help = binding->help});
     }
     menu->has_selection = true;
+    menu->row = arena_copy(menu->arena, app_place(app).id);
     if (menu->rows.count > 0) app->mode = MODE_MENU;
 }
 
@@ -196,10 +197,13 @@ static void choose_action(struct app *app, const struct menu_item *item)
 void app_menu_choose(struct app *app)
 {
     const struct menu *menu = &app->menu;
+    bool has_lost_row = app->mode == MODE_MENU && !bytes_equal(menu->row, app_place(app).id);
     app->mode = MODE_VIEW;
     if (!menu->has_selection || menu->rows.count == 0) return;
     const struct menu_item item = menu->items[menu->rows.selected];
-    if (item.line != NULL)
+    if (has_lost_row)
+        app_message(app, MODEL_WARNING, "not done: the row has gone");
+    else if (item.line != NULL)
         app_enter_line(app, item.line);
     else if (item.binding != NULL)
         choose_action(app, &item);
