@@ -14,7 +14,9 @@ struct leases {
     struct lock_table locks;      /* that it holds or waits for */
     int64_t sought; /* a lease that a reference has led to, and that the model does not list; or 0 */
     bool is_filtered;
-    struct buf key; /* that is being attached, quoted */
+    /* What is being attached. The user may go on to other rows while the cluster is asked about the key. */
+    struct buf key; /* quoted */
+    uint64_t attaches_to;
 };
 
 static inline struct leases *leases_of(struct view *view)

@@ -100,8 +100,8 @@ static void run_grant(struct view *view, struct app *app)
 static void attach_existing(struct view *view, struct app *app)
 {
     struct leases *leases = leases_of(view);
-    const char *line = app_format(app, "put --ignore-value --lease=%s -- %s",
-                                  buf_string(&leases->list.subject), buf_string(&leases->key));
+    const char *line = app_format(app, "put --ignore-value --lease=%016" PRIx64 " -- %s", leases->attaches_to,
+                                  buf_string(&leases->key));
     app_run(app, &(struct app_job){.line = line, .done = "the key now expires with this lease"});
 }
 
@@ -109,9 +109,8 @@ static void attach_new(struct view *view, struct app *app, const char *const *an
 {
     struct leases *leases = leases_of(view);
     const char *key = buf_string(&leases->key);
-    const char *text =
-        app_format(app, "create(%s) = \"0\"\n\nput --lease=%s -- %s %s\n\n\n", key,
-                   buf_string(&leases->list.subject), key, field_quoted(app, field_bytes(app, answers[0])));
+    const char *text = app_format(app, "create(%s) = \"0\"\n\nput --lease=%016" PRIx64 " -- %s %s\n\n\n", key,
+                                  leases->attaches_to, key, field_quoted(app, field_bytes(app, answers[0])));
     app_run(app, &(struct app_job){.line = "txn",
                                    .title = app_format(app, "add %s", key),
                                    .input = bytes_from_string(text),
@@ -140,13 +139,17 @@ static void go_on_attaching(struct view *view, struct app *app, const struct app
 static void look_for_key(struct view *view, struct app *app, const char *const *answers)
 {
     const char *key = field_quoted(app, field_bytes(app, answers[0]));
-    buf_clear(&leases_of(view)->key);
-    buf_append_string(&leases_of(view)->key, key);
-    app_run(app,
-            &(struct app_job){.line = "txn",
-                              .input = bytes_from_string(app_format(app, "create(%s) = \"0\"\n\n\n\n", key)),
-                              .is_for_programs = true,
-                              .then = go_on_attaching});
+    const struct app_job job = {.line = "txn",
+                                .input =
+                                    bytes_from_string(app_format(app, "create(%s) = \"0\"\n\n\n\n", key)),
+                                .is_for_programs = true,
+                                .then = go_on_attaching};
+    struct leases *leases = leases_of(view);
+    if (!app_run(app, &job)) return;
+
+    buf_clear(&leases->key);
+    buf_append_string(&leases->key, key);
+    leases->attaches_to = strtoull(buf_string(&leases->list.subject), NULL, 16);
 }
 
 static void run_attach(struct view *view, struct app *app)
