@@ -297,11 +297,56 @@ static void no_view_of_the_cluster_is_complete_before_an_answer(void **state)
     end();
 }
 
+static void type_keys(const char *keys)
+{
+    for (; *keys != 0; keys++)
+        app_handle(world.app, &(struct input){.key = *keys == '\t' ? INPUT_TAB : (uint32_t)*keys});
+}
+
+static void answer_with_users(struct key_request request)
+{
+    request.key = bytes_from_string(name_of("item-", 0));
+    world.pending[0] = request;
+    world.pending_count = 1;
+    answer_one();
+}
+
+static void a_late_completion_does_not_look_at_rows_that_are_gone(void **state)
+{
+    struct key_request request, users = {0}, completion;
+    struct canvas canvas = {0};
+    (void)state;
+    begin(1);
+    world.has_faults = false;
+    world.items = 1;
+    run_round();
+    app_open(world.app, &view_users);
+    while (app_next_request(world.app, &request)) {
+        if (request.kind == KEY_REQUEST_USERS) users = request;
+        answer_with_users(request);
+    }
+    app_draw(world.app, &canvas, 80, 24);
+    type_keys(":user delete \t");
+    assert_true(app_next_request(world.app, &completion));
+
+    world.items = 0;
+    answer_with_users(users);
+    answer_with_users(completion);
+    const struct menu *menu = &world.app->menu;
+    size_t refused = 0;
+    for (size_t i = 0; i < menu->rows.count; i++)
+        refused += strstr(menu->items[i].help, "no row is selected") != NULL;
+    assert_int_equal(refused, 1);
+    canvas_deinit(&canvas);
+    end();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(no_list_claims_more_than_it_knows),
         cmocka_unit_test(no_view_of_the_cluster_is_complete_before_an_answer),
+        cmocka_unit_test(a_late_completion_does_not_look_at_rows_that_are_gone),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -238,6 +238,8 @@ void app_complete_answer(struct app *app, const struct key_answer *answer)
     bool is_of_keys = answer->kind == KEY_REQUEST_LIST;
     if (!is_wanted || (is_of_keys && answer->error == NULL && needs_next_page(app, answer))) return;
 
+    /* The menu will ask about the selected row, which other answers may have freed since the last frame. */
+    if (app->width > 0) app_layout(app);
     buf_clear(candidates.choices);
     if (answer->error != NULL) {
         app->completion.completeness = answer->is_refused
