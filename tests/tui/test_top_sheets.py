@@ -225,3 +225,13 @@ def test_backups_are_told_for_the_cluster_and_not_as_lacking_at_members(etcdtop,
     top.wait("m3")
     top.send("d").wait("One member backs up the cluster every 60m")
     assert not re.search(r"m\d +none", top.text())
+
+
+def test_a_sort_by_the_column_of_numbers_is_remembered(etcdtop):
+    first = etcdtop()
+    first.wait("HEALTHY")
+    first.send(":streams", ENTER, "s").wait("sorted by #")
+    second = etcdtop()
+    second.wait("HEALTHY")
+    assert "settings:" not in second.text()
+    second.send(":streams", ENTER, "S").wait("sorted by #", absent="down")

@@ -123,8 +123,11 @@ struct error *settings_save(const struct settings *settings)
     output_file_make_folders(settings->path);
     struct output_file file;
     struct error *error = output_file_open(&file, settings->path, 0);
-    for (size_t i = 0; error == NULL && i < settings->count; i++)
-        fprintf(file.stream, "%s = %s\n", settings->items[i].name, settings->items[i].value);
+    for (size_t i = 0; error == NULL && i < settings->count; i++) {
+        const char *value = settings->items[i].value;
+        const char *quote = strchr(value, '#') != NULL ? "\"" : ""; /* or it would begin a comment */
+        fprintf(file.stream, "%s = %s%s%s\n", settings->items[i].name, quote, value, quote);
+    }
     if (error == NULL) error = output_file_close(&file, NULL);
     return error == NULL ? NULL : error_wrap(error, "the settings cannot be saved in %s", settings->path);
 }
