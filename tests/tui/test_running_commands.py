@@ -230,3 +230,16 @@ def test_the_log_never_has_a_password(etcdtop, member):
     for typed in "get k --auth-jwt-token hunter", "user add eve hunter", "backup follow /dev/null/x --ship-command 'up hunter'":
         top.send(":" + typed, ENTER, ":commands", ENTER).wait(like("▸.*(failed|done)"))
         assert b"hunter" not in top.send("y").clipboard()
+
+
+@pytest.mark.parametrize("steps", [[("hunter2", "unknown command")],
+                                   [("\\set x hunter2", "done"), ("y=$x", "done"), ("user add bob:$y", "created")]],
+                         ids=["at-the-wrong-prompt", "in-a-variable"])
+def test_the_log_drops_what_the_history_drops(etcdtop, member, steps):
+    top = etcdtop(on=member.address)
+    top.wait("HEALTHY")
+    for typed, result in steps:
+        top.send(":" + typed, ENTER).wait(result)
+    top.send(":commands", ENTER).wait("RESULT")
+    assert "hunter2" not in top.text()
+    top.send("G", ENTER).wait("not kept", absent="hunter2")

@@ -49,6 +49,16 @@ def test_a_secret_is_neither_shown_nor_copied_until_it_is_revealed(etcdtop, serv
     top.send(UP).wait("(masked, 15 bytes)")
 
 
+def test_the_log_of_commands_does_not_keep_a_secret_that_was_edited(etcdtop, server):
+    server.client.put(DB, b'{"kind":"Secret","apiVersion":"v1","data":{"p":"aHVudGVyMg=="}}')
+    top = open_key(etcdtop(width=120), DB)
+    top.wait("V reveal")
+    top.send("V", "e", " ", ENTER).wait("[y/N]")
+    top.send("y").wait("OK")
+    top.send(":commands", ENTER).wait(like("done +edit /registry/secrets"))
+    assert "aHVud" not in top.text()
+
+
 def test_a_stream_shows_changed_fields_and_saves_no_secret(etcdtop, server, sandbox):
     top = etcdtop(width=110, height=40)
     top.wait("HEALTHY")

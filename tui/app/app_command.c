@@ -203,6 +203,16 @@ void app_stop_run(struct app *app, struct run *run)
     end_early(app, run, RUN_STOPPED);
 }
 
+/* Conceals the earlier runs that set a variable from which this line takes its password. */
+static void conceal_sources(struct app *app, const char *line)
+{
+    struct buf secret = {0};
+    buf_append_string(&secret, line);
+    for (size_t i = app->runs.count; i-- > 0;)
+        if (repl_secret_comes_from(&secret, app->runs.items[i]->job.line)) run_conceal(app->runs.items[i]);
+    buf_deinit(&secret);
+}
+
 void app_remember_command(struct app *app, const char *line)
 {
     struct prompt_history *history = &app->commands;
@@ -211,7 +221,8 @@ void app_remember_command(struct app *app, const char *line)
         return;
     }
 
-    /* Remove the earlier lines that set a variable from which this line takes its password. */
+    /* The history loses the same lines as the log. */
+    conceal_sources(app, line);
     struct buf secret = {0};
     buf_append_string(&secret, line);
     for (size_t i = history->count; i-- > 0;) {
@@ -227,7 +238,10 @@ void app_remember_command(struct app *app, const char *line)
 
 static void start_typed(struct app *app, const char *line)
 {
-    app_run(app, &(struct app_job){.line = line, .is_typed = true, .has_page = runner_wants_page(line)});
+    app_run(app, &(struct app_job){.line = line,
+                                   .is_typed = true,
+                                   .has_page = runner_wants_page(line),
+                                   .shows_secret = repl_is_stray(line)});
 }
 
 static void enter_picture(struct app *app, const char *path)
@@ -549,6 +563,7 @@ void app_run_ends(struct app *app, struct run *run, struct app_outcome outcome)
     else
         end_page(app, run, &outcome);
     if (run->job.has_page && paged_run(app) != run && run->is_slow) mention_end(app, run);
+    if (run->job.shows_secret) run_conceal(run);
 
     for (size_t i = 0; i < VIEW_COUNT; i++)
         if (view_types[i]->reload != NULL) view_types[i]->reload(app->views[i], app);

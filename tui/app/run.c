@@ -2,6 +2,7 @@
 
 #include "base/duration.h"
 #include "base/memory.h"
+#include "base/secret.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -60,6 +61,15 @@ void run_add_output(struct run *run, struct bytes text)
 {
     buf_append_bytes(&run->output, text);
     if (run->output.size > OUTPUT_MAX) shorten_output(run, OUTPUT_MAX / 2);
+}
+
+void run_conceal(struct run *run)
+{
+    if (run->job.is_typed) run->job.title = SECRET_MASK;
+    buf_clear(&run->bash);
+    buf_clear(&run->output);
+    buf_append_string(&run->output, "(not kept, because it may have a secret)\n");
+    run->answered_at = 0;
 }
 
 void run_set_steps(struct run *run, const struct shell_steps *steps)

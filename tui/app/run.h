@@ -63,6 +63,8 @@ struct run *run_log_find(const struct run_log *log, uint64_t number);
 size_t run_log_count_active(const struct run_log *log);
 
 void run_add_output(struct run *run, struct bytes text);
+/* Drops the output and the line for bash, and the title if that was typed. */
+void run_conceal(struct run *run);
 /* Copies the steps. */
 void run_set_steps(struct run *run, const struct shell_steps *steps);
 /* The last `count` lines of the output, without the newline at their end. */

@@ -160,6 +160,7 @@ static void edit(struct keys_view *keys, struct app *app, const char *typed)
 
     app_run(app, &(struct app_job){.line = app_format(app, "edit%s%s -- %s", secrets, value, key),
                                    .title = app_format(app, "edit %s", shown_key(keys)),
+                                   .shows_secret = keys->revealed.size > 0,
                                    .retry = typed != NULL ? "e has your text" : NULL,
                                    .then = edited});
 }
