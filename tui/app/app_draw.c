@@ -43,8 +43,8 @@ static const char *state_text(const struct app *app)
 static void layout_buttons(struct app *app)
 {
     static const uint32_t at_right[] = {'q', '?', ':', 'T'},
-                          of_lists[] = {INPUT_ENTER, 'a', 'e', 'x', 'y', '/'},
-                          at_last[] = {INPUT_TAB, INPUT_BACK_TAB, 'Z', ']', '@'};
+                          of_lists[] = {INPUT_ENTER, 'a', 'e', 'x', '/'},
+                          at_last[] = {'y', INPUT_TAB, INPUT_BACK_TAB, 'Z', ']', '@'};
     const struct view *view = app_current(app);
     app->button_count = 0;
     if (app->mode != MODE_VIEW) return;

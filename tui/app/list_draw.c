@@ -120,15 +120,15 @@ static void choose_columns(struct list *list, struct panel inside)
     table_layout(&list->table, fitted, list->column_count, inside.x, inside.width);
 }
 
-/* What the chosen columns leave goes to the names, then to a second blank between columns, the texts, and the bars. */
+/* What the chosen columns leave goes to a second blank between them, then to the names, the texts, and the bars. */
 static void place_columns(struct list *list, struct panel inside)
 {
     struct table_layout *table = &list->table;
     int gaps = (int)table->count - 1, room = inside.width - gaps;
     for (size_t i = 0; i < table->count; i++) room -= table->shown[i].width;
-    room = widen(list, 1U << COLUMN_NAME | 1U << COLUMN_KEY, room);
     int gap = room >= gaps ? 2 : 1;
-    room = widen(list, 1U << COLUMN_TEXT, room - (gap - 1) * gaps);
+    room = widen(list, 1U << COLUMN_NAME | 1U << COLUMN_KEY, room - (gap - 1) * gaps);
+    room = widen(list, 1U << COLUMN_TEXT, room);
     if (room >= BAR_LEAST) widen(list, 1U << COLUMN_GAUGE, room);
 
     int x = inside.x;

@@ -42,6 +42,19 @@ static struct bytes name_at(const struct short_names *names, size_t index)
     return bytes_of(names->text.data + start, names->ends[index] - start);
 }
 
+static size_t character_start(struct bytes name, size_t at)
+{
+    while (at > 0 && at < name.size && (name.data[at] & 0xc0) == 0x80) at--;
+    return at;
+}
+
+static size_t character_end(struct bytes name, size_t at)
+{
+    if (at < name.size) at++;
+    while (at < name.size && (name.data[at] & 0xc0) == 0x80) at++;
+    return at;
+}
+
 int short_names_width(const struct short_names *names)
 {
     int most = 0;
@@ -82,10 +95,9 @@ void short_names_fit(struct short_names *names, const struct glyphs *glyphs, int
     int excess = short_names_width(names) - width;
     if (excess <= 0 || shared.size == 0) return;
 
-    size_t dropped = 1;
-    while (dropped < shared.size &&
-           (shared.data[dropped] != '/' || canvas_measure(bytes_of(shared.data, dropped)) <= excess))
-        dropped++;
+    size_t dropped = 0;
+    while (dropped < shared.size && canvas_measure(bytes_of(shared.data, dropped)) <= excess)
+        dropped = character_end(shared, dropped);
 
     struct short_names rest = {.are_keys = true};
     for (size_t i = 0; i < names->count; i++) {
@@ -95,19 +107,6 @@ void short_names_fit(struct short_names *names, const struct glyphs *glyphs, int
     }
     short_names_deinit(names);
     *names = rest;
-}
-
-static size_t character_start(struct bytes name, size_t at)
-{
-    while (at > 0 && at < name.size && (name.data[at] & 0xc0) == 0x80) at--;
-    return at;
-}
-
-static size_t character_end(struct bytes name, size_t at)
-{
-    if (at < name.size) at++;
-    while (at < name.size && (name.data[at] & 0xc0) == 0x80) at++;
-    return at;
 }
 
 static void write_parts(struct bytes name, const struct parts *parts, const struct glyphs *glyphs,

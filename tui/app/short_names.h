@@ -30,7 +30,7 @@ void short_names_add_text(struct short_names *names, struct bytes text);
 int short_names_width(const struct short_names *names);
 /* The width that they need without what may go first, which for keys is the shared directories. */
 int short_names_least_width(const struct short_names *names);
-/* Call this before drawing keys. It drops as many of their shared directories as this width calls for. */
+/* Call this before drawing keys. It drops as much of their shared directories as this width calls for. */
 void short_names_fit(struct short_names *names, const struct glyphs *glyphs, int width);
 void short_names_draw(const struct short_names *names, size_t index, struct canvas *canvas, int x, int y,
                       int width, enum style style);

@@ -267,7 +267,7 @@ static const char *why_no_next_member(const struct view *view)
 static const struct binding bindings[] = {
     {{INPUT_TAB},
      "Tab",
-     "next member",
+     "next",
      "the metrics of the next member",
      BINDING_BOTTOM,
      run_next_member,
