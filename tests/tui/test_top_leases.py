@@ -46,7 +46,7 @@ def test_a_lock_has_its_holder_and_its_waiters_in_the_order_of_their_keys_age(et
     top = etcdtop(FAST, on=member.address)
     top.wait("★ leader")
     top.send("99").wait(like("/elect +election +0"), like("/locks/billing +lock +2"), like("value +node-7"), absent="/services")
-    top.send(DOWN).wait(like("held by +→ lease 0+c"), like(r"1\. lease 0+a.*\n.*2\. lease 0+b"),
+    top.send(DOWN).wait(like("held by +→ lease 0+c"), like(r"1\. lease 0+a(.*\n){1,2}.*2\. lease 0+b"),
                         "grpc-python" if release is OURS else "the original etcd does not track clients")
 
     top.send(ENTER).wait(like("holds +→ the lock /locks/billing; 2 are waiting"))

@@ -81,9 +81,9 @@ def test_a_filter_hides_members_until_escape(degraded, dead):
 
 def test_help_lists_the_keys_of_the_view(top):
     for key in "?", F1:
-        top.send(key).wait("Keys of this view (overview)", like("LAG +the entries by which"))
-        top.send(PAGE_DOWN, PAGE_DOWN).wait("browse the keys")
-        top.send(PAGE_DOWN).wait("find a view or an action")
+        top.send(key).wait("Keys of this view (overview)", "browse the keys")
+        top.send(PAGE_DOWN, PAGE_DOWN).wait(like("LAG +the entries by which"))
+        top.send("/find a view", ENTER).wait("find a view or an action")
         top.send(ESCAPE).wait("findings")
     top.send("K").wait("all keys")
     top.send("?").wait("Keys of this view (keys)", "show the key's earlier values")

@@ -19,7 +19,7 @@ def own(etcdtop, member):
 
 
 def test_every_view_leads_to_every_other_and_back(top):
-    top.wait("1 overview  2 triage  3 keys  4 watches  5 clients  6 members  7 raft  8 users", "q quit")
+    top.wait("1 overview 2 triage 3 keys 4 watch 5 clients 6 members 7 raft 8 users 9 leases", "q quit")
     for first in TITLES:
         top.send(first).wait(TITLES[first], "q back")
         for second in TITLES:

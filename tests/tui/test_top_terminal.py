@@ -117,7 +117,7 @@ def test_q_leaves_a_history_and_letters_leave_an_output(top, server):
     top.send("K").wait("version 1")
     top.send("h").wait("history of text")
     top.send("q").wait("created rev", like("^ keys "), absent="history of")
-    top.send(":get k", ENTER).wait(like("^ :get k"))
+    top.send(":get k", ENTER).wait(like("^ keys › :get k"))
     top.send("m").wait("voters 1")
 
 
@@ -159,7 +159,7 @@ def test_large_revisions_keep_their_digits(sandbox, etcdtop, member):
     top.send("K").wait("rev 123,456,789,003", "version 2")
     top.send("w").wait("no changes to exactly this key yet", absent="opening")
     member.client.put(b"k", b"3")
-    top.wait(like(r"\d 123,456,789,004 "))
+    top.wait(like(r"\d +123,456,789,004 "))
 
 
 def test_removing_a_member_says_what_it_costs(etcdtop, cluster):

@@ -12,7 +12,7 @@ from harness.waiting import wait_for
 LONG = "/app/services/checkout-europe-west/instances/"
 KEYS = {"/app/color": "blue", LONG + "10.0.2.2:8080": '{"weight": 5}', LONG + "10.0.2.3:8080": "{}",
         "/secret/plan": "x", "plain": "text"}
-WITHOUT_ROWS = {"text", "transaction", "member", "checks", "log", "timeline"}  # pages, and what needs a host or an incident
+WITHOUT_ROWS = {"text", "transaction", "member", "client", "checks", "log", "timeline"}  # pages, and what needs a host or an incident
 WALK_LIMIT = 600
 
 

@@ -11,6 +11,7 @@
 #include "net/loop.h"
 #include "tui/app/app_internal.h"
 #include "tui/app/list.h"
+#include "tui/app/requester.h"
 #include "tui/frontend.h"
 #include "tui/lab/stage/linker_wrap.h"
 
@@ -22,7 +23,8 @@
 #include <unistd.h>
 
 enum {
-    ROWS_MAX = 12,   /* of a view; only lists such as the metrics have more */
+    ROWS_MAX = 12, /* of a view; only lists such as the metrics have more */
+    PENDING_MAX = 1024,
     LINKS_MAX = 6,   /* of a row */
     EMPTY_WIDTH = 8, /* so many blank columns in a table are room that a key could have had */
 };
@@ -97,7 +99,7 @@ static void run_for(int64_t time)
 /* Lets etcdtop work until the condition holds. Returns false if it never does. */
 static bool await(bool (*holds)(const void *context), const void *context)
 {
-    for (int64_t end = clock_monotonic() + patience; clock_monotonic() < end; run_for(20 * MILLISECOND)) {
+    for (int64_t end = clock_monotonic() + patience; clock_monotonic() < end; run_for(10 * MILLISECOND)) {
         frontend->terminal.handler.draw(frontend); /* this also sends the view's requests */
         if (holds(context)) return true;
     }
@@ -110,11 +112,48 @@ static bool is_read(const void *context)
     return view()->type->completeness(view(), app->model).state != COMPLETENESS_READING;
 }
 
-/* Also waits for a refresh, after which the answers about the selected row have come. */
+/* The views' requests that have no answer yet, with the round of `settle` in which each was sent. */
+static struct pending {
+    uint64_t id, round;
+} pending[PENDING_MAX];
+static size_t pending_count;
+static uint64_t round_now;
+
+HOOK(requester_send);
+HOOK(app_answer);
+
+void hook_requester_send(struct requester *requester, const struct key_request *request)
+{
+    if (pending_count == PENDING_MAX) abort();
+    pending[pending_count++] = (struct pending){request->id, round_now};
+    real_requester_send(requester, request);
+}
+
+void hook_app_answer(struct app *answered, const struct key_answer *answer)
+{
+    size_t at = 0;
+    while (at < pending_count && pending[at].id != answer->id) at++;
+    if (at < pending_count)
+        memmove(&pending[at], &pending[at + 1], (--pending_count - at) * sizeof(pending[0]));
+    real_app_answer(answered, answer);
+}
+
+static bool has_earlier_answers(const void *context)
+{
+    (void)context;
+    return pending_count == 0 || pending[0].round == round_now;
+}
+
+/* Waits for a refresh and for the view's answers. Some requests are only sent when another has been answered. */
 static void settle(void)
 {
-    frontend->terminal.handler.draw(frontend);
-    for (int64_t ticked = app->ticked; app->ticked == ticked;) run_for(20 * MILLISECOND);
+    enum { ROUNDS = 3 };
+    for (int64_t ticked = app->ticked; app->ticked == ticked;) run_for(5 * MILLISECOND);
+    for (int i = 0; i < ROUNDS; i++) {
+        frontend->terminal.handler.draw(frontend);
+        round_now++;
+        if (!await(has_earlier_answers, NULL)) fault("a request gets no answer");
+    }
     if (!await(is_read, NULL)) fault("it is read for ever");
 }
 

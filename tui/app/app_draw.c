@@ -42,8 +42,7 @@ static const char *state_text(const struct app *app)
 /* Lays out the key hints. Back, help, menu and txn are always at the right; the common list keys come first at the left. */
 static void layout_buttons(struct app *app)
 {
-    static const uint32_t at_right[] = {'q', '?', ':', 'T'},
-                          of_lists[] = {INPUT_ENTER, 'a', 'e', 'x', '/'},
+    static const uint32_t at_right[] = {'q', '?', ':', 'T'}, of_lists[] = {INPUT_ENTER, 'a', 'e', 'x', '/'},
                           at_last[] = {'y', INPUT_TAB, INPUT_BACK_TAB, 'Z', ']', '@'};
     const struct view *view = app_current(app);
     app->button_count = 0;

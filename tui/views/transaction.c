@@ -371,7 +371,9 @@ static const char *why_not_complete(const struct view *view)
 static const char *why_not_older(const struct view *view)
 {
     const struct txn_editor *editor = &((const struct transaction *)view)->editor;
-    return editor->history.count > editor->recalled ? NULL : "there is no earlier transaction";
+    bool is_sent =
+        ((const struct transaction *)view)->state != EDITING; /* then it is the earlier one itself */
+    return is_sent || editor->history.count > editor->recalled ? NULL : "there is no earlier transaction";
 }
 
 static const char *why_not_edit(const struct view *view)
