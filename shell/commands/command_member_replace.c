@@ -392,8 +392,9 @@ static int remove_old(struct replacement *replacement, const char *number)
     return change(replacement, CLIENT_MEMBER_REMOVE, &request.base, NULL);
 }
 
-/* Removes the old member, unless it can keep voting until the new one does. One that is down only raises the quorum. */
-static int make_room(struct replacement *replacement)
+/* Checks that the old member may go, and asks the user. It goes first, unless it can keep voting until the new one
+ * does. One that is down only raises the quorum. */
+static int confirm_removal(struct replacement *replacement, bool *goes_first)
 {
     struct shell *shell = replacement->shell;
     const Etcdserverpb__Member *old = replacement->old;
@@ -414,11 +415,9 @@ static int make_room(struct replacement *replacement)
     if (status == SHELL_OK && is_live) status = check_may_remove_live(replacement, old, condition);
     if (status == SHELL_OK && is_live) status = check_storing(replacement);
     if (status != SHELL_OK) return status;
-    if (!shell_confirm(shell, "Remove member %s from the cluster, and add it again?",
-                       members_title(shell, old)))
-        return SHELL_FAILED;
-    return remove_old(replacement,
-                      replacement->job == &replacing ? number_of(replacement, STEP_REMOVE) : "It is down.");
+    *goes_first = shell_confirm(shell, "Remove member %s from the cluster, and add it again?",
+                                members_title(shell, old));
+    return *goes_first ? SHELL_OK : SHELL_FAILED;
 }
 
 /* A member that is removed while it runs cannot finish its clients' requests, but one that is stopped does. With
@@ -611,15 +610,20 @@ static int promote(struct replacement *replacement)
 /* Takes all steps that remain. */
 static int proceed(struct replacement *replacement)
 {
-    bool has_started = false;
-    bool removes_first = replacement->job == &replacing && replacement->old != NULL;
+    bool has_started = false, old_goes_first = false;
+    int status = replacement->old != NULL ? confirm_removal(replacement, &old_goes_first) : SHELL_OK;
+    if (status != SHELL_OK) return status;
+
+    /* A step that is shown looks begun, so none is shown before the user has agreed. */
+    bool is_removal_step = old_goes_first && replacement->job == &replacing;
     show_step(replacement,
-              removes_first          ? STEP_REMOVE
+              is_removal_step        ? STEP_REMOVE
               : replacement->id == 0 ? STEP_ADD
                                      : STEP_START,
               NULL, NULL);
-
-    int status = replacement->old != NULL ? make_room(replacement) : SHELL_OK;
+    if (old_goes_first)
+        status =
+            remove_old(replacement, is_removal_step ? number_of(replacement, STEP_REMOVE) : "It is down.");
     if (status == SHELL_OK) status = read_members(replacement);
     if (status == SHELL_OK) status = check_quorum(replacement, NULL);
     if (status == SHELL_OK && replacement->id == 0) status = add_learner(replacement);

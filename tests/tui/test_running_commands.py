@@ -136,6 +136,7 @@ def test_a_dead_member_is_replaced_step_by_step(etcdtop, cluster):
     top = etcdtop("--ascii", on=kept.address, NO_COLOR=1)
     top.wait("leader")
     top.send(f":member replace {lost.name} --settings-as env", ENTER).wait("and add it again?")
+    assert b"remove the old" not in top.raw
     top.send("y").wait("step 3 of 4", f"> start the new {lost.name}", f"ETCD_NAME={lost.name}", "ETCD_INITIAL_CLUSTER=")
     top.resize(120, 36)
     top.wait(f"+ remove the old {lost.name}", "+ add a learner", "  make it a voter")
