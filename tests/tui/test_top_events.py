@@ -35,6 +35,18 @@ def test_the_tab_opens_on_events_and_each_leads_to_its_key_and_lease(etcdtop, sa
     top.send("4").wait("your streams", "all keys")
 
 
+def test_values_keep_their_column_beside_long_keys(etcdtop, member):
+    first, second = b"a" * 36, b"b" * 36
+    member.client.put(first, b"first-value")
+    member.client.put(second, b"v")
+    member.client.put(b"short", b"a-value-that-needs-much-more-room")
+    member.client.delete(second)
+    top = etcdtop(on=member.address)
+    top.wait("HEALTHY")
+    top.send("4").wait("events  revision", "delete", like("a{36} +first-value"), absent="SIZE")
+    top.send("/short", ENTER).wait(like("new +short +a-value-that-needs-much-more-room"))
+
+
 def test_the_filter_finds_revisions_sizes_and_old_values(etcdtop, member):
     member.client.fill([(b"first", b"v")])
     member.client.put(b"second", b"before")
@@ -79,7 +91,7 @@ def test_the_tab_watches_only_while_it_is_shown_and_rests_after_large_values(etc
         member.client.put(b"large", b"x" * 600_000)
     top.wait("resting", "too many or too large writes")
     wait_until_unwatched(member)
-    top.send("a", ENTER).wait("1 of 1", "live", absent="resting")
+    top.send("a", ENTER).wait("events  revision", "live", absent="resting")
     for _ in range(3):
         member.client.put(b"large", b"y" * 600_000)
     member.client.put(b"small", b"v")

@@ -29,9 +29,9 @@ def test_a_line_of_the_keys_view_is_followed_and_changes_are_shown(top, server):
     for rate in 500, 600:
         put(b"/app/long", b'{"name":"a-name-that-takes-some-room","region":"north","rps":%d}' % rate)
     top.wait(like(r'put +/app/long +\{"na.*….*"rps":500→600'))
-    top.send(":watch --prefix /app/", ENTER).wait("events  1 of 1")  # this is the stream that is open
+    top.send(":watch --prefix /app/", ENTER).wait("events  revision")  # this is the stream that is open
     top.send("g", ENTER).wait(like("▸ +config "), "/app/config", '"rps": 900')  # opens the key in the tree
-    top.send("q").wait("events  1 of 1")
+    top.send("q").wait("events  revision")
 
 
 def test_a_watch_begins_at_a_time(top, server):
@@ -121,11 +121,11 @@ def test_a_flood_leaves_the_screen_quick(etcdtop, sandbox):
     top.settle_limit = 0
     Flood(cluster, pause=0.03)
     top.wait(like(r"flood\d+"), like(r"[\d.]+k/s"))
-    top.send("q", "w", ENTER).wait("events  1 of 1")
+    top.send("q", "w", ENTER).wait("events  revision")
     took = []
     for _ in range(5):
         begun = time.monotonic()
         top.send("q", "q").wait("findings")
-        top.send("w", ENTER).wait("events  1 of 1")
+        top.send("w", ENTER).wait("events  revision")
         took.append(time.monotonic() - begun)
     assert statistics.median(took) < 2

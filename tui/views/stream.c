@@ -65,6 +65,15 @@ static void click(struct view *view, struct app *app, int x, int y)
     }
 }
 
+/* A filter brings up other events, so the columns are measured anew. */
+static void set_filter(struct view *view, const char *text)
+{
+    struct stream_view *own = (struct stream_view *)view;
+    view_set_filter(view, text);
+    for (size_t i = 0; i < STREAM_TABLES_MAX; i++)
+        memset(own->tables[i].widths, 0, sizeof(own->tables[i].widths));
+}
+
 static bool find(struct view *view, const struct model *model, const char *text, bool forward)
 {
     const struct stream *stream = stream_view_stream(view);
@@ -84,7 +93,7 @@ static bool find(struct view *view, const struct model *model, const char *text,
     if (is_found)
         move_by(view, (long)at - (long)window->selected);
     else
-        view_set_filter(view, text);
+        set_filter(view, text);
     return true;
 }
 
@@ -429,7 +438,8 @@ const struct view_type view_stream = {
               "VALUE\tthe value, with an arrow from each old part to the new one\n",
     .size = sizeof(struct stream_view),
     VIEW_BINDINGS(bindings),
-    VIEW_FILTER,
+    .filter = set_filter,
+    .filter_text = view_filter_text,
     .completeness = stream_view_completeness,
     .init = init,
     .deinit = deinit,

@@ -20,7 +20,8 @@ enum {
     SUMMARY_LEAST = 16, /* the height from which there is a line about all watchers */
     GAP = 2,            /* between columns */
     AUTHOR_MOST = 24,
-    VALUE_LEAST = 16,
+    KEY_LEAST = 14,
+    VALUE_LEAST = 16,  /* before the time or the revision get any room */
     VALUE_WISHED = 28, /* before the size or the author get any room */
 };
 
@@ -79,31 +80,26 @@ static void measure_columns(struct stream_table *table, const struct model *mode
         if (column != AUTHOR) widen(&widths[column], bytes_from_string(titles[column]));
 }
 
-/* The key gets its width first, and the value what is left. */
+/* The key and the value come first. Each further column is shown only if it leaves the value enough. */
 static void place_columns(struct stream_table *table)
 {
-    enum { KEY_LEAST = 14 };
+    static const struct {
+        size_t column;
+        int value_keeps;
+    } extras[] = {{TIME, VALUE_LEAST}, {REVISION, VALUE_LEAST}, {AUTHOR, VALUE_WISHED}, {SIZE, VALUE_WISHED}};
     struct panel inside = panel_inside(table->panel);
     int widths[STREAM_COLUMNS] = {[KIND] = table->widths[KIND]};
     int room = inside.width - widths[KIND] - GAP;
-    for (size_t column = TIME; column <= REVISION; column++) {
-        if (room - table->widths[column] - GAP < KEY_LEAST) continue;
-        widths[column] = table->widths[column];
-        room -= widths[column] + GAP;
-    }
-    widths[KEY] = MIN(table->widths[KEY], room);
+    widths[KEY] = MIN(table->widths[KEY], MAX(room - GAP - VALUE_LEAST, MIN(room, KEY_LEAST)));
     room -= widths[KEY] + GAP;
 
-    static const size_t extras[] = {AUTHOR, SIZE};
     for (size_t i = 0; i < ARRAY_COUNT(extras); i++) {
-        size_t column = extras[i];
-        int left = room - table->widths[column] - GAP;
-        bool replaces_value = column == SIZE && room < VALUE_LEAST && left + GAP >= 0;
-        if (table->widths[column] == 0 || (left < VALUE_WISHED && !replaces_value)) continue;
-        widths[column] = table->widths[column];
-        room = left;
+        int width = table->widths[extras[i].column];
+        if (width == 0 || room - width - GAP < extras[i].value_keeps) continue;
+        widths[extras[i].column] = width;
+        room -= width + GAP;
     }
-    if (room >= VALUE_LEAST) widths[VALUE] = room;
+    if (room >= table->widths[VALUE]) widths[VALUE] = room;
 
     table->columns.count = 0;
     for (size_t column = 0; column < STREAM_COLUMNS; column++) {
@@ -394,7 +390,7 @@ static void draw_difference(const struct stream_view *own, const struct stream_e
 static void draw_top_line(const struct stream_view *own, const struct model *model, struct canvas *canvas)
 {
     int x = 1 + canvas_text(canvas, 1, 0, STYLE_TITLE, own->view.type->name);
-    if (own->streams->count > 0)
+    if (own->streams->count > 1)
         x += 2 + canvas_printf(canvas, x + 2, 0, STYLE_NORMAL, "%zu of %zu", own->streams->selected + 1,
                                own->streams->count);
     if (own->view.filter[0] != 0)

@@ -15,7 +15,7 @@ struct stream_table {
     struct stream *stream;
     struct panel panel;
     struct table_layout columns;
-    /* What each column needs. It only grows while this stream is shown, so that columns do not jump. */
+    /* What each column needs. It only grows while the stream and the filter stay, so that columns do not jump. */
     int widths[STREAM_COLUMNS];
     uint64_t measured_serial;
 };
