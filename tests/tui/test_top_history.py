@@ -80,6 +80,18 @@ def test_deleted_keys_are_denied_only_after_reading(etcdtop, sandbox, release):
         top.send("K", "o", prefix, ENTER, "X").wait(f"deleted keys under {prefix}", "no deleted keys")
 
 
+def test_a_new_deletion_does_not_take_the_selection(etcdtop, member):
+    member.client.fill([(b"/mine", b"v"), (b"/other", b"v")])
+    member.client.delete(b"/mine")
+    top = open_top(etcdtop, member)
+    top.send("K", "X").wait("▸/mine")
+    member.client.delete(b"/other")
+    top.wait("/other", "▸/mine")
+    top.send("b").wait("[y/N]")
+    top.send("y").wait("1 created")
+    assert [kv.key for kv in member.client.everything().kvs] == [b"/mine"]
+
+
 def test_a_filter_searches_more_deleted_keys_than_the_list_holds(etcdtop, member):
     member.client.put(b"/app/precious", b"x")
     member.client.delete(b"/app/precious")

@@ -43,6 +43,18 @@ def test_a_dead_member_is_replaced_without_any_syntax(etcdtop, sandbox, release)
     assert lost.id() != old_id
 
 
+def test_the_endpoint_of_a_removed_member_says_so(etcdtop, cluster):
+    lost, kept = cluster.followers()[0], cluster.leader()
+    top = etcdtop(on=",".join(member.address for member in cluster))
+    top.wait("HEALTHY")
+    top.send("m").wait("MAY STOP")
+    listed = kept.ctl("member", "list").stdout
+    lost.kill()
+    kept.ctl("member", "remove", re.search(rf"^(\w+), started, {lost.name},", listed, re.MULTILINE)[1])
+    top.wait("voters 2", like(rf"{lost.name} +\S +removed"))
+    top.send("1").wait(like(rf"{lost.name} .*removed"), absent="MAY STOP")
+
+
 def test_may_stop_agrees_with_the_command(etcdtop, cluster):
     cluster.move_leader(cluster[0])
     top = show_members(etcdtop, cluster)

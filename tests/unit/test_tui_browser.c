@@ -6,6 +6,7 @@
 #include "tools/triage/judge/refresh.h"
 #include "tui/app/app_internal.h"
 #include "tui/app/list.h"
+#include "tui/views/panels.h"
 
 #include <locale.h>
 #include <math.h>
@@ -219,6 +220,51 @@ static void no_other_row_passes_for_one_that_is_gone(void **state)
     assert_ptr_equal(list_item(world.view), &world.items[world.count - 1]);
 }
 
+static void a_new_top_row_is_selected_only_when_the_list_is_opened_again(void **state)
+{
+    (void)state;
+    new_list(&view_things);
+    world.items[0].key = "/first";
+    world.count = 1;
+    draw(80, 24);
+    world.items[world.count++] = world.items[0];
+    world.items[0].key = "/newer";
+    draw(80, 24);
+    assert_ptr_equal(list_item(world.view), &world.items[1]);
+
+    list_rewind(world.view);
+    draw(80, 24);
+    assert_ptr_equal(list_item(world.view), &world.items[0]);
+}
+
+static void the_verdict_covers_the_end_of_a_long_title(void **state)
+{
+    (void)state;
+    canvas_resize(&world.canvas, 80, 1, glyphs_get(false));
+    canvas_fill(&world.canvas, 0, 0, 80, STYLE_NORMAL, "#");
+    view_draw_verdict(&world.canvas, world.model, false);
+    assert_null(strchr(strstr(line_at(0), "…"), '#'));
+}
+
+static void charts_take_only_the_rows_that_they_can_use(void **state)
+{
+    enum { WIDTH = 120, HEIGHT = 36, BAND = 8, ONE_LINE = PANEL_FRAME + 1 };
+    static const enum panel_chart charts[] = {CHART_LEASES, CHART_PROPOSALS, CHARTS};
+    (void)state;
+    model_add_endpoint(world.model, "http://h1:2379");
+    model_refresh(world.model, SECOND, SECOND);
+    const struct list *list = new_list(&view_members);
+    draw(WIDTH, HEIGHT);
+    assert_non_null(strstr(line_at(list->figure.y), "unchanged"));
+    assert_int_equal(list->figure.height, PANEL_FRAME + 4);
+    assert_int_equal(list->pane.panel.y + list->pane.panel.height, list->figure.y);
+
+    for (int i = 0; i < 2; i++) ring_push(&world.model->lease_history, i);
+    assert_int_equal(panel_charts_height(WIDTH, world.model, charts, 0), BAND + ONE_LINE);
+    for (int i = 0; i < 2; i++) ring_push(&world.model->proposal_history, i);
+    assert_int_equal(panel_charts_height(WIDTH, world.model, charts, 0), BAND);
+}
+
 static void settings_may_have_a_columns_former_title(void **state)
 {
     const struct list *list = new_list(&view_things);
@@ -252,6 +298,10 @@ int main(void)
         cmocka_unit_test_setup_teardown(sorting_keeps_families_together_the_unknown_last_and_the_selection,
                                         begin, end),
         cmocka_unit_test_setup_teardown(no_other_row_passes_for_one_that_is_gone, begin, end),
+        cmocka_unit_test_setup_teardown(a_new_top_row_is_selected_only_when_the_list_is_opened_again, begin,
+                                        end),
+        cmocka_unit_test_setup_teardown(the_verdict_covers_the_end_of_a_long_title, begin, end),
+        cmocka_unit_test_setup_teardown(charts_take_only_the_rows_that_they_can_use, begin, end),
         cmocka_unit_test_setup_teardown(settings_may_have_a_columns_former_title, begin, end),
         cmocka_unit_test_setup_teardown(the_example_of_the_manual_works, begin, end),
     };

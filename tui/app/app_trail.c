@@ -3,7 +3,7 @@
  * Each view exists once. If it is opened while it is on the trail, the earlier step notes where the view was. */
 #include "tui/app/app_internal.h"
 
-#include "tui/app/pane.h"
+#include "tui/app/list.h"
 
 struct view *app_current(const struct app *app)
 {
@@ -107,6 +107,7 @@ void app_open(struct app *app, const struct view_type *type)
         app_begin_trail(app, type);
     else
         add_step(app, view, false);
+    if (type->list != NULL) list_rewind(view);
     if (type->enter != NULL) type->enter(view, app);
 }
 

@@ -59,6 +59,21 @@ void frame_layout(struct frame *frame, struct panel body, struct frame_wish wish
     pane_layout(pane, rest);
 }
 
+void frame_limit_charts(struct frame *frame, int height, struct pane *pane)
+{
+    int spare = frame->charts.height - height;
+    struct panel details = pane->panel;
+    if (spare <= 0) return;
+
+    panel_take_rows(&frame->charts, spare);
+    if (frame->charts.x == frame->table.x) frame->table.height += spare;
+    if (details.x == frame->table.x)
+        details.y += spare;
+    else
+        details.height += spare;
+    pane_layout(pane, details);
+}
+
 void frame_draw(const struct frame *frame, const struct view *view, struct canvas *canvas, const char *title,
                 const char *remark, const char *at_right)
 {

@@ -28,6 +28,8 @@ struct frame {
 int frame_table_width(struct panel body, int wish, const struct pane *pane);
 /* Also lays out the pane. */
 void frame_layout(struct frame *frame, struct panel body, struct frame_wish wish, struct pane *pane);
+/* After frame_layout: leaves the charts at most this height, and gives the other rows to what is above them. */
+void frame_limit_charts(struct frame *frame, int height, struct pane *pane);
 /* Draws the view's name and filter in the top line, and the table's frame with its remarks, which may be "". */
 void frame_draw(const struct frame *frame, const struct view *view, struct canvas *canvas, const char *title,
                 const char *remark, const char *at_right);

@@ -233,7 +233,7 @@ static void select_row(struct list *list, size_t index)
 /* The selection stays on its row while others come and go. If that row goes, its successor is selected. */
 static void follow_selection(struct list *list)
 {
-    bool follows = list->has_moved || !list->view.type->list->starts_at_top;
+    bool follows = list->has_moved || !list->view.type->list->follows_top;
     size_t at = 0;
     while (follows && at < list->row_count && !bytes_equal(list->rows[at].id, buf_bytes(&list->selected)))
         at++;
@@ -286,6 +286,14 @@ void list_select(struct view *view, struct bytes id)
 {
     await(list_of(view), id);
     view_set_filter(view, "");
+}
+
+void list_rewind(struct view *view)
+{
+    struct list *list = list_of(view);
+    if (list->has_moved) return;
+    buf_clear(&list->selected);
+    list->window.selected = 0;
 }
 
 void list_move(struct view *view, long rows)

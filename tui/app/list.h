@@ -71,8 +71,9 @@ struct list_type {
     const char *none;  /* what a complete list without rows says */
     const struct column *columns;
     size_t column_count;
-    /* For a ranking: the selection stays on the top row, whichever that is, until the user moves it. */
-    bool starts_at_top;
+    /* For a ranking: the selection stays on the top row, whichever that is, until the user moves it. Only for a
+     * list whose actions change nothing: a key that is meant for one row could hit the row that has overtaken it. */
+    bool follows_top;
     /* The details matter more than the number of visible rows: on a low screen, the table gives way to the pane. */
     bool favours_pane;
 
@@ -83,6 +84,8 @@ struct list_type {
     void (*describe)(const struct list *list, const void *item, struct pane *pane);
     /* Optional: draws charts into the room that is left, or into list.figure_height rows above the table. */
     void (*draw_figure)(const struct list *list, struct canvas *canvas, struct panel area);
+    /* Optional: the most rows that those charts can use at this width. The table or the pane gets the others. */
+    int (*measure_figure)(const struct list *list, int width);
 };
 
 enum { LIST_NOTES_MAX = 8 };
@@ -188,6 +191,8 @@ bool list_is_marked(const struct list *list, const struct row *row);
 const struct binding *list_bindings(size_t *count);
 /* Sets list.subject, before an action with BINDING_ROW runs. */
 void list_hold_subject(struct view *view);
+/* For a list that is opened anew: selects its top row, unless the user has chosen another. */
+void list_rewind(struct view *view);
 void list_deinit(struct list *list);
 
 #endif

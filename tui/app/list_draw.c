@@ -180,6 +180,12 @@ static void describe(struct list *list)
         type->describe(list, list_item(&list->view), &list->pane);
 }
 
+static int figure_height_most(const struct list *list, int width)
+{
+    const struct list_type *type = list->view.type->list;
+    return type->measure_figure != NULL ? type->measure_figure(list, width) : CANVAS_SIZE_MAX;
+}
+
 /* A page has no table, so its pane always has the focus. On a wide screen, charts stand beside a long page. */
 static void layout_page(struct list *list, struct panel body)
 {
@@ -191,7 +197,8 @@ static void layout_page(struct list *list, struct panel body)
     if (has_charts && needed > body.height / 2 && body.width >= PAGE_WIDTH + CHARTS_WIDTH_LEAST)
         pane_layout(&list->pane, panel_take_columns(&body, PAGE_WIDTH));
     else if (has_charts && body.height - needed >= CHARTS_LEAST)
-        pane_layout(&list->pane, panel_take_rows(&body, needed));
+        pane_layout(&list->pane,
+                    panel_take_rows(&body, MAX(needed, body.height - figure_height_most(list, body.width))));
     else
         pane_layout(&list->pane, panel_take_rows(&body, body.height));
     list->frame = (struct frame){.charts = body};
@@ -214,6 +221,7 @@ static void layout_table(struct list *list, struct panel body)
     wish.table_height = PANEL_FRAME + 1 + (int)MIN(list->row_count, (size_t)CANVAS_SIZE_MAX) + notes;
     wish.favours_pane = list->view.type->list->favours_pane;
     frame_layout(&list->frame, body, wish, &list->pane);
+    frame_limit_charts(&list->frame, figure_height_most(list, list->frame.charts.width), &list->pane);
 
     struct panel inside = panel_inside(list->frame.table);
     int rows =

@@ -29,6 +29,8 @@ struct view *view_new(const struct view_type *type, struct app *app)
     assert(type->size >= (type->list != NULL ? sizeof(struct list) : sizeof(struct view)));
     assert((type->where == NULL) == (type->go == NULL));
     assert(type->is_unlisted || type->help != NULL);
+    for (size_t i = 0; type->list != NULL && type->list->follows_top && i < type->binding_count; i++)
+        assert((type->bindings[i].flags & BINDING_CHANGES) == 0);
 
     struct view *view = mem_zalloc(1, type->size);
     view->type = type;
@@ -272,7 +274,7 @@ void view_draw_verdict(struct canvas *canvas, const struct model *model, bool is
     }
     int x = width < canvas->width ? canvas->width - width : 0;
     if (title + GAP > x && x > GAP) {
-        canvas_fill(canvas, x - GAP, 0, GAP, STYLE_NORMAL, " ");
+        canvas_fill(canvas, x - GAP, 0, GAP + width, STYLE_NORMAL, " ");
         canvas_text(canvas, x - GAP - 1, 0, STYLE_DIM, canvas->glyphs->ellipsis);
     }
     canvas_text(canvas, x, 0, styles[model->verdict.health], buf_string(&text));

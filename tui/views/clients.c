@@ -148,7 +148,6 @@ static void describe(const struct list *list, const void *pointer, struct pane *
 static const struct list_type clients_list = {
     .none = "no other client has made a request",
     LIST_COLUMNS(columns),
-    .starts_at_top = true,
     .fill = fill,
     .cell = cell,
     .describe = describe,

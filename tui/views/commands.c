@@ -67,7 +67,6 @@ static void describe(const struct list *list, const void *item, struct pane *pan
 static const struct list_type commands_list = {
     .none = "no commands yet: what you run with : or with a view's keys is listed here",
     LIST_COLUMNS(columns),
-    .starts_at_top = true,
     .fill = fill,
     .cell = cell,
     .describe = describe,

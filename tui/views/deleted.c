@@ -108,7 +108,6 @@ static const struct list_type list_type = {
     .title = "deleted keys",
     .none = "no deleted keys in the retained history",
     LIST_COLUMNS(columns),
-    .starts_at_top = true,
     .fill = fill,
     .cell = cell,
     .describe = describe,

@@ -261,10 +261,16 @@ static void describe(const struct list *list, const void *item, struct pane *pan
                  units_grouped((int64_t)lease->key_count - LEASE_KEYS_KEPT).text);
 }
 
+static const enum panel_chart charts[] = {CHART_LEASES, CHART_GRANTS, CHARTS};
+
+static int measure_charts(const struct list *list, int width)
+{
+    return list->model->begun != 0 ? panel_charts_height(width, list->model, charts, 0) : 0;
+}
+
 static void draw_charts(const struct list *list, struct canvas *canvas, struct panel area)
 {
-    static const enum panel_chart charts[] = {CHART_LEASES, CHART_GRANTS, CHARTS};
-    if (list->model->begun != 0) panel_draw_charts(canvas, area, list->model, charts, 0);
+    panel_draw_charts(canvas, area, list->model, charts, 0);
 }
 
 static const struct list_type leases_list = {
@@ -274,6 +280,7 @@ static const struct list_type leases_list = {
     .cell = cell,
     .describe = describe,
     .draw_figure = draw_charts,
+    .measure_figure = measure_charts,
 };
 
 const struct view_type view_leases = {

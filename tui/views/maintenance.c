@@ -172,9 +172,15 @@ static void describe(const struct list *list, const void *item, struct pane *pan
              scrape->archive_failing == 1 ? ", cannot be written" : "");
 }
 
+static const enum panel_chart charts[] = {CHART_DB, CHART_IN_USE, CHART_COMMIT, CHART_REQUESTS, CHARTS};
+
+static int measure_charts(const struct list *list, int width)
+{
+    return panel_charts_height(width, list->model, charts, 0);
+}
+
 static void draw_charts(const struct list *list, struct canvas *canvas, struct panel area)
 {
-    static const enum panel_chart charts[] = {CHART_DB, CHART_IN_USE, CHART_COMMIT, CHART_REQUESTS, CHARTS};
     panel_draw_charts(canvas, area, list->model, charts, 0);
 }
 
@@ -185,6 +191,7 @@ static const struct list_type database_list = {
     .cell = write_cell,
     .describe = describe,
     .draw_figure = draw_charts,
+    .measure_figure = measure_charts,
 };
 
 /* ---- keys ---- */

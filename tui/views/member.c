@@ -115,15 +115,25 @@ static struct completeness fill(struct list *list, const struct model *model)
     return view_members_completeness(&list->view, model);
 }
 
+static const enum panel_chart charts[] = {CHART_WAITS,  CHART_READS, CHART_WRITES, CHART_FSYNC,
+                                          CHART_COMMIT, CHART_CPU,   CHART_MEMORY, CHARTS};
+
+static int measure_charts(const struct list *list, int width)
+{
+    const struct model_member *member = member_rows_selected(&list->view);
+    return member != NULL ? panel_charts_height(width, list->model, charts, member->serial) : 0;
+}
+
 static void draw_charts(const struct list *list, struct canvas *canvas, struct panel area)
 {
-    static const enum panel_chart charts[] = {CHART_WAITS,  CHART_READS, CHART_WRITES, CHART_FSYNC,
-                                              CHART_COMMIT, CHART_CPU,   CHART_MEMORY, CHARTS};
     const struct model_member *member = member_rows_selected(&list->view);
     if (member != NULL) panel_draw_charts(canvas, area, list->model, charts, member->serial);
 }
 
-static const struct list_type member_page = {.fill = fill, .describe = describe, .draw_figure = draw_charts};
+static const struct list_type member_page = {.fill = fill,
+                                             .describe = describe,
+                                             .draw_figure = draw_charts,
+                                             .measure_figure = measure_charts};
 
 const struct view_type view_member = {
     .name = "member",

@@ -59,6 +59,12 @@ bool member_is_unstarted(const struct model_member *member)
     return member->listed && member->name[0] == 0 && !member->is_up;
 }
 
+bool member_was_removed(const struct model_member *member)
+{
+    /* Only the cluster's list tells a peer URL. */
+    return !member->listed && member->peer_url[0] != 0;
+}
+
 bool member_seems_lost(const struct model_member *member)
 {
     return member->listed && member->name[0] != 0 && member->status.asked && !member->is_up &&
@@ -142,6 +148,9 @@ void member_describe_identity(const struct model_member *member, struct pane *pa
 
 void member_describe_trouble(const struct model *model, const struct model_member *member, struct pane *pane)
 {
+    if (member_was_removed(member))
+        pane_say(pane, "removed", STYLE_NORMAL,
+                 "it is no longer a member, and is shown because you have named %s", member->endpoint);
     for (const struct model_finding *finding = model->findings;
          finding < model->findings + model->finding_count; finding++)
         if (finding->member == member->serial)

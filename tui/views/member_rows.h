@@ -31,6 +31,8 @@ const char *member_rows_why_not(const struct view *view);
 bool member_is_leader(const struct model *model, const struct model_member *member);
 /* It has been added, but has never run, so the cluster does not know its name. */
 bool member_is_unstarted(const struct model_member *member);
+/* It was in the cluster's list, and no longer is. It keeps its row only because the user has named its endpoint. */
+bool member_was_removed(const struct model_member *member);
 /* It has run, but now answers neither us nor the leader. */
 bool member_seems_lost(const struct model_member *member);
 /* Whether it is worth suggesting a change of the members: there is a quorum, and the user has the right. */

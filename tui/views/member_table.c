@@ -22,6 +22,10 @@ struct source {
 /* Writes the member's role or, if it is down, its state and the age of its last answer. */
 static void cell_role(const struct source *from, struct cell *cell)
 {
+    if (!from->is_report && member_was_removed(from->member)) {
+        cell_text(cell, STYLE_DIM, "  removed");
+        return;
+    }
     if (!from->member->is_up) {
         bool is_asked =
             !from->member->is_unseen && (from->member->status.asked || from->member->endpoint[0] == 0);

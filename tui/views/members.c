@@ -45,6 +45,8 @@ static void cell_role(const struct list *list, const struct model_member *member
 {
     if (member_is_leader(list->model, member))
         cell_text(cell, STYLE_ACCENT, "%s leader", app_glyphs(list->view.app)->leader);
+    else if (member_was_removed(member))
+        cell_text(cell, STYLE_DIM, "%s", app_glyphs(list->view.app)->none);
     else if (!member->listed)
         cell_unknown(cell);
     else
@@ -63,7 +65,9 @@ static void cell_state(const struct list *list, const struct model_member *membe
     bool is_deposed = member->leader == member->id && member->term < model->term;
     int64_t age = model_age(model, &member->status);
 
-    if (member_is_unstarted(member))
+    if (member_was_removed(member))
+        cell_text(cell, STYLE_DIM, "removed");
+    else if (member_is_unstarted(member))
         cell_text(cell, STYLE_WARNING, "not started");
     else if (!member->is_up)
         cell_text(cell, view_absence_style(member), "%s %s%s%s", view_absence_glyph(glyphs, member),
@@ -124,9 +128,15 @@ static void describe(const struct list *list, const void *item, struct pane *pan
     member_describe_stopping(list->model, item, pane);
 }
 
+static const enum panel_chart charts[] = {CHART_LAG, CHART_CPU, CHART_DB, CHART_MEMORY, CHARTS};
+
+static int measure_charts(const struct list *list, int width)
+{
+    return panel_charts_height(width, list->model, charts, 0);
+}
+
 static void draw_charts(const struct list *list, struct canvas *canvas, struct panel area)
 {
-    static const enum panel_chart charts[] = {CHART_LAG, CHART_CPU, CHART_DB, CHART_MEMORY, CHARTS};
     panel_draw_charts(canvas, area, list->model, charts, 0);
 }
 
@@ -137,6 +147,7 @@ static const struct list_type members_list = {
     .cell = write_cell,
     .describe = describe,
     .draw_figure = draw_charts,
+    .measure_figure = measure_charts,
 };
 
 const struct view_type view_members = {

@@ -207,17 +207,49 @@ void panel_draw_chart(struct canvas *canvas, struct panel panel, const struct mo
 struct chart_set {
     enum panel_chart items[CHARTS];
     int count;
+    int series_most; /* in one of them */
 };
 
-/* In a tall area, the charts stand in several rows instead of being stretched. */
+static void sort_charts(const struct model *model, const enum panel_chart *charts, uint64_t only,
+                        struct chart_set *lively, struct chart_set *flat)
+{
+    struct built_chart built;
+    *lively = *flat = (struct chart_set){.count = 0};
+    for (; *charts != CHARTS; charts++) {
+        build(&built, model, *charts, only, WIDE_COLUMNS);
+        struct chart_set *set = chart_is_flat(&built.chart) ? flat : lively;
+        set->items[set->count++] = *charts;
+        set->series_most = MAX(set->series_most, (int)built.chart.series_count);
+    }
+}
+
+static int grid_columns(int width)
+{
+    return width >= 3 * WIDE_COLUMNS ? width / WIDE_COLUMNS : MIN(width / BELOW_COLUMNS, 2);
+}
+
+/* The number of bands in which all charts have a place, side by side. */
+static int grid_bands(const struct chart_set *charts, int width)
+{
+    return grid_columns(width) > 0 ? howmany(charts->count, grid_columns(width)) : 0;
+}
+
+/* A band has a line for each series. More height than that, or than BELOW_ROWS, would tell no more. */
+static int grid_height(const struct chart_set *charts, int width)
+{
+    return grid_bands(charts, width) * MAX(BELOW_ROWS, charts->series_most + PANEL_FRAME);
+}
+
+static int flat_height(const struct chart_set *charts)
+{
+    return charts->count > 0 ? charts->count + PANEL_FRAME : 0;
+}
+
 static void draw_grid(struct canvas *canvas, struct panel area, const struct model *model,
                       const struct chart_set *charts, uint64_t only)
 {
-    int columns =
-        area.width >= 3 * WIDE_COLUMNS ? area.width / WIDE_COLUMNS : MIN(area.width / BELOW_COLUMNS, 2);
-    int rows = MIN(MAX(area.height / BELOW_ROWS, 1), columns > 1 ? 2 : charts->count);
-    rows = MIN(rows, charts->count);
-    int count = MIN(charts->count, rows * columns);
+    int rows = MIN(MAX(area.height / BELOW_ROWS, 1), grid_bands(charts, area.width));
+    int count = MIN(charts->count, rows * grid_columns(area.width));
     for (const enum panel_chart *next = charts->items; rows > 0; rows--) {
         struct panel line = panel_take_rows(&area, area.height / rows);
         for (int left = count / rows; left > 0; left--, count--)
@@ -257,21 +289,25 @@ static void draw_flat(struct canvas *canvas, struct panel panel, const struct mo
 void panel_draw_charts(struct canvas *canvas, struct panel area, const struct model *model,
                        const enum panel_chart *charts, uint64_t only)
 {
-    struct chart_set flat = {.count = 0}, lively = {.count = 0};
-    struct built_chart built;
-    for (; *charts != CHARTS; charts++) {
-        build(&built, model, *charts, only, area.width);
-        struct chart_set *set = chart_is_flat(&built.chart) ? &flat : &lively;
-        set->items[set->count++] = *charts;
-    }
+    struct chart_set lively, flat;
+    sort_charts(model, charts, only, &lively, &flat);
 
     /* The lines get their rows as long as the graphs keep enough. */
     if (lively.count > 0 && area.height >= CHART_HEIGHT_LEAST && area.width >= BELOW_COLUMNS) {
         int lines = MIN(flat.count, area.height - CHART_HEIGHT_LEAST - PANEL_FRAME);
         int height = lines > 0 ? area.height - lines - PANEL_FRAME : area.height;
+        height = MIN(height, grid_height(&lively, area.width));
         draw_grid(canvas, panel_take_rows(&area, height), model, &lively, only);
     }
-    if (flat.count > 0 && area.height > PANEL_FRAME) draw_flat(canvas, area, model, &flat, only);
+    area.height = MIN(area.height, flat_height(&flat));
+    if (area.height > PANEL_FRAME) draw_flat(canvas, area, model, &flat, only);
+}
+
+int panel_charts_height(int width, const struct model *model, const enum panel_chart *charts, uint64_t only)
+{
+    struct chart_set lively, flat;
+    sort_charts(model, charts, only, &lively, &flat);
+    return grid_height(&lively, width) + flat_height(&flat);
 }
 
 bool panel_shows_activity(struct panel area, const struct model *model)
@@ -281,7 +317,9 @@ bool panel_shows_activity(struct panel area, const struct model *model)
 
 void panel_draw_activity(struct canvas *canvas, struct panel area, const struct model *model)
 {
+    static const enum panel_chart charts[] = {CHART_REQUESTS, CHARTS};
     if (!panel_shows_activity(area, model)) return;
-    panel_draw_writers(canvas, panel_take_rows(&area, area.height * 2 / 5), model, true);
-    panel_draw_charts(canvas, area, model, (const enum panel_chart[]){CHART_REQUESTS, CHARTS}, 0);
+    int writers = area.height - panel_charts_height(area.width, model, charts, 0);
+    panel_draw_writers(canvas, panel_take_rows(&area, writers), model, true);
+    panel_draw_charts(canvas, area, model, charts, 0);
 }

@@ -48,6 +48,8 @@ void panel_draw_history(struct canvas *canvas, struct panel panel, const struct 
  * ends with CHARTS. */
 void panel_draw_charts(struct canvas *canvas, struct panel area, const struct model *model,
                        const enum panel_chart *charts, uint64_t only);
+/* The most rows that panel_draw_charts uses at this width. */
+int panel_charts_height(int width, const struct model *model, const enum panel_chart *charts, uint64_t only);
 
 /* Draws the most written keys and the request rate. Draws nothing if the area is small. */
 void panel_draw_activity(struct canvas *canvas, struct panel area, const struct model *model);

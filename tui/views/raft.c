@@ -264,11 +264,15 @@ static void draw_log_end(const struct raft_view *raft, struct canvas *canvas, st
     }
 }
 
-/* Takes up to half of the area. The pane already names the last election, so one alone gets no panel. */
+static const enum panel_chart charts[] = {CHART_PROPOSALS, CHART_LAG, CHART_FSYNC, CHART_COMMIT, CHARTS};
+
+/* Takes up to half of the area, or what the charts leave. The pane already names the last election, so one alone gets
+ * no panel. */
 static void draw_elections(const struct model *model, struct canvas *canvas, struct panel *area)
 {
-    int count = 0;
-    while (election_at(model, (size_t)count) != NULL && count < area->height / 2 - PANEL_FRAME) count++;
+    int count = 0,
+        room = MAX(area->height / 2, area->height - panel_charts_height(area->width, model, charts, 0));
+    while (election_at(model, (size_t)count) != NULL && count < room - PANEL_FRAME) count++;
     if (count < 2) return;
 
     struct panel panel = panel_take_rows(area, count + PANEL_FRAME), rest = panel_inside(panel);
@@ -277,15 +281,28 @@ static void draw_elections(const struct model *model, struct canvas *canvas, str
         panel_draw_event(canvas, panel_take_rows(&rest, 1), election_at(model, (size_t)i));
 }
 
+/* In the past, the terms and the end of the log are known only for the moment at which they were noted. */
+static bool is_noted(const struct raft_view *raft)
+{
+    return !raft->list.model->is_replayed || raft->list.model == raft->noted;
+}
+
+static int measure_figure(const struct list *list, int width)
+{
+    int elections = 0;
+    while (election_at(list->model, (size_t)elections) != NULL) elections++;
+    return (is_noted((const struct raft_view *)list) ? TERMS_HEIGHT + LOG_END_HEIGHT : 0) +
+           (elections > 1 ? elections + PANEL_FRAME : 0) + panel_charts_height(width, list->model, charts, 0);
+}
+
 static void draw_figure(const struct list *list, struct canvas *canvas, struct panel area)
 {
-    static const enum panel_chart charts[] = {CHART_PROPOSALS, CHART_LAG, CHART_FSYNC, CHART_COMMIT, CHARTS};
     const struct raft_view *raft = (const struct raft_view *)list;
-    bool is_noted = !list->model->is_replayed || list->model == raft->noted;
-    if (is_noted && area.height >= TERMS_HEIGHT)
+    if (is_noted(raft) && area.height >= TERMS_HEIGHT)
         draw_terms(raft, canvas, panel_take_rows(&area, TERMS_HEIGHT));
-    bool is_last = area.height < LOG_END_HEIGHT + CHART_HEIGHT_LEAST;
-    if (is_noted && area.height >= LOG_END_HEIGHT)
+    int charts_least = MIN(panel_charts_height(area.width, list->model, charts, 0), CHART_HEIGHT_LEAST);
+    bool is_last = area.height < LOG_END_HEIGHT + charts_least;
+    if (is_noted(raft) && area.height >= LOG_END_HEIGHT)
         draw_log_end(raft, canvas, panel_take_rows(&area, is_last ? area.height : LOG_END_HEIGHT));
     draw_elections(list->model, canvas, &area);
     panel_draw_charts(canvas, area, list->model, charts, 0);
@@ -298,6 +315,7 @@ static const struct list_type raft_list = {
     .cell = write_cell,
     .describe = describe,
     .draw_figure = draw_figure,
+    .measure_figure = measure_figure,
 };
 
 /* ---- Asking the leader ---- */

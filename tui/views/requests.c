@@ -86,7 +86,6 @@ static void describe(const struct list *list, const void *item, struct pane *pan
 static const struct list_type requests_list = {
     .none = "no other client has made a request",
     LIST_COLUMNS(columns),
-    .starts_at_top = true,
     .fill = fill,
     .cell = cell,
     .describe = describe,

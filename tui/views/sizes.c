@@ -360,7 +360,7 @@ static void deinit(struct view *view)
 static const struct list_type list_type = {
     .none = "no key has this prefix",
     LIST_COLUMNS(columns),
-    .starts_at_top = true,
+    .follows_top = true,
     .fill = fill,
     .cell = cell,
     .describe = describe,

@@ -99,7 +99,7 @@ static const struct list_type slow_list = {
     .title = "slow requests",
     .none = "no slow requests",
     LIST_COLUMNS(columns),
-    .starts_at_top = true,
+    .follows_top = true,
     .fill = fill,
     .cell = cell,
     .describe = describe,

@@ -228,7 +228,7 @@ static const struct list_type episodes_list = {
     .title = "episodes",
     .none = "nothing happened in what was seen",
     LIST_COLUMNS(columns),
-    .starts_at_top = true,
+    .follows_top = true,
     .favours_pane = true,
     .fill = fill,
     .cell = cell,

@@ -92,25 +92,33 @@ static void describe(const struct list *list, const void *item, struct pane *pan
     triage_checks_describe(model, pane);
 }
 
+static const enum panel_chart charts[] = {CHART_READS, CHART_WRITES, CHART_REQUESTS, CHART_FSYNC,
+                                          CHART_LAG,   CHART_CPU,    CHARTS};
+
+static int measure_figure(const struct list *list, int width)
+{
+    int events = list->model->event_count > 0 ? (int)list->model->event_count + PANEL_FRAME : 0;
+    return events + panel_charts_height(width, list->model, charts, 0);
+}
+
 static void draw_figure(const struct list *list, struct canvas *canvas, struct panel area)
 {
-    static const enum panel_chart charts[] = {CHART_READS, CHART_WRITES, CHART_REQUESTS, CHART_FSYNC,
-                                              CHART_LAG,   CHART_CPU,    CHARTS};
     int events = (int)list->model->event_count + PANEL_FRAME;
+    int room = MAX(area.height / 2, area.height - panel_charts_height(area.width, list->model, charts, 0));
     if (events > PANEL_FRAME)
-        panel_draw_events(canvas, panel_take_rows(&area, MIN(events, MAX(area.height / 2, 6))), list->model);
+        panel_draw_events(canvas, panel_take_rows(&area, MIN(events, MAX(room, 6))), list->model);
     if (area.height > PANEL_FRAME) panel_draw_charts(canvas, area, list->model, charts, 0);
 }
 
 static const struct list_type findings_list = {
     .none = "nothing is wrong that can be seen from here",
     LIST_COLUMNS(columns),
-    .starts_at_top = true,
     .favours_pane = true,
     .fill = fill,
     .cell = cell,
     .describe = describe,
     .draw_figure = draw_figure,
+    .measure_figure = measure_figure,
 };
 
 /* ---- Actions ---- */

@@ -89,11 +89,16 @@ static void describe(const struct list *list, const void *item, struct pane *pan
         pane_say(pane, "behind", STYLE_WARNING, "their clients read too slowly, or watch an old revision");
 }
 
+static const enum panel_chart charts[] = {CHART_WATCHERS, CHART_EVENTS, CHART_SENT, CHART_REQUESTS, CHARTS};
+
+static int measure_charts(const struct list *list, int width)
+{
+    return list->model->begun != 0 ? panel_charts_height(width, list->model, charts, 0) : 0;
+}
+
 static void draw_charts(const struct list *list, struct canvas *canvas, struct panel area)
 {
-    static const enum panel_chart charts[] = {CHART_WATCHERS, CHART_EVENTS, CHART_SENT, CHART_REQUESTS,
-                                              CHARTS};
-    if (list->model->begun != 0) panel_draw_charts(canvas, area, list->model, charts, 0);
+    panel_draw_charts(canvas, area, list->model, charts, 0);
 }
 
 static const struct list_type watchers_list = {
@@ -103,6 +108,7 @@ static const struct list_type watchers_list = {
     .cell = cell,
     .describe = describe,
     .draw_figure = draw_charts,
+    .measure_figure = measure_charts,
 };
 
 static void run_add(struct view *view, struct app *app)
