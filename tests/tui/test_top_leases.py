@@ -3,13 +3,15 @@ import pytest
 from harness import users
 from harness.client import rpc
 from harness.crowd import Caller
-from harness.programs import ETCD35, OURS
+from harness.programs import ETCD35, ETCD37, OURS
 from harness.terminal import CLEAR, DOWN, ENTER, TAB, like
 from harness.waiting import wait_for
 
 BACK_TAB = "\x1b[Z"
 FAST = "--interval=200ms"
 BOTH = pytest.mark.parametrize("release", [OURS, ETCD35])
+# etcd 3.7 leaves the leases out of a range without values.
+WITH_NEWEST = pytest.mark.parametrize("release", [OURS, ETCD35, ETCD37])
 
 
 def queue_up(member, name, *leases, value=b""):
@@ -37,7 +39,7 @@ def follow(top, text):
     raise AssertionError(top.text())
 
 
-@BOTH
+@WITH_NEWEST
 def test_a_lock_has_its_holder_and_its_waiters_in_the_order_of_their_keys_age(etcdtop, sandbox, release):
     member = sandbox.member(release=release).start()
     queue_up(member, b"/locks/billing", 0xc, 0xa, 0xb)
@@ -69,7 +71,7 @@ def test_a_lock_is_found_that_an_old_lease_takes_later(etcdtop, member):
     top.wait("no locks or elections were found")
 
 
-@BOTH
+@WITH_NEWEST
 def test_a_limited_user_sees_the_locks_among_the_keys_that_it_may_read(etcdtop, sandbox, release):
     member = sandbox.member("--bcrypt-cost=4", release=release).start()
     queue_up(member, b"/app/lock", 2, 1)
@@ -161,3 +163,14 @@ def test_a_finding_says_what_to_do_on_a_small_screen_and_leads_to_its_member(etc
     top.send("t").wait(like("what +m3 is down"), like("do +start it"), like("member +→ m3"))
     top.send(TAB)
     follow(top, "member  ").wait(cluster[2].peer_url)
+
+
+@WITH_NEWEST
+def test_the_key_tree_shows_the_time_of_each_lease(etcdtop, sandbox, release):
+    member = sandbox.member(release=release).start()
+    member.client.put(b"a", b"3")
+    member.client.put(b"b", b"2", lease=member.client.grant(600).ID)
+    member.client.put(b"c", b"1")
+    top = etcdtop(FAST, on=member.address)
+    top.wait("★ leader")
+    top.send("K").wait(like(r"\ba .*\n.*\bb .*\b[89]m.*\n.*\bc "))

@@ -10,6 +10,7 @@
 
 #include <assert.h>
 #include <stdlib.h>
+#include <string.h>
 
 /* A request that has been sent and not answered yet. */
 struct pending {
@@ -18,7 +19,11 @@ struct pending {
     uint64_t member; /* for KEY_REQUEST_CALL: the serial of the member that was asked */
     enum key_request_kind kind;
     enum client_rpc rpc;
-    struct buf name; /* the user or role that the request is about */
+    struct buf name;          /* the user or role that the request is about */
+    int64_t revision;         /* that a range has asked for */
+    bool may_lack_leases;     /* it is a range without values */
+    bool is_for_leases;       /* it repeats such a range, whose answer was `listed` */
+    struct key_answer listed; /* without its keys */
 };
 
 struct requester {
@@ -104,6 +109,27 @@ static void unpack_response(struct key_answer *answer, enum key_request_kind kin
     }
 }
 
+static bool ask_for_leases(struct pending *pending, const struct key_answer *answer);
+
+static int compare_keys(const void *a, const void *b)
+{
+    return bytes_compare(message_bytes((*(Mvccpb__KeyValue *const *)a)->key),
+                         message_bytes((*(Mvccpb__KeyValue *const *)b)->key));
+}
+
+/* Delivers the keys that have come with their leases as the answer to the first request. */
+static void deliver_with_leases(struct pending *pending, const struct key_answer *answer)
+{
+    Mvccpb__KeyValue **sorted = mem_zalloc(answer->kv_count + 1, sizeof(Mvccpb__KeyValue *));
+    for (size_t i = 0; i < answer->kv_count; i++) sorted[i] = answer->kvs[i];
+    qsort(sorted, answer->kv_count, sizeof(Mvccpb__KeyValue *), compare_keys);
+
+    pending->listed.kvs = sorted;
+    pending->listed.kv_count = answer->kv_count;
+    deliver(pending, pending->listed);
+    free(sorted);
+}
+
 static void on_reply(void *context, struct client_reply *reply)
 {
     struct pending *pending = context;
@@ -119,7 +145,10 @@ static void on_reply(void *context, struct client_reply *reply)
         answer.is_compacted = reply->error->known == API_ERROR_COMPACTED;
     }
 
-    deliver(pending, answer);
+    if (pending->is_for_leases && answer.error == NULL)
+        deliver_with_leases(pending, &answer);
+    else if (!ask_for_leases(pending, &answer))
+        deliver(pending, answer);
 }
 
 /* Starts the call at `endpoint`, or at any member if that is NULL. */
@@ -136,6 +165,44 @@ static void call(struct pending *pending, enum client_rpc rpc, const ProtobufCMe
         client_call(pending->requester->client, rpc, message, &options, on_reply, pending);
 }
 
+/* Whether a member may leave the leases out of a range without values, as etcd does from 3.7 on. */
+static bool omits_leases(const struct model *model)
+{
+    for (size_t i = 0; i < model->member_count; i++) {
+        const struct model_member *member = model->members[i];
+        bool may_be_original = member->metrics.answered == 0 || model_member_is_original(member);
+        if (may_be_original && strverscmp(member->version, "3.7") >= 0) return true;
+    }
+    return false;
+}
+
+/* Such a member does tell the leases if it has to sort by value. That order would spoil the limit, so the keys that
+ * were listed are asked for again, at the same revision. Returns false if the answer needs no second request. */
+static bool ask_for_leases(struct pending *pending, const struct key_answer *answer)
+{
+    const struct requester *requester = pending->requester;
+    if (!pending->may_lack_leases || answer->kv_count == 0 || requester->closed ||
+        !omits_leases(requester->model))
+        return false;
+    pending->is_for_leases = true;
+    pending->listed =
+        (struct key_answer){.more = answer->more, .count = answer->count, .revision = answer->revision};
+
+    struct buf end = {0};
+    buf_append_bytes(&end, message_bytes(answer->kvs[answer->kv_count - 1]->key));
+    buf_append_byte(&end, 0);
+    Etcdserverpb__RangeRequest range = ETCDSERVERPB__RANGE_REQUEST__INIT;
+    range.key = answer->kvs[0]->key;
+    if (answer->kv_count > 1) range.range_end = message_binary(buf_bytes(&end));
+    range.revision = pending->revision != 0 ? pending->revision : answer->revision;
+    range.keys_only = true;
+    range.sort_target = ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__VALUE;
+    range.serializable = requester->model->leader == 0;
+    call(pending, CLIENT_RANGE, &range.base, REQUESTER_RANGE_TIMEOUT_SECONDS, NULL);
+    buf_deinit(&end);
+    return true;
+}
+
 static void send_range(struct requester *requester, const struct key_request *request)
 {
     Etcdserverpb__RangeRequest range = ETCDSERVERPB__RANGE_REQUEST__INIT;
@@ -147,7 +214,11 @@ static void send_range(struct requester *requester, const struct key_request *re
     range.count_only = request->kind == KEY_REQUEST_COUNT;
     /* Without a leader a linearizable read would fail, so read the member's local data. */
     range.serializable = requester->model->leader == 0;
-    call(pending_new(requester, request), CLIENT_RANGE, &range.base, REQUESTER_RANGE_TIMEOUT_SECONDS, NULL);
+
+    struct pending *pending = pending_new(requester, request);
+    pending->revision = request->revision;
+    pending->may_lack_leases = range.keys_only;
+    call(pending, CLIENT_RANGE, &range.base, REQUESTER_RANGE_TIMEOUT_SECONDS, NULL);
 }
 
 static void send_lease(struct requester *requester, const struct key_request *request)

@@ -13,7 +13,7 @@
 #include "times.pb-c.h"
 
 enum key_request_kind {
-    KEY_REQUEST_LIST,    /* keys without values, ascending, at most `limit` */
+    KEY_REQUEST_LIST,    /* keys with their leases but without values, ascending, at most `limit` */
     KEY_REQUEST_COUNT,   /* the number of keys */
     KEY_REQUEST_VALUE,   /* one key with its value, at `revision` (0: now) */
     KEY_REQUEST_LEASE,   /* the remaining time of the lease `lease`, and its keys */
