@@ -174,3 +174,22 @@ def test_the_key_tree_shows_the_time_of_each_lease(etcdtop, sandbox, release):
     top = etcdtop(FAST, on=member.address)
     top.wait("★ leader")
     top.send("K").wait(like(r"\ba .*\n.*\bb .*\b[89]m.*\n.*\bc "))
+
+
+def test_the_keys_of_a_lease_are_sorted(etcdtop, sandbox):
+    member = sandbox.member(release=ETCD35).start()
+    member.client.grant(600, 5)
+    for number in range(300):
+        member.client.put(b"/k%03d" % number, lease=5)
+    top = etcdtop(FAST, on=member.address)
+    top.wait("★ leader")
+    top.send("l").wait(like("300 +/k000"), like(r"/k000.*\n.*/k001.*\n.*/k002"))
+
+
+def test_a_lease_without_keys_says_why_enter_does_nothing(etcdtop, sandbox):
+    member = sandbox.member(release=ETCD35).start()
+    member.client.grant(600, 5)
+    top = etcdtop(FAST, on=member.address)
+    top.wait("★ leader")
+    top.send("l").wait(like("keys +none"))
+    top.send(ENTER).wait("the details have no link to another view")

@@ -1,4 +1,5 @@
 /* The dashboard's input and its results: keys, transactions, streams and names. */
+#include "base/duration.h"
 #include "base/memory.h"
 #include "base/wire.h"
 #include "shell/base/command.h"
@@ -8,6 +9,7 @@
 #include "tui/app/settings.h"
 #include "tui/data/diff.h"
 #include "tui/data/hash_verdict.h"
+#include "tui/data/lease_table.h"
 #include "tui/data/raft_vars.h"
 #include "tui/data/recording.h"
 #include "tui/data/stream.h"
@@ -727,6 +729,52 @@ static void a_key_means_the_same_everywhere(void **state)
     model_free(model);
 }
 
+/* ---- Leases ---- */
+
+/* Refreshes at this second. If the lease 5, whose TTL is 10, is then asked for, answers it and returns true. */
+static bool reads_lease(struct lease_table *table, int64_t second, int64_t left)
+{
+    static struct model model;
+    struct key_request request;
+    model.now = second * SECOND;
+    lease_table_follow(table, &model, 5);
+    lease_table_refresh(table, &model);
+    if (!lease_table_ask(table, 5, &request)) return false;
+
+    lease_table_answer(table,
+                       &(struct key_answer){.id = request.id, .now = model.now, .left = left, .granted = 10});
+    return true;
+}
+
+static void a_lease_is_read_again_before_its_time_runs_out(void **state)
+{
+    struct lease_table table = {0};
+    int64_t left;
+    (void)state;
+    assert_true(reads_lease(&table, 100, 7));
+    assert_false(reads_lease(&table, 101, 6));
+    assert_true(reads_lease(&table, 103, 7));
+
+    assert_true(lease_time_left(lease_table_find(&table, 5), 105 * SECOND, &left));
+    assert_int_equal(left, 5);
+    assert_false(lease_time_left(lease_table_find(&table, 5), 112 * SECOND, &left));
+    lease_table_deinit(&table);
+}
+
+static void no_time_between_renewals_is_told_if_one_may_have_been_missed(void **state)
+{
+    struct lease_table table = {.chosen = 5};
+    (void)state;
+    assert_true(reads_lease(&table, 100, 9) && reads_lease(&table, 102, 7) && reads_lease(&table, 103, 9));
+    const struct lease *lease = lease_table_find(&table, 5);
+    assert_int_equal(lease->renewed_at - lease->renewed_before, 3 * SECOND);
+
+    assert_true(reads_lease(&table, 145, 9));
+    assert_true(lease->is_renewed);
+    assert_int_equal(lease->renewed_before, 0);
+    lease_table_deinit(&table);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -738,6 +786,8 @@ int main(void)
         cmocka_unit_test(commands_that_read_from_a_terminal_get_one),
         cmocka_unit_test(read_only_refuses_writes),
         cmocka_unit_test(a_watch_line_becomes_a_stream),
+        cmocka_unit_test(a_lease_is_read_again_before_its_time_runs_out),
+        cmocka_unit_test(no_time_between_renewals_is_told_if_one_may_have_been_missed),
         cmocka_unit_test(hashes_show_which_member_differs),
         cmocka_unit_test(the_progress_of_members_is_read_from_the_leader),
         cmocka_unit_test(terms_and_leaders_are_drawn_over_time),

@@ -14,8 +14,9 @@ static bool is_in_pane(const struct view *view)
 
 const char *app_why_not_follow(const struct view *view)
 {
-    return view->pane != NULL && pane_line_leads_on(pane_current(view->pane)) ? NULL
-                                                                              : "this refers to nothing";
+    if (view->pane != NULL && pane_line_leads_on(pane_current(view->pane))) return NULL;
+    return is_in_pane(view) ? "this line is no link to another view"
+                            : "the details have no link to another view";
 }
 
 const char *app_follow_label(const struct view *view)

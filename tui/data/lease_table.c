@@ -5,8 +5,10 @@
 #include "shell/present/value_text.h"
 #include "tools/triage/units.h"
 #include "tui/data/fetch_status.h"
+#include "tui/data/lease_times.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 enum { REFUSAL_PAUSE_SECONDS = 3 };
 
@@ -68,10 +70,16 @@ void lease_table_follow(struct lease_table *table, const struct model *model, in
     table->count = count;
 }
 
+static int64_t pause_of(const struct lease *lease)
+{
+    return lease->answered && !lease_has_ended(lease) ? lease_times_pause(lease->left, MODEL_LEASES_SECONDS)
+                                                      : MODEL_LEASES_SECONDS * SECOND;
+}
+
 void lease_table_refresh(struct lease_table *table, const struct model *model)
 {
     for (struct lease *lease = table->leases; lease < table->leases + table->count; lease++)
-        lease->is_due |= lease->id == table->chosen || model->now - lease->at > MODEL_LEASES_SECONDS * SECOND;
+        lease->is_due |= lease->id == table->chosen || model->now - lease->at >= pause_of(lease);
 }
 
 void lease_table_reload(struct lease_table *table)
@@ -127,29 +135,49 @@ bool lease_table_search(struct lease_table *table, struct key_request *request)
     return false;
 }
 
+static int compare_keys(const void *a, const void *b)
+{
+    return bytes_compare(*(const struct bytes *)a, *(const struct bytes *)b);
+}
+
+/* The original etcd sends the keys in another order each time. */
 static void keep_keys(struct lease *lease, const struct key_answer *answer)
 {
+    struct bytes *sorted = mem_zalloc(answer->key_count + 1, sizeof(*sorted));
+    for (size_t i = 0; i < answer->key_count; i++)
+        sorted[i] = bytes_of(answer->keys[i].data, answer->keys[i].len);
+    qsort(sorted, answer->key_count, sizeof(*sorted), compare_keys);
+
     struct buf lines = {0};
     arena_free(lease->arena);
     lease->arena = arena_new_sized(256);
     lease->key_count = answer->key_count;
     lease->keys = arena_alloc(lease->arena, lease_keys_kept(lease) * sizeof(*lease->keys));
     for (size_t i = 0; i < lease_keys_kept(lease); i++) {
-        lease->keys[i] = arena_copy(lease->arena, bytes_of(answer->keys[i].data, answer->keys[i].len));
+        lease->keys[i] = arena_copy(lease->arena, sorted[i]);
         value_format_line(lease->keys[i], &lines);
         buf_append_byte(&lines, '\n');
     }
     lease->searched = arena_take_bytes(lease->arena, &lines);
+    free(sorted);
 }
 
 /* A renewal gives a lease its whole TTL again, so the time that is missing tells when that was. The members round the
- * time down to seconds, which makes two estimates of the same renewal differ by up to one. */
+ * time down to seconds, which makes two estimates of the same renewal differ by up to one.
+ *
+ * An answer tells only of the last renewal. So the one that was seen before counts as its predecessor only if the
+ * lease was read shortly before, sooner than clients repeat a renewal. */
 static void note_renewal(struct lease *lease, const struct key_answer *answer)
 {
+    enum { UNSEEN_SECONDS_MOST = 3 };
     if (answer->left < 0 || answer->left > answer->granted) return;
     int64_t renewed_at = answer->now - (answer->granted - answer->left) * SECOND + SECOND / 2;
     if (lease->renewed_at != 0 && renewed_at - lease->renewed_at < 3 * SECOND / 2) return;
-    lease->renewed_before = lease->renewed_at;
+
+    bool was_watched =
+        lease->answered && renewed_at - lease->at <= lease_times_pause(answer->granted, UNSEEN_SECONDS_MOST);
+    lease->is_renewed = lease->renewed_at != 0;
+    lease->renewed_before = was_watched ? lease->renewed_at : 0;
     lease->renewed_at = renewed_at;
 }
 
@@ -159,6 +187,7 @@ void lease_table_answer(struct lease_table *table, const struct key_answer *answ
     table->asked[answer->id - 1] = 0;
     if (lease == NULL) return;
 
+    if (answer->error == NULL) note_renewal(lease, answer);
     free(lease->failure);
     lease->failure = answer->error != NULL ? mem_strdup(answer->error) : NULL;
     lease->is_refused = answer->is_refused;
@@ -169,10 +198,15 @@ void lease_table_answer(struct lease_table *table, const struct key_answer *answ
     lease->granted = answer->granted;
     lease->at = answer->now;
     keep_keys(lease, answer);
-    if (lease->answered) note_renewal(lease, answer);
 }
 
 /* ---- How much is known ---- */
+
+bool lease_time_left(const struct lease *lease, int64_t now, int64_t *left)
+{
+    *left = lease->left - MAX((now - lease->at) / SECOND, 0);
+    return lease->answered && *left >= 0;
+}
 
 struct completeness lease_completeness(const struct lease *lease, const struct model *model)
 {

@@ -20,11 +20,12 @@ struct lease {
     bool is_refused;
     char *failure;
     int64_t left, granted; /* seconds; `left` is negative if it has ended */
-    /* Monotonic times: of the answer, and of the last two renewals that were seen, to within a second. A grant and a
+    /* Monotonic times: of the answer, and of the last renewal and the one before it, to within a second. A grant and a
      * change of the leader look like renewals. 0: not known. */
     int64_t at, renewed_at, renewed_before;
+    bool is_renewed; /* `renewed_at` is known not to be its grant */
     size_t key_count;
-    struct arena *arena;          /* for the first LEASE_KEYS_KEPT keys */
+    struct arena *arena;          /* for the first LEASE_KEYS_KEPT keys, in ascending order */
     struct bytes *keys, searched; /* the latter has them as lines of text */
 };
 
@@ -47,7 +48,7 @@ void lease_table_deinit(struct lease_table *table);
 void lease_table_follow(struct lease_table *table, const struct model *model, int64_t unlisted);
 /* NULL: it is not in the table. */
 struct lease *lease_table_find(const struct lease_table *table, int64_t id);
-/* Call this at each refresh. The chosen lease becomes due, and so do those that were read long ago. */
+/* Call this at each refresh. The chosen lease becomes due, and the others do well before their time runs out. */
 void lease_table_refresh(struct lease_table *table, const struct model *model);
 /* Makes all leases due and not searched. */
 void lease_table_reload(struct lease_table *table);
@@ -62,6 +63,8 @@ void lease_table_answer(struct lease_table *table, const struct key_answer *answ
 struct completeness lease_table_completeness(const struct lease_table *table, const struct model *model);
 struct completeness lease_table_search_completeness(const struct lease_table *table,
                                                     const struct model *model);
+/* Counts the seconds down from the last answer. False: they have run out, so only a new answer can tell. */
+bool lease_time_left(const struct lease *lease, int64_t now, int64_t *left);
 /* The state of one lease's keys. */
 struct completeness lease_completeness(const struct lease *lease, const struct model *model);
 

@@ -42,17 +42,24 @@ struct lease_time lease_times_get(const struct lease_times *times, int64_t lease
     struct lease_time time = times->leases[place].time;
     int64_t age = MAX((now - times->leases[place].answered) / SECOND, 0);
     /* It may have been renewed any number of times since such an old answer. */
-    if (time.state == LEASE_TIME_RUNS && age > 2 * PAUSE_SECONDS_MOST) time.state = LEASE_TIME_UNKNOWN;
+    if (time.state == LEASE_TIME_RUNS && age > MIN(time.left + 1, 2 * PAUSE_SECONDS_MOST))
+        time.state = LEASE_TIME_UNKNOWN;
     time.left = MAX(time.left - age, 0);
     return time;
 }
 
-/* Clients renew a lease after a third of its time. Asking as often keeps it from seeming to run out. */
+int64_t lease_times_pause(int64_t left, int64_t most)
+{
+    return MAX(MIN(left / 3, most), 1) * SECOND;
+}
+
 static bool is_due(const struct timed_lease *timed, int64_t now)
 {
-    int64_t pause = timed->time.state == LEASE_TIME_RUNS ? timed->time.left / 3 : PAUSE_SECONDS_MOST;
+    int64_t pause = timed->time.state == LEASE_TIME_RUNS
+                        ? lease_times_pause(timed->time.left, PAUSE_SECONDS_MOST)
+                        : PAUSE_SECONDS_MOST * SECOND;
     if (!timed->is_wanted || timed->request != 0) return false;
-    return timed->answered == 0 || now - timed->answered >= MAX(MIN(pause, PAUSE_SECONDS_MOST), 1) * SECOND;
+    return timed->answered == 0 || now - timed->answered >= pause;
 }
 
 bool lease_times_next(struct lease_times *times, int64_t now, struct key_request *request)

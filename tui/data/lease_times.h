@@ -37,6 +37,9 @@ void lease_times_begin(struct lease_times *times);
 void lease_times_want(struct lease_times *times, int64_t lease);
 struct lease_time lease_times_get(const struct lease_times *times, int64_t lease, int64_t now);
 
+/* The nanoseconds after which a lease with `left` seconds is asked for again, which are at most `most` seconds. Clients
+ * renew a lease after a third of its time, and asking as often keeps it from seeming to run out. */
+int64_t lease_times_pause(int64_t left, int64_t most);
 bool lease_times_next(struct lease_times *times, int64_t now, struct key_request *request);
 void lease_times_answer(struct lease_times *times, const struct key_answer *answer);
 

@@ -90,7 +90,7 @@ static const struct column columns[] = {
     [TTL] = {"TTL", COLUMN_NUMBER, .help = "the time that it was granted, and gets again with each renewal",
              .former_title = "GRANTED"},
     [KEYS] = {"KEYS", COLUMN_NUMBER, .help = "the keys that are deleted when it ends"},
-    [FIRST_KEY] = {"FIRST KEY", COLUMN_KEY, .help = "one of these keys"},
+    [FIRST_KEY] = {"FIRST KEY", COLUMN_KEY, .help = "the first of these keys in sorted order"},
 };
 
 static struct completeness completeness(const struct leases *leases, const struct model *model)
@@ -142,20 +142,16 @@ static struct completeness fill(struct list *list, const struct model *model)
     return completeness(leases, model);
 }
 
-static int64_t left_now(const struct lease *lease, const struct model *model)
-{
-    return MAX(lease->left - MAX((model->now - lease->at) / SECOND, 0), 0);
-}
-
 static void cell(const struct list *list, const void *item, size_t column, struct cell *cell)
 {
     const struct lease *lease = item;
-    int64_t left = left_now(lease, list->model);
+    int64_t left;
+    bool has_time = lease_time_left(lease, list->model->now, &left);
     if (column == LEASE) {
         cell_text(cell, STYLE_ACCENT, "%016" PRIx64, (uint64_t)lease->id);
     } else if (lease->is_refused) {
         cell_refused(cell);
-    } else if (!lease->answered) {
+    } else if (!lease->answered || (column == LEFT && !has_time && !lease_has_ended(lease))) {
         cell_unknown(cell);
     } else if (lease_has_ended(lease)) {
         if (column == LEFT) cell_text(cell, STYLE_WARNING, "has ended");
@@ -180,6 +176,8 @@ static void describe_renewals(const struct leases *leases, const struct lease *l
     if (lease->renewed_before != 0)
         pane_say(pane, "renewed", STYLE_NORMAL, "%s ago, and %s before that", ago.text,
                  units_age(lease->renewed_at - lease->renewed_before + SECOND / 2).text);
+    else if (lease->is_renewed)
+        pane_say(pane, "renewed", STYLE_NORMAL, "%s ago", ago.text);
     else if (lease_clients_is_never_renewed(&leases->clients, lease->id))
         pane_say(pane, "renewed", STYLE_NORMAL, "never; granted %s ago", ago.text);
     else
