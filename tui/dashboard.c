@@ -1,6 +1,7 @@
 #include "tui/dashboard.h"
 
 #include "base/container.h"
+#include "base/cstring.h"
 #include "base/duration.h"
 #include "base/escape.h"
 #include "base/memory.h"
@@ -507,12 +508,12 @@ static void begin(struct dashboard *dashboard)
 {
     const struct options *options = dashboard->frontend.options;
     const char *first = options->shell.options.endpoints[0];
-    app_set_identity(dashboard->frontend.app,
-                     (struct app_identity){.context = options->found.context,
-                                           .user = options->client.user,
-                                           .first_endpoint =
-                                               options->shell.found.context == NULL ? first : NULL,
-                                           .is_at_first = strcmp(first, options->client.endpoints[0]) == 0});
+    app_set_identity(
+        dashboard->frontend.app,
+        (struct app_identity){.context = options->found.context,
+                              .user = string_is_set(options->client.password) ? options->client.user : NULL,
+                              .first_endpoint = options->shell.found.context == NULL ? first : NULL,
+                              .is_at_first = strcmp(first, options->client.endpoints[0]) == 0});
 
     dashboard->feed_client =
         feed_client_new(dashboard->core.loop, &options->client, on_stream_news, dashboard);

@@ -228,7 +228,11 @@ static void read_login(struct shell *shell, const struct flag_set *flags, struct
     options->password = known_password(shell, flags, user);
     if (options->password != NULL) return;
     struct buf secret = {0};
-    shell_read_secret(shell, "Password: ", &secret);
+    /* In the dashboard, no command line above the prompt shows the user. */
+    shell_read_secret(shell,
+                      shell->streams.ask != NULL ? arena_printf(shell->arena, "Password of %s: ", user)
+                                                 : "Password: ",
+                      &secret);
     options->password = arena_take_text(shell->arena, &secret);
 }
 
@@ -327,6 +331,10 @@ static int prepare(struct shell *shell, const struct invocation *line)
     if (status == SHELL_OK) status = context_guard(shell, line, options);
     if (status != SHELL_OK) return status;
     read_login(shell, flags, options);
+    /* Without a password, the client does not log in. A single command goes on then, as that of etcd does. */
+    if (options->user != NULL && options->password[0] == 0 && shell->streams.manner == SHELL_CONVERSING &&
+        !shell->interrupted)
+        return shell_fail(shell, SHELL_BAD_ARGUMENTS, "empty password: not logged in as %s", options->user);
     status = shell_take_format(shell, flags);
     if (status == SHELL_OK) status = check_tls_files(shell, flags, &options->tls);
     if (status == SHELL_OK) status = check_limits(shell, flags);

@@ -71,7 +71,9 @@ static bool confirm_enable(struct shell *shell)
         shell_print_error(
             shell,
             "Every client that has neither a password nor a user's certificate will be locked out%s.\n",
-            shell->options.user != NULL ? "" : ",\nincluding this shell until you type \\login root");
+            shell->options.user != NULL  ? ""
+            : shell->streams.ask != NULL ? ",\nincluding this dashboard until it has logged in"
+                                         : ",\nincluding this shell until you type \\login root");
         if (names.size > 0)
             shell_print_error(shell, "So will these users, who have no role: %s\n", buf_string(&names));
     }

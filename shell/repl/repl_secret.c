@@ -38,6 +38,48 @@ static enum verdict classify_line(const char *line, struct arena *arena)
     return worst;
 }
 
+static bool lacks_password(struct bytes login)
+{
+    return login.size > 0 && bytes_find_byte(login, ':') == NULL;
+}
+
+static bool meta_asks_secret(const struct words *words)
+{
+    const char *name = repl_meta_full_name(word_string(words, 0));
+    if (strcmp(name, "\\login") == 0) return words->count > 1 && lacks_password(words->items[1]);
+    /* A context may have a user. Endpoints have a colon. */
+    return strcmp(name, "\\connect") == 0 &&
+           (words->count < 2 || bytes_find_byte(words->items[1], ':') == NULL);
+}
+
+static bool statement_asks_secret(const struct words *words, struct arena *arena)
+{
+    struct invocation line;
+    if (script_is_own(words)) return meta_asks_secret(words);
+    if (!command_parse(words, arena, &line)) return false;
+
+    const struct flag_set *flags = &line.flags;
+    if (flag_find(flags, "user") != NULL && !flag_changed(flags, "password") &&
+        lacks_password(bytes_from_string(flag_string(flags, "user"))))
+        return true;
+    if (strcmp(line.path, "user passwd") == 0) return true;
+    return strcmp(line.path, "user add") == 0 && line.words.count > 0 &&
+           lacks_password(line.words.items[0]) && !flag_bool(flags, "no-password") &&
+           !flag_changed(flags, "new-user-password");
+}
+
+bool repl_asks_secret(const char *line)
+{
+    struct arena *arena = arena_new();
+    struct script script;
+    bool asks = false;
+    (void)repl_parse_ahead(line, arena, &script);
+    for (size_t i = 0; i < script.count && !asks; i++)
+        asks = statement_asks_secret(&script.statements[i].line.words, arena);
+    arena_free(arena);
+    return asks;
+}
+
 /* ---- What the words suggest ---- */
 
 #define SEPARATORS " \t\r\n;|&<>()=`#"

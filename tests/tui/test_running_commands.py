@@ -157,7 +157,7 @@ def test_a_command_that_takes_long_has_the_login_and_variables_of_the_session(et
     member.client.grant(600, 7)
     users.enable(member, "hunter")
     top = etcdtop(on=member.address)
-    top.send(":login root", ENTER).wait("Password:")
+    top.send(":login root", ENTER).wait("Password of root:")
     top.send("hunter", ENTER).wait("HEALTHY")
     top.send(":name=mine", ENTER).wait("done")
     top.send(":lock $name", ENTER).wait("mine/", "Ctrl-C stop ")

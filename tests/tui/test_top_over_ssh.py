@@ -71,7 +71,7 @@ def check_the_health(visit):
 def log_in(visit):
     top = visit.terminal(f"etcdtop {visit.anonymous}")
     top.wait(":login")
-    top.send(f":login {visit.account}", ENTER).wait("Password:")
+    top.send(f":login {visit.account}", ENTER).wait(f"Password of {visit.account}:")
     top.send(PASSWORD, ENTER).wait(f"as {visit.account}")
     top.send(":put /app/new in", ENTER).wait("OK")
     assert b"geheim" not in top.raw

@@ -7,7 +7,7 @@ from harness import users
 from harness.programs import ETCD35, OURS
 from harness.terminal import ENTER, ESCAPE, UP, like
 
-PASSWORD = like(r"Password:.*\Z")
+PASSWORD = like(r"Password of \w+:.*\Z")
 PATIENT = "--dial-timeout=30s", "--command-timeout=30s"
 SHELL_PROMPT = like(r"root@.*>\Z")
 

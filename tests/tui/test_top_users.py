@@ -94,9 +94,9 @@ def test_enabling_authentication_creates_root_and_logs_in(etcdtop, fresh):
     top.send(":enable auth", ENTER).wait("Create root now?")
     top.send("y")
     answer(top, "Password of root:", "made-up")
-    answer(top, "again for confirmation:", "made-up").wait("Enable authentication?")
+    answer(top, "again for confirmation:", "made-up").wait("Enable authentication?", "locked out", absent="\\login")
     top.send("y")
-    answer(top, "Password:", "made-up").wait(like("^ root"), like("root +root +everything"))
+    answer(top, "Password of root:", "made-up").wait(like("^ root"), like("root +root +everything"))
     top.send(":put k v", ENTER).wait("Z undoes it")
     assert fresh.ctl("get", "k", status=None).returncode != 0
 
@@ -115,3 +115,24 @@ def test_a_denial_names_the_grant_that_is_missing(etcdtop, guarded):
     for script in {"input": "put /other 1\n"}, {}:
         done = guarded.ctl("--user=alice:pw", *([] if script else ["put", "/other", "1"]), status=1, **script)
         assert "permission denied" in done.stderr and "Hint" not in done.stderr and "may not" not in done.stderr
+
+
+def test_a_password_that_is_typed_ahead_goes_to_its_prompt(etcdtop, guarded):
+    guarded.root.add_user("carol", "q?quiet", "app")  # as keys, these would open the help and quit
+    top = etcdtop(on=guarded.address)
+    top.wait("type :login")
+    top.send(":login\rcarol\rq?quiet\r").wait("as carol")
+    top.send(":login root\rpw\r").wait("as root")
+    top.send("u").wait("carol")
+    top.send("adave\rq?quiet\rq?quiet\r").wait(like("▸dave +no roles"))
+    top.send("Pq?quick\rq?quick\r").wait("Password updated")
+    top.send(":login dave\rq?quick\r").wait("as dave")
+    assert b"q?qui" not in top.raw
+
+
+def test_an_empty_password_is_no_login(etcdtop, guarded):
+    top = etcdtop(on=guarded.address)
+    top.wait("type :login")
+    top.send(":login root", ENTER)
+    answer(top, "Password of root:", "").wait("empty password: not logged in", absent="connected to")
+    top.send("K").wait(like(r"q back.*\Z|q quit.*\Z"), absent=" root ")

@@ -196,6 +196,7 @@ void app_free(struct app *app)
 {
     if (app == NULL) return;
     deinit(app);
+    app_drop_held_input(app);
     arena_free(app->scratch);
     free(app);
 }

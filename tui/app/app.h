@@ -95,6 +95,7 @@ struct app_job {
     bool is_for_programs; /* it formats its output for programs, and asks nothing */
     bool has_page;        /* its output goes to a page from the start, instead of the status line */
     bool shows_secret;    /* once it has ended, the log has neither its output nor its line for bash */
+    bool asks_secret;     /* it or `then` asks for a password. For a typed line, app_run finds that out */
     const char *done;     /* says that it has succeeded, in place of its output */
     const char *conflict; /* says why a transaction's comparisons have failed */
     const char *retry;    /* says how to try again, after the reason of a failure */

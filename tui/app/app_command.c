@@ -44,6 +44,17 @@ const struct run *app_blocking_run(const struct app *app)
     return NULL;
 }
 
+bool app_awaits_secret(const struct app *app)
+{
+    for (size_t i = 0; i < app->runs.count; i++) {
+        const struct run *run = app->runs.items[i];
+        /* One that runs apart may go on for hours after its question. */
+        if (run->state == RUN_ACTIVE && run->job.asks_secret && !(run->is_apart && run->has_asked))
+            return true;
+    }
+    return false;
+}
+
 static struct run *foremost_run(const struct app *app, bool must_be_slow)
 {
     struct run *paged = paged_run(app), *newest = NULL;
@@ -176,6 +187,7 @@ bool app_run(struct app *app, const struct app_job *job)
     struct app_job titled = *job;
     if (job->title == NULL)
         titled.title = job->is_typed ? repl_without_secret(job->line, app->scratch) : job->line;
+    titled.asks_secret |= job->is_typed && repl_asks_secret(job->line);
     struct run *run = run_log_add(&app->runs, &titled);
     run->view = app_current(app);
     run->owns_page = job->has_page;
@@ -361,6 +373,7 @@ static bool begin_question(struct app *app, struct run *run)
         return false;
     }
     app->asking_run = run;
+    run->has_asked = true;
     run->is_slow = false;
     run->slow_at = 0;
     return true;
@@ -389,6 +402,7 @@ static struct run *end_question(struct app *app)
 void app_run_asks(struct app *app, struct run *run, const char *question)
 {
     if (!begin_question(app, run)) return;
+    app_drop_held_input(app);
     borrow_page(app, run);
     snprintf(app->question, sizeof(app->question), "%s", question);
     app->question_is_command = true;
@@ -401,6 +415,7 @@ void app_run_asks_secret(struct app *app, struct run *run, const char *prompt)
     if (!begin_question(app, run)) return;
     app_start_prompt(app, USE_SECRET, prompt, BYTES_EMPTY);
     app->prompt.is_hidden = true;
+    app_replay_held_input(app);
 }
 
 static void give_value(struct view *view, struct app *app, const char *const *answers)
@@ -568,5 +583,6 @@ void app_run_ends(struct app *app, struct run *run, struct app_outcome outcome)
     for (size_t i = 0; i < VIEW_COUNT; i++)
         if (view_types[i]->reload != NULL) view_types[i]->reload(app->views[i], app);
     if (run->job.then != NULL && run->view != NULL) run->job.then(run->view, app, &outcome);
+    if (!app_awaits_secret(app)) app_drop_held_input(app);
     buf_deinit(&output);
 }

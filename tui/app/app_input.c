@@ -344,6 +344,40 @@ static void handle_paste(struct app *app, const char *text)
     paste_into_prompt(app, text);
 }
 
+/* ---- Input that is typed ahead of a password's prompt ---- */
+
+static void hold(struct app *app, const struct input *input)
+{
+    struct held_input *held = &app->held;
+    app_message(app, MODEL_NOTE, "keys wait for a command that asks for a password; Ctrl-C stops it");
+    if (held->count == HELD_INPUTS_MAX) return;
+    held->items[held->count++] =
+        (struct input){input->key, .pasted = input->key == INPUT_PASTE ? mem_strdup(input->pasted) : NULL};
+}
+
+void app_replay_held_input(struct app *app)
+{
+    struct held_input *held = &app->held;
+    while (held->next < held->count && app->mode == MODE_PROMPT) {
+        const struct input *input = &held->items[held->next++];
+        if (input->key == INPUT_PASTE)
+            handle_paste(app, input->pasted);
+        else
+            handle_prompt(app, input->key);
+    }
+    if (held->next == held->count) app_drop_held_input(app);
+}
+
+void app_drop_held_input(struct app *app)
+{
+    for (size_t i = 0; i < app->held.count; i++) {
+        char *pasted = (char *)(uintptr_t)app->held.items[i].pasted;
+        if (pasted != NULL) explicit_bzero(pasted, strlen(pasted));
+        free(pasted);
+    }
+    explicit_bzero(&app->held, sizeof(app->held));
+}
+
 void app_handle(struct app *app, const struct input *input)
 {
     struct view *view = app_current(app);
@@ -352,7 +386,9 @@ void app_handle(struct app *app, const struct input *input)
     app->message[0] = 0;
     /* Redo the layout, because the previous key may have changed the rows since the last frame. */
     if (app->width > 0) app_layout(app);
-    if (key == INPUT_PASTE)
+    if (app->mode == MODE_VIEW && key != INPUT_CONTROL('C') && app_awaits_secret(app))
+        hold(app, input);
+    else if (key == INPUT_PASTE)
         handle_paste(app, input->pasted);
     else if (app->mode == MODE_PROMPT)
         handle_prompt(app, key);

@@ -77,6 +77,14 @@ struct step {
     struct pane_position pane;
 };
 
+enum { HELD_INPUTS_MAX = 1024 };
+
+/* What was typed while a command was about to ask for a password. */
+struct held_input {
+    struct input items[HELD_INPUTS_MAX]; /* it owns their pasted texts */
+    size_t next, count;
+};
+
 struct app {
     const struct model *model; /* the model on the screen: `present`, or one of the past */
     const struct model *present;
@@ -106,6 +114,7 @@ struct app {
     char *filter_before;
     struct view *asking_view; /* the view that opened the prompt or question */
     struct form form;
+    struct held_input held;
     struct menu menu;
     struct prompt_history commands;
     struct completion completion;
@@ -137,6 +146,13 @@ struct app {
 
 /* The visible view. */
 struct view *app_current(const struct app *app);
+
+/* Whether a running command may yet ask for a password. Until it has ended, input reaches no view: it is held for the
+ * prompt of that password, and dropped if anything else comes instead. */
+bool app_awaits_secret(const struct app *app);
+/* Passes the held input to the open prompt, up to the key that closes it. */
+void app_replay_held_input(struct app *app);
+void app_drop_held_input(struct app *app);
 
 /* Lays out the visible view for the size of the last frame. */
 void app_layout(struct app *app);

@@ -46,7 +46,7 @@ const char *app_login_advice(const struct app *app)
 void app_log_in_as(struct app *app, const char *user)
 {
     const char *line = app_format(app, "\\login %s", app_word(app, bytes_from_string(user)));
-    app_run(app, &(struct app_job){.line = line, .title = "login"});
+    app_run(app, &(struct app_job){.line = line, .title = "login", .asks_secret = true});
 }
 
 static void take_user(struct view *view, struct app *app, const char *const *answers)

@@ -30,6 +30,7 @@ struct run {
     enum run_state ends_as; /* RUN_STOPPED or RUN_DECLINED if the user has ended it; else RUN_ACTIVE */
     bool is_apart;          /* it has a session of its own, so other commands can run meanwhile */
     bool is_slow;           /* it has been working for more than a moment, so it gets the panel */
+    bool has_asked;         /* it has put a question to the user */
     bool owns_page;         /* it was started for its page, so leaving that page stops it */
     bool borrows_page;      /* its page is open only to show what a question is about */
 

@@ -115,7 +115,8 @@ static const struct list_type contexts_list = {
 static void run_connect(struct view *view, struct app *app)
 {
     const struct context *context = list_item(view);
-    app_run(app, &(struct app_job){.line = app_format(app, "\\connect %s", field_word(app, context->name))});
+    app_run(app, &(struct app_job){.line = app_format(app, "\\connect %s", field_word(app, context->name)),
+                                   .asks_secret = true});
 }
 
 static const char *why_not_log_in(const struct view *view)
