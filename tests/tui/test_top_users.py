@@ -136,3 +136,17 @@ def test_an_empty_password_is_no_login(etcdtop, guarded):
     top.send(":login root", ENTER)
     answer(top, "Password of root:", "").wait("empty password: not logged in", absent="connected to")
     top.send("K").wait(like(r"q back.*\Z|q quit.*\Z"), absent=" root ")
+
+
+def test_a_grant_offers_to_create_the_role_or_the_user(etcdtop, member):
+    member.ctl("user", "add", "web", "--no-password")
+    top = etcdtop(on=member.address)
+    top.wait("HEALTHY")
+    top.send("u").wait(like("▸web +no roles"))
+    top.send("+", "new", ENTER).wait("There is no role new. Create it, and grant it to web?")
+    top.send("y").wait(like("▸web +new "))
+    top.send("8").wait("role new")
+    top.send(":grant to user", ENTER, "ann", ENTER).wait("There is no user ann. Create it, with the role new?")
+    top.send("y")
+    answer(top, "Password of ann:", "made-up")
+    answer(top, "again for confirmation:", "made-up").wait(like("▸new +ann, web"))

@@ -127,12 +127,6 @@ const char *auth_word(struct app *app, const char *name)
     return app_format(app, "%s%s", name[0] == '-' ? "-- " : "", app_word(app, bytes_from_string(name)));
 }
 
-void auth_change_role(struct app *app, const char *verb, const char *user, const char *role)
-{
-    auth_run(app, app_format(app, "user %s-role %s%s %s", verb, user[0] == '-' || role[0] == '-' ? "-- " : "",
-                             app_word(app, bytes_from_string(user)), app_word(app, bytes_from_string(role))));
-}
-
 const char *auth_chosen_line(const struct view *view)
 {
     return view->pane != NULL && view->pane->at.has_focus ? pane_current(view->pane)->text : "";
@@ -141,6 +135,73 @@ const char *auth_chosen_line(const struct view *view)
 const char *auth_why_not_change(const struct view *view)
 {
     return auth_accounts(view)->only_own ? "it needs a user with the root role" : NULL;
+}
+
+/* ---- The roles of a user ---- */
+
+static const char *role_line(struct app *app, const char *verb, const char *user, const char *role)
+{
+    return app_format(app, "user %s-role %s%s %s", verb, user[0] == '-' || role[0] == '-' ? "-- " : "",
+                      app_word(app, bytes_from_string(user)), app_word(app, bytes_from_string(role)));
+}
+
+void auth_revoke_role(struct app *app, const char *user, const char *role)
+{
+    auth_run(app, role_line(app, "revoke", user, role));
+}
+
+/* Whether the account is known not to exist. */
+static bool is_missing(const struct accounts *accounts, enum account_kind kind, const char *name)
+{
+    const struct account_list *list = &accounts->lists[kind];
+    return !accounts->only_own && list->fetch.good && list->count == list->total &&
+           accounts_find(accounts, kind, name) == NULL;
+}
+
+static void create_and_grant(struct view *view, struct app *app)
+{
+    struct auth *auth = auth_of(view);
+    const char *user = buf_string(&auth->user), *role = buf_string(&auth->role);
+    const char *line = role_line(app, "grant", user, role);
+    if (is_missing(&auth->accounts, ACCOUNT_ROLE, role))
+        line = app_format(app, "role add %s && %s", auth_word(app, role), line);
+    if (is_missing(&auth->accounts, ACCOUNT_USER, user))
+        line = app_format(app, "user add %s && %s", auth_word(app, user), line);
+    auth_run(app, line);
+}
+
+static void offer_to_create(struct view *view, struct app *app)
+{
+    struct auth *auth = auth_of(view);
+    const char *user = buf_string(&auth->user), *role = buf_string(&auth->role);
+    /* `user add` would take what follows a colon as the password. */
+    if (is_missing(&auth->accounts, ACCOUNT_USER, user) && strchr(user, ':') == NULL)
+        app_ask(app, create_and_grant, "There is no user %.64s. Create it, with the role %.64s?", user, role);
+    else if (is_missing(&auth->accounts, ACCOUNT_ROLE, role) &&
+             !is_missing(&auth->accounts, ACCOUNT_USER, user))
+        app_ask(app, create_and_grant, "There is no role %.64s. Create it, and grant it to %.64s?", role,
+                user);
+}
+
+/* The accounts are read again after each command, and then tell what was missing. */
+static void after_grant(struct view *view, struct app *app, const struct app_outcome *outcome)
+{
+    (void)app;
+    if (outcome->status != 0 && !outcome->is_declined) auth_of(view)->when_read = offer_to_create;
+}
+
+void auth_grant_role(struct view *view, const char *user, const char *role)
+{
+    struct auth *auth = auth_of(view);
+    const struct app_job job = {.line = role_line(view->app, "grant", user, role),
+                                .is_typed = true,
+                                .then = after_grant};
+    if (!app_run(view->app, &job)) return;
+
+    buf_clear(&auth->user);
+    buf_append_string(&auth->user, user);
+    buf_clear(&auth->role);
+    buf_append_string(&auth->role, role);
 }
 
 /* ---- Turning authentication on and off ---- */
@@ -177,6 +238,7 @@ static void enable(struct view *view, struct app *app)
                                    .title = "auth enable",
                                    .is_typed = true,
                                    .done = "authentication is enabled",
+                                   .asks_secret = true,
                                    .then = log_in_as_root});
 }
 
@@ -188,7 +250,7 @@ static void toggle(struct view *view, struct app *app)
     if (is_on(view))
         auth_run(app, "auth disable");
     else if (!has_all_users)
-        app_run(app, &(struct app_job){.line = "auth enable", .then = log_in_as_root});
+        app_run(app, &(struct app_job){.line = "auth enable", .asks_secret = true, .then = log_in_as_root});
     else if (accounts_find(accounts, ACCOUNT_USER, GRANTS_ROOT) == NULL)
         app_ask(app, enable, "Authentication needs the user root, who may do everything. Create root now?");
     else
@@ -201,20 +263,20 @@ void auth_toggle(struct view *view, struct app *app)
     if (is_on(view) || accounts_are_settled(auth_accounts(view)))
         toggle(view, app);
     else
-        auth_of(view)->wants_toggle = true;
+        auth_of(view)->when_read = toggle;
 }
 
 /* ---- Requests ---- */
 
 void auth_reload(struct view *view, struct app *app)
 {
-    auth_of(view)->wants_toggle = false;
+    auth_of(view)->when_read = NULL;
     accounts_reload(auth_accounts(view), app_model(app));
 }
 
 void auth_tick(struct view *view, struct app *app)
 {
-    if (!auth_of(view)->wants_toggle) accounts_tick(auth_accounts(view), app_model(app));
+    if (auth_of(view)->when_read == NULL) accounts_tick(auth_accounts(view), app_model(app));
 }
 
 bool auth_next_request(struct view *view, struct key_request *request)
@@ -226,8 +288,9 @@ void auth_answer(struct view *view, const struct key_answer *answer)
 {
     struct auth *auth = auth_of(view);
     accounts_answer(&auth->accounts, &app_present(view->app)->access, answer);
-    if (!auth->wants_toggle || !accounts_are_settled(&auth->accounts)) return;
+    if (auth->when_read == NULL || !accounts_are_settled(&auth->accounts)) return;
 
-    auth->wants_toggle = false;
-    if (app_may_ask(view->app, view)) toggle(view, view->app);
+    void (*go_on)(struct view * view, struct app * app) = auth->when_read;
+    auth->when_read = NULL;
+    if (app_may_ask(view->app, view)) go_on(view, view->app);
 }

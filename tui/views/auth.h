@@ -10,7 +10,9 @@
 struct auth {
     struct list list;
     struct accounts accounts;
-    bool wants_toggle; /* authentication is turned on or off as soon as the accounts have been read */
+    void (*when_read)(struct view *view,
+                      struct app *app); /* goes on once the accounts have been read; or NULL */
+    struct buf user, role;              /* of the last grant */
 };
 
 struct accounts *auth_accounts(const struct view *view);
@@ -69,8 +71,9 @@ void auth_read_keys(const char *answer, struct bytes *key, struct bytes *end, st
 void auth_run(struct app *app, const char *line);
 /* Quotes a name as the only argument in such a line. */
 const char *auth_word(struct app *app, const char *name);
-/* Runs `user VERB-role`. */
-void auth_change_role(struct app *app, const char *verb, const char *user, const char *role);
+/* If the user or the role turns out not to exist, it offers to create them. */
+void auth_grant_role(struct view *view, const char *user, const char *role);
+void auth_revoke_role(struct app *app, const char *user, const char *role);
 /* The text of the pane's selected line, if the pane has the focus; else "". */
 const char *auth_chosen_line(const struct view *view);
 

@@ -139,7 +139,8 @@ static const char *why_not_delete(const struct view *view)
 
 static void give(struct view *view, struct app *app, const char *const *answers)
 {
-    auth_change_role(app, "grant", answers[0], subject_of(view));
+    (void)app;
+    auth_grant_role(view, answers[0], subject_of(view));
 }
 
 static void run_give(struct view *view, struct app *app)

@@ -129,12 +129,13 @@ static void run_password(struct view *view, struct app *app)
 
 static void grant(struct view *view, struct app *app, const char *const *answers)
 {
-    auth_change_role(app, "grant", subject_of(view), answers[0]);
+    (void)app;
+    auth_grant_role(view, subject_of(view), answers[0]);
 }
 
 static void take_away(struct view *view, struct app *app, const char *const *answers)
 {
-    auth_change_role(app, "revoke", subject_of(view), answers[0]);
+    auth_revoke_role(app, subject_of(view), answers[0]);
 }
 
 static void run_grant(struct view *view, struct app *app)
@@ -230,7 +231,10 @@ static const struct binding bindings[] = {
 
 static void deinit(struct view *view)
 {
-    accounts_deinit(&((struct auth *)view)->accounts);
+    struct auth *auth = (struct auth *)view;
+    accounts_deinit(&auth->accounts);
+    buf_deinit(&auth->user);
+    buf_deinit(&auth->role);
 }
 
 const struct view_type view_users = {
