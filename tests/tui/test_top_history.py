@@ -67,7 +67,7 @@ def test_deleted_keys_are_denied_only_after_reading(etcdtop, sandbox, release):
     member.client.put(b"/quiet/key", b"x")
     member.client.put(b"/z", b"x")
     top = open_top(etcdtop, member)
-    top.send("K", "o", "/app/", ENTER, "X").wait("/app/precious", "1 of 1")
+    top.send("K", "o", "/app/", ENTER, "X").wait("/app/precious", "1 of 1", "last words")
     assert b"no deleted" not in top.raw
 
     top.send(ENTER).wait("last words", "version 2, deleted later")
@@ -78,6 +78,18 @@ def test_deleted_keys_are_denied_only_after_reading(etcdtop, sandbox, release):
     assert member.client.get(b"/app/precious").kvs[0].value == b"old"
     for prefix in "/quiet/", "/never/":
         top.send("K", "o", prefix, ENTER, "X").wait(f"deleted keys under {prefix}", "no deleted keys")
+
+
+def test_the_pane_has_the_start_of_a_deleted_value_but_no_secret(etcdtop, member):
+    secret = b'{"apiVersion":"v1","kind":"Secret","metadata":{"name":"s"},"data":{"a":"aHVudGVy"}}'
+    values = {b"/registry/secrets/n/s": secret, b"/long": b"\n".join(b"line %d" % i for i in range(50))}
+    for key, value in values.items():
+        member.client.put(key, value)
+        member.client.delete(key)
+    top = open_top(etcdtop, member)
+    top.send("K", "X").wait("▸/long", "line 0", "line 5 …", absent="line 6")
+    top.send("j").wait("apiVersion", "data", absent="line 0")
+    assert b"aHVudGVy" not in top.raw and b"hunter" not in top.raw
 
 
 def test_a_new_deletion_does_not_take_the_selection(etcdtop, member):
