@@ -35,6 +35,20 @@ def test_the_tab_opens_on_events_and_each_leads_to_its_key_and_lease(etcdtop, sa
     top.send("4").wait("your streams", "all keys")
 
 
+def test_a_deletion_leads_to_the_deleted_key_and_to_no_other(etcdtop, member):
+    member.client.fill([(b"/flags/old", b"wanted"), (b"/flags/older", b"v")])
+    member.client.delete(b"/flags/old")
+    member.client.delete(b"/flags/older")
+    top = etcdtop(on=member.address)
+    top.wait("HEALTHY")
+    top.send("4").wait(like("▸.*delete +/flags/older"))
+    top.send(UP, ENTER).wait("› deleted", "/flags/older", like("▸/flags/old "), "wanted")
+    top.send("q", TAB, "j", ENTER).wait("This key does not exist now")
+    top.send("X").wait("› deleted", "/flags/older", like("▸/flags/old "), "wanted")
+    top.send("b").wait("[y/N]")
+    top.send("y").until("it is back", lambda: member.ctl("get", "/flags/old", "--print-value-only").stdout == "wanted\n")
+
+
 def test_values_keep_their_column_beside_long_keys(etcdtop, member):
     first, second = b"a" * 36, b"b" * 36
     member.client.put(first, b"first-value")

@@ -561,9 +561,14 @@ static void run_watch(struct view *view, struct app *app)
     app_watch(app, key, node->is_directory ? key_prefix_end(key, app_scratch(app)) : BYTES_EMPTY);
 }
 
+/* If the pane is about a key that is missing, that key stays selected, so that no other is restored in its place. */
 static void run_deleted(struct view *view, struct app *app)
 {
-    app_follow(app, (struct place){&view_deleted, .scope = buf_bytes(&keys_of(view)->prefix)});
+    const struct keys_view *keys = keys_of(view);
+    struct place here = keys_where(view);
+    bool is_missing = keys_selected_node(keys) == NULL || keys->detail.state == KEY_DETAIL_GONE;
+    app_follow(app, (struct place){&view_deleted, here.scope,
+                                   .id = is_missing && !here.is_prefix ? here.id : BYTES_EMPTY});
 }
 
 static const struct binding bindings[] = {

@@ -195,7 +195,9 @@ static const char *tab_label(const struct view *view)
 
 static const char *follow_label(const struct view *view)
 {
-    return stream_view_event(view)->kind == STREAM_GAP ? "run" : "key";
+    const struct stream_event *event = stream_view_event(view);
+    if (event->kind == STREAM_GAP) return "run";
+    return stream_event_is_put(event) ? "key" : "open";
 }
 
 static const char *pause_label(const struct view *view)
@@ -313,7 +315,7 @@ static const struct binding bindings[] = {
     {{INPUT_ENTER},
      "Enter",
      "key",
-     "show the key in the keys view",
+     "show the key in the keys view or, for a deletion, among the deleted keys",
      BINDING_BOTTOM,
      run_follow,
      why_not_follow,

@@ -155,6 +155,8 @@ static void describe_change(const struct stream_event *event, const struct glyph
     else if (stream_event_is_put(event))
         pane_remark(pane, "version %" PRId64 ", %s", event->after.version, stream_event_size(event).text);
 
+    if (!stream_event_is_put(event))
+        pane_link(pane, "deleted", place_of_deletion(buf_bytes(&event->key)), "see it, or bring it back");
     pane_key(pane, "key", buf_bytes(&event->key));
     if (event->kind == STREAM_LEASE_ENDED || event->kind == STREAM_GONE)
         pane_say(pane, "lease", STYLE_NORMAL, "%016" PRIx64 ", which has ended%s", (uint64_t)event->lease,
