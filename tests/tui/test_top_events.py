@@ -93,13 +93,20 @@ def test_the_tab_watches_only_while_it_is_shown_and_rests_after_large_values(etc
     top.send("7").wait("APPLIED")
     wait_until_unwatched(member)
     top.send("4").wait("no changes to these keys yet", absent="opening")
-    top.send("7")
-    wait_until_unwatched(member)
-    for i in range(30):
-        member.client.put(b"unseen%02d" % i, b"v")
-    time.sleep(2)  # for the dashboard to learn the revision
-    top.send("4").wait("unseen29")
-    top.send("g").wait("not watched, to spare the cluster", "watch --rev=2")
+
+    def write_unseen(name, first_value):
+        top.send("7")
+        wait_until_unwatched(member)
+        for i in range(30):
+            member.client.put(b"%s%02d" % (name, i), b"v" if i > 0 else first_value)
+        time.sleep(2)  # for the dashboard to learn the revision
+        top.send("4")
+
+    write_unseen(b"little", b"v")
+    top.wait("little29", "30 events", "the whole history", absent="gap")
+    write_unseen(b"much", bytes(900_000))
+    top.wait("much29", "46 events", "with a gap", absent="the whole history")
+    top.send(*[UP] * 16).wait("not watched, to spare the cluster", "watch --rev=32")
 
     for _ in range(3):
         member.client.put(b"large", b"x" * 600_000)

@@ -138,13 +138,15 @@ void stream_start(struct stream *stream, const struct feed_source *source)
     if (stream->budget == NULL) watch_feed_start(&stream->feed, (struct position){stream->start_revision, 0});
 }
 
-/* Starts the feed of an automatic stream where it has stopped or, if that is too long ago, behind a gap. */
+/* Starts the feed of an automatic stream where it has stopped or, if it has missed too much, behind a gap. */
 static void resume(struct stream *stream, const struct model *model)
 {
     struct position from = {watch_budget_start(stream->budget, model, stream->has_rested), 0};
     struct position end = stream->recent.end;
+    bool may_catch_up = end.revision != 0 && !stream->has_rested;
     stream->has_rested = false;
-    if (!position_is_before(end, from)) {
+    if (!position_is_before(end, from) ||
+        (may_catch_up && watch_budget_catch_up(stream->budget, end.revision, stream->watched_size))) {
         from = end;
     } else if (end.revision != 0) {
         struct stream_event *gap = stream_event_new_gap(end, from);
@@ -163,6 +165,7 @@ void stream_pace(struct stream *stream, const struct model *model, bool is_seen)
         watch_feed_stop(&stream->feed);
     else if (stream->feed.state == FEED_IDLE)
         resume(stream, model);
+    if (stream->feed.state != FEED_IDLE) stream->watched_size = stream->budget->size;
 }
 
 void stream_adopt(struct stream *stream, const struct model *model)

@@ -5,7 +5,7 @@
  * stream_file.h.
  *
  * A stream that the user has asked for misses nothing. An automatic one has a budget (watch_budget.h): it rests while
- * nobody looks or the budget is spent, and a gap marks what it has skipped. */
+ * nobody looks or the budget is spent. Then it catches up if the budget allows; otherwise a gap marks what it skips. */
 #ifndef TUI_DATA_STREAM_H
 #define TUI_DATA_STREAM_H
 
@@ -26,6 +26,7 @@ struct stream {
 
     struct feed feed;
     bool has_rested;           /* the budget has stopped the feed */
+    int64_t watched_size;      /* the budget's `size` when the feed last ran */
     struct event_queue recent; /* the newest events of the feed, without regard to the filter */
     struct stream_window window;
     uint64_t count, counted; /* events so far, and at the last stream_tick */

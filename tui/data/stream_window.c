@@ -357,7 +357,7 @@ void stream_window_retry(struct stream_window *window)
     stream_window_update(window);
 }
 
-/* Writes "3 matches in revisions 4,574 to 6,574". A gap at the beginning is left out of the revisions. */
+/* Writes "3 matches in revisions 4,574 to 6,574". What is compacted at the beginning is left out of the revisions. */
 static void write_coverage(const struct stream_window *window, struct buf *out)
 {
     const struct event_queue *events = &window->events;
@@ -366,8 +366,11 @@ static void write_coverage(const struct stream_window *window, struct buf *out)
     for (size_t i = 0; i < events->count; i++) {
         const struct stream_event *event = event_queue_at(events, i);
         count += event->kind != STREAM_GAP;
-        if (event->kind == STREAM_GAP && count == 0) begin = event->end;
-        gaps += event->kind == STREAM_GAP && count > 0;
+        if (event->kind != STREAM_GAP) continue;
+        if (count == 0 && !event->is_skipped)
+            begin = event->end;
+        else
+            gaps++;
     }
 
     int64_t last = events->end.revision - (events->end.event == 0);
@@ -393,8 +396,10 @@ static void write_coverage(const struct stream_window *window, struct buf *out)
         buf_append_string(out, has_later ? "; scroll up or down for more" : "; scroll up for earlier ones");
     else if (has_later)
         buf_append_string(out, "; scroll down for later ones");
-    else
-        buf_append_string(out, begin.revision > 1 ? "; earlier ones are compacted" : ", the whole history");
+    else if (begin.revision > 1)
+        buf_append_string(out, "; earlier ones are compacted");
+    else if (gaps == 0)
+        buf_append_string(out, ", the whole history");
 }
 
 struct completeness stream_window_completeness(const struct stream_window *window)

@@ -13,6 +13,14 @@ enum {
 
 #define REST (15 * SECOND)
 
+static void note_size(struct watch_budget *budget, const struct model *model)
+{
+    int64_t size = 0;
+    for (size_t i = 0; i < model->member_count; i++)
+        if (model->members[i]->is_fresh) size = MAX(size, model->members[i]->db_in_use);
+    if (size > 0) budget->size = size;
+}
+
 void watch_budget_tick(struct watch_budget *budget, const struct model *model)
 {
     double seconds = (double)(model->now - budget->ticked) / SECOND,
@@ -20,6 +28,7 @@ void watch_budget_tick(struct watch_budget *budget, const struct model *model)
     budget->knows_rate = budget->revision > 0 && model->revision > 0;
     budget->ticked = model->now;
     budget->revision = model->revision;
+    note_size(budget, model);
     budget->credit = MIN(budget->credit + seconds * BYTES_PER_SECOND, BURST_BYTES);
     if (budget->knows_rate && revisions > REVISIONS_PER_SECOND * MAX(seconds, 1))
         budget->rests_until = budget->ticked + REST;
@@ -34,6 +43,15 @@ int64_t watch_budget_start(struct watch_budget *budget, const struct model *mode
 {
     budget->started_at = model->revision;
     return MAX(model->revision + 1 - (has_rested ? 0 : WATCH_BUDGET_PAST), 1);
+}
+
+bool watch_budget_catch_up(struct watch_budget *budget, int64_t revision, int64_t size)
+{
+    /* An event has the new value and the one before. */
+    int64_t cost = (budget->revision + 1 - revision) * EVENT_OVERHEAD + 2 * MAX(budget->size - size, 0);
+    if ((double)cost > budget->credit) return false;
+    budget->started_at = revision - 1;
+    return true;
 }
 
 void watch_budget_charge(struct watch_budget *budget, const Mvccpb__Event *event)

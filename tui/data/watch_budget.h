@@ -16,9 +16,10 @@ enum {
 /* Zero-initialised is valid. */
 struct watch_budget {
     int64_t ticked, revision; /* at the last refresh */
+    int64_t size;             /* the bytes in use in the largest database, when that was last known */
     bool knows_rate;          /* of the cluster's writes */
     int64_t rests_until;
-    int64_t started_at; /* the revision after which events are live */
+    int64_t started_at; /* the revision after which values are charged */
     double credit;      /* bytes that may still arrive */
 };
 
@@ -29,6 +30,10 @@ bool watch_budget_is_spent(const struct watch_budget *budget);
 /* Returns the revision at which a watch may begin. That is a little in the past, so that a quiet cluster shows something.
  * But a watch that has rested does not fetch the burst again. */
 int64_t watch_budget_start(struct watch_budget *budget, const struct model *model, bool has_rested);
+/* Call this after watch_budget_start. Returns whether the watch may begin at the earlier `revision` instead, because the
+ * credit covers what was written since. `size` is what budget->size was then: its growth tells of large values before
+ * they are fetched. */
+bool watch_budget_catch_up(struct watch_budget *budget, int64_t revision, int64_t size);
 void watch_budget_charge(struct watch_budget *budget, const Mvccpb__Event *event);
 
 #endif

@@ -122,10 +122,9 @@ static void describe_gap(const struct stream *stream, const struct stream_event 
                  "These revisions were compacted, so their events cannot be read.");
         return;
     }
-    pane_say(
-        pane, NULL, STYLE_NORMAL,
-        "To spare the cluster, nothing was watched while you were in another tab or writes were too many. "
-        "A watch that you ask for misses nothing.");
+    pane_say(pane, NULL, STYLE_NORMAL,
+             "To spare the cluster, these revisions were skipped: the writes were too many or too large. "
+             "A watch that you ask for misses nothing.");
 
     struct buf line = {0};
     buf_printf(&line, "watch --rev=%" PRId64 " -- ", gap->at.revision);
