@@ -69,7 +69,7 @@ def test_grow_suggests_a_name_and_goes_on_with_a_learner_that_has_not_started(et
     new = cluster.admit(learner=True)
     top = show_members(etcdtop, cluster)
     top.wait(like("learner +not started"))
-    top.send("G").wait("+ shows its settings")
+    top.send("G").wait("+ shows its settings", like("may stop +it has not started"), absent="--endpoints")
     top.send("p").wait("this learner has not started")
     top.send("O", ":grow").wait("members: grow")
     top.send(ENTER).wait(like("name of the new member.* m4"))

@@ -167,6 +167,11 @@ void member_describe_stopping(const struct model *model, const struct model_memb
 {
     static const char *const answers[] = {
         [MODEL_NOT_KNOWN] = "not known", [MODEL_YES] = "yes", [MODEL_NO] = "no"};
+    if (member_is_unstarted(member)) {
+        pane_say(pane, "may stop", STYLE_NORMAL, "it has not started, so there is nothing to stop");
+        return;
+    }
+
     struct tolerance_answer answer = member_may_stop(model, member, pane->arena);
     enum style style = answer.may_stop == MODEL_NO ? STYLE_WARNING : STYLE_NORMAL;
     int left = mask_count(answer.remaining);
