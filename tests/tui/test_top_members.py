@@ -43,6 +43,16 @@ def test_a_dead_member_is_replaced_without_any_syntax(etcdtop, sandbox, release)
     assert lost.id() != old_id
 
 
+def test_the_finding_about_a_dead_member_leads_to_its_replacement(etcdtop, cluster):
+    cluster.move_leader(cluster[0])
+    top = show_members(etcdtop, cluster)
+    top.wait(like("m3 +follower +ok"))
+    top.send("t").wait("F checks", absent="% replace")
+    cluster[2].kill()
+    top.wait(like("if it is lost +press % to replace it"), "% replace")
+    top.send("%").wait("› members", like("▸m3 "), "peer URL of the new m3")
+
+
 def test_the_endpoint_of_a_removed_member_says_so(etcdtop, cluster):
     lost, kept = cluster.followers()[0], cluster.leader()
     top = etcdtop(on=",".join(member.address for member in cluster))

@@ -651,7 +651,7 @@ static const char *const synonyms[][8] = {
     {"delete", "release", NULL},
     {"revoke role", "revoke permission", "detach", NULL}, /* - takes something from the selected item */
     {"edit", "since", "change user", NULL},
-    {"fold", "unfold", NULL},
+    {"fold", "unfold", "checks", "findings", NULL}, /* F: shows more, or less again */
     {"member", "open", "go there", "text", "connect", NULL},
     {"next", "details", NULL}, /* Tab: goes to the next part of the screen */
 };

@@ -146,6 +146,12 @@ void member_describe_identity(const struct model_member *member, struct pane *pa
              member->client_url[0] != 0 ? member->client_url : no_url);
 }
 
+void member_describe_replacing(const struct model_member *member, struct pane *pane)
+{
+    if (member_may_change(pane->app) && member_seems_lost(member))
+        pane_say(pane, "if it is lost", STYLE_WARNING, "press %% to replace it, step by step");
+}
+
 void member_describe_trouble(const struct model *model, const struct model_member *member, struct pane *pane)
 {
     if (member_was_removed(member))
@@ -156,10 +162,8 @@ void member_describe_trouble(const struct model *model, const struct model_membe
         if (finding->member == member->serial)
             pane_link(pane, "finding", place_of_finding(finding, pane->arena), "%s", finding->text);
 
-    if (!member_may_change(pane->app)) return;
-    if (member_seems_lost(member))
-        pane_say(pane, "if it is lost", STYLE_WARNING, "press %% to replace it, step by step");
-    if (member_is_unstarted(member) && member->is_learner)
+    member_describe_replacing(member, pane);
+    if (member_may_change(pane->app) && member_is_unstarted(member) && member->is_learner)
         pane_say(pane, "to go on", STYLE_WARNING, "+ shows its settings, waits for it, and makes it a voter");
 }
 

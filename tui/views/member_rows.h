@@ -58,6 +58,8 @@ void member_cell_quota(const struct model_member *member, struct cell *cell);
 void member_describe(const struct model_member *member, struct pane *pane);
 /* Its id, version and URLs. */
 void member_describe_identity(const struct model_member *member, struct pane *pane);
+/* Names the key % if the member seems lost and can be replaced. The view must have that key. */
+void member_describe_replacing(const struct model_member *member, struct pane *pane);
 /* Its findings, and the key that helps if it is lost or has not started. */
 void member_describe_trouble(const struct model *model, const struct model_member *member, struct pane *pane);
 /* Whether it may be stopped, with all reasons. */

@@ -1,5 +1,6 @@
 /* The findings, one for each cause, the worst first. The pane says what is wrong and what to do, and then why. */
 #include "tools/triage/report/report.h"
+#include "tui/views/member_rows.h"
 #include "tui/views/panels.h"
 #include "tui/views/triage_checks.h"
 
@@ -75,6 +76,7 @@ static void describe(const struct list *list, const void *item, struct pane *pan
     pane_say(pane, "what", view_severity_style(finding->severity), "%s", finding->text);
     pane_say(pane, finding->is_guess ? "maybe" : "likely", STYLE_NORMAL, "%s", finding->cause);
     pane_say(pane, "do", STYLE_NORMAL, "%s", finding->advice);
+    if (member != NULL) member_describe_replacing(member, pane);
     if (finding->command[0] != 0) {
         struct buf next = {0};
         report_command(finding->command, model->program, &next);
@@ -151,6 +153,27 @@ static void run_next(struct view *view, struct app *app)
         app_follow(app, pane_current(view->pane)->target);
 }
 
+static const struct model_member *selected_member(const struct view *view)
+{
+    const struct model_finding *finding = list_item(view);
+    return finding != NULL ? model_member_by_serial(app_model(view->app), finding->member) : NULL;
+}
+
+static const char *why_not_replace(const struct view *view)
+{
+    const struct model_member *member = selected_member(view);
+    if (member == NULL || !member_seems_lost(member)) return "no finding about a lost member is selected";
+    return member_may_change(view->app) ? NULL : "the members cannot be changed now";
+}
+
+/* The list of members does the work, and shows how the new member comes along. */
+static void run_replace(struct view *view, struct app *app)
+{
+    app_follow(app, member_rows_place(&view_members, selected_member(view), app_scratch(app)));
+    list_arrange((struct list *)app_view(app, &view_members), app_model(app));
+    app_press(app, '%');
+}
+
 static void run_copy(struct view *view, struct app *app)
 {
     struct buf text = {0};
@@ -175,9 +198,16 @@ static const struct binding bindings[] = {
      run_next,
      why_no_next,
      next_label},
+    {{'%'},
+     "%",
+     "replace",
+     "replace the finding's member if it is dead or has lost its data, step by step",
+     BINDING_BOTTOM | BINDING_CHANGES | BINDING_ROOT,
+     run_replace,
+     .why_not = why_not_replace},
     {{'F'},
      "F",
-     "unfold",
+     "checks",
      "show all that is checked: certificates, links, load and events",
      BINDING_BOTTOM | BINDING_ANYWHERE,
      .run = run_checks},

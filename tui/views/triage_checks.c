@@ -198,7 +198,7 @@ static void describe(const struct list *list, const void *item, struct pane *pan
 static const struct list_type checks_page = {.fill = fill, .describe = describe};
 
 static const struct binding bindings[] = {
-    {{'F'}, "F", "fold", "go back to the findings", BINDING_BOTTOM, .run = view_leave},
+    {{'F'}, "F", "findings", "go back to the findings", BINDING_BOTTOM, .run = view_leave},
 };
 
 const struct view_type view_checks = {
