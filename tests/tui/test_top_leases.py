@@ -118,8 +118,20 @@ def test_renewals_are_told_from_the_time_that_is_left(etcdtop, sandbox, release)
     member.client.grant(600, 5)
     top = etcdtop(FAST, on=member.address)
     top.wait("★ leader")
-    top.send("l").wait(like("granted ([3-9]|[1-5][0-9])s ago"))
-    top.send("R").wait(like(r"renewed +[012]s ago, and ([3-9]|\d\d)s before that"))
+    top.send("l").wait(like("(granted|began) ([3-9]|[1-5][0-9])s ago"))
+    top.send("R").wait(like(r"renewed +([3-9]|\d\d)s ago"), absent=["before that"])
+    top.send("R").wait(like(r"renewed +[012]s ago, and ([2-9]|\d\d)s before that"))
+
+
+@BOTH
+def test_a_new_leader_does_not_pass_for_a_renewal(etcdtop, sandbox, release):
+    member = sandbox.member(release=release).start()
+    member.client.grant(600, 5)
+    top = etcdtop(FAST, on=member.address)
+    top.send("l").wait(like("(granted|began) ([3-9]|[1-5][0-9])s ago"))
+    member.stop()
+    member.start()
+    top.wait(like("renewed +not seen; its time began [012]s ago"))
 
 
 def test_a_lease_is_kept_alive_beyond_its_ttl(etcdtop, member):

@@ -765,14 +765,45 @@ static void no_time_between_renewals_is_told_if_one_may_have_been_missed(void **
 {
     struct lease_table table = {.chosen = 5};
     (void)state;
-    assert_true(reads_lease(&table, 100, 9) && reads_lease(&table, 102, 7) && reads_lease(&table, 103, 9));
-    const struct lease *lease = lease_table_find(&table, 5);
-    assert_int_equal(lease->renewed_at - lease->renewed_before, 3 * SECOND);
+    assert_true(reads_lease(&table, 97, 9) && reads_lease(&table, 99, 7) && reads_lease(&table, 100, 9));
+    const struct lease_start *start = &lease_table_find(&table, 5)->start;
+    assert_true(start->is_renewal);
+    assert_int_equal(start->renewed_before, 0); /* that may have been the grant */
+
+    assert_true(reads_lease(&table, 102, 7) && reads_lease(&table, 103, 9));
+    assert_int_equal(start->at - start->renewed_before, 3 * SECOND);
 
     assert_true(reads_lease(&table, 145, 9));
-    assert_true(lease->is_renewed);
-    assert_int_equal(lease->renewed_before, 0);
+    assert_true(start->is_renewal);
+    assert_int_equal(start->renewed_before, 0);
     lease_table_deinit(&table);
+}
+
+/* Whether the answer shows a renewal of a lease that had 9 of its 10 seconds left at second 100. */
+static bool shows_renewal(struct key_answer answer)
+{
+    struct lease_table table = {.chosen = 5};
+    struct key_request request;
+    assert_true(reads_lease(&table, 100, 9));
+    lease_table_reload(&table);
+    assert_true(lease_table_ask(&table, 5, &request));
+
+    answer.id = request.id;
+    answer.granted = 10;
+    lease_table_answer(&table, &answer);
+    bool is_renewal = lease_table_find(&table, 5)->start.is_renewal;
+    lease_table_deinit(&table);
+    return is_renewal;
+}
+
+static void only_a_certain_renewal_is_told(void **state)
+{
+    (void)state;
+    assert_true(shows_renewal((struct key_answer){.now = 105 * SECOND, .left = 9}));
+    assert_false(shows_renewal((struct key_answer){.now = 105 * SECOND, .left = 9, .term = 1}));
+    assert_false(shows_renewal((struct key_answer){.now = 105 * SECOND, .left = 8, .took = 4 * SECOND}));
+    assert_false(shows_renewal((struct key_answer){.now = 105 * SECOND, .left = 5}));
+    assert_false(shows_renewal((struct key_answer){.now = 112 * SECOND, .left = 0}));
 }
 
 int main(void)
@@ -787,6 +818,7 @@ int main(void)
         cmocka_unit_test(read_only_refuses_writes),
         cmocka_unit_test(a_watch_line_becomes_a_stream),
         cmocka_unit_test(a_lease_is_read_again_before_its_time_runs_out),
+        cmocka_unit_test(only_a_certain_renewal_is_told),
         cmocka_unit_test(no_time_between_renewals_is_told_if_one_may_have_been_missed),
         cmocka_unit_test(hashes_show_which_member_differs),
         cmocka_unit_test(the_progress_of_members_is_read_from_the_leader),

@@ -19,6 +19,7 @@ struct pending {
     uint64_t member; /* for KEY_REQUEST_CALL: the serial of the member that was asked */
     enum key_request_kind kind;
     enum client_rpc rpc;
+    int64_t sent_at;
     struct buf name;          /* the user or role that the request is about */
     int64_t revision;         /* that a range has asked for */
     bool may_lack_leases;     /* it is a range without values */
@@ -97,6 +98,7 @@ static void unpack_response(struct key_answer *answer, enum key_request_kind kin
         answer->lease = lease->id;
         answer->left = lease->ttl;
         answer->granted = lease->grantedttl;
+        answer->term = lease->header == NULL ? 0 : lease->header->raft_term;
         answer->keys = lease->keys;
         answer->key_count = lease->n_keys;
     } else {
@@ -135,6 +137,7 @@ static void on_reply(void *context, struct client_reply *reply)
     struct pending *pending = context;
     struct requester *requester = pending->requester;
     struct key_answer answer = {.member = pending->member, .name = buf_bytes(&pending->name)};
+    answer.took = client_now() - pending->sent_at;
     if (!requester->closed) collector_note_reply(requester->collector, pending->rpc, reply);
 
     if (reply->response != NULL) unpack_response(&answer, pending->kind, reply->response);
@@ -159,6 +162,7 @@ static void call(struct pending *pending, enum client_rpc rpc, const ProtobufCMe
                                                 .is_automatic = true,
                                                 .endpoint = endpoint};
     pending->rpc = rpc;
+    pending->sent_at = client_now();
     if (pending->kind == KEY_REQUEST_AUTH)
         auth_status_ask(pending->requester->client, options.deadline, on_reply, pending);
     else

@@ -58,6 +58,8 @@ struct key_answer {
     int64_t now;
     /* LEASE: */
     int64_t lease, left, granted; /* seconds; left: -1 when it is gone */
+    uint64_t term;                /* of the member that answered */
+    int64_t took;                 /* from the request to the answer */
     const ProtobufCBinaryData *keys;
     size_t key_count;
     struct bytes page;           /* METRICS, RAFT */

@@ -162,23 +162,30 @@ static void keep_keys(struct lease *lease, const struct key_answer *answer)
     free(sorted);
 }
 
-/* A renewal gives a lease its whole TTL again, so the time that is missing tells when that was. The members round the
- * time down to seconds, which makes two estimates of the same renewal differ by up to one.
+/* The time that is missing from the TTL tells when it started. That is only known within bounds, because the members
+ * round down to seconds and the answer takes time. A renewal is certain if the start lies after the bounds of the one
+ * before, and in the same term: a new leader restarts all leases.
  *
  * An answer tells only of the last renewal. So the one that was seen before counts as its predecessor only if the
  * lease was read shortly before, sooner than clients repeat a renewal. */
-static void note_renewal(struct lease *lease, const struct key_answer *answer)
+static void note_start(struct lease *lease, const struct key_answer *answer)
 {
     enum { UNSEEN_SECONDS_MOST = 3 };
-    if (answer->left < 0 || answer->left > answer->granted) return;
-    int64_t renewed_at = answer->now - (answer->granted - answer->left) * SECOND + SECOND / 2;
-    if (lease->renewed_at != 0 && renewed_at - lease->renewed_at < 3 * SECOND / 2) return;
+    struct lease_start *start = &lease->start;
+    if (start->term != answer->term) *start = (struct lease_start){.term = answer->term};
+    /* A lease that is overdue also has 0 left, and a new leader adds some time to the TTL. */
+    if (answer->left <= 0 || answer->left > answer->granted) return;
+
+    int64_t rounded = answer->now - (answer->granted - answer->left) * SECOND;
+    int64_t earliest = rounded - answer->took, at = rounded + SECOND / 2;
+    if (start->at != 0 && earliest <= start->latest) return;
 
     bool was_watched =
-        lease->answered && renewed_at - lease->at <= lease_times_pause(answer->granted, UNSEEN_SECONDS_MOST);
-    lease->is_renewed = lease->renewed_at != 0;
-    lease->renewed_before = was_watched ? lease->renewed_at : 0;
-    lease->renewed_at = renewed_at;
+        lease->answered && at - lease->at <= lease_times_pause(answer->granted, UNSEEN_SECONDS_MOST);
+    start->renewed_before = start->is_renewal && was_watched ? start->at : 0;
+    start->is_renewal = start->at != 0;
+    start->at = at;
+    start->latest = rounded + SECOND;
 }
 
 void lease_table_answer(struct lease_table *table, const struct key_answer *answer)
@@ -187,7 +194,7 @@ void lease_table_answer(struct lease_table *table, const struct key_answer *answ
     table->asked[answer->id - 1] = 0;
     if (lease == NULL) return;
 
-    if (answer->error == NULL) note_renewal(lease, answer);
+    if (answer->error == NULL) note_start(lease, answer);
     free(lease->failure);
     lease->failure = answer->error != NULL ? mem_strdup(answer->error) : NULL;
     lease->is_refused = answer->is_refused;

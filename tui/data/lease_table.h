@@ -11,6 +11,15 @@
 
 enum { LEASE_KEYS_KEPT = 200, LEASE_REQUESTS_MAX = 64 };
 
+/* When a lease last got its whole TTL: by its grant, by a renewal, or from a new leader. */
+struct lease_start {
+    int64_t at;             /* to within a second; 0: not known */
+    int64_t latest;         /* it was certainly not after this */
+    uint64_t term;          /* in which it was seen */
+    bool is_renewal;        /* that is known */
+    int64_t renewed_before; /* the renewal before this one; 0: not known */
+};
+
 struct lease {
     int64_t id;
     bool is_listed;   /* by the model */
@@ -20,10 +29,8 @@ struct lease {
     bool is_refused;
     char *failure;
     int64_t left, granted; /* seconds; `left` is negative if it has ended */
-    /* Monotonic times: of the answer, and of the last renewal and the one before it, to within a second. A grant and a
-     * change of the leader look like renewals. 0: not known. */
-    int64_t at, renewed_at, renewed_before;
-    bool is_renewed; /* `renewed_at` is known not to be its grant */
+    int64_t at;            /* of the answer; all times are monotonic */
+    struct lease_start start;
     size_t key_count;
     struct arena *arena;          /* for the first LEASE_KEYS_KEPT keys, in ascending order */
     struct bytes *keys, searched; /* the latter has them as lines of text */

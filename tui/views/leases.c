@@ -171,17 +171,18 @@ static void cell(const struct list *list, const void *item, size_t column, struc
 
 static void describe_renewals(const struct leases *leases, const struct lease *lease, struct pane *pane)
 {
-    if (lease->renewed_at == 0 || !app_takes_commands(pane->app)) return;
-    struct unit_text ago = units_age(MAX(leases->list.model->now - lease->renewed_at, 0));
-    if (lease->renewed_before != 0)
+    const struct lease_start *start = &lease->start;
+    if (start->at == 0 || !app_takes_commands(pane->app)) return;
+    struct unit_text ago = units_age(MAX(leases->list.model->now - start->at, 0));
+    if (start->renewed_before != 0)
         pane_say(pane, "renewed", STYLE_NORMAL, "%s ago, and %s before that", ago.text,
-                 units_age(lease->renewed_at - lease->renewed_before + SECOND / 2).text);
-    else if (lease->is_renewed)
+                 units_age(start->at - start->renewed_before + SECOND / 2).text);
+    else if (start->is_renewal)
         pane_say(pane, "renewed", STYLE_NORMAL, "%s ago", ago.text);
     else if (lease_clients_is_never_renewed(&leases->clients, lease->id))
         pane_say(pane, "renewed", STYLE_NORMAL, "never; granted %s ago", ago.text);
     else
-        pane_say(pane, "renewed", STYLE_NORMAL, "or granted %s ago", ago.text);
+        pane_say(pane, "renewed", STYLE_NORMAL, "not seen; its time began %s ago", ago.text);
 }
 
 static void describe_keys(const struct lease *lease, const struct model *model, size_t first, size_t end,
@@ -286,7 +287,8 @@ const struct view_type view_leases = {
     .keys = {'l'},
     .shown = "l",
     .help = "the leases and their keys",
-    .legend = "renewed\tas the time left tells, to within a second; a new leader also renews all leases\n"
+    .legend = "renewed\tas the time left tells, to within a second\n"
+              "not seen\tits time began with its grant, with a renewal, or with a new leader\n"
               "client\tthe one that was granted the lease; another may renew it\n",
     .size = sizeof(struct leases),
     VIEW_BINDINGS(leases_bindings),
