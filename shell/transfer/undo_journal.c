@@ -21,6 +21,7 @@ struct entry {
     struct arena *arena; /* holds the entry and its records */
     const char *name;
     const char *no_undo_reason; /* why it cannot be undone, or NULL */
+    bool is_partial;            /* the command also destroyed something that undo cannot bring back */
     uint64_t cluster;
     const char *context;            /* the session's named context, or "" */
     struct journal_change *changes; /* sorted by key */
@@ -106,7 +107,7 @@ static void store_entry(struct undo_journal *journal, struct entry *entry, struc
         journal->has_forgotten = true;
     }
     journal->bytes += size;
-    journal->has_last_command = entry->no_undo_reason == NULL;
+    journal->has_last_command = entry->no_undo_reason == NULL && !entry->is_partial;
     TAILQ_INSERT_HEAD(&journal->entries, entry, link);
 }
 
@@ -231,6 +232,7 @@ static struct client_error *revoke_lease(struct shell *shell, const Etcdserverpb
         return error;
     }
     entry->cluster = response_header(*response)->cluster_id;
+    entry->is_partial = true;
     store_entry(shell->journal, entry, read_error);
     return NULL;
 }

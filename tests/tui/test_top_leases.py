@@ -134,6 +134,14 @@ def test_a_new_leader_does_not_pass_for_a_renewal(etcdtop, sandbox, release):
     top.wait(like("renewed +not seen; its time began [012]s ago"))
 
 
+def test_no_undo_is_promised_for_a_revoked_lease(etcdtop, member):
+    queue_up(member, b"/lock", 5)
+    top = etcdtop(FAST, on=member.address)
+    top.send("l").wait("x revoke", "/lock")
+    top.send("x").wait("[y/N]")
+    top.send("y").wait("0000000000000005 revoked", absent=["Z undoes it"])
+
+
 def test_a_lease_is_kept_alive_beyond_its_ttl(etcdtop, member):
     top = etcdtop(FAST, on=member.address, width=120)
     top.wait("★ leader")
