@@ -105,6 +105,16 @@ def test_enabling_authentication_creates_root_and_logs_in(etcdtop, fresh):
     assert "v" in fresh.ctl("get", "k").stdout
 
 
+@pytest.mark.parametrize("release", [OURS, ETCD35])
+def test_a_rule_is_advised_only_where_there_are_rules(etcdtop, sandbox, release):
+    member = sandbox.member("--bcrypt-cost=4", release=release).start()
+    member.ctl("user", "add", "bob:pw")
+    top = etcdtop(on=member.address, width=200)
+    top.wait("leader")
+    top.send(":user delete bob", ENTER).wait("[y/N]")
+    assert ("rule block user:bob" in top.send("y").wait("its open watches go on")) == (release is OURS)
+
+
 def test_a_denial_names_the_grant_that_is_missing(etcdtop, guarded):
     top = etcdtop("--user=alice:pw", on=guarded.address, width=200)
     top.wait("leader")
