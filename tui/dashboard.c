@@ -7,6 +7,7 @@
 #include "base/memory.h"
 #include "net/loop.h"
 #include "shell/base/context.h"
+#include "shell/base/denial.h"
 #include "shell/repl/repl_secret.h"
 #include "tools/host/postmortem.h"
 #include "tools/source/source.h"
@@ -503,6 +504,13 @@ static struct error *open_core(struct dashboard *dashboard, const struct options
     return core_open(core, options, &collect, &answers);
 }
 
+static const char *explain_denial(void *context, const struct feed *feed, struct arena *arena)
+{
+    const struct dashboard *dashboard = context;
+    const struct access *access = &dashboard->core.model->access;
+    return denial_text(denial_of_watch(access, feed->key, feed->range_end, arena), arena);
+}
+
 /* Starts all that works on the core. */
 static void begin(struct dashboard *dashboard)
 {
@@ -516,7 +524,7 @@ static void begin(struct dashboard *dashboard)
                               .is_at_first = strcmp(first, options->client.endpoints[0]) == 0});
 
     dashboard->feed_client =
-        feed_client_new(dashboard->core.loop, &options->client, on_stream_news, dashboard);
+        feed_client_new(dashboard->core.loop, &options->client, explain_denial, on_stream_news, dashboard);
     if (dashboard->core.source != NULL)
         begin_with_stored(dashboard, options);
     else

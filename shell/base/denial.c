@@ -78,3 +78,18 @@ struct denial denial_of(const struct access *access, const ProtobufCMessage *req
         check(&search, request);
     return search.found;
 }
+
+struct denial denial_of_watch(const struct access *access, struct bytes key, struct bytes end,
+                              struct arena *arena)
+{
+    Etcdserverpb__RangeRequest range = ETCDSERVERPB__RANGE_REQUEST__INIT;
+    range.key = message_binary(key);
+    range.range_end = message_binary(end);
+    return denial_of(access, &range.base, arena);
+}
+
+const char *denial_text(struct denial denial, struct arena *arena)
+{
+    if (denial.remedy == NULL) return denial.reason;
+    return arena_printf(arena, "%s; root can allow it: %s", denial.reason, denial.remedy);
+}

@@ -15,5 +15,10 @@ struct denial {
 
 /* Of the first keys that are denied. `access` may be NULL, and the request may be any message. */
 struct denial denial_of(const struct access *access, const ProtobufCMessage *request, struct arena *arena);
+/* The same for a watch, with `end` as in a RangeRequest. */
+struct denial denial_of_watch(const struct access *access, struct bytes key, struct bytes end,
+                              struct arena *arena);
+/* The reason and the remedy as one sentence; NULL if there is no reason. */
+const char *denial_text(struct denial denial, struct arena *arena);
 
 #endif

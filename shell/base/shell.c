@@ -193,6 +193,7 @@ static void close_client(struct shell *shell)
 int shell_run(struct shell *shell, const struct words *words)
 {
     arena_reset(shell->arena);
+    shell->denied = NULL;
     /* An interrupt before the only command is meant for it. */
     if (shell->streams.manner != SHELL_ONE_SHOT) shell->interrupted = 0;
     shell->input_ended = false;
@@ -320,6 +321,15 @@ void shell_explain_refusal(struct shell *shell, const char *text)
         shell_hint(shell, "`user add root` creates it");
 }
 
+void shell_note_denial(struct shell *shell, enum client_rpc rpc, const ProtobufCMessage *request,
+                       const struct client_error *error)
+{
+    bool is_about_keys = rpc == CLIENT_RANGE || rpc == CLIENT_RANGE_STREAM || rpc == CLIENT_PUT ||
+                         rpc == CLIENT_DELETE_RANGE || rpc == CLIENT_TXN;
+    bool is_denied = is_about_keys && client_error_is(error, API_ERROR_PERMISSION_DENIED);
+    shell->denied = is_denied ? message_copy(request, shell->arena) : NULL;
+}
+
 void shell_explain_denial(struct shell *shell)
 {
     const ProtobufCMessage *request = shell->denied;
@@ -327,11 +337,8 @@ void shell_explain_denial(struct shell *shell)
     if (request == NULL) return;
 
     struct denial denial = denial_of(access_query_wait_for_writes(shell->client), request, shell->arena);
-    if (denial.remedy != NULL && shell->streams.manner == SHELL_CONVERSING)
-        shell_hint(shell,
-                   arena_printf(shell->arena, "%s; root can allow it: %s", denial.reason, denial.remedy));
-    else if (denial.reason != NULL)
-        shell_hint(shell, denial.reason);
+    if (shell->streams.manner != SHELL_CONVERSING) denial.remedy = NULL;
+    if (denial.reason != NULL) shell_hint(shell, denial_text(denial, shell->arena));
 }
 
 int shell_fail(struct shell *shell, int code, const char *format, ...)
@@ -466,11 +473,7 @@ struct client_error *shell_call(struct shell *shell, enum client_rpc rpc, const 
     struct client_error *error = call(shell, rpc, request, patience, endpoint, &message);
     if (response != NULL) memcpy(response, &message, sizeof(void *));
     note_timeout(shell, error);
-
-    bool is_about_keys =
-        rpc == CLIENT_RANGE || rpc == CLIENT_PUT || rpc == CLIENT_DELETE_RANGE || rpc == CLIENT_TXN;
-    bool is_denied = is_about_keys && client_error_is(error, API_ERROR_PERMISSION_DENIED);
-    shell->denied = is_denied ? message_copy(request, shell->arena) : NULL;
+    shell_note_denial(shell, rpc, request, error);
     return error;
 }
 

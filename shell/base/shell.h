@@ -260,6 +260,9 @@ int shell_fail_error(struct shell *shell, int code, struct error *error);
 int shell_status_of(struct shell *shell, int code, struct error *error);
 /* Says what to do about the server's error in the text, if that is known. shell_fail does it by itself. */
 void shell_explain_refusal(struct shell *shell, const char *text);
+/* Keeps the outcome of a call for shell_explain_denial. shell_call and bulk_call do it by themselves. */
+void shell_note_denial(struct shell *shell, enum client_rpc rpc, const ProtobufCMessage *request,
+                       const struct client_error *error);
 /* If the command's last call was denied, says once for which keys. A user who is present also learns the grant that
  * is missing, and shell_fail does it for them by itself. */
 void shell_explain_denial(struct shell *shell);

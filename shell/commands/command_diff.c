@@ -161,7 +161,7 @@ static struct error *open_stored(struct shell *shell, struct key_reader_origin *
                          wanted < oldest ? "has been compacted" : "is a future revision");
     TRY(blocking_new(&options, &side->client, &no_login));
     origin->file = NULL;
-    origin->bulk = (struct bulk_client){side->client, HOUR};
+    origin->bulk = (struct bulk_client){.client = side->client, .timeout = HOUR};
     return NULL;
 }
 
@@ -267,7 +267,7 @@ static int run_diff(struct shell *shell, const struct invocation *line)
     comparison.logs[1] =
         flag_string(&line->flags,
                     is_first_stored || flag_changed(&line->flags, "to-wal-dir") ? "to-wal-dir" : "wal-dir");
-    origins[0].bulk = origins[1].bulk = (struct bulk_client){shell->client, shell->command_timeout};
+    origins[0].bulk = origins[1].bulk = (struct bulk_client){shell->client, shell->command_timeout, shell};
     if (other != NULL) origins[1].bulk.client = other;
     struct error *error = compare_origins(&comparison, origins, times);
     blocking_free(other);

@@ -78,8 +78,15 @@ struct edit {
     const struct record *before; /* NULL: the key is new */
     struct record after;
     const struct format *format;
-    char *path; /* NULL: there is no file yet */
+    char *path;     /* NULL: there is no file yet */
+    bool is_denied; /* the user lacks a permission, so no other value would be stored either */
 };
+
+static int fail_call(struct edit *edit, struct error *error)
+{
+    edit->is_denied = edit->shell->denied != NULL;
+    return shell_fail_error(edit->shell, SHELL_FAILED, error);
+}
 
 static struct bytes old_value(const struct edit *edit)
 {
@@ -224,7 +231,7 @@ static int store_value(struct edit *edit)
     struct error *error = edit->before == NULL ? plan_check_leases(&plan) : NULL;
     if (error == NULL) error = plan_apply(&plan);
     if (error == NULL && change->state == PLAN_CONFLICT) error = read_key(edit, &now);
-    if (error != NULL) return shell_fail_error(shell, SHELL_FAILED, error);
+    if (error != NULL) return fail_call(edit, error);
     if (change->state == PLAN_CONFLICT) return report_conflict(edit, now);
 
     shell_print(shell, "OK%s\n",
@@ -260,7 +267,7 @@ static int open_key(struct edit *edit, const struct invocation *line)
     int status = shell_open(shell, line);
     if (status != SHELL_OK) return status;
     struct error *error = read_key(edit, &edit->before);
-    if (error != NULL) return shell_fail_error(shell, SHELL_FAILED, error);
+    if (error != NULL) return fail_call(edit, error);
 
     if (!shell->style.values.shows_secrets && value_holds_secret(edit->after.key, old_value(edit)))
         return shell_fail(shell, SHELL_FAILED, "editing would show the Secret: %s allows it",
@@ -309,11 +316,12 @@ static int check_revision(struct edit *edit, int64_t opened)
     return report_conflict(edit, now);
 }
 
-/* Lets the user edit the value again after a failure. Returns false if the user cancels or cannot be asked. */
+/* Lets the user edit the value again after a failure. Returns false if the user cancels or cannot be asked,
+ * or if that cannot help. */
 static bool ask_again(struct edit *edit)
 {
     struct shell *shell = edit->shell;
-    if (shell->streams.ask == NULL || shell->interrupted) return false;
+    if (shell->streams.ask == NULL || shell->interrupted || edit->is_denied) return false;
 
     struct buf text = {0};
     buf_append_bytes(&text, edit->after.value);

@@ -136,8 +136,8 @@ static int check_storing(struct replacement *replacement)
 {
     struct shell *shell = replacement->shell;
     size_t others = replacement->other_count, storing = 0;
-    storing_test((struct bulk_client){shell->client, shell->command_timeout}, replacement->others, others,
-                 shell->arena);
+    storing_test((struct bulk_client){shell->client, shell->command_timeout, shell}, replacement->others,
+                 others, shell->arena);
     if (blocking_is_interrupted(shell->client))
         return shell_fail(shell, SHELL_INTERRUPTED, "context canceled");
     for (size_t i = 0; i < others; i++) storing += replacement->others[i].stores;

@@ -157,7 +157,7 @@ static struct error *read_stored(struct revert *revert, const char *path)
     struct client_error *no_login = NULL;
     TRY(shell_open_stored(revert->plan.shell, path, &source, &options));
     struct error *error = blocking_new(&options, &client, &no_login);
-    if (error == NULL) error = read_old_keys(revert, (struct bulk_client){client, HOUR});
+    if (error == NULL) error = read_old_keys(revert, (struct bulk_client){.client = client, .timeout = HOUR});
     blocking_free(client);
     source_close(source);
     return error == NULL ? NULL : error_wrap(error, "%s", path);

@@ -2,6 +2,8 @@
 #include "api/keys.h"
 #include "api/message.h"
 #include "base/text.h"
+#include "client/access_query.h"
+#include "shell/base/denial.h"
 #include "shell/base/environment.h"
 #include "shell/base/program.h"
 #include "shell/base/time_flag.h"
@@ -121,6 +123,16 @@ static int show_response(struct shell *shell, const struct watch_request *reques
     return status;
 }
 
+void watch_explain_denial(struct shell *shell, struct blocking_client *client,
+                          const struct watch_request *request, const struct client_error *error)
+{
+    if (shell->streams.manner != SHELL_CONVERSING || !client_error_is(error, API_ERROR_PERMISSION_DENIED))
+        return;
+    struct denial denial = denial_of_watch(access_query_wait(client, 0), request->options.key,
+                                           request->options.range_end, shell->arena);
+    if (denial.reason != NULL) shell_hint(shell, denial_text(denial, shell->arena));
+}
+
 /* Prints why the watch ended and the response that ended it. */
 static int show_end(struct shell *shell, struct watch_request *request, const struct client_error *error)
 {
@@ -128,6 +140,7 @@ static int show_end(struct shell *shell, struct watch_request *request, const st
     if (error != NULL) client_error_format(&text, error);
     shell_print_error(shell, "watch was canceled (%s)\n", buf_string(&text));
     shell_explain_refusal(shell, buf_string(&text));
+    watch_explain_denial(shell, shell->client, request, error);
     buf_deinit(&text);
     struct arena *arena = arena_new();
     Etcdserverpb__WatchResponse empty = ETCDSERVERPB__WATCH_RESPONSE__INIT;

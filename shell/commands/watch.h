@@ -29,6 +29,10 @@ void watch_request_deinit(struct watch_request *request);
  * printed. */
 int watch_handle(struct shell *shell, struct watch_request *request, const struct blocking_event *event);
 
+/* If `error` ended the watch for lack of a permission, names that to a user who is present. */
+void watch_explain_denial(struct shell *shell, struct blocking_client *client,
+                          const struct watch_request *request, const struct client_error *error);
+
 /* Runs the command of the request for one event. Returns SHELL_OK, or SHELL_FAILED with the reason: `command
  * ["x"] error (exit status 3)`. `place` may be NULL. */
 int watch_run_command(const struct watch_request *request, char **environment, int64_t revision,

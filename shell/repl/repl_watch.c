@@ -354,6 +354,7 @@ static void show_end(struct repl *repl, struct repl_watch *watch, const struct c
     /* If the user ended the watch, no reason is printed. */
     if (error != NULL && !(error->local && error->code == GRPC_CANCELED)) client_error_format(&text, error);
     repl_print(repl, "[watch %u] ended%s%s\n", watch->number, text.size > 0 ? ": " : "", buf_string(&text));
+    watch_explain_denial(repl->shell, repl->shell->session, &watch->request, error);
     buf_deinit(&text);
     forget(watch);
 }

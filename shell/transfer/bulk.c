@@ -4,6 +4,7 @@
 #include "api/txn.h"
 #include "base/array.h"
 #include "base/duration.h"
+#include "shell/base/shell.h"
 
 #include <time.h>
 
@@ -95,6 +96,8 @@ struct client_error *bulk_call(struct bulk_client bulk, enum client_rpc rpc, con
             rpc == CLIENT_RANGE_STREAM
                 ? bulk_stream(bulk, (const Etcdserverpb__RangeRequest *)request, arena, response)
                 : blocking_call(bulk.client, rpc, request, &options, arena, response);
+        if (bulk.shell != NULL) shell_note_denial(bulk.shell, rpc, request, error);
+
         bool waits = client_error_is(error, API_ERROR_RATE_LIMITED) ||
                      client_error_is(error, API_ERROR_TOO_MANY_REQUESTS);
         if (!waits || client_now() > end) return error;

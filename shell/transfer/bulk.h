@@ -10,9 +10,12 @@
 
 #include "rpc.pb-c.h"
 
+struct shell;
+
 struct bulk_client {
     struct blocking_client *client;
-    int64_t timeout; /* for each call, in nanoseconds */
+    int64_t timeout;     /* for each call, in nanoseconds */
+    struct shell *shell; /* learns of denied calls, if `client` is its own; or NULL */
 };
 
 /* Makes a call, and retries while it is rate-limited. `response` points to a pointer of the response's type. */

@@ -15,9 +15,9 @@ struct plan plan_of(struct shell *shell)
     return (struct plan){.shell = shell, .operations_max = PLAN_OPERATIONS};
 }
 
-struct bulk_client plan_client(const struct shell *shell)
+struct bulk_client plan_client(struct shell *shell)
 {
-    return (struct bulk_client){shell->client, shell->command_timeout};
+    return (struct bulk_client){shell->client, shell->command_timeout, shell};
 }
 
 struct plan_change *plan_add(struct plan *plan, struct bytes key, const struct record *before,

@@ -70,7 +70,7 @@ struct plan {
 
 struct plan plan_of(struct shell *shell);
 /* The running command's client and timeout. */
-struct bulk_client plan_client(const struct shell *shell);
+struct bulk_client plan_client(struct shell *shell);
 /* Adds a change, borrowing the key and the records. The result is valid until the next call. */
 struct plan_change *plan_add(struct plan *plan, struct bytes key, const struct record *before,
                              const struct record *after);

@@ -100,6 +100,15 @@ def test_the_shell_follows_grants_and_tab_does_not_repeat_a_refusal(sandbox, sta
     assert "may read" not in shell.run("ls")
 
 
+def test_a_refused_watch_or_edit_names_the_grant_that_is_missing(sandbox, start_shell):
+    member = sandbox.member("--bcrypt-cost=4").start()
+    limit_alice(member)
+    shell = start_shell("--user=alice:pw", on=member.address)
+    for line, key in ("watch /one", "/one"), ("edit /two", "/two"), ("watch /three &", "/three"):
+        shell.send(line + "\r")
+        shell.wait(f"alice may not read {key}; root can allow it")
+
+
 def test_the_transaction_editor_reads_only_what_the_user_may(sandbox):
     member = sandbox.member("--bcrypt-cost=4").start()
     limit_alice(member)

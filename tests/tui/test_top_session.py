@@ -193,8 +193,8 @@ def test_a_refused_edit_keeps_what_was_typed(etcdtop, sandbox):
     top.wait("q quit")
     top.send("K").wait("text 3B")
     top.send("e", "er", ENTER).wait("[y/N]")
-    top.send("y").wait("permission denied", "your value: older")
-    assert Path(re.search(r"saved in (\S+)", top.send(ESCAPE).wait("saved in"))[1]).read_text() == "older"
+    top.send("y").wait("permission denied", "root can allow it: role grant-permission reader write k")
+    assert Path(re.search(r"saved in (\S+)", top.wait("saved in", absent=["your value"]))[1]).read_text() == "older"
 
 
 def test_a_user_is_picked_from_the_list_and_a_refused_new_key_keeps_its_text(etcdtop, sandbox):

@@ -2,7 +2,7 @@
 import pytest
 from harness import users
 from harness.programs import ETCD34, ETCD35, OURS
-from harness.terminal import DOWN, ENTER, TAB, like
+from harness.terminal import CLEAR, DOWN, ENTER, TAB, like
 
 
 @pytest.fixture(params=[OURS, ETCD34, ETCD35])
@@ -125,6 +125,13 @@ def test_a_denial_names_the_grant_that_is_missing(etcdtop, guarded):
     for script in {"input": "put /other 1\n"}, {}:
         done = guarded.ctl("--user=alice:pw", *([] if script else ["put", "/other", "1"]), status=1, **script)
         assert "permission denied" in done.stderr and "Hint" not in done.stderr and "may not" not in done.stderr
+
+
+def test_a_refused_stream_names_the_grant_that_is_missing(etcdtop, guarded):
+    top = etcdtop("--user=alice:pw", on=guarded.address, width=200)
+    top.wait("leader")
+    top.send("4").wait("a add", "/app/color")
+    top.send("a", CLEAR, "/services/", ENTER).wait("alice may not read", "grant-permission --prefix app read /services/")
 
 
 def test_a_password_that_is_typed_ahead_goes_to_its_prompt(etcdtop, guarded):

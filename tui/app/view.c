@@ -3,6 +3,7 @@
 #include "base/buf.h"
 #include "base/memory.h"
 #include "base/number.h"
+#include "base/wrap.h"
 #include "tui/app/list.h"
 #include "tui/data/fetch_status.h"
 #include "tui/screen/bar.h"
@@ -127,6 +128,25 @@ void view_draw_empty(struct canvas *canvas, int x, int y, int width, const struc
     struct buf text = {0};
     completeness_write_empty(completeness, none, &text);
     draw_state(canvas, x, y, width, completeness, &text);
+}
+
+void view_draw_empty_wrapped(struct canvas *canvas, int x, int y, int width, int height,
+                             const struct completeness *completeness, const char *none)
+{
+    if (completeness->state != COMPLETENESS_REFUSED) {
+        view_draw_empty(canvas, x, y, width, completeness, none);
+        return;
+    }
+
+    struct buf text = {0};
+    completeness_write(completeness, &text);
+    const char *rest = buf_string(&text);
+    for (int row = 0; row < height && *rest != 0; row++) {
+        struct bytes line =
+            row + 1 < height ? wrap_next(&rest, (struct wrap){.columns = width}) : bytes_from_string(rest);
+        canvas_put(canvas, x, y + row, width, STYLE_WARNING, line);
+    }
+    buf_deinit(&text);
 }
 
 /* ---- Moving ---- */

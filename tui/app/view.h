@@ -277,6 +277,9 @@ void view_draw_completeness(struct canvas *canvas, int x, int y, int width,
 /* Draws what completeness_write_empty says. */
 void view_draw_empty(struct canvas *canvas, int x, int y, int width, const struct completeness *completeness,
                      const char *none);
+/* The same, but a refusal may take up to `height` rows, because it can end with a command to copy. */
+void view_draw_empty_wrapped(struct canvas *canvas, int x, int y, int width, int height,
+                             const struct completeness *completeness, const char *none);
 void view_draw_rule(struct canvas *canvas, int y);
 const char *view_severity_glyph(const struct glyphs *glyphs, enum model_severity severity);
 enum style view_severity_style(enum model_severity severity);

@@ -36,6 +36,7 @@ struct subscription {
 struct feed_client {
     struct loop *loop;
     const struct client_options *options;
+    feed_denial_fn *explain;
     struct client *client; /* NULL until the first watch starts */
     LIST_HEAD(, subscription) all;
     void (*on_change)(void *context);
@@ -88,6 +89,16 @@ static bool is_transient(const struct subscription *subscription, const struct c
     return !subscription->is_canceled && (error->code == GRPC_UNAVAILABLE || error->code == GRPC_INTERNAL);
 }
 
+static void end_denied(const struct feed_client *feeds, struct feed *feed)
+{
+    struct arena *arena = arena_new();
+    const char *hint = feeds->explain(feeds->context, feed, arena);
+    watch_feed_end(feed, FEED_REFUSED,
+                   hint != NULL ? arena_printf(arena, "permission denied: %s", hint)
+                                : api_error_text(API_ERROR_PERMISSION_DENIED));
+    arena_free(arena);
+}
+
 /* Handles the end of a watch: schedules a new one, or ends the feed if the error is permanent. */
 static void take_end(struct subscription *subscription, const struct client_error *error)
 {
@@ -100,6 +111,8 @@ static void take_end(struct subscription *subscription, const struct client_erro
     } else if (is_transient(subscription, error)) {
         start_after(subscription, RETRY_DELAY);
         watch_feed_break(feed);
+    } else if (client_error_is(error, API_ERROR_PERMISSION_DENIED)) {
+        end_denied(subscription->feeds, feed);
     } else {
         watch_feed_end(feed, client_error_is_refusal(error) ? FEED_REFUSED : FEED_ENDED,
                        error->known != API_OK ? api_error_text(error->known) : error->message);
@@ -258,11 +271,12 @@ void feed_client_drop(struct feed *feed)
 }
 
 struct feed_client *feed_client_new(struct loop *loop, const struct client_options *options,
-                                    void (*on_change)(void *context), void *context)
+                                    feed_denial_fn *explain, void (*on_change)(void *context), void *context)
 {
     struct feed_client *feeds = mem_zalloc(1, sizeof(*feeds));
     feeds->loop = loop;
     feeds->options = options;
+    feeds->explain = explain;
     feeds->on_change = on_change;
     feeds->context = context;
     feeds->period.run = on_period;

@@ -13,9 +13,12 @@
 
 struct feed_client;
 
+/* Returns which permission the feed's watch lacks, or NULL if that is not known. */
+typedef const char *feed_denial_fn(void *context, const struct feed *feed, struct arena *arena);
+
 /* `options` is borrowed. `on_change` is called whenever a feed has changed, which can be very often. */
 struct feed_client *feed_client_new(struct loop *loop, const struct client_options *options,
-                                    void (*on_change)(void *context), void *context)
+                                    feed_denial_fn *explain, void (*on_change)(void *context), void *context)
     __attribute__((returns_nonnull, warn_unused_result));
 /* Ends all watches; no feed changes afterwards. Accepts NULL. */
 void feed_client_free(struct feed_client *feeds);

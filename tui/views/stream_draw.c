@@ -353,7 +353,8 @@ static void draw_table(const struct stream_view *own, const struct stream_table 
     if (state.state == COMPLETENESS_COMPLETE)
         panel_remark(canvas, bottom, bottom.x + 1, STYLE_DIM, state.text);
     if (stream->window.events.count == 0)
-        view_draw_empty(canvas, inside.x, inside.y, inside.width, &state, why_empty(stream));
+        view_draw_empty_wrapped(canvas, inside.x, inside.y, inside.width, inside.height, &state,
+                                why_empty(stream));
     else if (inside.height > 1)
         draw_events(table, model, canvas, has_focus);
 }
