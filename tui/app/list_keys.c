@@ -56,7 +56,7 @@ static void run_mark(struct view *view, struct app *app)
         free(mark);
     } else {
         mark = mem_zalloc(1, sizeof(*mark) + id.size);
-        memcpy(mark->id, id.data, id.size);
+        bytes_copy(mark->id, id);
         HASH_ADD(hh, list->marks, id, (unsigned)id.size, mark);
     }
     list_move(view, 1);
