@@ -24,15 +24,17 @@ from harness.terminal import DOWN, END, ENTER, ESCAPE, PAGE_DOWN, PAGE_UP, UP, T
 
 EVENTS = 2000
 CANCEL = "\x03"
+# Nothing else on these screens has these parts of the prompt. There are two, because curses skips letters that are there already.
+PROMPT = re.compile(b"ween|eeps")
 PATIENCE = 600  # seconds
 
 
 def press(top: Terminal, key: str) -> float:
-    """Returns the milliseconds until the answer. Nothing else on these screens has "ween"."""
+    """Returns the milliseconds until the answer."""
     top.pump(random.uniform(0.02, 0.06))
     seen, begun = len(top.raw), time.perf_counter()
     top.child.send(key + "i")
-    while b"ween" not in top.raw[seen:]:
+    while not PROMPT.search(top.raw, seen):
         assert top.read(PATIENCE)
     took = time.perf_counter() - begun
     top.child.send(CANCEL)
@@ -63,7 +65,7 @@ def do_jobs(top: Terminal, keys: int) -> None:
     measure(top, "scroll it into the past", [PAGE_UP * 5] * 60)
     top.send("/load000000000007", ENTER, UP)
     measure(top, "filter the whole history", [UP] * 60)
-    top.wait(like("new +load000000000007"), limit=PATIENCE)
+    top.wait(like("(?i)new +load000000000007"), limit=PATIENCE)
     measure(top, "afterwards", [UP] * 10)
 
 
