@@ -38,6 +38,7 @@ def press(top: Terminal, key: str) -> float:
         assert top.read(PATIENCE)
     took = time.perf_counter() - begun
     top.child.send(CANCEL)
+    top.wait(absent="time between")  # otherwise the next prompt may change nothing on the screen
     return took * 1000
 
 
