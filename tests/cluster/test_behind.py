@@ -8,7 +8,7 @@ from harness.waiting import wait_for
 from harness.wire import message
 
 GAP = 5000  # committed but not applied entries at which writes are refused
-APPLIED = 64 << 20  # bytes that may wait for the database
+APPLIED = 96 << 20  # bytes that may wait for the database
 TOO_MANY = "etcdserver: too many requests"
 LEASE = 77
 

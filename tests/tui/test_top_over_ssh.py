@@ -42,7 +42,7 @@ class Visit:
         """etcdtop, with this key of /app/ selected."""
         top = self.top()
         top.send("K").wait("app/")
-        top.send("/", name, ENTER).wait(like(f"[╭+] /app/{name}"), "version ")
+        top.send("/", name, ENTER).wait(like(f"[╭.] /app/{name}"), "version ")
         return top
 
     def shell(self):
@@ -86,7 +86,7 @@ def browse_the_tree(visit):
 def search_the_values(visit):
     top = visit.top()
     top.send("K").wait("app/")
-    top.send("=", "genève", ENTER).wait(like("[╭+] /app/city"), "Genève", absent="motd")
+    top.send("=", "genève", ENTER).wait(like("[╭.] /app/city"), "Genève", absent="motd")
 
 
 def read_a_long_value(visit):
