@@ -118,7 +118,7 @@ def test_a_database_that_hangs(sandbox):
                            "-e", "inject=fdatasync,fsync:delay_exit=100s")
     sandbox.defer(strace.kill)
     strace.wait_for_log("attached")
-    cluster.leader().client.fill((b"key", bytes(1 << 20)) for _ in range(70))  # more than it holds in memory
+    cluster.leader().client.fill((b"key", bytes(1 << 20)) for _ in range(102))  # more than the 96 MiB that it holds in memory
     only("member-unfit.hung", cluster)
     strace.kill()
     victim.wait_for_log(FIT)

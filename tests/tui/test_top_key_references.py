@@ -99,7 +99,7 @@ def test_names_keep_their_width(etcdtop, member):
     top.wait(like(f"│ +{name} "))
     top.resize(80, 24)
     top.wait(like(f"│ +{name} "))
-    top.send("/8080", ENTER).wait(like("│ +…/checkout-europe-west/.*/10.0.2.3:8080"))
+    top.send("/8080", ENTER).wait(like("│ +….*/checkout-europe-west/10.0.2.3:8080 "))
 
 
 def test_a_key_that_is_pressed_before_the_value_has_come_still_acts(etcdtop, member):
