@@ -188,7 +188,7 @@ def seconds(episode):
 
 
 def test_every_row_has_a_story():
-    assert set(re.findall(r'ROW\("([^"]+)"', (SOURCE / "src/tools/triage/judge/past.def").read_text())) == {*STORIES, FROZEN}
+    assert set(re.findall(r'code = "([^"]+)"', (SOURCE / "src/tools/triage/catalogue/past.def").read_text())) == {*STORIES, FROZEN}
 
 
 @pytest.mark.parametrize("message", ["a rule is in force", "a setting is overridden"])

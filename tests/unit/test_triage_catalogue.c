@@ -161,9 +161,10 @@ static void the_catalogue_is_well_formed(void **state)
     bool leads[FACT_KINDS] = {false};
     for (size_t i = 0; i < catalogue_size(); i++) {
         const struct row *row = catalogue_row(i);
-        enum layer layer = fact_type(row->needs[0])->layer;
-        if (layer >= LAYER_CONTEXT || (row->explains & ((2U << layer) - 1)) != 0)
-            fail_msg("%s could explain its own cause", row->code);
+        if (fact_type(row->needs[0])->layer >= LAYER_CONTEXT)
+            fail_msg("%s begins with no trouble", row->code);
+        if (leads[row->needs[0]] && catalogue_row(i - 1)->needs[0] != row->needs[0])
+            fail_msg("%s is not beside the other findings for its first fact", row->code);
         assert_true(row->text != NULL && row->cause != NULL && row->advice != NULL);
         leads[row->needs[0]] = true;
         for (size_t k = 0; k < i; k++) assert_string_not_equal(catalogue_row(k)->code, row->code);

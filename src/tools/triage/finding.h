@@ -53,7 +53,8 @@ struct model_finding {
     char evidence[MODEL_EVIDENCE_MAX][MODEL_TEXT * 2]; /* the most telling first */
     size_t evidence_count;
     char cause[MODEL_TEXT * 5];
-    char advice[MODEL_TEXT * 7];
+    char advice[MODEL_TEXT * 7];  /* one step */
+    char more[MODEL_TEXT * 10];   /* later steps and alternatives, one on each line */
     char command[MODEL_TEXT * 6]; /* the next command, as arguments of etcdctl; "": none */
     char check[MODEL_TEXT * 2];   /* how to see that it worked */
     unsigned advice_effects;      /* what following the advice entails: a set of enum effect */

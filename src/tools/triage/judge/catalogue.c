@@ -5,23 +5,42 @@
 #include <assert.h>
 #include <string.h>
 
-/* Sets of layers that a cause can explain. Each set includes the previous one. */
-#define REFUSED (LAYER(VICTIMS) | LAYER(FAILS) | LAYER(PROBE))
-#define SUFFERING                                                                                            \
-    (REFUSED | LAYER(ELECTIONS) | LAYER(LAG) | LAYER(SHARED) | LAYER(WAITS) | LAYER(PAST) | LAYER(HINT))
-#define SLOWNESS (SUFFERING | LAYER(BUSY))
-#define SILENCE  (SLOWNESS | LAYER(SILENCE) | LAYER(LOGGED))
-#define ABSENCE  (SILENCE | LAYER(DOWN) | LAYER(PATH) | LAYER(JOINING))
-#define ILLNESS  (ABSENCE | LAYER(LINK))
-#define DEATH                                                                                                \
-    (ILLNESS | LAYER(HOST) | LAYER(PEERS) | LAYER(STORAGE) | LAYER(DISK) | LAYER(PROCESSOR) | LAYER(RUNS))
+#define NOTE           MODEL_NOTE
+#define WARNING        MODEL_WARNING
+#define CRITICAL       MODEL_ALERT
+#define RESOURCE(name) CETCDPB__RESOURCE__##name
+
+/* What a cause can lead to, for `explains`. Each set includes the one before it. */
+#define FAILED_CALLS (LAYER(VICTIMS) | LAYER(FAILS) | LAYER(PROBE))
+#define SLOW_CALLS                                                                                           \
+    (FAILED_CALLS | LAYER(ELECTIONS) | LAYER(LAG) | LAYER(SHARED) | LAYER(WAITS) | LAYER(PAST) | LAYER(HINT))
+#define BUSY_MEMBER   (SLOW_CALLS | LAYER(BUSY))
+#define SILENT_MEMBER (BUSY_MEMBER | LAYER(SILENCE) | LAYER(LOGGED))
+#define ABSENT_MEMBER (SILENT_MEMBER | LAYER(DOWN) | LAYER(PATH) | LAYER(JOINING))
+#define BROKEN_LINKS  (ABSENT_MEMBER | LAYER(LINK))
+#define DEAD_MEMBER                                                                                          \
+    (BROKEN_LINKS | LAYER(HOST) | LAYER(PEERS) | LAYER(STORAGE) | LAYER(DISK) | LAYER(PROCESSOR) |           \
+     LAYER(RUNS))
 
 static const struct row rows[] = {
-#define ROW(name, how_bad, about, ...)                                                                       \
-    {.code = name, .severity = MODEL_##how_bad, .resource = CETCDPB__RESOURCE__##about, __VA_ARGS__},
-#include "tools/triage/judge/catalogue.def"
-#include "tools/triage/judge/past.def"
-#undef ROW
+#include "tools/triage/catalogue/access.def"
+#include "tools/triage/catalogue/backups.def"
+#include "tools/triage/catalogue/certificates.def"
+#include "tools/triage/catalogue/clients.def"
+#include "tools/triage/catalogue/data.def"
+#include "tools/triage/catalogue/disk.def"
+#include "tools/triage/catalogue/endpoints.def"
+#include "tools/triage/catalogue/host.def"
+#include "tools/triage/catalogue/members.def"
+#include "tools/triage/catalogue/network.def"
+#include "tools/triage/catalogue/process.def"
+#include "tools/triage/catalogue/quorum.def"
+#include "tools/triage/catalogue/settings.def"
+#include "tools/triage/catalogue/space.def"
+#include "tools/triage/catalogue/split.def"
+#include "tools/triage/catalogue/symptoms.def"
+/* Those about the past come last. */
+#include "tools/triage/catalogue/past.def"
 };
 
 static const struct next_entry nexts[NEXTS] = {
@@ -47,6 +66,11 @@ const struct row *catalogue_find(const char *code)
     size_t index = 0;
     while (strcmp(catalogue_row(index)->code, code) != 0) index++;
     return &rows[index];
+}
+
+bool catalogue_explains(const struct row *row, enum layer layer)
+{
+    return layer > fact_type(row->needs[0])->layer && (row->explains >> layer & 1) != 0;
 }
 
 const struct next_entry *catalogue_next(enum next next)

@@ -1,8 +1,38 @@
-/* catalogue: the table of all causes that triage can name. A new finding on known facts is one row of catalogue.def.
+/* catalogue: every finding that diagnose and etcdtop can report. The findings are in ../catalogue/, in files by topic,
+ * one block each. CONTRIBUTING.md walks through one.
  *
- * A row applies to a subject (a member or the cluster) that has all facts in `needs` and none in `unless`. The first
- * needed fact is the row's lead, which must be the subject's own; the others may be the cluster's. Rows with the
- * same lead compete, and the likeliest wins. The order of the rows means nothing.
+ * When it is reported. A fact (facts/facts.def) is something seen at a member or in the cluster, such as F_DISK_SLOW.
+ *
+ *   needs      the facts that must all hold. The first is the trouble itself; the others narrow down its cause.
+ *              Findings with the same first fact stand together, and the first one that applies wins.
+ *   unless     facts that rule it out.
+ *   explains   the trouble that this cause can lead to, which then becomes its evidence instead of another finding.
+ *              Each of these includes those before it: FAILED_CALLS, SLOW_CALLS, BUSY_MEMBER, SILENT_MEMBER,
+ *              ABSENT_MEMBER, BROKEN_LINKS, DEAD_MEMBER. LAYER(name) adds one kind of trouble from facts/facts.h.
+ *   explains_others   true: it also explains that trouble at the other members that the first fact names.
+ *   explains_error    the error that this load makes calls fail with. No load explains other errors, except overload.
+ *   per_member        true: each member gets a finding of its own. Otherwise one finding names them all.
+ *
+ * What the report says. judge/phrase.h lists the {placeholders}; the last fact of `needs` fills them.
+ *
+ *   code       its name, such as "member-down.killed". Scripts match the part before the dot, so that never changes.
+ *   severity   NOTE, WARNING or CRITICAL. The judge raises it if clients suffer.
+ *   resource   what is at fault, such as RESOURCE(DISK), unless a quoted error says otherwise.
+ *   text       the headline: what is wrong.
+ *   brief      a few words for the top line, while the cluster's health is unknown.
+ *   state      one word for the member's line, while it does not answer.
+ *   shows      more facts to print as evidence, if they hold.
+ *   cause      why, printed after "likely". With `is_guess` it lists candidates, and is printed after "maybe".
+ *
+ * What to do.
+ *
+ *   advice     one step, printed after "do": at most 25 words once the placeholders are filled. It must be safe for
+ *              somebody who reads nothing else. A {>STEP} or {remedy} goes at its end.
+ *   next       that step's command (judge/commands.def). Leave it out if the step has none.
+ *   more       later steps and alternatives, with \n between them. --verbose, --explain and etcdtop's details show it.
+ *   effects    what the advice takes: STOPS_MEMBER, NEEDS_QUORUM or LOSES_DATA. While that is not safe, the report
+ *              advises what makes it safe instead. A {>STEP} or {remedy} brings its own effects.
+ *   check      how to see that it worked, if there is more to say than that the finding disappears.
  */
 #ifndef TOOLS_TRIAGE_JUDGE_CATALOGUE_H
 #define TOOLS_TRIAGE_JUDGE_CATALOGUE_H
@@ -28,35 +58,23 @@ struct next_entry {
     const char *words;
 };
 
-enum row_trait {
-    GUESS = 1 << 0,  /* the cause only lists candidates, and the advice tells them apart */
-    APART = 1 << 1,  /* one finding per member; otherwise similar findings are merged */
-    COVERS = 1 << 2, /* the row also explains symptoms at the `others` of its lead fact */
-};
-
 struct row {
-    const char *code; /* "member-down.killed"; stable. The part before the dot is the finding's id */
-    enum model_severity severity;        /* the lead fact's degree is added to this */
-    Cetcdpb__Resource resource;          /* overridden if the key fact's sign names a resource */
-    enum fact_kind needs[ROW_NEEDS_MAX]; /* required facts; the last, the key fact, fills the texts */
-    enum fact_kind unless[ROW_UNLESS_MAX];
-    enum fact_kind shows[ROW_SHOWS_MAX]; /* optional facts, shown as further evidence */
-    int odds;           /* among competing rows the highest wins, then the one that needs more facts */
-    unsigned explains;  /* the layers that this cause explains; all come after the lead fact's layer */
-    enum sign provokes; /* the only refusal, besides overload, that this client load explains */
-    unsigned traits;
-    /* Sentences with the placeholders of phrase.h. */
-    const char *text, *cause, *advice;
-    unsigned effects; /* the advice's effects; {remedy} adds those of its sign */
+    enum fact_kind needs[ROW_NEEDS_MAX], unless[ROW_UNLESS_MAX], shows[ROW_SHOWS_MAX];
+    unsigned explains, effects;
+    bool explains_others, per_member, is_guess;
+    enum sign explains_error;
+    enum model_severity severity;
+    Cetcdpb__Resource resource;
+    const char *code, *text, *brief, *state, *cause, *advice, *more, *check;
     enum next next;
-    const char *check;         /* how to see that the advice worked; NULL: the finding disappears */
-    const char *brief, *state; /* as in struct model_finding */
 };
 
 size_t catalogue_size(void);
 const struct row *catalogue_row(size_t index) __attribute__((returns_nonnull));
 /* Returns the row with this code, which must exist. */
 const struct row *catalogue_find(const char *code) __attribute__((returns_nonnull));
+/* Whether the row's cause can lead to facts of this layer. It never leads to those of its own layer or an earlier one. */
+bool catalogue_explains(const struct row *row, enum layer layer);
 const struct next_entry *catalogue_next(enum next next) __attribute__((returns_nonnull));
 /* Returns the length of a code's part before the dot, such as "member-down". */
 int catalogue_id_size(const char *code);

@@ -132,6 +132,8 @@ static void write_advice(const struct phrase *phrase, const struct model_verdict
            "[take --force-new-cluster out of the settings of {others} first; ]");
     advise(finding, &(struct phrase){.facts = facts, .key = &missing}, condition);
     advise(finding, phrase, advice);
+    if (row->more != NULL && advice[0] != 0)
+        phrase_write(finding->more, sizeof(finding->more), phrase, row->more);
     finding->advice_effects = condition[0] != 0 ? 0 : effects;
 }
 
@@ -259,7 +261,7 @@ void finding_text_write(const struct facts *facts, const struct model_verdict *v
                                .member = is_one ? match->subject + 1 : 0,
                                .subject = is_one ? 0 : match->key->sign,
                                .hurts = match->hurts,
-                               .is_guess = (row->traits & GUESS) != 0,
+                               .is_guess = row->is_guess,
                                .since = -(int64_t)(match->lead->age * (double)SECOND),
                                .brief = row->brief,
                                .state = row->state};

@@ -4,7 +4,6 @@
 #include "base/number.h"
 #include "tools/triage/judge/phrase.h"
 
-#include <assert.h>
 #include <math.h>
 #include <stdlib.h>
 #include <string.h>
@@ -46,21 +45,13 @@ static bool applies(const struct facts *facts, const struct row *row, size_t sub
     return true;
 }
 
-static bool is_likelier(const struct row *a, const struct row *b)
-{
-    if (b == NULL || a->odds != b->odds) return b == NULL || a->odds > b->odds;
-    return count_needs(a) != count_needs(b) ? count_needs(a) > count_needs(b) : strcmp(a->code, b->code) < 0;
-}
-
 const struct row *judge_best_row(const struct facts *facts, const struct fact *lead)
 {
-    const struct row *best = NULL;
-    for (const struct row *row = catalogue_row(0), *end = row + catalogue_size(); row < end; row++) {
-        if (row->needs[0] != lead->kind || !applies(facts, row, lead->subject)) continue;
-        if (is_likelier(row, best)) best = row;
-    }
-    assert(best != NULL);
-    return best;
+    size_t index = 0;
+    while (catalogue_row(index)->needs[0] != lead->kind ||
+           !applies(facts, catalogue_row(index), lead->subject))
+        index++;
+    return catalogue_row(index);
 }
 
 /* Whether the subject is a member that clients would use, and that does not serve us. */
@@ -70,7 +61,7 @@ static bool is_absent(const struct facts *facts, size_t subject)
     return (expected & facts_bit(subject) & (~HAVING(ANSWERS) | HAVING(ISOLATED))) != 0;
 }
 
-/* Adds a match if the subject has the row's lead fact, and no other row is likelier for that fact. */
+/* Adds a match if the subject has the row's lead fact, and no earlier row applies to that fact. */
 static void try_row(struct judge_state *state, const struct row *row, size_t subject)
 {
     const struct facts *facts = state->facts;
@@ -119,7 +110,7 @@ static bool is_unrelated(const struct match *cause, const struct match *effect)
     if ((1U << layer_of(cause) & (LAYER(PROCESSOR) | LAYER(DISK) | LAYER(LINK) | LAYER(DOWN))) != 0)
         return sign != SIGN_LEASE_GONE && sign != SIGN_BAD_TOKEN && sign != SIGN_COMPACTED;
     return (layer_of(cause) == LAYER_LOAD || layer_of(cause) == LAYER_FLOOD) && sign != SIGN_RATE_LIMIT &&
-           sign != cause->row->provokes;
+           sign != cause->row->explains_error;
 }
 
 static bool explains(const struct judge_roles *roles, const struct match *cause, const struct match *effect)
@@ -127,11 +118,11 @@ static bool explains(const struct judge_roles *roles, const struct match *cause,
     unsigned layer = 1U << layer_of(effect);
     uint64_t here = facts_bit(cause->subject), there = facts_bit(effect->subject);
     bool is_partner = (cause->lead->others & there) != 0;
-    if ((cause->row->explains & layer) == 0 || is_unrelated(cause, effect)) return false;
+    if (!catalogue_explains(cause->row, layer_of(effect)) || is_unrelated(cause, effect)) return false;
     if ((fact_standing(cause->lead->kind) >= STANDING_INFERRED || layer_of(cause) == LAYER_LINK) &&
         fact_standing(effect->lead->kind) == STANDING_RECORDED)
         return false;
-    if (cause->subject == effect->subject || (is_partner && (cause->row->traits & COVERS) != 0)) return true;
+    if (cause->subject == effect->subject || (is_partner && cause->row->explains_others)) return true;
 
     /* A fact about a link, or a warning about a peer, can be caused by the member at the other end. */
     if (here != 0 && effect->lead->others == here &&
@@ -233,7 +224,7 @@ static void weigh(const struct judge_state *state, struct match *match)
 /* A finding about the cluster never ranks as a guess: a missing leader is certain even if the reason is not. */
 static bool is_guess(const struct match *match)
 {
-    return (match->row->traits & GUESS) != 0 && match->subject != FACTS_CLUSTER;
+    return match->row->is_guess && match->subject != FACTS_CLUSTER;
 }
 
 static struct judge_rank rank_of(const struct judge_state *state, const struct match *match)
@@ -253,8 +244,7 @@ static struct judge_rank rank_of(const struct judge_state *state, const struct m
 
     /* The calls' measured waits can prove what was inferred, and a guess is inferred whatever it rests on. */
     if (rank.standing == STANDING_INFERRED && match->is_confirmed) rank.standing = STANDING_MEASURED;
-    if (rank.standing < STANDING_INFERRED && (match->row->traits & GUESS) != 0)
-        rank.standing = STANDING_INFERRED;
+    if (rank.standing < STANDING_INFERRED && match->row->is_guess) rank.standing = STANDING_INFERRED;
     return rank;
 }
 
@@ -286,7 +276,7 @@ static int compare_ranks(const void *first, const void *second)
 
 static bool are_alike(const struct match *a, const struct match *b)
 {
-    return a->row == b->row && (a->row->traits & APART) == 0 && a->key->sign == b->key->sign &&
+    return a->row == b->row && !a->row->per_member && a->key->sign == b->key->sign &&
            a->subject != FACTS_CLUSTER && b->subject != FACTS_CLUSTER &&
            strcmp(a->lead->client.id, b->lead->client.id) == 0;
 }

@@ -1,7 +1,7 @@
 /* judge: from facts to a verdict and findings. It is a pure function of the facts that nothing contradicts.
  *
  *   1. verdict.c       decides whether clients can write and read, and adds its conclusions to the facts.
- *   2. judge.c         tries every row of the catalogue on every subject, and keeps the likeliest match for each fact.
+ *   2. judge.c         tries every row of the catalogue on every subject, and keeps the first match for each fact.
  *                      A match that is the effect of another match becomes evidence for that cause. The remaining
  *                      matches are ranked by judge_compare, and then by how close they are to a root cause.
  *   3. finding_text.c  writes each match as a finding, and fits its advice and command to the state of the cluster.
@@ -36,7 +36,7 @@ struct judge_roles {
     bool is_shaky; /* the fault of any member may reach all clients */
 };
 
-/* Returns the likeliest row of the catalogue for a fact, which must be the lead fact of some row. */
+/* Returns the first row of the catalogue that applies to a fact, which must be the lead fact of some row. */
 const struct row *judge_best_row(const struct facts *facts, const struct fact *lead)
     __attribute__((returns_nonnull));
 /* Whether `cause`, interpreted by the catalogue's `row`, can have led to `effect`. What was recorded is not blamed

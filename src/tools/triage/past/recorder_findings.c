@@ -68,8 +68,8 @@ static void record(const struct step *step, const struct fact *fact, const struc
             continue;
         if (fact->kind == F_STOOD_STILL && fact->value != timed->fact.value) continue; /* another freeze */
         timed->span.end = step->span.end;
-        bool is_surer = finding != NULL &&
-                        (timed->row == NULL || ((timed->row->traits & GUESS) != 0 && !finding->is_guess));
+        bool is_surer =
+            finding != NULL && (timed->row == NULL || (timed->row->is_guess && !finding->is_guess));
         bool names_client = fact->client.name[0] != 0;
         bool is_worse = falls ? 1.5 * fact->value < timed->fact.value : fact->value > 1.5 * timed->fact.value;
         bool is_better = names_client != timed->names_client ? names_client : is_worse;

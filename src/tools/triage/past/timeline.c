@@ -60,7 +60,7 @@ static bool is_mild(const struct node *node)
 
 static bool is_guess(const struct node *node)
 {
-    return (node->row->traits & GUESS) != 0 || node->timed->lacks_evidence;
+    return node->row->is_guess || node->timed->lacks_evidence;
 }
 
 static bool is_of_link(const struct node *node)
@@ -132,7 +132,7 @@ static bool fits_in_time(const struct node *cause, const struct node *effect)
 static bool explains(const struct builder *builder, const struct node *cause, const struct node *effect)
 {
     int64_t began = effect->timed->span.begin;
-    if ((is_mild(cause) && !is_mild(effect)) || (cause->row->explains >> layer_of(effect) & 1) == 0 ||
+    if ((is_mild(cause) && !is_mild(effect)) || !catalogue_explains(cause->row, layer_of(effect)) ||
         !fits_in_time(cause, effect))
         return false;
     /* A guess must not explain away a proven fault. */

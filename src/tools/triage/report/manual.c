@@ -44,11 +44,12 @@ static void say_row(struct buf *out, const struct row *row)
     say_part(out, "says", row->text);
     say_facts(out, "needs", row->needs, ROW_NEEDS_MAX);
     say_facts(out, "unless", row->unless, ROW_UNLESS_MAX);
-    say_part(out, (row->traits & GUESS) != 0 ? "one of" : "likely", row->cause);
+    say_part(out, row->is_guess ? "one of" : "likely", row->cause);
     unsigned all = row->effects | say_part(out, "do", row->advice);
     for (size_t i = 0; i < ARRAY_COUNT(effects); i++)
         if ((all >> i & 1) != 0) say_part(out, "which", effects[i]);
     if (row->next != NEXT_NONE) say_part(out, "next", catalogue_next(row->next)->words);
+    if (row->more != NULL) say_part(out, "more", row->more);
     if (row->check != NULL) say_part(out, "then", row->check);
 }
 

@@ -139,8 +139,9 @@ static void say_finding(const struct model_finding *finding, const struct report
     say_part(out, finding->is_guess ? "maybe" : "likely", finding->cause);
     say_part(out, "do", finding->advice);
     say_command(finding, program, out);
+    say_part(out, "more", finding->more);
     say_part(out, "then", finding->check);
-    buf_printf(out, "    %-10setcdctl diagnose --explain %s\n", "more", finding->code);
+    buf_printf(out, "    %-10setcdctl diagnose --explain %s\n", "manual", finding->code);
 }
 
 void report_own_delay(const struct model *model, struct buf *out)
