@@ -470,8 +470,7 @@ static void facts_are_read_as_they_were_written(void **state)
         struct buf text[2] = {{0}, {0}};
         draw(&scene, catalogue_row(i), 1);
         note(&scene, 0, F_FLOOD);
-        scene.notes[scene.note_count - 1].client =
-            (struct fact_client){"a\tb\nc", "1f", "Put", "block user:a", "others"};
+        scene.notes[scene.note_count - 1].client = (struct fact_client){"a\tb\nc", "1f", "Put"};
         facts_write(facts_of(&scene, arena), &text[0]);
         facts_read(copy, buf_bytes(&text[0]), FACTS_SUBJECTS);
         facts_write(copy, &text[1]);

@@ -857,7 +857,7 @@ static void a_client_is_named_only_for_what_it_does(void **state)
     arena_free(arena);
 }
 
-static void a_dead_member_does_not_hide_the_rule_for_a_flood(void **state)
+static void a_dead_member_does_not_hide_a_flood(void **state)
 {
     (void)state;
     struct arena *arena = arena_new();
@@ -868,7 +868,7 @@ static void a_dead_member_does_not_hide_the_rule_for_a_flood(void **state)
     told[0].read = 900 * MILLISECOND;
     const char *report = report_on_receiver(model, API_METHOD_RANGE, arena);
     assert_has(report, "[member-down]");
-    assert_has(report, "rule throttle address:10.0.0.7");
+    assert_has(report, "also reads-everything");
     arena_free(arena);
 }
 
@@ -911,7 +911,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_client_is_named_only_for_what_it_does),
-        cmocka_unit_test(a_dead_member_does_not_hide_the_rule_for_a_flood),
+        cmocka_unit_test(a_dead_member_does_not_hide_a_flood),
         cmocka_unit_test(listeners_are_compared_with_the_address_called),
         cmocka_unit_test(flags_and_network_are_told_apart),
         cmocka_unit_test(a_fault_of_all_links_is_no_members),

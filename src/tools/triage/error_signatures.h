@@ -28,10 +28,11 @@ enum sign_place {
 enum effect {
     STOPS_MEMBER = 1 << 0, /* stops a running member */
     NEEDS_QUORUM = 1 << 1,
-    LOSES_DATA = 1 << 2, /* discards a member's copy of the data */
-    NEEDS_ROOT = 1 << 3, /* needs etcd's root role */
-    NO_START = 1 << 4,   /* the member is not to be started after this remedy */
-    NEEDS_ROOM = 1 << 5, /* needs disk space for a copy of the database */
+    LOSES_DATA = 1 << 2,      /* discards a member's copy of the data */
+    NEEDS_ROOT = 1 << 3,      /* needs etcd's root role */
+    NO_START = 1 << 4,        /* the member is not to be started after this remedy */
+    NEEDS_ROOM = 1 << 5,      /* needs disk space for a copy of the database */
+    CHANGES_CLUSTER = 1 << 6, /* a command without this only reads */
 };
 
 enum sign {

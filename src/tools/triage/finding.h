@@ -46,7 +46,6 @@ struct model_finding {
     char client[16];            /* the id of the client at fault; "": none, or not known */
     bool hurts;                 /* clients are affected */
     bool is_guess;              /* `cause` only lists candidates */
-    bool offers_rule;           /* `command` holds a client back */
     bool is_intermittent;       /* it comes and goes, and may be gone at the moment */
     int64_t since;              /* wall-clock time */
     char text[MODEL_TEXT];      /* what is wrong, in one line */

@@ -64,7 +64,6 @@ static void derive_rules(struct model *model)
         if (!member->is_up) member->rules = NULL; /* another release may come back in its place */
         if (member->rules == NULL) continue;
         model->clients.takes_rules = true;
-        model->clients.refuses_narrow_rules |= !member->rules->takes_narrow_rules;
         for (size_t k = 0; k < member->rules->n_rules; k++)
             add_rule(&model->clients, member->rules->rules[k]);
     }

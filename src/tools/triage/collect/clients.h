@@ -21,8 +21,7 @@ struct model_clients {
     /* The operator's rules at any member, with the sums of their counts; in now_arena. */
     Cetcdpb__RuleStatus *rules;
     size_t rule_count;
-    bool takes_rules;          /* a member has listed its rules, even if it has none */
-    bool refuses_narrow_rules; /* a member runs 0.6.0 */
+    bool takes_rules; /* a member has listed its rules, even if it has none */
 };
 
 void clients_apply(struct model *model, uint64_t serial, const Cetcdpb__ClientListResponse *response,

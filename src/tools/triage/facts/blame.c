@@ -1,4 +1,4 @@
-/* Names the client in a fact, with the rule that would stop it. Gathers the facts about who fills the database, and
+/* Names the client in a fact. Gathers the facts about who fills the database, and
  * about the rules that are active. */
 #include "accounting/caller.h"
 #include "accounting/ledger.h"
@@ -20,19 +20,6 @@ bool gather_is_throttled(const struct gathering *on, const Cetcdpb__Client *clie
         bool bites = status->rule->action == RULE_THROTTLE && !status->rule->observe &&
                      status->delayed + status->refused > 0;
         if (bites && (client == NULL || remedy_applies(status->rule, client))) return true;
-    }
-    return false;
-}
-
-/* Whether the rule is active with a limit that is not much looser. Rates take seconds to show its effect. */
-static bool is_active(const struct model_clients *clients, const Cetcdpb__Rule *offered)
-{
-    enum rule_measure measure = (enum rule_measure)offered->limits[0]->measure;
-    int64_t slack = offered->action == RULE_THROTTLE ? 5 : 1;
-    for (size_t i = 0; i < clients->rule_count; i++) {
-        const Cetcdpb__Rule *rule = clients->rules[i].rule;
-        if (strcmp(rule->name, offered->name) == 0)
-            return !rule->observe && rule_limit(rule, measure) <= slack * rule_limit(offered, measure);
     }
     return false;
 }
@@ -117,22 +104,6 @@ const struct gathering *gather_place(const struct gathering *on, const Cetcdpb__
     return connection == NULL ? on->cluster : gather_by_id(on, connection->member_id);
 }
 
-static void offer_rule(const struct gathering *on, struct suspect suspect, enum measure_id id,
-                       struct fact_client *named)
-{
-    const struct model_clients *clients = &on->model->clients;
-    const Cetcdpb__Load *load = suspect.client->load;
-    /* A cap stops leases that pile up, and leaves the client's other calls alone. */
-    if (id == MEASURE_GRANTS && (double)load->leases > 2 * measure_of(load, id)) id = MEASURE_LEASES;
-    double quota_used = on->member != NULL ? on->member->quota_used : 0;
-    const struct remedy remedy = remedy_for(clients->now, suspect, id, quota_used, on->arena);
-    if (!clients->takes_rules || (remedy.rule != NULL && is_active(clients, remedy.rule))) return;
-
-    named->bystander = remedy.bystander;
-    if (remedy.rule != NULL && !(rule_is_narrow(remedy.rule) && clients->refuses_narrow_rules))
-        named->rule = TEXT("%s" REMEDY_EXPIRY, remedy_text(remedy.rule, on->arena));
-}
-
 struct fact_client gather_blamed(const struct gathering *on, struct suspect suspect, enum measure_id id)
 {
     const Cetcdpb__Client *client = suspect.client;
@@ -152,7 +123,6 @@ struct fact_client gather_blamed(const struct gathering *on, struct suspect susp
         summary_write_kind(&kind, client->requests[i], "*");
         named.requests = gather_join(on, named.requests, ", ", arena_take_text(on->arena, &kind));
     }
-    offer_rule(on, suspect, id, &named);
     return named;
 }
 
@@ -186,7 +156,7 @@ static struct filler filler_of(const struct gathering *on, struct suspect suspec
              .text = TEXT("%s has stored %s%s", suspect_name(suspect, on->arena), what,
                           suspect.client->connection_count == 0 ? ", and has left" : ""));
 
-    /* Rewrites pass a cap, so history needs a throttle. */
+    /* History is left by whoever writes now. */
     return (struct filler){held, gather_blamed(on, suspect, held == MEASURE_HISTORY ? MEASURE_IN : by)};
 }
 
@@ -230,14 +200,7 @@ static struct filler find_holder(const struct gathering *on, double least)
         held = kinds[i];
         least = measure_of(holder.client->load, held) * unit;
     }
-    if (holder.client == NULL) return FILLER_UNKNOWN;
-
-    /* A rule helps only against a client that keeps running into the quota, and would fill any room that is made. */
-    struct filler filler = filler_of(on, holder, held, held);
-    bool keeps_trying = HAS(on->cluster, ALARMED) && measure_of(holder.client->load, MEASURE_ERRORS) >= 1;
-    bool sends_most = measure_of(holder.client->load, MEASURE_IN) > measure_of(list->load, MEASURE_IN) / 2;
-    if (!keeps_trying || !sends_most || gather_is_throttled(on, holder.client)) filler.client.rule = NULL;
-    return filler;
+    return holder.client == NULL ? FILLER_UNKNOWN : filler_of(on, holder, held, held);
 }
 
 struct filler gather_filler(const struct gathering *on, bool is_growing)

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { TEXT_MAX = 2 * MODEL_TEXT - 48, FIELDS = 13 };
+enum { TEXT_MAX = 2 * MODEL_TEXT - 48, FIELDS = 11 };
 
 static const struct fact_type types[FACT_KINDS] = {
     {"", LAYER_CONTEXT, "", .sentence = ""},
@@ -104,13 +104,9 @@ struct fact *facts_add(struct facts *facts, struct fact fact)
     *stored = fact;
     stored->age = fmin(fmax(fact.age, 0), 1e9);
     stored->text = copy_line(facts->arena, fact.text);
-    bool is_whole =
-        fact.client.rule != NULL && strlen(fact.client.rule) <= TEXT_MAX; /* a cut one is another rule */
     stored->client = (struct fact_client){copy_line(facts->arena, fact.client.name),
                                           copy_line(facts->arena, fact.client.id),
-                                          copy_line(facts->arena, fact.client.requests),
-                                          copy_line(facts->arena, is_whole ? fact.client.rule : NULL),
-                                          copy_line(facts->arena, fact.client.bystander)};
+                                          copy_line(facts->arena, fact.client.requests)};
     facts->of[fact.subject][fact.kind] = stored;
     facts->having[fact.kind] |= facts_bit(fact.subject);
     if (fact.subject < FACTS_CLUSTER && fact.subject >= facts->member_count)
@@ -176,8 +172,6 @@ void facts_write(const struct facts *facts, struct buf *out)
                        sign_entry(fact->sign)->name, fact->others, fact->degree, fact->age, fact->text);
             if (fact->client.name[0] != 0)
                 buf_printf(out, "\t%s\t%s\t%s", fact->client.name, fact->client.id, fact->client.requests);
-            if (fact->client.name[0] != 0 && fact->client.rule[0] != 0)
-                buf_printf(out, "\t%s\t%s", fact->client.rule, fact->client.bystander);
             buf_append_byte(out, '\n');
         }
 }
@@ -197,7 +191,7 @@ static void read_line(struct facts *facts, char *line, size_t subject)
                               .degree = (degree > 0) - (degree < 0),
                               .age = strtod(fields[6], NULL),
                               .text = fields[7],
-                              .client = {fields[8], fields[9], fields[10], fields[11], fields[12]}};
+                              .client = {fields[8], fields[9], fields[10]}};
     if (fact.kind != F_NONE && subject < FACTS_SUBJECTS) facts_add(facts, fact);
 }
 

@@ -130,8 +130,6 @@ struct fact {
     /* The responsible client: its name, such as "alice at 10.0.0.7 (grpc-go)", its id, and its kinds of requests. */
     struct fact_client {
         const char *name, *id, *requests;
-        const char *rule;      /* the words after `etcdctl rule` that would end its load */
-        const char *bystander; /* whom else that rule, or `client kill`, would hit */
     } client;
 };
 
@@ -163,7 +161,7 @@ uint64_t facts_having(const struct facts *facts, enum fact_kind kind);
 size_t facts_member_count(const struct facts *facts);
 
 /* Writes one line per fact, with tab-separated fields: subject ("*" for the cluster), kind, value, sign, others in
- * hexadecimal, degree, age, text, and the client's five fields. Kinds and signs are written by name. */
+ * hexadecimal, degree, age, text, and the client's three fields. Kinds and signs are written by name. */
 void facts_write(const struct facts *facts, struct buf *out);
 /* Adds the facts in the output of facts_write, and skips other lines. Unless `subject` is FACTS_SUBJECTS, it
  * replaces the subject of every fact. Safe with any input. */

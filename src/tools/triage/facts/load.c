@@ -1,7 +1,6 @@
 /* Gathers the facts about client load. Metrics give the totals, also for the original etcd. The per-client
  * accounting of cetcd members names the client, and reveals one that the totals hide. Rates are per second. */
 #include "accounting/caller.h"
-#include "api/errors.h"
 #include "base/cstring.h"
 #include "tools/triage/collect/trend.h"
 #include "tools/triage/facts/gather_internal.h"
@@ -17,9 +16,8 @@
 #define ERRORS_HIGH      0.7   /* errors of one kind of request that suggest a retry loop */
 #define COMPACTIONS_HIGH 0.2
 enum {
-    SEVERAL = 4,           /* so many refusals in about ten seconds are worth reporting */
-    REFUSALS_A_LOAD = 200, /* and so many are worth a rule */
-    GRANTS_HIGH = 30,      /* leases granted to one client */
+    SEVERAL = 4,      /* so many refusals in about ten seconds are worth reporting */
+    GRANTS_HIGH = 30, /* leases granted to one client */
     GRANTS_MANY = 100,
     EXPIRIES_MANY = 50,
     LOGINS_MANY = 3,
@@ -85,16 +83,6 @@ static void add_refusal(const struct gathering *on, const Cetcdpb__Refusal *refu
                  .sign = sign_of(AT_CALL, refusal->error));
 }
 
-/* A client that fails because of the cluster's state is a victim, and a rule would go on harming it afterwards. */
-static struct fact_client spare_victim(struct fact_client client, const Cetcdpb__Refusal *refusal)
-{
-    enum api_error error = refusal != NULL ? api_error_by_text(bytes_from_string(refusal->error)) : API_OK;
-    bool lacks_permission = error == API_ERROR_PERMISSION_DENIED && refusal->weight < REFUSALS_A_LOAD;
-    if (error == API_ERROR_NO_SPACE || error == API_ERROR_INVALID_AUTH_TOKEN || lacks_permission)
-        client.rule = client.bystander = NULL;
-    return client;
-}
-
 static void gather_refusals(const struct gathering *on)
 {
     enum { LASTING_MS = 4000 };
@@ -103,7 +91,7 @@ static void gather_refusals(const struct gathering *on)
     if (experience->calls_fail && sign_of_code(code) != SIGN_NONE && !experience->reads_are_bad) {
         const Cetcdpb__Refusal *refusal = commonest_refusal(on, NULL, code);
         ADD_FACT(on, CALLS_REFUSED, .value = experience->failed_share,
-                 .client = spare_victim(gather_heaviest(on, MEASURE_ERRORS), refusal),
+                 .client = gather_heaviest(on, MEASURE_ERRORS),
                  .sign = on->member->is_learner && code == GRPC_FAILED_PRECONDITION ? SIGN_IS_LEARNER
                                                                                     : sign_of_code(code),
                  .text =
@@ -223,8 +211,7 @@ static void gather_heavy_load(const struct gathering *on)
         ADD_FACT(on, HEAVY_REQUESTS, .value = fmin(1, applying), .client = gather_heaviest(on, MEASURE_TIME));
     if (on->member->event_rate >= EVENTS_MANY)
         ADD_FACT(on, FAN_OUT, .value = on->member->event_rate, .text = units_count(on->now->watchers).text,
-                 .client = gather_heaviest(on, MEASURE_WATCHERS))
-            ->client.rule = ""; /* no throttle slows events */
+                 .client = gather_heaviest(on, MEASURE_WATCHERS));
 
     if (RATE(on, received) >= RECEIVED_HIGH)
         ADD_FACT(on, FLOOD, .text = TEXT("%s of requests a second", units_bytes(RATE(on, received)).text),
@@ -285,10 +272,8 @@ static void blame(const struct gathering *on, const Cetcdpb__Client *client, enu
 {
     fact.subject = gather_place(on, client, id)->subject;
     fact.client = gather_blamed(on, (struct suspect){client, 1}, id);
-    if (fact.kind == F_WATCH_AHEAD) fact.client.rule = NULL; /* it harms only its client */
     /* A throttled reader's load comes in bursts. Unless others suffer, the rule has done its job. */
-    if (fact.kind == F_LARGE_READS && fact.client.rule == NULL && gather_is_throttled(on, client))
-        fact.degree = -1;
+    if (fact.kind == F_LARGE_READS && gather_is_throttled(on, client)) fact.degree = -1;
     const struct fact *known = facts_own(on->facts, fact.subject, fact.kind);
     if (known == NULL || known->value < fact.value) facts_add(on->facts, fact);
 }
@@ -320,8 +305,7 @@ static void gather_requests(const struct gathering *on, const Cetcdpb__Client *c
         if (!HAS(on, CLIENT_FAILS) && keeps_failing(on, kind) && !gather_is_throttled(on, client)) {
             const Cetcdpb__Refusal *refusal = commonest_refusal(on, kind->method, GRPC_OK);
             ADD_FACT(on, CLIENT_FAILS, .value = measure_of(kind->load, MEASURE_ERRORS), .text = kind->method,
-                     .client = spare_victim(gather_blamed(on, (struct suspect){client, 1}, MEASURE_ERRORS),
-                                            refusal));
+                     .client = gather_blamed(on, (struct suspect){client, 1}, MEASURE_ERRORS));
             add_refusal(on, refusal);
         }
     }

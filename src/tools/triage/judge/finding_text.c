@@ -177,49 +177,22 @@ static size_t successor_of(const struct phrase *phrase)
     return sound != 0 && (HAVING(LEADER) & phrase->subjects) != 0 ? mask_first(sound) : FACTS_CLUSTER;
 }
 
-/* Returns the command for a finding about a client. It holds the client back only if that helps others and hits none
- * of them; otherwise the advice says why not. */
-static enum next choose_restraint(const struct facts *facts, const struct match *match,
-                                  const struct fact_client *client, struct model_finding *finding)
-{
-    const struct row *row = match->row;
-    const struct phrase phrase = {.key = &(struct fact){.text = client->bystander}};
-    enum next restraint = client->rule[0] != 0 ? NEXT_RULE : row->next;
-    bool exhausts = fact_type(match->lead->kind)->layer == LAYER_SPACE;
-    if (restraint != NEXT_RULE && restraint != NEXT_KILL && client->bystander[0] == 0) return row->next;
-
-    if (!exhausts && (HAVING(SLOW) | HAVING(MEMORY_FULL)) == 0) {
-        advise(finding, &phrase,
-               ". Other clients are not slowed now, so there is no need to hold this one back");
-    } else if (client->bystander[0] != 0) {
-        advise(finding, &phrase,
-               ". No command is offered to hold it back, because that would also hit {text}");
-    } else {
-        if (restraint == NEXT_RULE)
-            advise(finding, &phrase,
-                   ". The next command holds the client back for an hour. If it is a proxy, that includes "
-                   "everybody who sends such calls through it");
-        return restraint;
-    }
-    return row->next == NEXT_KILL ? NEXT_NONE : row->next;
-}
-
 static void write_command(const struct phrase *phrase, const struct model_verdict *verdict, enum next next,
-                          const struct fact_client *client, struct model_finding *finding)
+                          struct model_finding *finding)
 {
     const struct facts *facts = phrase->facts;
+    /* A note reports no harm, so it is no reason to risk any. A healthy cluster has only notes. */
+    if (finding->severity == MODEL_NOTE && (catalogue_next(next)->effects & CHANGES_CLUSTER) != 0)
+        next = NEXT_NONE;
     if (next == NEXT_NONE && phrase->client != NULL) next = NEXT_CLIENT;
     if (next == NEXT_DEFRAG && HOLDS(DEFRAG_ENDPOINTS)) next = NEXT_DEFRAG_SOME;
     if (next == NEXT_QUOTA && HAVING(ORIGINAL) != 0) next = NEXT_NONE;
-    if (next == NEXT_REMOVE && finding->severity == MODEL_NOTE) next = NEXT_NONE; /* it may be planned work */
     const struct next_entry *entry = catalogue_next(next);
     char words[sizeof(finding->command)];
     struct buf line = {0};
     struct phrase about = *phrase;
     if (next == NEXT_HAND_OVER) about.subject = successor_of(phrase);
     phrase_write_command(words, sizeof(words), &about, entry->words);
-    if (next == NEXT_RULE && client != NULL)
-        snprintf(words, sizeof(words), "%s %s", entry->words, client->rule);
 
     bool is_possible = ((entry->effects & NEEDS_QUORUM) == 0 || verdict->reads != MODEL_NO) &&
                        !lacks_room(facts, next) && (HAVING(ANSWERS) != 0 || !HOLDS(WITNESSED));
@@ -229,7 +202,6 @@ static void write_command(const struct phrase *phrase, const struct model_verdic
                    lacks_root && words[0] != '-' ? "--user=root " : "", words);
         if (line.size < sizeof(finding->command)) memcpy(finding->command, buf_string(&line), line.size + 1);
         finding->command_effects = entry->effects;
-        finding->offers_rule = next == NEXT_RULE;
         if (next == NEXT_HAND_OVER)
             advise(finding, phrase,
                    ". Before the next command, send its clients to the other members: as a follower it can "
@@ -279,7 +251,5 @@ void finding_text_write(const struct facts *facts, const struct model_verdict *v
 
     write_evidence(facts, match, client, finding);
     write_advice(&phrase, verdict, row, finding);
-    write_command(&phrase, verdict,
-                  client != NULL ? choose_restraint(facts, match, client, finding) : row->next, client,
-                  finding);
+    write_command(&phrase, verdict, row->next, finding);
 }

@@ -317,17 +317,15 @@ void report_text(const struct model *model, const struct report_program *program
     buf_deinit(&text);
 }
 
-/* Lists the findings other than the first and `shown` by id, so that none is hidden from a reader or from grep. */
-static void say_rest(const struct model *model, size_t shown, struct buf *out)
+/* Lists the findings after the first by id, so that none is hidden from a reader or from grep. */
+static void say_rest(const struct model *model, struct buf *out)
 {
-    size_t count = 0;
     for (size_t i = 1; i < model->finding_count; i++) {
         const struct model_member *member = model_member_by_serial(model, model->findings[i].member);
-        if (i == shown) continue;
-        buf_printf(out, "%s%s%s%s", count++ == 0 ? "\nalso " : ", ", model->findings[i].id,
+        buf_printf(out, "%s%s%s%s", i == 1 ? "\nalso " : ", ", model->findings[i].id,
                    member != NULL ? " at " : "", member != NULL ? model_member_label(member).text : "");
     }
-    buf_printf(out, "%s--verbose shows all evidence\n", count > 0 ? "; " : "\n");
+    buf_printf(out, "%s--verbose shows all evidence\n", model->finding_count > 1 ? "; " : "\n");
 }
 
 static void say_briefly(const struct model_finding *finding, const struct report_program *program,
@@ -345,14 +343,6 @@ static void say_briefly(const struct model_finding *finding, const struct report
     say_command(finding, program, out);
 }
 
-/* Returns 0 if no finding offers one. */
-static size_t first_with_rule(const struct model *model)
-{
-    for (size_t i = 0; i < model->finding_count; i++)
-        if (model->findings[i].offers_rule) return i;
-    return 0;
-}
-
 void report_brief(const struct model *model, const struct report_program *program, struct buf *out)
 {
     const struct model_finding *finding = &model->findings[0];
@@ -360,11 +350,9 @@ void report_brief(const struct model *model, const struct report_program *progra
     say_verdict(model, &text);
 
     if (model->finding_count > 0) {
-        size_t second = first_with_rule(model);
         say_briefly(finding, program, &text);
         if (finding->resource == CETCDPB__RESOURCE__CERTIFICATES) say_certificates(model, &text);
-        if (second > 0) say_briefly(&model->findings[second], program, &text);
-        say_rest(model, second, &text);
+        say_rest(model, &text);
     } else {
         buf_printf(&text, "nothing is wrong that can be seen from here; %zu of %zu voters answer\n",
                    model->voters_up, model->voters);
