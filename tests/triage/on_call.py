@@ -1,5 +1,6 @@
-"""Somebody on call who knows nothing about etcd. They read the first finding, and run its commands and edit its settings in the
-printed order. They repair a thing outside etcd only if the finding names that thing and its member. One finding is one step."""
+"""Somebody on call who knows nothing about etcd. They read the first finding with its further steps, and run its
+commands and edit its settings in the printed order. They repair a thing outside etcd only if the finding names that
+thing and its member. One finding is one step."""
 import contextlib
 import json
 import re
@@ -17,7 +18,7 @@ OUTSIDE = {"link": "network|firewall|nft |mtr |ping ", "disk": "disk|volume|iost
 ONLY_SHOWS = re.compile(r"\b(endpoint|list|du|slowlog|get|timetolive|status|snapshot|dry-run|diagnose)\b")
 INSTRUCTION = re.compile("|".join([
     r"`(?P<quoted>.*?)`", r"(?P<bare>systemctl restart \S+service|kill -(CONT|KILL) \d+)",
-    r"it needs (?P<state>--\S+) and --initial-cluster=(?P<members>\S+)[.,] ", r"take (?P<unwanted>--\S+) out",
+    r"it needs (?P<state>--\S+) and --initial-cluster=(?P<members>\S+)[,;] ", r"take (?P<unwanted>--\S+) out",
     r"\bset (?P<flags>--[\w-]+=\w+( --[\w-]+=\w+)*)",
     r"add (?P<url>\S+) to its (?P<urls>--[\w-]+)", r"(unset|without) (?P<variables>\w+_PROXY and \w+)"]))
 

@@ -53,7 +53,7 @@ def commands(finding):
 def replace(node, peers, first, once_stopped):
     member, plan = node.member, commands(first)
     stop, add, set_aside, start, promote = plan
-    assert f"In {PARKED}," in first["advice"]
+    assert f"in {PARKED}," in first["advice"]
 
     node.shell(stop)
     if member.running:
@@ -61,12 +61,12 @@ def replace(node, peers, first, once_stopped):
     finding = node.finding(once_stopped, can_write=True)
     assert commands(finding) == plan[1:]
 
-    peer = peers[re.search(r"On the host of (\S+),", finding["advice"])[1]]
+    peer = peers[re.search(r"on the host of (\S+),", finding["advice"])[1]]
     peer.ctl(*add.split()[1:])
     finding = node.finding("member-unstarted.here")
     assert commands(finding) == plan[2:]
 
-    member.flags += re.search(r"it needs (\S+) and (\S+)\. ", finding["advice"]).groups()
+    member.flags += re.search(r"it needs (\S+) and (\S+); ", finding["advice"]).groups()
     node.describe(PARKED)
     node.shell(set_aside)
     assert commands(node.finding("member-unstarted.here")) == plan[3:]

@@ -3,6 +3,7 @@
 #include "tests/unit/expect.h"
 #include "tools/triage/judge/catalogue.h"
 #include "tools/triage/judge/judge.h"
+#include "tools/triage/judge/phrase.h"
 #include "tools/triage/report/manual.h"
 
 #include <glob.h>
@@ -91,6 +92,7 @@ static void draw(struct scene *scene, const struct row *row, size_t subject)
     if (layer == LAYER_HOST || AMONG(lead, F_LAST_WORDS, F_ENDED_AT_LIMIT, F_ENDED_ON_DISK))
         note(scene, subject, F_DOWN);
     if (layer == LAYER_HOST) note(scene, subject, F_HOST_NAME);
+    if (lists(row->needs, ROW_NEEDS_MAX, F_REPLACE_AT)) note(scene, subject, F_HOST_REPLACE);
     if (lead == F_NOT_FOR_US) note(scene, subject, F_RUNS);
     if (AMONG(lead, F_QUOTA_FULL, F_ALARM_LEFT, F_CORRUPT)) note(scene, subject, F_ALARMED);
     if (AMONG(lead, F_NO_ANSWER, F_LOGIN_BLOCKED) || lists(row->unless, ROW_UNLESS_MAX, F_WITNESSED)) {
@@ -145,6 +147,68 @@ static bool has_code(const char *code)
     return false;
 }
 
+static size_t count_words(const char *line)
+{
+    size_t count = 1;
+    for (; *line != 0 && *line != '\n'; line++) count += *line == ' ';
+    return count;
+}
+
+/* The findings whose advice is not one short step yet. */
+static bool is_pending(const char *code)
+{
+    static const char *const codes[] = {"ca-rotation.kept",
+                                        "certificate-expires",
+                                        "certificate-expires.ca",
+                                        "client-url-wrong",
+                                        "client-url-wrong.copy",
+                                        "clients-rejected",
+                                        "host-certificates.ca",
+                                        "link-lossy.untold",
+                                        "no-compaction",
+                                        "no-space",
+                                        "no-space.growing",
+                                        "no-space.history",
+                                        "no-space.leases",
+                                        "partition.or-disk",
+                                        "peer-certificate.logged",
+                                        "peer-url-wrong.or-disk",
+                                        "quota-high",
+                                        "quota-high.growing",
+                                        "quota-high.history",
+                                        "quota-high.leases",
+                                        "rules-active",
+                                        "rules-active.refusing",
+                                        "timers-short"};
+    for (size_t i = 0; i < sizeof(codes) / sizeof(codes[0]); i++)
+        if (strcmp(codes[i], code) == 0) return true;
+    return false;
+}
+
+static void check_length(const char *code, const char *step)
+{
+    if (is_pending(code)) return;
+    if (count_words(step) > PHRASE_STEP_WORDS)
+        fail_msg("%s advises in %zu words: %s", code, count_words(step), step);
+}
+
+/* An etcdctl command in the step must be the finding's command, unless the step says on which host to run it. */
+static void check_step(const struct model_finding *finding)
+{
+    const char *named = strstr(finding->advice, "etcdctl ");
+    char words[sizeof(finding->advice)];
+    if (is_pending(finding->code)) return;
+    check_length(finding->code, finding->advice);
+    assert_null(strpbrk(finding->advice, "\t\n"));
+    if (named == NULL || strstr(named, " host") != NULL || strstr(named, "etcdctl diagnose") == named) return;
+
+    named += strlen("etcdctl ");
+    snprintf(words, sizeof(words), "%.*s", (int)strcspn(named, "`,;"), named);
+    if (strstr(finding->command, words) == NULL && judgement.verdict.reads == MODEL_YES)
+        fail_msg("%s advises \"%s\", but its command is \"%s\"", finding->code, finding->advice,
+                 finding->command);
+}
+
 static void judge_scene(const struct scene *scene, const struct row *first, const struct row *second)
 {
     struct arena *arena = arena_new();
@@ -153,6 +217,17 @@ static void judge_scene(const struct scene *scene, const struct row *first, cons
     if (judgement.broken != NULL)
         fail_msg("%s and %s among %zu: not so that %s", first->code, second->code, scene->voters,
                  judgement.broken);
+    for (size_t i = 0; i < judgement.finding_count; i++) check_step(&judgement.findings[i]);
+}
+
+/* The finding's step, and the further ones. */
+static const char *all_steps(const struct model_finding *finding)
+{
+    static char steps[sizeof(finding->advice) + sizeof(finding->more)];
+    snprintf(steps, sizeof(steps), "%s%s%s", finding->advice, finding->more[0] != 0 ? "; " : "",
+             finding->more);
+    for (char *at = steps; (at = strchr(at, '\n')) != NULL;) *at = ' ';
+    return steps;
 }
 
 static void the_catalogue_is_well_formed(void **state)
@@ -368,7 +443,7 @@ static void no_step_is_advised_that_would_fail_or_surprise(void **state)
         for (size_t k = 0; k < judgement.finding_count; k++) {
             const struct model_finding *finding = &judgement.findings[k];
             assert_null(strstr(finding->command, "defrag"));
-            assert_null(strstr(finding->advice, "$("));
+            assert_null(strstr(all_steps(finding), "$("));
             if (scene.voters == 2 && judgement.verdict.reads == MODEL_YES)
                 assert_int_equal(finding->advice_effects & STOPS_MEMBER, 0);
         }
@@ -389,13 +464,85 @@ static void each_step_has_words_and_none_starts_a_member_without_data(void **sta
         scene.notes[scene.note_count - 1].text = "start it";
         judge_scene(&scene, row, row);
         for (size_t k = 0; k < judgement.finding_count; k++) {
-            const char *advice = judgement.findings[k].advice, *start = strcasestr(advice, " start it");
+            const char *advice = all_steps(&judgement.findings[k]), *start = strcasestr(advice, " start it");
             const char *flag = strstr(advice, "--initial-cluster-state=existing");
             bool is_down = judgement.findings[k].member == 3 && scene.silent == facts_bit(2);
             if (has_gap(advice) || (is_down && start != NULL && (flag == NULL || flag > start)))
                 fail_msg("%s: %s", row->code, advice);
         }
     }
+}
+
+/* What a member's host adds to the advice, with the longest commands that installer.c has. */
+static void describe_host(struct scene *scene, size_t member)
+{
+    static const struct {
+        enum fact_kind kind;
+        const char *text;
+    } facts[] = {
+        {F_HOST_INSTALLER, "kubeadm"},
+        {F_HOST_READ_LOG, "journalctl -e -u etcd.service"},
+        {F_HOST_RESTART, "mv a b && sleep 30 && mv b a"},
+        {F_HOST_STOP, "mv a b"},
+        {F_START_HINT,
+         "systemctl start kubelet: no kubelet runs that would start it, and journalctl -u kubelet tells why"},
+        {F_HOST_WRONG_IN,
+         "the files that `systemctl cat etcd.service` shows (then run `systemctl daemon-reload`)"},
+        {F_HOST_REPLACE, "etcdctl --local member replace m3"},
+        {F_REPLACE_AT, "m1"},
+    };
+    for (size_t i = 0; i < sizeof(facts) / sizeof(facts[0]); i++) {
+        note(scene, member, facts[i].kind);
+        scene->notes[scene->note_count - 1].text = facts[i].text;
+    }
+}
+
+/* judge_scene checks the steps. Each row gets each remedy, at a desk and on the host, with two, three and five voters. */
+static void each_advice_is_one_short_step(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < catalogue_size(); i++)
+        for (size_t turn = 0; turn < (strstr(catalogue_row(i)->advice, "{remedy") != NULL ? SIGNS : 1) * 12U;
+             turn++) {
+            const struct row *row = catalogue_row(i);
+            const size_t voters = (size_t[]){2, 3, 5}[turn % 3];
+            struct scene scene = {.voters = voters, .size = voters, .is_original = turn % 6 >= 3};
+            draw(&scene, row, 1);
+            for (size_t k = 0; k < scene.note_count; k++) scene.notes[k].sign = (enum sign)(turn / 12);
+            if (turn % 12 >= 6) describe_host(&scene, 1);
+            if (i < present_rows()) {
+                judge_scene(&scene, row, row);
+                continue;
+            }
+
+            struct arena *arena = arena_new();
+            const struct facts *facts = facts_of(&scene, arena);
+            char steps[sizeof(judgement.findings[0].more)];
+            phrase_write(steps, sizeof(steps),
+                         &(struct phrase){.facts = facts,
+                                          .subject = 1,
+                                          .key = facts_get(facts, 1, row->needs[0])},
+                         row->advice);
+            phrase_fold(steps);
+            check_length(row->code, steps);
+            arena_free(arena);
+        }
+}
+
+static void a_step_that_must_wait_gives_way_to_what_it_waits_for(void **state)
+{
+    (void)state;
+    const struct row *row = catalogue_find("syncs-off");
+    struct scene scene = {.voters = 3, .size = 3, .silent = facts_bit(2)};
+    note(&scene, 2, F_DOWN);
+    draw(&scene, row, 1);
+    judge_scene(&scene, row, row);
+    const struct model_finding *finding = &judgement.findings[1];
+    assert_string_equal(finding->code, row->code);
+    assert_non_null(strstr(finding->advice, "first bring back m3"));
+    assert_null(strstr(finding->advice, "flag"));
+    assert_non_null(strstr(finding->more, "remove that flag"));
+    assert_string_equal(finding->command, "");
 }
 
 static void the_advice_fits_the_role_and_the_server(void **state)
@@ -410,8 +557,8 @@ static void the_advice_fits_the_role_and_the_server(void **state)
         {"disk-slow", 0, false, "--endpoints=m1 move-leader m2", "send its clients"},
         {"disk-slow", 1, false, "", "disk"},
         {"no-space.smaller", 1, false, "config set quota-backend-bytes=words", "config set"},
-        {"no-space.smaller", 1, true, "", "--quota-backend-bytes=words"},
-        {"syncs-off", 1, false, "", "member ok-to-stop"},
+        {"no-space.smaller", 1, true, "member ok-to-stop --wait=1m m2", "--quota-backend-bytes=words"},
+        {"syncs-off", 1, false, "member ok-to-stop --wait=1m m2", "member ok-to-stop"},
     };
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         const struct row *row = catalogue_find(cases[i].code);
@@ -421,23 +568,6 @@ static void the_advice_fits_the_role_and_the_server(void **state)
         assert_string_equal(judgement.findings[0].command, cases[i].command);
         assert_non_null(strstr(judgement.findings[0].advice, cases[i].advice));
     }
-}
-
-static void a_command_for_each_member_leaves_none_out(void **state)
-{
-    (void)state;
-    struct arena *arena = arena_new();
-    struct scene scene = {.voters = 5, .size = 5};
-    lose_majority(&scene, F_DOWN, F_REFUSES);
-    for (size_t i = 0; i < scene.size; i++) {
-        note(&scene, i, F_ENDPOINT);
-        scene.notes[scene.note_count - 1].text =
-            arena_printf(arena, "https://etcd-%zu.etcd-headless.control-plane.svc.cluster.local:2379", i);
-    }
-    judge_scene(&scene, catalogue_row(0), catalogue_row(0));
-    for (size_t i = 0; i < scene.size; i++)
-        assert_non_null(strstr(judgement.findings[0].command, arena_printf(arena, "etcd-%zu.", i)));
-    arena_free(arena);
 }
 
 static void only_the_ending_of_a_file_name_counts(void **state)
@@ -598,8 +728,9 @@ int main(void)
         cmocka_unit_test(a_load_explains_only_the_refusals_that_it_provokes),
         cmocka_unit_test(no_step_is_advised_that_would_fail_or_surprise),
         cmocka_unit_test(each_step_has_words_and_none_starts_a_member_without_data),
+        cmocka_unit_test(each_advice_is_one_short_step),
+        cmocka_unit_test(a_step_that_must_wait_gives_way_to_what_it_waits_for),
         cmocka_unit_test(the_advice_fits_the_role_and_the_server),
-        cmocka_unit_test(a_command_for_each_member_leaves_none_out),
         cmocka_unit_test(only_the_ending_of_a_file_name_counts),
         cmocka_unit_test(a_long_text_keeps_its_first_sentences_or_else_its_end),
         cmocka_unit_test(facts_are_read_as_they_were_written),

@@ -158,7 +158,8 @@ static void describe(const struct list *list, const void *item, struct pane *pan
     pane_remark(pane, "%s%s", arena_take_text(pane->arena, &span), episode->goes_on ? ", not over" : "");
     pane_say(pane, "what", view_severity_style(episode->severity), "%s", episode->title);
     pane_say(pane, episode->is_guess ? "maybe" : "likely", STYLE_NORMAL, "%s", episode->cause);
-    pane_say(pane, "do", STYLE_NORMAL, "%s", episode->advice);
+    pane_say(pane, "do", STYLE_NORMAL, "%s%s", episode->is_advice_for_later ? "if it happens again: " : "",
+             episode->advice);
     pane_say(pane, "clients", STYLE_NORMAL, "%s", arena_take_text(pane->arena, &harm));
     describe_steps(episode, pane);
 

@@ -82,8 +82,8 @@ static void describe(const struct list *list, const void *item, struct pane *pan
         report_command(finding->command, model->program, &next);
         pane_command(pane, "next", arena_take_text(pane->arena, &next));
     }
-    if (finding->more[0] != 0) pane_say(pane, "more", STYLE_NORMAL, "%s", finding->more);
-    pane_say(pane, "then", STYLE_DIM, "%s", finding->check);
+    pane_say(pane, "more", STYLE_NORMAL, "%s", finding->more);
+    pane_say(pane, "done when", STYLE_DIM, "%s", finding->check);
 
     if (finding->client[0] != 0)
         pane_link(pane, "client", place_of_client(finding->client), "%s", finding->client);

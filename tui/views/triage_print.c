@@ -31,7 +31,8 @@ static void write_paragraph(struct report *report, const char *label, const char
     for (; text[0] != 0; label = "") {
         if (report->canvas != NULL)
             canvas_left(report->canvas, LABEL_X, report->lines, TEXT_X - LABEL_X - 1, STYLE_DIM, label);
-        write_line(report, TEXT_X, STYLE_NORMAL, wrap_next(&text, (struct wrap){.columns = columns}));
+        write_line(report, TEXT_X, STYLE_NORMAL,
+                   wrap_next(&text, (struct wrap){.columns = columns, .breaks_at_newline = true}));
     }
 }
 
@@ -48,7 +49,8 @@ static void write_finding(struct report *report, const struct model *model,
     write_paragraph(report, finding->is_guess ? "maybe" : "likely", finding->cause);
     write_paragraph(report, "do", finding->advice);
     write_paragraph(report, "next", buf_string(&next));
-    write_paragraph(report, "then", finding->check);
+    write_paragraph(report, "more", finding->more);
+    write_paragraph(report, "done when", finding->check);
     for (size_t i = 0; i < finding->evidence_count; i++)
         write_paragraph(report, i == 0 ? "evidence" : "", finding->evidence[i]);
     buf_deinit(&next);

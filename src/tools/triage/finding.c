@@ -2,6 +2,23 @@
 
 #include "base/array.h"
 
+#include <string.h>
+
+struct bytes finding_take_step(const char **steps)
+{
+    struct bytes step = bytes_of(*steps, strcspn(*steps, "\n"));
+    *steps += step.size + ((*steps)[step.size] != 0);
+    return step;
+}
+
+void finding_join_steps(struct buf *out, const char *steps)
+{
+    while (*steps != 0) {
+        if (out->size > 0) buf_append_string(out, "; ");
+        buf_append_bytes(out, finding_take_step(&steps));
+    }
+}
+
 const char *model_health_name(enum model_health health)
 {
     static const char *const names[] = {"UNKNOWN", "HEALTHY", "DEGRADED", "CRITICAL"};

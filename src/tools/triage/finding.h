@@ -3,6 +3,7 @@
 #ifndef TOOLS_TRIAGE_FINDING_H
 #define TOOLS_TRIAGE_FINDING_H
 
+#include "base/buf.h"
 #include "tools/triage/error_signatures.h"
 
 #include <stddef.h>
@@ -62,6 +63,11 @@ struct model_finding {
     const char *brief; /* for the top line, while the health is unknown */
     const char *state; /* for the faulty member's row, while the member does not answer */
 };
+
+/* Returns the first of some steps, which have one line each, and moves *steps to the next. */
+struct bytes finding_take_step(const char **steps);
+/* Appends the steps as one line, each after a semicolon unless `out` is empty. */
+void finding_join_steps(struct buf *out, const char *steps);
 
 /* "HEALTHY" and so on. */
 const char *model_health_name(enum model_health health);

@@ -76,65 +76,96 @@ static const struct fact_client *client_of(const struct facts *facts, const stru
 
 /* ---- Advice ---- */
 
-static bool lacks_room(const struct facts *facts, enum next next)
-{
-    return (catalogue_next(next)->effects & NEEDS_ROOM) != 0 && HOLDS(NO_ROOM_FOR_COPY);
-}
+/* What keeps a step safe in the cluster's present state. */
+struct safeguard {
+    const char *step;    /* as a step of its own; {others} are the missing voters. NULL: none is needed */
+    const char *lead_in; /* as the first words of the advice. NULL: the advice has to wait for `step` */
+    enum next next;
+};
 
-/* Appends to the advice, and returns the sentence's effects. */
-static unsigned advise(struct model_finding *finding, const struct phrase *phrase, const char *sentence)
-{
-    size_t used = strnlen(finding->advice, sizeof(finding->advice) - sizeof("..."));
-    return phrase_write(finding->advice + used, sizeof(finding->advice) - used, phrase, sentence);
-}
-
-/* Writes the advice. If it is unsafe or impossible now, it gets a precondition, and its effects do not count until
- * the precondition is met. */
-static void write_advice(const struct phrase *phrase, const struct model_verdict *verdict,
-                         const struct row *row, struct model_finding *finding)
+static struct safeguard safeguard_of(const struct phrase *phrase, const struct model_verdict *verdict,
+                                     unsigned effects)
 {
     const struct facts *facts = phrase->facts;
-    const struct fact missing = {.others = verdict_missing(facts)};
-    unsigned effects = row->effects | advise(finding, phrase, row->advice);
-    bool is_needed = phrase->subject == FACTS_CLUSTER ||
-                     (HAVING(VOTER) & ~missing.others & facts_bit(phrase->subject)) != 0;
+    uint64_t missing = verdict_missing(facts);
+    int voters = mask_count(HAVING(VOTER));
+    bool is_needed =
+        phrase->subject == FACTS_CLUSTER || (HAVING(VOTER) & ~missing & facts_bit(phrase->subject)) != 0;
 
-    const char *condition = "", *advice = row->advice;
-    bool has_copies = mask_count(HAVING(VOTER) & ~HAVING(UNFIT)) >= 3 && verdict->reads == MODEL_YES;
-    if ((effects & LOSES_DATA) != 0 &&
-        (!has_copies || finding->is_guess || finding->resource != CETCDPB__RESOURCE__DATA))
-        condition = "keep a copy of its data directory and check its mounts. It is not safe to replace it "
-                    "now: see recovery.md",
-        advice = "";
-    else if ((effects & NEEDS_QUORUM) != 0 && verdict->reads == MODEL_NO)
-        condition = "once there is a quorum: ";
-    else if (lacks_room(facts, row->next))
-        condition = "first make room on the disk of {NO_ROOM_FOR_COPY}, which has only {#NO_ROOM_FOR_COPY} "
-                    "left; then ";
-    else if ((effects & STOPS_MEMBER) != 0 && verdict->reads == MODEL_YES && verdict->spare <= 0 &&
-             missing.others != 0 && is_needed)
-        condition = "first bring back {others}, since the quorum needs every other voter; then ";
-    else if ((effects & STOPS_MEMBER) != 0 &&
-             (HAVING(PEERS_WILL_REFUSE) | HAVING(START_WILL_FAIL) | HAVING(CA_DROPPED)) != 0)
-        condition = "first fix what would keep a member from coming back after a restart; then ";
-    else if ((effects & STOPS_MEMBER) != 0 && mask_count(HAVING(VOTER)) == 2 && is_needed)
-        condition = "plan for an outage, since two voters cannot spare one; then ";
+    if ((effects & NEEDS_QUORUM) != 0 && verdict->reads == MODEL_NO)
+        return (struct safeguard){.step = "first restore the quorum, which the further steps need"};
+    if ((effects & NEEDS_ROOM) != 0 && HOLDS(NO_ROOM_FOR_COPY))
+        return (struct safeguard){.step = "first make room on the disk of {NO_ROOM_FOR_COPY}: it has only "
+                                          "{#NO_ROOM_FOR_COPY} left, too little to defragment"};
+    if ((effects & STOPS_MEMBER) == 0) return (struct safeguard){0};
+
+    if (is_needed && verdict->reads == MODEL_YES && verdict->spare <= 0 && missing != 0)
+        return (struct safeguard){
+            .step = "first bring back {others}: until then, restarting a member would lose the quorum"};
+    if ((HAVING(PEERS_WILL_REFUSE) | HAVING(START_WILL_FAIL) | HAVING(CA_DROPPED)) != 0)
+        return (struct safeguard){.step =
+                                      "first fix what would keep a member from coming back after a restart"};
+    if (is_needed && voters == 2)
+        return (struct safeguard){.step = "plan an outage for any restart, since two voters cannot spare one",
+                                  .lead_in = "with two voters, plan an outage: "};
     /* A member whose links are at fault would never get a yes. */
-    else if ((effects & STOPS_MEMBER) != 0 && mask_count(HAVING(VOTER)) > 2 && is_needed &&
-             verdict->reads == MODEL_YES && (fact_type(row->needs[0])->traits & IN_TRANSIT) == 0)
-        condition = "stop no member before `etcdctl member ok-to-stop --wait=1m` on its host says yes; ";
+    if (is_needed && voters > 2 && verdict->reads == MODEL_YES &&
+        (fact_type(phrase->lead->kind)->traits & IN_TRANSIT) == 0)
+        return (struct safeguard){
+            "stop no member before `etcdctl member ok-to-stop --wait=1m` on its host agrees",
+            "once `etcdctl member ok-to-stop` agrees, ", NEXT_OK_TO_STOP};
+    return (struct safeguard){0};
+}
+
+/* Appends to the finding's steps, which are all in `more` until the first is split off. Returns the sentence's
+ * effects. */
+static unsigned advise(struct model_finding *finding, const struct phrase *phrase, const char *sentence)
+{
+    size_t used = strnlen(finding->more, sizeof(finding->more) - sizeof("..."));
+    return phrase_write(finding->more + used, sizeof(finding->more) - used, phrase, sentence);
+}
+
+/* Writes the steps, led by whatever they have to wait for. Returns the command of the first. */
+static enum next write_steps(const struct phrase *phrase, const struct model_verdict *verdict,
+                             const struct row *row, struct model_finding *finding)
+{
+    const struct facts *facts = phrase->facts;
+    unsigned first = row->effects | advise(finding, phrase, row->advice),
+             all = first | advise(finding, phrase, row->more);
+    finding->more[0] = 0;
+
+    bool has_copies = mask_count(HAVING(VOTER) & ~HAVING(UNFIT)) >= 3 && verdict->reads == MODEL_YES;
+    if ((all & LOSES_DATA) != 0 &&
+        (!has_copies || finding->is_guess || finding->resource != CETCDPB__RESOURCE__DATA)) {
+        advise(finding, phrase,
+               "keep a copy of its data directory and check its mounts: it is not safe to replace it now "
+               "(recovery.md)");
+        return NEXT_NONE;
+    }
 
     /* With that flag, any start that the advice leads to could found a second cluster. */
-    uint64_t concerned = (effects & STOPS_MEMBER) != 0 || HOLDS(NO_QUORUM) ? UINT64_MAX : phrase->subjects;
-    const struct fact forced = {.others = HAVING(HOST_FORCED) & (concerned | ~HAVING(ANSWERS))};
-    finding->advice[0] = 0;
+    uint64_t may_start = (first & STOPS_MEMBER) != 0 || HOLDS(NO_QUORUM) ? UINT64_MAX : ~HAVING(ANSWERS);
+    const struct fact forced = {.others = HAVING(HOST_FORCED) & may_start},
+                      missing = {.others = verdict_missing(facts)};
+    const struct phrase about_missing = {.facts = facts, .key = &missing};
+    const struct safeguard now = safeguard_of(phrase, verdict,
+                                              first | (catalogue_next(row->next)->effects & NEEDS_ROOM)),
+                           later = safeguard_of(phrase, verdict, all);
+    bool must_wait = now.step != NULL && now.lead_in == NULL;
+
     advise(finding, &(struct phrase){.facts = facts, .key = &forced},
-           "[take --force-new-cluster out of the settings of {others} first; ]");
-    advise(finding, &(struct phrase){.facts = facts, .key = &missing}, condition);
-    advise(finding, phrase, advice);
-    if (row->more != NULL && advice[0] != 0)
-        phrase_write(finding->more, sizeof(finding->more), phrase, row->more);
-    finding->advice_effects = condition[0] != 0 ? 0 : effects;
+           "[take --force-new-cluster out of the settings of {others} first: a start with it founds a second "
+           "cluster]\n");
+    advise(finding, &about_missing, must_wait ? now.step : NULL);
+    advise(finding, phrase, must_wait ? "\n" : now.lead_in);
+    advise(finding, phrase, row->advice);
+    advise(finding, phrase, "\n");
+    advise(finding, &about_missing, now.step == NULL ? later.step : NULL);
+    advise(finding, phrase, "\n");
+    advise(finding, phrase, row->more);
+
+    finding->advice_effects = later.step != NULL || must_wait ? 0 : all;
+    return must_wait || forced.others != 0 ? NEXT_NONE : now.lead_in != NULL ? now.next : row->next;
 }
 
 /* ---- The command ---- */
@@ -177,14 +208,24 @@ static size_t successor_of(const struct phrase *phrase)
     return sound != 0 && (HAVING(LEADER) & phrase->subjects) != 0 ? mask_first(sound) : FACTS_CLUSTER;
 }
 
-static void write_command(const struct phrase *phrase, const struct model_verdict *verdict, enum next next,
+/* Returns the member that the advice stops first. */
+static size_t first_to_stop(const struct phrase *phrase)
+{
+    const struct fact *rollout = facts_get(phrase->facts, phrase->subject, F_SETTING_TO_DO);
+    uint64_t members = rollout != NULL         ? rollout->others
+                       : phrase->subjects != 0 ? phrase->subjects
+                                               : phrase->lead->others;
+    return members != 0 ? mask_first(members) : FACTS_CLUSTER;
+}
+
+/* Returns whether there is a command that can run now. */
+static bool write_command(const struct phrase *phrase, const struct model_verdict *verdict, enum next next,
                           struct model_finding *finding)
 {
     const struct facts *facts = phrase->facts;
     /* A note reports no harm, so it is no reason to risk any. A healthy cluster has only notes. */
     if (finding->severity == MODEL_NOTE && (catalogue_next(next)->effects & CHANGES_CLUSTER) != 0)
         next = NEXT_NONE;
-    if (next == NEXT_NONE && phrase->client != NULL) next = NEXT_CLIENT;
     if (next == NEXT_DEFRAG && HOLDS(DEFRAG_ENDPOINTS)) next = NEXT_DEFRAG_SOME;
     if (next == NEXT_QUOTA && HAVING(ORIGINAL) != 0) next = NEXT_NONE;
     const struct next_entry *entry = catalogue_next(next);
@@ -192,23 +233,40 @@ static void write_command(const struct phrase *phrase, const struct model_verdic
     struct buf line = {0};
     struct phrase about = *phrase;
     if (next == NEXT_HAND_OVER) about.subject = successor_of(phrase);
+    if (next == NEXT_OK_TO_STOP) about.subject = first_to_stop(phrase);
     phrase_write_command(words, sizeof(words), &about, entry->words);
 
     bool is_possible = ((entry->effects & NEEDS_QUORUM) == 0 || verdict->reads != MODEL_NO) &&
-                       !lacks_room(facts, next) && (HAVING(ANSWERS) != 0 || !HOLDS(WITNESSED));
+                       (HAVING(ANSWERS) != 0 || !HOLDS(WITNESSED));
     bool lacks_root = (entry->effects & NEEDS_ROOT) != 0 && HOLDS(LACKS_ROOT);
     if (words[0] != 0 && is_possible && write_target(&line, facts, entry->target, phrase->subject)) {
         buf_printf(&line, lacks_root && line.size == 0 && words[0] == '-' ? "%s%s --user=root" : "%s%s",
                    lacks_root && words[0] != '-' ? "--user=root " : "", words);
         if (line.size < sizeof(finding->command)) memcpy(finding->command, buf_string(&line), line.size + 1);
         finding->command_effects = entry->effects;
-        if (next == NEXT_HAND_OVER)
-            advise(finding, phrase,
-                   ". Before the next command, send its clients to the other members: as a follower it can "
-                   "fall behind");
         if (lacks_root) show(finding, facts, facts_own(facts, FACTS_CLUSTER, F_LACKS_ROOT));
     }
     buf_deinit(&line);
+    return finding->command[0] != 0;
+}
+
+static void write_advice(const struct phrase *phrase, const struct model_verdict *verdict,
+                         const struct row *row, struct model_finding *finding)
+{
+    enum next next = write_steps(phrase, verdict, row, finding);
+    advise(finding, phrase, "\n[`etcdctl client get {$client}` shows all that the client does]");
+    phrase_fold(finding->more);
+
+    /* The repair of a leader can wait until another member leads. */
+    if (write_command(phrase, verdict, next, finding) && next == NEXT_HAND_OVER) {
+        strcpy(finding->advice, "send its clients to the other members, then move the leadership away from "
+                                "it until it is repaired");
+        return;
+    }
+    const char *rest = finding->more;
+    struct bytes step = finding_take_step(&rest);
+    snprintf(finding->advice, sizeof(finding->advice), "%.*s", (int)step.size, (const char *)step.data);
+    memmove(finding->more, rest, strlen(rest) + 1);
 }
 
 void finding_text_write(const struct facts *facts, const struct model_verdict *verdict,
@@ -251,5 +309,4 @@ void finding_text_write(const struct facts *facts, const struct model_verdict *v
 
     write_evidence(facts, match, client, finding);
     write_advice(&phrase, verdict, row, finding);
-    write_command(&phrase, verdict, row->next, finding);
 }

@@ -99,7 +99,7 @@ const char *invariants_enforce(const struct facts *facts, struct judgement *judg
             if (!invariants[i].of_finding(facts, &judgement->verdict, finding)) continue;
             snprintf(finding->advice, sizeof(finding->advice),
                      "fix the other findings first: the usual step is not safe now");
-            finding->command[0] = 0;
+            finding->command[0] = finding->more[0] = 0;
             finding->advice_effects = finding->command_effects = 0;
             is_broken = true;
         }

@@ -187,7 +187,7 @@ static void expand(struct writer *writer, const char *sentence)
 unsigned phrase_write(char *out, size_t size, const struct phrase *phrase, const char *sentence)
 {
     struct writer writer = {.phrase = phrase};
-    expand(&writer, sentence);
+    expand(&writer, sentence != NULL ? sentence : "");
     if (writer.text.size >= size) {
         writer.text.size = size - sizeof("...");
         while (writer.text.size > 0 && (writer.text.data[writer.text.size] & 0xc0) == 0x80)
@@ -197,6 +197,25 @@ unsigned phrase_write(char *out, size_t size, const struct phrase *phrase, const
     memcpy(out, buf_string(&writer.text), writer.text.size + 1);
     buf_deinit(&writer.text);
     return writer.effects;
+}
+
+void phrase_fold(char *advice)
+{
+    char *out = advice;
+    size_t words = 0; /* on the current line */
+    for (const char *at = advice; *at != 0;) {
+        size_t gap = strspn(at, "\t\n ");
+        bool may_join = gap == 2 && at[0] == '\t' && at[1] == ' ';
+        at += gap;
+        size_t size = strcspn(at, "\t\n"), added = 1;
+        for (size_t i = 0; i < size; i++) added += at[i] == ' ';
+        bool joins = may_join && words + added <= PHRASE_STEP_WORDS;
+        if (out > advice && size > 0) out = mempcpy(out, joins ? "; " : "\n", joins ? 2 : 1);
+        out = (char *)memmove(out, at, size) + size;
+        at += size;
+        words = joins ? words + added : added;
+    }
+    *out = 0;
 }
 
 void phrase_write_command(char *out, size_t size, const struct phrase *phrase, const char *words)

@@ -7,11 +7,16 @@
  *     {KIND} {#KIND} {@KIND}     the text, value or others of another fact of the subject
  *     {$a}       `a` in a command: empty unless it is one plain word          {>NAME}    a step of steps.def
  *     {a|words}  the words if `a` is empty                  [...]      left out if a placeholder in it is empty
+ *
+ * Advice has one step on each line. "\t " also begins a step, but that stays on the line before it if the two fit
+ * into PHRASE_STEP_WORDS.
  */
 #ifndef TOOLS_TRIAGE_JUDGE_PHRASE_H
 #define TOOLS_TRIAGE_JUDGE_PHRASE_H
 
 #include "tools/triage/facts/facts.h"
+
+enum { PHRASE_STEP_WORDS = 25 };
 
 struct phrase {
     const struct facts *facts;
@@ -22,8 +27,11 @@ struct phrase {
     const struct fact *lead; /* the source of {others}; NULL means `key` */
 };
 
-/* Expands a sentence into `out`. What does not fit is cut off with "...". Returns its steps' and remedies' effects. */
+/* Expands a sentence, which may be NULL, into `out`. What does not fit is cut off with "...". Returns its steps' and
+ * remedies' effects. */
 unsigned phrase_write(char *out, size_t size, const struct phrase *phrase, const char *sentence);
+/* Turns the tabs of expanded advice into "; " or line breaks, and removes empty lines. */
+void phrase_fold(char *advice);
 /* Expands a command into `out`. If a placeholder is empty or not a plain word, `out` becomes empty. */
 void phrase_write_command(char *out, size_t size, const struct phrase *phrase, const char *words);
 /* Expands the fact's sentence from facts.def into `out`. */

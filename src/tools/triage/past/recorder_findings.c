@@ -50,7 +50,7 @@ static void describe(const struct step *step, const struct fact *fact, const str
     timed->fact.sign = finding->sign;
     timed->title = arena_strdup(arena, finding->text);
     timed->cause = arena_strdup(arena, finding->cause);
-    timed->advice = arena_strdup(arena, finding->advice);
+    timed->advice = arena_printf(arena, "%s\n%s", finding->advice, finding->more);
 }
 
 static void record(const struct step *step, const struct fact *fact, const struct model_finding *finding)

@@ -502,12 +502,16 @@ static struct episode episode_of(struct builder *builder, const struct draft *dr
         phrase_of(builder, timed, timed->fact.subject == FACTS_CLUSTER ? 0 : episode.members);
     episode.title = timed->title != NULL ? timed->title : say(builder, &phrase, row->text);
     episode.cause = timed->title != NULL ? timed->cause : say(builder, &phrase, row->cause);
-    episode.advice = timed->title != NULL ? timed->advice : say(builder, &phrase, row->advice);
     if (episode.is_symptom && layer_of(draft->lead) < LAYER_PROBE) /* later layers quote their error */
         episode.cause =
             arena_printf(builder->history->arena, "%s; nothing that was seen shows the cause", episode.cause);
-    if (!episode.goes_on && (timed->event == NULL || timed->fact.sign != SIGN_NONE))
-        episode.advice = arena_printf(builder->history->arena, "if it happens again: %s", episode.advice);
+    episode.is_advice_for_later = !episode.goes_on && (timed->event == NULL || timed->fact.sign != SIGN_NONE);
+    char *steps = timed->title != NULL
+                      ? arena_strdup(builder->history->arena, timed->advice)
+                      : arena_printf(builder->history->arena, "%s\n%s", say(builder, &phrase, row->advice),
+                                     say(builder, &phrase, row->more));
+    phrase_fold(steps);
+    episode.advice = steps;
 
     /* A failure counts if it is near, because logs repeat it only every few seconds. */
     episode.is_calm = true;

@@ -26,7 +26,9 @@ struct episode_step {
 struct episode {
     struct span span, cause_span; /* times are at most 0 if the log has none */
     const char *code;             /* the code of the cause's row in the catalogue */
-    const char *title, *cause, *advice;
+    const char *title, *cause;
+    const char *advice;           /* one step on each line */
+    bool is_advice_for_later;     /* it applies only if this happens again */
     enum model_severity severity; /* MODEL_ALERT: calls failed. Above MODEL_NOTE, it is an incident */
     Cetcdpb__Resource resource;
     uint64_t members; /* the members at fault; bit i is timeline.members[i] */

@@ -6,20 +6,23 @@
 
 #include <string.h>
 
-/* Returns the effects of the sentence's steps. */
-static unsigned say(struct buf *out, const char *sentence)
+static void say(struct buf *out, const char *sentence)
 {
     char line[MODEL_TEXT * 4];
-    unsigned effects = phrase_write(line, sizeof(line), &(struct phrase){.key = NULL}, sentence);
+    phrase_write(line, sizeof(line), &(struct phrase){.key = NULL}, sentence);
     buf_append_string(out, line);
-    return effects;
 }
 
+/* Prints nothing for NULL. Returns the effects of the sentence's steps. */
 static unsigned say_part(struct buf *out, const char *label, const char *sentence)
 {
-    buf_printf(out, "    %-10s", label);
-    unsigned effects = say(out, sentence);
-    buf_append_byte(out, '\n');
+    char text[MODEL_TEXT * 10];
+    unsigned effects = phrase_write(text, sizeof(text), &(struct phrase){.key = NULL}, sentence);
+    phrase_fold(text);
+    for (const char *rest = text; rest[0] != 0; label = "") {
+        struct bytes line = finding_take_step(&rest);
+        buf_printf(out, "    %-10s%.*s\n", label, (int)line.size, (const char *)line.data);
+    }
     return effects;
 }
 
@@ -41,16 +44,16 @@ static void say_row(struct buf *out, const struct row *row)
     const char *resource = finding_resource_name(row->resource);
     buf_printf(out, "%s  (%s%s%s)\n", row->code, finding_severity_name(row->severity),
                resource[0] != 0 ? ", " : "", resource);
-    say_part(out, "says", row->text);
+    say_part(out, "headline", row->text);
     say_facts(out, "needs", row->needs, ROW_NEEDS_MAX);
     say_facts(out, "unless", row->unless, ROW_UNLESS_MAX);
-    say_part(out, row->is_guess ? "one of" : "likely", row->cause);
+    say_part(out, row->is_guess ? "maybe" : "likely", row->cause);
     unsigned all = row->effects | say_part(out, "do", row->advice);
+    say_part(out, "next", catalogue_next(row->next)->words);
+    all |= say_part(out, "more", row->more);
     for (size_t i = 0; i < ARRAY_COUNT(effects); i++)
-        if ((all >> i & 1) != 0) say_part(out, "which", effects[i]);
-    if (row->next != NEXT_NONE) say_part(out, "next", catalogue_next(row->next)->words);
-    if (row->more != NULL) say_part(out, "more", row->more);
-    if (row->check != NULL) say_part(out, "then", row->check);
+        if ((all >> i & 1) != 0) say_part(out, "caution", effects[i]);
+    say_part(out, "done when", row->check);
 }
 
 static bool has_id(const struct row *row, const char *id, int size)

@@ -23,12 +23,13 @@ static void say_text(struct buf *out, const char *text)
     escape_line(out, bytes_from_string(text));
 }
 
-static void say_part(struct buf *out, const char *label, const char *text)
+static void say_part(struct buf *out, const char *label, const char *lines)
 {
-    if (text[0] == 0) return;
-    buf_printf(out, "    %-10s", label);
-    say_text(out, text);
-    buf_append_byte(out, '\n');
+    for (; lines[0] != 0; label = "") {
+        buf_printf(out, "    %-10s", label);
+        escape_line(out, finding_take_step(&lines));
+        buf_append_byte(out, '\n');
+    }
 }
 
 /* Appends "env -u NAME " for the flags in `line` whose ETCDCTL_ variables are set. */
@@ -140,7 +141,7 @@ static void say_finding(const struct model_finding *finding, const struct report
     say_part(out, "do", finding->advice);
     say_command(finding, program, out);
     say_part(out, "more", finding->more);
-    say_part(out, "then", finding->check);
+    say_part(out, "done when", finding->check);
     buf_printf(out, "    %-10setcdctl diagnose --explain %s\n", "manual", finding->code);
 }
 
@@ -325,7 +326,8 @@ static void say_rest(const struct model *model, struct buf *out)
         buf_printf(out, "%s%s%s%s", i == 1 ? "\nalso " : ", ", model->findings[i].id,
                    member != NULL ? " at " : "", member != NULL ? model_member_label(member).text : "");
     }
-    buf_printf(out, "%s--verbose shows all evidence\n", model->finding_count > 1 ? "; " : "\n");
+    buf_printf(out, "%s--verbose shows all evidence%s\n", model->finding_count > 1 ? "; " : "\n",
+               model->findings[0].more[0] != 0 ? ", and further steps" : "");
 }
 
 static void say_briefly(const struct model_finding *finding, const struct report_program *program,

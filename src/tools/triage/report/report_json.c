@@ -143,6 +143,9 @@ static json_t *finding_json(const struct model *model, const struct model_findin
 {
     const struct model_member *member = model_member_by_serial(model, finding->member);
     json_t *out = json_object(), *evidence = json_array();
+    struct buf advice = {0};
+    finding_join_steps(&advice, finding->advice);
+    finding_join_steps(&advice, finding->more);
     for (size_t i = 0; i < finding->evidence_count; i++)
         json_array_append_new(evidence, text_json(finding->evidence[i]));
 
@@ -155,13 +158,15 @@ static json_t *finding_json(const struct model *model, const struct model_findin
     json_object_set_new(out, "text", text_json(finding->text));
     json_object_set_new(out, "evidence", evidence);
     json_object_set_new(out, "cause", text_json(finding->cause));
-    json_object_set_new(out, "advice", text_json(finding->advice));
+    json_object_set_new(out, "do", text_json(finding->advice));
+    json_object_set_new(out, "advice", text_json(buf_string(&advice)));
     json_object_set_new(out, "next", text_json(finding->command));
     json_object_set_new(out, "check", text_json(finding->check));
     json_object_set_new(out, "member",
                         member == NULL ? json_null() : string(model_member_label(member).text));
     json_object_set_new(out, "resource", text_json(finding_resource_name(finding->resource)));
     json_object_set_new(out, "intermittent", json_boolean(finding->is_intermittent));
+    buf_deinit(&advice);
     return out;
 }
 

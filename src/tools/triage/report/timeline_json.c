@@ -70,7 +70,13 @@ static json_t *episode_json(const struct timeline *timeline, const struct episod
     json_object_set_new(out, "is_guess", json_boolean(episode->is_guess));
     json_object_set_new(out, "text", text_of(episode->title));
     json_object_set_new(out, "cause", text_of(episode->cause));
-    json_object_set_new(out, "advice", text_of(episode->advice));
+    struct buf advice = {0}, sentence = {0};
+    finding_join_steps(&advice, episode->advice);
+    buf_printf(&sentence, "%s%s", episode->is_advice_for_later ? "if it happens again: " : "",
+               buf_string(&advice));
+    json_object_set_new(out, "advice", text_of(buf_string(&sentence)));
+    buf_deinit(&advice);
+    buf_deinit(&sentence);
     json_object_set_new(out, "clients", take(&harm));
     json_object_set_new(out, "failed_seconds", json_real((double)episode->failed_for / 1e9));
     json_object_set_new(out, "steps", steps);

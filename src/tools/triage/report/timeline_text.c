@@ -213,7 +213,16 @@ static void write_episode(struct page *page, const struct episode *episode)
         has_quoted = true;
     }
     if (episode->goes_on) write_part(page, "", "it was still so when last seen");
-    write_part(page, "do", episode->advice);
+    if (episode->is_advice_for_later) write_part(page, "", "if it happens again:");
+
+    const char *steps = episode->advice;
+    buf_append_bytes(begin_part(page, "do"), finding_take_step(&steps));
+    end_line(page);
+    if (!page->is_verbose && steps[0] != 0) steps = "--verbose shows further steps";
+    for (const char *label = "more"; steps[0] != 0; label = "") {
+        buf_append_bytes(begin_part(page, label), finding_take_step(&steps));
+        end_line(page);
+    }
 }
 
 static void write_lanes(struct page *page, const struct episode *episode)
