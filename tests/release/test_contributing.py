@@ -181,3 +181,12 @@ def test_no_soak_is_left_out_of_a_release():
     listed = run("make", "-s", "list-soaks", cwd=BUILD, env=OWN_MAKE).stdout.split()
     defined = set(re.findall(r"^(soak-[\w-]+):", (BUILD / "Makefile").read_text(), re.M))
     assert defined and defined <= set(listed)
+
+
+@pytest.mark.quick
+def test_the_walk_through_a_finding_quotes_the_source():
+    section = (SOURCE / "doc/CONTRIBUTING.md").read_text().split("## Adding a finding\n")[1].split("\n## ")[0]
+    excerpts = re.findall(r"(?m)^\d\. .*?`((?:src|tests)/\S+)`.*\n(?:   \S.*\n)*\n((?:       .*\n)+)", section)
+    assert len(excerpts) == 5
+    for path, excerpt in excerpts:
+        assert " ".join(excerpt.split()) in " ".join((SOURCE / path).read_text().split()), path
