@@ -649,6 +649,7 @@ static struct error *start_archiver(struct server *server)
         .restore = marker_read_restore(&server->member),
         .options = server->options,
         .logger = server->logger,
+        .reminder = &conditions_unlogged,
         .former_until = &server->former_until,
     };
     TRY(archiver_new(&config, &server->archiver));

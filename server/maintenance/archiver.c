@@ -14,16 +14,22 @@
 #include <sys/stat.h>
 #include <time.h>
 
-/* The content of MEMBER_ARCHIVE_SERIES_FILE, up to the id of the series. */
-#define SERIES_FILE_HEAD "archive 1\nmember %" PRIx64 "\nseries "
+/* MEMBER_ARCHIVE_SERIES_FILE has this head, the ids of a series_memory with blanks between them, and the line that names
+ * their directory. Releases before 0.8.0 read and write only the first id. */
+#define SERIES_FILE_HEAD      "archive 1\nmember %" PRIx64 "\nseries"
+#define SERIES_FILE_DIRECTORY "\ndirectory "
 
 /* The directory counts as hanging if the archiver's thread has not called enter() for this long. */
 #define HANGS_AFTER (30 * SECOND)
+/* How often a lasting warning is repeated for the member's report. */
+#define REMINDER_INTERVAL (30 * SECOND)
 /* How long shutdown waits for the last changes to be written. */
 #define STOP_WAIT (2 * SECOND)
 /* --archive-max-bytes defaults to QUOTAS_PER_ARCHIVE times the backend quota. OWN_DISK_RESERVE bytes stay
  * free if the archive shares a disk with the member's data. */
 enum { QUOTAS_PER_ARCHIVE = 4, OWN_DISK_RESERVE = 4 * WAL_SEGMENT_SIZE };
+
+enum { SERIES_FILE_SIZE_MAX = 8192 };
 
 enum { CORRUPT = 1 }; /* the row of node_metrics.alarm_members */
 
@@ -32,12 +38,13 @@ static struct ship_command *prepared_command; /* forked by archiver_prepare, tak
 struct archiver {
     struct archiver_config config; /* the thread uses it only between enter and leave */
     struct arena *arena;
-    const char *directory, *data_directory, *wal_directory, *series_file;
+    const char *directory, *data_directory, *wal_directory, *series_file, *note_path;
     struct shipper *shipper;
     /* Only the archiver's thread uses this and `shares_disk`. NULL: archiving is off, and there is no thread. */
     struct member_archive *archive;
     bool shares_disk; /* --backup-dir is on the disk of the data or the log */
     struct loop_timer timer;
+    int64_t reminded_at; /* only the loop's thread uses it */
     struct archive_health health;
 
     pthread_mutex_t fresh_mutex; /* guards `fresh`; the node takes it for each row */
@@ -202,11 +209,33 @@ static void has_series(void *context, const struct archive_series *series, const
                  LOG_INT("first-revision-after-gap", series->changes[0].position.revision),
                  LOG_STRING("previous-series", why));
     metric_add(&archiver->health.gaps, lost_after != 0);
-    char *text = mem_printf(SERIES_FILE_HEAD "%" PRIx64 "\n", archiver->config.member_id, series->id);
-    /* If this file cannot be written, a restart merely needs a new base snapshot. */
-    error_free(output_file_write(archiver->series_file, OUTPUT_FILE_PRIVATE, bytes_from_string(text)));
-    free(text);
     detached_leave(&archiver->detached);
+}
+
+static void remember(void *context, const struct archive_series *series, const struct series_memory *memory)
+{
+    struct archiver *archiver = context;
+    struct buf text = {0};
+    (void)series;
+    if (!enter(archiver)) return;
+
+    buf_printf(&text, SERIES_FILE_HEAD, archiver->config.member_id);
+    for (size_t i = 0; i < SERIES_TRAIL_MAX && memory->ids[i] != 0; i++)
+        buf_printf(&text, " %" PRIx64, memory->ids[i]);
+    buf_printf(&text, SERIES_FILE_DIRECTORY "%s\n", archiver->directory);
+    /* If this file cannot be written, a restart merely needs a new base snapshot. */
+    error_free(output_file_write(archiver->series_file, OUTPUT_FILE_PRIVATE, buf_bytes(&text)));
+    buf_deinit(&text);
+    detached_leave(&archiver->detached);
+}
+
+static void warn_of_loss(const struct logger *logger, const char *directory, const char *note_path)
+{
+    char *advice =
+        mem_printf("if its volume is not mounted, mount it; if the loss was intended, delete %s", note_path);
+    log_warn(logger, "the backup directory has lost its archive series", LOG_STRING("backup-dir", directory),
+             LOG_STRING("advice", advice));
+    free(advice);
 }
 
 void archiver_log_event(const struct logger *logger, const char *directory, enum archive_event event,
@@ -235,6 +264,17 @@ void archiver_log_event(const struct logger *logger, const char *directory, enum
     case ARCHIVE_TRIAL_FAILED:
         log_error(logger, "the archive failed a trial restore; making a new base snapshot",
                   LOG_STRING("backup-dir", directory), LOG_STRING("error", text));
+        break;
+    case ARCHIVE_SERIES_LOST:
+        warn_of_loss(logger, directory, text);
+        break;
+    case ARCHIVE_LOSS_ENDED:
+        log_info(logger, "the lost archive series is back, or its loss was accepted",
+                 LOG_STRING("backup-dir", directory));
+        break;
+    case ARCHIVE_GAP_FILLED:
+        log_info(logger, "filled the gap in the archive series that has returned",
+                 LOG_STRING("backup-dir", directory));
         break;
     }
 }
@@ -289,6 +329,16 @@ static void tell_shipping(void *context, const char *trouble)
 
 /* ---- the loop's thread ---- */
 
+/* Keeps the loss of a series in the member's report. Requires the mutex, so that no reminder follows its end. */
+static void remind_of_loss(struct archiver *archiver)
+{
+    if (metric_gauge_read(&archiver->health.has_lost_series) == 0 ||
+        clock_monotonic() - archiver->reminded_at < REMINDER_INTERVAL)
+        return;
+    archiver->reminded_at = clock_monotonic();
+    warn_of_loss(archiver->config.reminder, archiver->directory, archiver->note_path);
+}
+
 /* If the archiver's thread hangs in directory I/O, ends its read transaction, which keeps the database from
  * reusing pages. A busy mutex means that the thread is not in such I/O. */
 static void watch_thread(struct loop *loop, struct loop_timer *timer)
@@ -300,21 +350,40 @@ static void watch_thread(struct loop *loop, struct loop_timer *timer)
         cancel_reading(archiver);
         report(archiver, "the directory is not responding");
     }
+    remind_of_loss(archiver);
     pthread_mutex_unlock(&archiver->detached.mutex);
+}
+
+struct series_file_content {
+    struct series_memory memory;
+    const char *directory; /* NULL: the file names none */
+};
+
+static struct series_file_content read_series_file(const char *member_directory, uint64_t member_id,
+                                                   struct arena *arena)
+{
+    struct series_file_content found = {0};
+    struct buf content = {0};
+    const char *head = arena_printf(arena, SERIES_FILE_HEAD, member_id);
+    const char *path = arena_printf(arena, "%s/" MEMBER_ARCHIVE_SERIES_FILE, member_directory);
+    error_free(fs_read_file(fs_real(), path, SERIES_FILE_SIZE_MAX, &content));
+    char *at = arena_take_text(arena, &content);
+    if (strncmp(at, head, strlen(head)) != 0) return found;
+
+    at += strlen(head);
+    for (size_t i = 0; i < SERIES_TRAIL_MAX && *at == ' '; i++) found.memory.ids[i] = strtoull(at, &at, 16);
+    if (strncmp(at, SERIES_FILE_DIRECTORY, strlen(SERIES_FILE_DIRECTORY)) != 0) return found;
+
+    found.directory = at + strlen(SERIES_FILE_DIRECTORY);
+    *strrchr(at, '\n') = '\0';
+    return found;
 }
 
 uint64_t archiver_remembered_series(const char *member_directory, uint64_t member_id)
 {
-    struct buf content = {0};
-    char *head = mem_printf(SERIES_FILE_HEAD, member_id);
-    char *path = mem_printf("%s/" MEMBER_ARCHIVE_SERIES_FILE, member_directory);
-    error_free(fs_read_file(fs_real(), path, 1024, &content));
-    uint64_t id = bytes_starts_with(buf_bytes(&content), bytes_from_string(head))
-                      ? strtoull(buf_string(&content) + strlen(head), NULL, 16)
-                      : 0;
-    free(path);
-    free(head);
-    buf_deinit(&content);
+    struct arena *arena = arena_new();
+    uint64_t id = read_series_file(member_directory, member_id, arena).memory.ids[0];
+    arena_free(arena);
     return id;
 }
 
@@ -326,15 +395,18 @@ static struct member_archive *make_archive(struct archiver *archiver)
         bytes_max =
             quota == 0 || quota > UINT64_MAX / QUOTAS_PER_ARCHIVE ? UINT64_MAX : QUOTAS_PER_ARCHIVE * quota;
     bool ships = archiver->shipper != NULL;
+    const struct series_file_content before =
+        read_series_file(config->member_directory, config->member_id, archiver->arena);
     return member_archive_new(&(const struct member_archive_config){
         .writer = {fs_real(), archiver->directory, config->cluster_id, config->member_id,
                    .file_age = ships ? config->options->backup_ship_interval : 0,
                    .replaced = archiver->config.restore.replaced,
                    .replaced_count = config->restore.replaced_count},
         .retention = {config->options->archive_retention, bytes_max, .awaits_shipping = ships},
-        .series = archiver_remembered_series(config->member_directory, config->member_id),
+        .memory = before.memory,
+        .is_new_directory = before.directory != NULL && strcmp(before.directory, archiver->directory) != 0,
         .seed = (uint64_t)clock_wall() ^ config->member_id,
-        .member = {look, read_database, end_reading, period_of, has_series, tell, archiver},
+        .member = {look, read_database, end_reading, period_of, remember, has_series, tell, archiver},
         .health = &archiver->health,
     });
 }
@@ -361,6 +433,7 @@ struct error *archiver_new(const struct archiver_config *config, struct archiver
     archiver->wal_directory = arena_strdup(archiver->arena, options->wal_dir);
     archiver->series_file =
         arena_printf(archiver->arena, "%s/" MEMBER_ARCHIVE_SERIES_FILE, config->member_directory);
+    archiver->note_path = arena_printf(archiver->arena, "%s/" SERIES_TRAIL_NOTE, archiver->directory);
     metric_set(&archiver->health.fresh_at, clock_monotonic());
     archiver->seen_at = clock_monotonic();
     archiver->timer.run = watch_thread;

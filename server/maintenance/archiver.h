@@ -26,7 +26,8 @@ struct archiver_config {
     struct restore_marker restore;
     const struct options *options;
     const struct logger *logger;
-    metric_gauge *former_until; /* not 0: keep the backups of lost data (start_check.h) */
+    const struct logger *reminder; /* repeats a warning to triage, without logging it again */
+    metric_gauge *former_until;    /* not 0: keep the backups of lost data (start_check.h) */
 };
 
 /* Call this once, before the process has threads or is confined. It forks the process for --backup-ship-command. */

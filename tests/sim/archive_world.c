@@ -67,14 +67,19 @@ static struct revision_period period_of(void *context, int64_t revision)
     return (struct revision_period){revision, writer->times[i][0], writer->times[i][1]};
 }
 
+static void remember(void *context, const struct archive_series *series, const struct series_memory *memory)
+{
+    struct archive_writer *writer = context;
+    snprintf(writer->series_path, sizeof(writer->series_path), "%s", series->path);
+    writer->memory = *memory;
+}
+
 static void has_series(void *context, const struct archive_series *series, const char *why,
                        int64_t lost_after)
 {
     struct archive_writer *writer = context;
     archive_world_tell(writer->world, "m%d goes on with %s: %s", (int)writer->id, series->path,
                        why != NULL ? why : "joined");
-    snprintf(writer->series_path, sizeof(writer->series_path), "%s", series->path);
-    writer->series = series->id;
     writer->begun += why != NULL;
     writer->gaps += lost_after != 0;
 }
@@ -82,8 +87,8 @@ static void has_series(void *context, const struct archive_series *series, const
 static void tell(void *context, enum archive_event event, const char *text)
 {
     struct archive_writer *writer = context;
-    archive_world_tell(writer->world, "m%d: %s", (int)writer->id,
-                       event == ARCHIVE_TRIAL_PASSED ? "passed a trial" : text);
+    archive_world_tell(writer->world, "m%d: event %d %s", (int)writer->id, (int)event,
+                       text != NULL ? text : "");
     writer->failed_trials += event == ARCHIVE_TRIAL_FAILED;
 }
 
@@ -130,9 +135,9 @@ static void start_member(struct archive_writer *writer, const struct writer_conf
     writer->archive = member_archive_new(&(const struct member_archive_config){
         .writer = *config,
         .retention = world->setup.policy,
-        .series = writer->series,
+        .memory = writer->memory,
         .seed = rng_next(&world->rng),
-        .member = {look, read_database, end_reading, period_of, has_series, tell, writer},
+        .member = {look, read_database, end_reading, period_of, remember, has_series, tell, writer},
         .health = &writer->health,
         .has_inline_trials = true,
     });
@@ -232,6 +237,24 @@ void archive_world_pass(struct archive_world *world, int steps, uint64_t entries
         for (size_t i = 0; i < world->setup.writers; i++)
             if (world->writers[i].is_running) archive_must(archive_writer_step(&world->writers[i]));
     }
+}
+
+void archive_writer_toggle_mount(struct archive_writer *writer)
+{
+    struct archive_world *world = writer->world;
+    bool mounts = writer->is_unmounted;
+    char *volume = mem_printf("%s.volume", writer->directory),
+         *disk = mem_printf("%s.disk", writer->directory);
+    archive_world_tell(world, "%s is %s", writer->directory, mounts ? "mounted" : "unmounted");
+    archive_must(datadir_make_folder(world->fs, mounts ? volume : disk));
+    archive_must(fs_rename(world->fs, writer->directory, mounts ? disk : volume));
+    archive_must(fs_rename(world->fs, mounts ? volume : disk, writer->directory));
+    archive_must(fs_sync_directory(world->fs, "/"));
+
+    for (struct archive_writer *each = world->writers; each < world->writers + world->setup.writers; each++)
+        if (strcmp(each->directory, writer->directory) == 0) each->is_unmounted = !mounts;
+    free(volume);
+    free(disk);
 }
 
 void archive_world_set_capacity(struct archive_world *world, uint64_t capacity)

@@ -17,10 +17,11 @@ struct archive_writer {
     int64_t skew; /* of its calendar */
     bool is_running, is_stopping, is_stalled;
     struct archive_health health;
+    bool is_unmounted; /* its directory shows the disk beneath the volume */
     unsigned begun, gaps, failed_trials;
     /* A member. */
     struct member_archive *archive;
-    uint64_t series;                    /* that it remembers */
+    struct series_memory memory;
     size_t applied;                     /* states of the model */
     int64_t current_until;              /* by its calendar */
     int64_t times[MODEL_STATES_MAX][2]; /* between which it knows that each state began */
@@ -86,6 +87,8 @@ struct archive_result {
 struct error *archive_world_restore(struct archive_world *world, const char *directories,
                                     struct archive_target target, struct archive_result *result,
                                     struct buf *database) __attribute__((warn_unused_result));
+/* Unmounts the volume of this writer's directory, or mounts it again. Open files stay usable, as after `umount -l`. */
+void archive_writer_toggle_mount(struct archive_writer *writer);
 void archive_world_set_capacity(struct archive_world *world, uint64_t capacity);
 
 #endif

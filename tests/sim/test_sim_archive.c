@@ -2,7 +2,8 @@
  *
  *     clocks that jump and differ; writers that are killed, stopped or stalled; power failures; a small volume, which
  *     others fill; directories that are copied at any moment; restores, also with a new cluster id; offline edits;
- *     a shipping command that fails; files that are lost or damaged; another cluster in the same directory
+ *     a shipping command that fails; files that are lost or damaged; another cluster in the same directory;
+ *     volumes that are unmounted for a while, or replaced by an older copy
  *
  * What must hold:
  *
@@ -13,7 +14,8 @@
  *     a finished file never changes
  *     the files of another cluster stay
  *     a full backup succeeds whenever it would without its member's series, and stands in for the files before it
- *     when the faults end, the archive becomes healthy by itself
+ *     when the faults end, the archive becomes healthy by itself, and has no gap that the cluster's history could fill
+ *     a writer warns of a lost series only while its volume is away, and then it does
  *
  *     test_sim_archive [FIRST COUNT]      test_sim_archive tell SEED
  */
@@ -46,7 +48,8 @@ enum fault {
     SHIPPING = 64,
     LOSSES = 128,
     NEIGHBOUR = 256,
-    ALL_FAULTS = 511
+    ALL_FAULTS = 511,
+    MOUNTS = 512 /* drawn apart from the others; see draw_faults */
 };
 
 struct file {
@@ -77,11 +80,13 @@ struct run {
     bool was_bumped;
     struct changes_position
         backed_up; /* by the last full backup; 0: a compaction has left no key to prove it */
-    bool fails_shipping, is_calm, has_lost_unshipped;
+    /* For each directory, the lowest revision at which its volume has ended when it was changed. */
+    int64_t reached[WORLD_WRITERS_MAX];
+    bool was_put_back, fails_shipping, is_calm, has_lost_unshipped;
 };
 
 static struct {
-    uint64_t exact, with_notes, refused, backups, yields, bridges;
+    uint64_t exact, with_notes, refused, backups, yields, bridges, fills;
 } totals;
 
 static struct run *running;
@@ -352,7 +357,7 @@ static void check_window(struct run *run)
 {
     struct archive_world *world = run->world;
     struct archive_result result;
-    if ((run->faults & (STOPS | POWER | SPACE | RESTORES)) != 0 ||
+    if ((run->faults & (STOPS | POWER | SPACE | RESTORES | MOUNTS)) != 0 ||
         world->setup.policy.bytes_max != UINT64_MAX)
         return;
     int64_t start = world->model.states[0].time + 2 * PRECISION,
@@ -410,7 +415,7 @@ static void replace_cluster(struct run *run, bool is_restore)
     }
     buf_deinit(&database);
     for (size_t i = 0; i < world->setup.writers && archive_model_last(&world->model)->time == world->now; i++)
-        world->writers[i].series = 0;
+        world->writers[i].memory = (struct series_memory){0};
     if (world->setup.follows) archive_world_commit(world, rng_below(&run->rng, 60));
     for (size_t i = 0; i < world->setup.writers; i++) archive_writer_start(&world->writers[i]);
 }
@@ -440,7 +445,7 @@ static void back_up(struct run *run)
                                        world->cluster,
                                        (run->faults & SHIPPING) != 0,
                                        .member = 1,
-                                       .series = world->writers[0].series,
+                                       .series = world->writers[0].memory.ids[0],
                                        .position = {world->model.content.revision,
                                                     archive_model_last(&world->model)->index}};
     struct backend_reader reader;
@@ -590,6 +595,108 @@ static void check_loss(struct run *run)
     arena_free(arena);
 }
 
+/* ---- volumes that go away ---- */
+
+static size_t directory_of(const struct archive_writer *writer)
+{
+    return writer->world->setup.shares_directory ? 0 : writer->id - 1;
+}
+
+/* Returns the last revision in the directory's newest series, or 0 if that cannot be restored. */
+static int64_t newest_revision(struct run *run, const char *directory)
+{
+    struct arena *arena = arena_new();
+    struct archive_series *all;
+    struct changes_mark end = {0};
+    size_t count;
+    archive_must(series_list(run->world->fs, directory, arena, &all, &count));
+    if (count > 0) {
+        struct archive_series *series = &all[count - 1];
+        archive_must(series_list_files(run->world->fs, arena, series));
+        if (series->base_count > 0) archive_must(series_find_end(run->world->fs, series, &end));
+    }
+    arena_free(arena);
+    return end.position.revision;
+}
+
+static void remove_uncopied(struct run *run, const char *path, const char *name)
+{
+    for (size_t i = 0; i < run->copy.count; i++)
+        if (strcmp(run->copy.items[i].name, name) == 0) return;
+    archive_must(fs_remove(run->world->fs, path));
+}
+
+static void note_reach(struct run *run, const struct archive_writer *writer)
+{
+    int64_t *reached = &run->reached[directory_of(writer)];
+    int64_t revision = newest_revision(run, writer->directory);
+    if (revision < *reached) *reached = revision;
+}
+
+static void change_volume(struct run *run, struct archive_writer *writer)
+{
+    /* A writer that begins on the disk beneath must take that for the volume. */
+    if (happens(run, MOUNTS, 12) && (writer->is_unmounted || newest_revision(run, writer->directory) != 0)) {
+        if (!writer->is_unmounted) note_reach(run, writer);
+        archive_writer_toggle_mount(writer);
+    }
+    if (writer->id != 1 || writer->is_unmounted) return;
+
+    if (run->copy.count == 0 && happens(run, MOUNTS, 10)) walk_archive(run, writer->directory, take_copy);
+    if (run->copy.count > 0 && happens(run, MOUNTS, 15)) {
+        walk_archive(run, writer->directory, remove_uncopied);
+        put_copy(run, writer->directory, rng_chance(&run->rng, 1, 2));
+        clear_files(&run->copy);
+        run->was_put_back = true;
+        note_reach(run, writer);
+    }
+}
+
+/* Right after a step of the writer. */
+static void check_warning(struct run *run, struct archive_writer *writer)
+{
+    bool warns = metric_gauge_read(&writer->health.has_lost_series) != 0;
+    if (warns && (run->faults & (MOUNTS | POWER)) == 0)
+        archive_fail("m%d warns of a lost series without a cause", (int)writer->id);
+}
+
+/* A client that restarts forgets its series, and a member that was down may not have known it. */
+static void check_lasting_unmount(struct run *run, struct archive_writer *writer)
+{
+    struct archive_world *world = run->world;
+    if (!writer->is_unmounted || (run->faults & (STOPS | POWER)) != 0) return;
+    for (int i = 0; metric_gauge_read(&writer->health.has_lost_series) == 0; i++) {
+        if (i == STEPS) archive_fail("m%d does not warn that its volume is away", (int)writer->id);
+        world->now += MEMBER_ARCHIVE_INTERVAL;
+        for (size_t k = 0; k < world->setup.writers; k++) error_free(archive_writer_step(&world->writers[k]));
+    }
+}
+
+/* Every revision since a volume went away can be restored, unless a compaction or retention has passed that point. */
+static void check_filled(struct run *run, struct archive_writer *writer)
+{
+    struct archive_world *world = run->world;
+    struct archive_result result;
+    int64_t reached = run->reached[directory_of(writer)],
+            last = metric_gauge_read(&writer->health.last_revision);
+    if (reached > last || reached <= world->model.content.compacted || world->setup.policy.age < DAY ||
+        world->setup.policy.bytes_max != UINT64_MAX)
+        return;
+
+    if (metric_gauge_read(&writer->health.has_lost_series) != 0)
+        archive_fail("m%d still warns, although its series is back", (int)writer->id);
+    /* Members that keep running have every entry, unless the volume has gone back. */
+    bool is_exact = !world->setup.follows && (run->faults & (STOPS | POWER)) == 0 && !run->was_put_back;
+    for (int64_t revision = reached; revision <= last; revision += 1 + (int64_t)rng_below(&run->rng, 20)) {
+        if (!restore(run, writer->directory, (struct archive_target){.revision = revision}, &result, NULL))
+            archive_fail("%s has a gap at revision %" PRId64 ", which the cluster still has",
+                         writer->directory, revision);
+        if (is_exact && doubts(&result, ARCHIVE_DOUBT_REST))
+            archive_fail("%s has only the keys of revision %" PRId64, writer->directory, revision);
+    }
+    totals.fills++;
+}
+
 /* ---- a run ---- */
 
 static void set_clock(struct run *run, struct archive_writer *writer, int64_t skew)
@@ -622,6 +729,7 @@ static void strike(struct run *run)
     if (happens(run, RESTORES, 35)) replace_cluster(run, world->setup.follows || rng_chance(&run->rng, 3, 4));
     if (happens(run, LOSSES, 10)) check_loss(run);
     copy_about(run, 12);
+    change_volume(run, writer);
 }
 
 /* The power of a volume that is not the members' own may fail alone. */
@@ -648,6 +756,7 @@ static void step(struct run *run)
         error_free(error);
         if (writer->failed_trials > 0 && (run->faults & (POWER | COPIES)) == 0)
             archive_fail("a trial has failed without a cause");
+        check_warning(run, writer);
         if (is_checked && (writer->archive != NULL || writer->stepped_at + 10 * MILLISECOND > world->now))
             check_claim(run, writer);
     }
@@ -704,6 +813,12 @@ static void calm_down(struct run *run)
     struct archive_world *world = run->world;
     if ((run->faults & SHIPPING) == 0 && happens(run, SPACE, 4)) outgrow_volume(run);
 
+    for (struct archive_writer *writer = world->writers; writer < world->writers + world->setup.writers;
+         writer++) {
+        check_lasting_unmount(run, writer);
+        if (writer->is_unmounted) archive_writer_toggle_mount(writer);
+    }
+
     int64_t since = world->now;
     run->is_calm = true;
     run->fails_shipping = world->fails_snapshots = false;
@@ -727,7 +842,16 @@ static void calm_down(struct run *run)
     }
     check_any_target(run);
     check_window(run);
+    for (size_t i = 0; i < world->setup.writers; i++) check_filled(run, &world->writers[i]);
     watch_files(run);
+}
+
+/* Every eighth seed has volumes that go away, and leaves out the faults whose checks count on the files staying. */
+static unsigned draw_faults(struct run *run, uint64_t seed)
+{
+    unsigned faults = (unsigned)rng_below(&run->rng, ALL_FAULTS + 1);
+    if (rng_chance(&run->rng, 1, 2)) faults &= (unsigned)rng_below(&run->rng, ALL_FAULTS + 1);
+    return seed % 8 == 7 ? MOUNTS | (faults & (CLOCKS | STOPS | POWER)) : faults;
 }
 
 static void run_seed(uint64_t seed, bool tells)
@@ -736,17 +860,18 @@ static void run_seed(uint64_t seed, bool tells)
     struct run *run = running = mem_zalloc(1, sizeof(*run));
     struct archive_setup setup = {0};
     rng_init(&run->rng, seed * 3);
-    run->faults = (unsigned)rng_below(&run->rng, ALL_FAULTS + 1);
-    if (rng_chance(&run->rng, 1, 2)) run->faults &= (unsigned)rng_below(&run->rng, ALL_FAULTS + 1);
+    for (size_t i = 0; i < WORLD_WRITERS_MAX; i++) run->reached[i] = INT64_MAX;
+    run->faults = draw_faults(run, seed);
     setup.follows = rng_chance(&run->rng, 1, 4);
     setup.writers = setup.follows || rng_chance(&run->rng, 1, 2) ? 1 : WORLD_WRITERS_MAX;
     setup.shares_directory = (run->faults & SPACE) != 0 || rng_chance(&run->rng, 1, 2);
     setup.policy.age = ages[rng_below(&run->rng, 3)];
+    if ((run->faults & MOUNTS) != 0 && rng_chance(&run->rng, 2, 3)) setup.policy.age = DAY;
     setup.policy.bytes_max = rng_chance(&run->rng, 1, 5) ? 60000 : UINT64_MAX;
     setup.policy.awaits_shipping = (run->faults & SHIPPING) != 0;
     run->world = archive_world_new(seed, &setup);
     run->world->tells = tells;
-    run->world->model.compacts = rng_chance(&run->rng, 3, 4);
+    run->world->model.compacts = rng_chance(&run->rng, (run->faults & MOUNTS) != 0 ? 1 : 3, 4);
     archive_world_tell(run->world, "faults %u, %zu %s, retention %" PRId64 " s", run->faults, setup.writers,
                        setup.follows ? "client" : "members", setup.policy.age / SECOND);
     if ((run->faults & SPACE) != 0)
@@ -773,9 +898,10 @@ int main(int count, char **words)
     for (uint64_t seed = first; seed < first + seeds; seed++) run_seed(seed, tells);
     printf("%" PRIu64 " seeds: %" PRIu64 " restores exact, %" PRIu64 " with notes, %" PRIu64
            " refused; %" PRIu64 " full backups, %" PRIu64
-           " in place of lost files; the archive yielded %" PRIu64 " times\n",
+           " in place of lost files; the archive yielded %" PRIu64 " times, and was filled in %" PRIu64
+           " times\n",
            seeds, totals.exact, totals.with_notes, totals.refused, totals.backups, totals.bridges,
-           totals.yields);
+           totals.yields, totals.fills);
     /* An archive that refuses or doubts everything would pass all other checks. */
     return seeds >= SEEDS_IN_CHECK && (totals.exact < totals.with_notes || totals.exact < 3 * totals.refused);
 }

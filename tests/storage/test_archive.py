@@ -353,6 +353,62 @@ def test_a_full_or_hanging_directory_stops_no_member_and_loses_nothing(sandbox):
     assert restored_state(spare, directory) == state_of(member)
 
 
+@pytest.mark.parametrize("restarts", [False, True], ids=["running", "restarted"])
+def test_an_unmounted_volume_is_a_warning_and_its_gap_is_filled(sandbox, restarts):
+    volume, directory = sandbox.path("volume"), sandbox.path("backups")
+    volume.mkdir(mode=0o700)
+    sandbox.mount(directory, "--bind", volume)
+    member, spare = sandbox.member(*ALONE, f"--backup-dir={directory}").start(), sandbox.member(*ALONE)
+    wait_until_archived(member)
+
+    run("umount", "--lazy", directory)
+    member.wait_for_log("has lost its archive series")
+    member.client.put(b"leased", lease=member.client.grant(1000).ID)
+    moment, expected = now(), state_of(member)
+    member.client.delete(b"leased")
+    if restarts:
+        member.stop()
+        member.start()
+    else:
+        compact(member.client)
+    wait_for("the warning", lambda: member.metric("etcd_server_archive_series_lost") == 1)
+
+    sandbox.mount(directory, "--bind", volume)
+    member.wait_for_log("filled the gap")
+    assert member.metric("etcd_server_archive_series_lost") == 0
+    assert len(verify(directory)["spans"]) == 1
+    assert run(OURS.etcdctl, "--from", directory, "get", "leased", "--at", moment, "--keys-only").stdout.split() == ["leased"]
+    if not restarts:
+        assert restored_state(spare, directory, f"--at={moment}") == expected
+
+
+@pytest.mark.parametrize("follows", [False, True], ids=["member", "follow"])
+def test_a_series_that_is_moved_back_beside_its_successor_is_filled(sandbox, follows):
+    directory = sandbox.path("backups")
+    writer = member = sandbox.member(*ALONE, *[f"--backup-dir={directory}"] * (not follows)).start()
+    if follows:
+        writer = sandbox.spawn(*member.ctl_command("backup", "follow", directory))
+        writer.wait_for_log("made a base")
+    wait_until_followed(directory, member.client.put(b"before").header.revision)
+    series, = directory.glob("archive/*Z-*")
+    (directory / "archive").rename(sandbox.path("away"))
+    wait_for("the note", (directory / "series-lost").exists)
+    wait_until_followed(directory, revision := member.client.put(b"meanwhile").header.revision)
+
+    (sandbox.path("away") / series.name).rename(series)
+    writer.wait_for_log("filled the gap")
+    assert not (directory / "series-lost").exists()
+    assert verify(series)["spans"][-1]["lastRevision"] == revision
+
+
+def test_another_backup_directory_is_no_loss(sandbox):
+    member = sandbox.member(*ALONE, f"--backup-dir={sandbox.path('backups')}").start()
+    wait_until_archived(member)
+    member.stop()
+    wait_until_archived(member.start(f"--backup-dir={sandbox.path('others')}"))
+    assert member.metric("etcd_server_archive_series_lost") == 0
+
+
 def test_a_directory_with_only_full_backups_is_restored_from_the_newest(sandbox):
     directory = sandbox.path("backups")
     member = sandbox.member(*ALONE, f"--backup-dir={directory}", "--archive-retention=0", "--backup-interval=1s").start()

@@ -299,7 +299,7 @@ static struct error *back_up(struct archive_world *world, struct retention_loss 
     const struct full_backup backup = {{world->fs, directory, .keep = 28},
                                        world->cluster,
                                        .member = 1,
-                                       .series = world->writers[0].series,
+                                       .series = world->writers[0].memory.ids[0],
                                        .position = {world->model.content.revision,
                                                     archive_model_last(&world->model)->index}};
     struct backend_reader reader;

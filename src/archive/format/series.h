@@ -7,7 +7,9 @@
  *       etcd-20260102T030405Z.db                    full backups (member/backup.h)
  *       kept/                                       named points (named_point.h)
  *       .shipped/                                   which files have left the host (ship/ship_queue.h)
+ *       series-lost                                 a series has vanished from here (write/series_trail.h)
  *       archive/
+ *         given-up                                  a series was removed for lack of space (retain/retention.h)
  *         20260102T030405Z-CLUSTER-ID/              a series; with "-api" at the end if a client writes it
  *           POSITION-TIME-STEADY.db                 a *base*: a snapshot file of that position
  *           POSITION-STEADY-WRITER.changes          an *open* file: the changes after that position (changes.h)

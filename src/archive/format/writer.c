@@ -140,10 +140,48 @@ static struct error *finish(struct writer *writer, const struct series_file *ope
     return error;
 }
 
+/* Whether the open file on disk is still ours. The size tells: a copy put in its place is shorter, at the latest after
+ * the next block. */
+static bool is_in_place(struct writer *writer)
+{
+    const struct writer_file *open = writer->open;
+    return fs_size_or_zero(writer->config.fs, path_of(writer, &open->file)) == open->content.size;
+}
+
+static bool reaches(struct writer *writer, const struct series_file *file, struct changes_position position)
+{
+    struct series_end end = {0};
+    if (changes_compare(file->end, position) < 0) return false;
+    return file->kind == SERIES_FINISHED ||
+           !call_succeeds(series_read_end(writer->config.fs, &writer->series, file, &end)) ||
+           changes_compare(end.mark.position, position) >= 0;
+}
+
+/* Fails if the changes on disk end before `start`, so that a file which begins there would follow a hole. */
+static struct error *require_reached(struct writer *writer, struct changes_position start)
+{
+    struct archive_series series = writer->series;
+    if (!call_succeeds(series_list_files(writer->config.fs, writer->scratch, &series)) ||
+        series.change_count == 0)
+        return NULL;
+    for (size_t i = series.change_count; i-- > 0;)
+        if (reaches(writer, &series.changes[i], start)) return NULL;
+
+    expire_listing(writer);
+    return error_new(ERROR_UNAVAILABLE, "%s has lost its last changes, or was replaced by an older copy",
+                     series.path);
+}
+
 struct error *writer_finish(struct writer *writer)
 {
     const struct writer_file *open = writer->open;
     if (open == NULL) return NULL;
+    struct error *error = is_in_place(writer) ? NULL : require_reached(writer, open->file.position);
+    if (error != NULL) {
+        drop_file(writer);
+        return error;
+    }
+
     TRY(finish(writer, &open->file, buf_bytes(&open->content), &open->end.mark));
     drop_file(writer);
     return NULL;
@@ -213,14 +251,6 @@ struct error *writer_finish_orphan(struct writer *writer)
 }
 
 /* ---- the tail ---- */
-
-/* Whether the open file on disk is still ours. The size tells: a copy put in its place is shorter, at the latest after
- * the next block. */
-static bool is_in_place(struct writer *writer)
-{
-    const struct writer_file *open = writer->open;
-    return fs_size_or_zero(writer->config.fs, path_of(writer, &open->file)) == open->content.size;
-}
 
 size_t writer_block_size(const struct writer *writer)
 {
@@ -387,6 +417,7 @@ struct error *writer_append(struct writer *writer, struct bytes entries, const s
     if (writer->open != NULL && (is_due_to_finish(writer) || changes_compare(writer->open->end.mark.position,
                                                                              writer->tail.position) != 0))
         finish_or_leave(writer);
+    if (writer->open == NULL) TRY(require_reached(writer, writer->tail.position));
 
     const struct changes_mark mark = stamp(writer, *unstamped);
     size_t offset = writer->open == NULL ? 0 : writer->open->content.size;

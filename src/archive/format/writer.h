@@ -3,7 +3,8 @@
  *
  * A writer has at most one open change file, and keeps a copy in memory. It *finishes* the file by writing that copy
  * compressed: when the file is large or old, and at once if somebody has replaced, shortened or removed it. So no damage
- * to an open file loses a change while its writer lives.
+ * to an open file loses a change while its writer lives. But if an older copy of the series ends before that file begins,
+ * the writer drops the file, and the tail moves back. Its owner then fills in from there, and no hole is left.
  *
  * write/member_archive.h and write/client_archive.h decide what to write. One thread uses a writer, and any call may
  * block in the directory. After an error, the writer can be used again. `clock` is a reading of the monotonic clock.

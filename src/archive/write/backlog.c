@@ -49,12 +49,15 @@ void backlog_take(struct backlog *backlog, struct backlog *newer)
     if (changes_compare(backlog->to.position, newer->from.position) != 0 ||
         backlog_size(backlog) + backlog_size(newer) > BACKLOG_SIZE_MAX)
         backlog_begin_at(backlog, &newer->from);
-    if (newer->since_revision > 0 || backlog->since_revision > backlog_size(backlog))
+    if (backlog->tail + backlog_size(newer) > BACKLOG_SIZE_MAX) backlog_release(backlog);
+
+    size_t unneeded = backlog->is_holding ? 0 : backlog->head;
+    if (newer->since_revision > 0 || backlog->since_revision > backlog->tail - unneeded)
         backlog->since_revision = newer->since_revision;
     else if (backlog->since_revision > 0)
         backlog->since_revision += (uint32_t)backlog_size(newer);
-    if (backlog_size(backlog) > 0) {
-        buf_consume(&backlog->bytes, backlog->head);
+    if (backlog->tail > unneeded) {
+        buf_consume(&backlog->bytes, unneeded);
         buf_append_bytes(&backlog->bytes, entries_of(newer));
         buf_consume(&newer->bytes, newer->tail);
     } else if (newer->tail > 0) {
@@ -69,7 +72,7 @@ void backlog_take(struct backlog *backlog, struct backlog *newer)
         buf_clear(&backlog->bytes);
     }
 
-    backlog->head = 0;
+    backlog->head -= unneeded;
     backlog->tail = backlog->bytes.size;
     backlog->to = newer->from = newer->to;
     newer->tail = newer->since_revision = 0;
@@ -137,4 +140,28 @@ void backlog_drop(struct backlog *backlog, struct bytes entries, const struct ch
     assert(entries.size == 0 || entries.data == backlog->bytes.data + backlog->head);
     backlog->head += entries.size;
     backlog->from = *mark;
+}
+
+void backlog_hold(struct backlog *backlog)
+{
+    if (backlog->is_holding) return;
+
+    if (backlog->head > 0) buf_consume(&backlog->bytes, backlog->head);
+    backlog->tail -= backlog->head;
+    backlog->head = 0;
+    backlog->held_from = backlog->from;
+    backlog->is_holding = true;
+}
+
+void backlog_rewind(struct backlog *backlog)
+{
+    if (!backlog->is_holding) return;
+
+    backlog->head = 0;
+    backlog->from = backlog->held_from;
+}
+
+void backlog_release(struct backlog *backlog)
+{
+    backlog->is_holding = false;
 }

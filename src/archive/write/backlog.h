@@ -19,6 +19,8 @@ struct backlog {
     size_t head, tail;       /* offsets of the complete entries; the unfinished entry follows */
     uint32_t since_revision; /* bytes from the last entry that has made a revision to the tail; 0: none has */
     bool is_dropping;        /* the unfinished entry has exceeded BACKLOG_SIZE_MAX */
+    bool is_holding;         /* the bytes before `head` are kept; they begin at `held_from` */
+    struct changes_mark held_from;
 };
 
 void backlog_deinit(struct backlog *backlog);
@@ -51,5 +53,12 @@ enum backlog_fit backlog_fit(struct backlog *backlog, const struct changes_mark 
 struct bytes backlog_peek(const struct backlog *backlog, size_t size, struct changes_mark *mark);
 /* Drops what backlog_peek has returned. */
 void backlog_drop(struct backlog *backlog, struct bytes entries, const struct changes_mark *mark);
+
+/* From now on, keeps the entries that are dropped, as long as all fit into BACKLOG_SIZE_MAX. Does nothing if the backlog
+ * is holding already. */
+void backlog_hold(struct backlog *backlog);
+/* Takes back the dropping of the held entries, and goes on holding. */
+void backlog_rewind(struct backlog *backlog);
+void backlog_release(struct backlog *backlog);
 
 #endif

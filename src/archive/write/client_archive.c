@@ -3,6 +3,7 @@
 #include "api/message.h"
 #include "archive/format/rows.h"
 #include "archive/write/live_keys.h"
+#include "archive/write/series_trail.h"
 #include "base/error_combine.h"
 #include "base/list.h"
 #include "base/memory.h"
@@ -65,9 +66,11 @@ struct client_archive {
     struct rng rng;
     struct arena *arena; /* reset after each call from the owner */
     struct series_manager *manager;
+    struct series_trail trail;
     struct writer *writer; /* NULL: there is no series */
     struct fs_file *lock;
-    uint64_t left_series; /* the id of a series that cannot be continued */
+    uint64_t left_series;   /* the id of a series that cannot be continued */
+    int64_t vanished_after; /* the last revision of a series that has vanished, until another is open */
     uint64_t told_series;
     /* Hashes of the series' last revisions, by which a new session recognizes the same history. */
     struct remembered {
@@ -106,6 +109,14 @@ static void tell_event(void *archive, enum archive_event event, const char *text
         tell(archive, "could not finish a trial restore, and will try again: %s", text);
     if (event == ARCHIVE_TRIAL_FAILED)
         tell(archive, "DAMAGED: a trial restore failed, so a new base snapshot will be made: %s", text);
+    if (event == ARCHIVE_SERIES_LOST)
+        tell(
+            archive,
+            "WARNING: the directory has lost its series. If its volume is not mounted, mount it; if the loss "
+            "was intended, delete %s",
+            text);
+    if (event == ARCHIVE_LOSS_ENDED) tell(archive, "the lost series is back, or its loss was accepted");
+    if (event == ARCHIVE_GAP_FILLED) tell(archive, "filled the gap in the series that has returned");
 }
 
 static void read_clocks(struct client_archive *archive)
@@ -140,6 +151,13 @@ static void note_restore(struct client_archive *archive)
     archive->restored_until = archive->view.clock + retention_grace(&archive->config.retention);
 }
 
+static void tell_gap(struct client_archive *archive, int64_t revision, const char *why)
+{
+    metric_add(&archive->config.health->gaps, 1);
+    tell(archive, "GAP: the archive ends at revision %" PRId64 " and starts again, because %s", revision,
+         why);
+}
+
 /* Reports a gap and gives up the series. The returned error ends the session, and the next session begins a
  * new series. */
 static struct error *leave_series(struct client_archive *archive, const char *why)
@@ -147,9 +165,8 @@ static struct error *leave_series(struct client_archive *archive, const char *wh
     assert(archive->writer != NULL);
     archive->left_series = archive->writer->series.id;
     if (archive->view.position.index < archive->raft_index) note_restore(archive);
-    metric_add(&archive->config.health->gaps, 1);
-    tell(archive, "GAP: the archive ends at revision %" PRId64 " and starts again, because %s",
-         archive->writer->tail.position.revision, why);
+    series_trail_forget(&archive->trail, archive->left_series);
+    tell_gap(archive, archive->writer->tail.position.revision, why);
     return error_new(ERROR_EXISTS, "%s", why);
 }
 
@@ -541,12 +558,40 @@ static struct error *poll_rest(struct client_archive *archive)
     return NULL;
 }
 
+/* Finds the series to continue: that of the trail, or else the cluster's newest. NULL: there is none. */
+static struct error *find_series(struct client_archive *archive, const struct archive_series **found)
+{
+    const struct writer_config *place = &archive->config.writer;
+    struct archive_series *all;
+    size_t count;
+    TRY(series_list(place->fs, place->directory, archive->arena, &all, &count));
+    *found = series_trail_look(&archive->trail, all, count);
+    if (*found != NULL) return NULL;
+
+    for (size_t i = 0; i < count; i++)
+        if (all[i].cluster == place->cluster && all[i].is_from_api) *found = &all[i];
+    if (*found != NULL && (*found)->id == archive->left_series) *found = NULL;
+    return NULL;
+}
+
+/* Reads where the writer's series ends. ERROR_NOT_FOUND: the directory has lost it, or has another to continue. */
+static struct error *look_at_series(struct client_archive *archive)
+{
+    const struct archive_series *series;
+    TRY(find_series(archive, &series));
+    if (series == NULL || series->id != archive->writer->series.id)
+        return error_new(ERROR_NOT_FOUND, "the series in %s have changed", archive->config.writer.directory);
+    return writer_refresh(archive->writer, archive->view.clock);
+}
+
 static struct error *poll_cluster(struct client_archive *archive)
 {
     struct session *session = &archive->session;
     struct poll before = session->poll;
-    TRY(writer_refresh(archive->writer, archive->view.clock));
-    if (changes_compare(archive->writer->tail.position, session->written) != 0)
+    struct error *error = look_at_series(archive);
+    bool has_lost_series = error_is(error, ERROR_NOT_FOUND);
+    TRY(error_ignore(ERROR_NOT_FOUND, error));
+    if (has_lost_series || changes_compare(archive->writer->tail.position, session->written) != 0)
         return error_new(ERROR_EXISTS, "the files have changed");
     TRY(flush(archive));
     TRY(poll_at(archive, 0, &session->poll));
@@ -565,6 +610,7 @@ static struct error *poll_cluster(struct client_archive *archive)
         if (archive->has_failed) tell(archive, "following again");
         archive->has_failed = false;
         archive->pause = 0;
+        series_trail_note_up_to_date(&archive->trail);
     }
     if (!is_behind) TRY(poll_rest(archive));
     return manage_series(archive, true);
@@ -585,23 +631,23 @@ static struct error *lock_directory(struct client_archive *archive)
                      place->directory);
 }
 
-/* Opens the cluster's newest series. The writer stays NULL if there is none to continue. */
+/* Opens the series to continue. The writer stays NULL if there is none. */
 static struct error *open_series(struct client_archive *archive)
 {
     assert(archive->writer == NULL);
     const struct writer_config *place = &archive->config.writer;
-    const struct archive_series *newest = NULL;
-    struct archive_series *all;
-    size_t count;
+    const struct archive_series *series;
     TRY(lock_directory(archive));
-    TRY(series_list(place->fs, place->directory, archive->arena, &all, &count));
-    for (size_t i = 0; i < count; i++)
-        if (all[i].cluster == place->cluster && all[i].is_from_api) newest = &all[i];
-    if (newest == NULL || newest->id == archive->left_series) return NULL;
-    struct error *error = writer_open(place, newest, archive->view.clock, &archive->writer);
-    if (error == NULL) remember_series(archive);
-    if (error == NULL && archive->writer->series.base_count > 0) archive->has_begun = true;
-    return error_ignore(ERROR_NOT_FOUND, error);
+    TRY(find_series(archive, &series));
+    if (series == NULL) return NULL;
+    struct error *error = writer_open(place, series, archive->view.clock, &archive->writer);
+    if (error != NULL) return error_ignore(ERROR_NOT_FOUND, error);
+
+    series_trail_enter(&archive->trail, series);
+    remember_series(archive);
+    archive->vanished_after = 0;
+    if (archive->writer->series.base_count > 0) archive->has_begun = true;
+    return NULL;
 }
 
 static struct error *create_series(struct client_archive *archive)
@@ -611,8 +657,14 @@ static struct error *create_series(struct client_archive *archive)
     const struct changes_mark start = {{poll->revision, 1}, .time = poll->time};
     TRY(series_manager_room_for_base(archive->manager, NULL, &archive->view));
     archive->session.next_revision = poll->revision + 1;
-    return writer_create(&archive->config.writer, (uint32_t)rng_next(&archive->rng) | 1, &start,
-                         archive->view.clock, &archive->writer);
+    TRY(series_trail_note_loss(&archive->trail));
+    TRY(writer_create(&archive->config.writer, (uint32_t)rng_next(&archive->rng) | 1, &start,
+                      archive->view.clock, &archive->writer));
+
+    series_trail_enter(&archive->trail, &archive->writer->series);
+    if (archive->vanished_after != 0) tell_gap(archive, archive->vanished_after, "its files were removed");
+    archive->vanished_after = 0;
+    return NULL;
 }
 
 /* Compares the keys of the cluster and the series at revision `last`. Gives up the series unless they
@@ -673,15 +725,17 @@ static struct error *begin_session(struct client_archive *archive)
     if (archive->writer != NULL && (archive->config.writer.cluster != session->poll.cluster ||
                                     archive->writer->series.id == archive->left_series))
         drop_writer(archive);
+    if (archive->config.writer.cluster != session->poll.cluster)
+        series_trail_forget(&archive->trail, archive->trail.expected);
     archive->config.writer.cluster = session->poll.cluster;
     archive->config.writer.has_other_history = archive->view.clock < archive->restored_until;
-    struct error *error =
-        archive->writer == NULL ? open_series(archive) : writer_refresh(archive->writer, archive->view.clock);
-    if (error_is(error, ERROR_NOT_FOUND) && archive->writer != NULL) {
-        error_free(error);
-        return leave_series(archive, "its files were removed");
+    struct error *error = archive->writer == NULL ? NULL : look_at_series(archive);
+    if (error_is(error, ERROR_NOT_FOUND)) {
+        archive->vanished_after = archive->writer->tail.position.revision;
+        drop_writer(archive);
     }
-    if (error != NULL) return error;
+    TRY(error_ignore(ERROR_NOT_FOUND, error));
+    if (archive->writer == NULL) TRY(open_series(archive));
     TRY(ask_size(archive));
     TRY(archive->writer == NULL ? create_series(archive) : plan_check(archive));
     session->mark = archive->writer->tail;
@@ -821,6 +875,8 @@ struct client_archive *client_archive_new(const struct client_archive_config *co
     archive->config.writer.is_from_api = true;
     archive->cluster = config->cluster;
     archive->arena = arena_new();
+    archive->trail =
+        (struct series_trail){&archive->config.writer, config->health, tell_event, .context = archive};
     rng_init(&archive->rng, config->seed);
     archive->manager = series_manager_new(
         &(const struct series_manager_config){&archive->config.writer, config->health, config->retention,

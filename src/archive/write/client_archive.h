@@ -13,7 +13,7 @@
  * breaks. The next one continues the series only if the cluster repeats its last thousand revisions, as far as they are
  * not compacted, and its last hash; without that hash, at least a hundred. If a compaction has left too few, all keys are
  * compared. Otherwise it names the gap and begins a new series. After a failure it waits, twice as long each time.
- * series_manager.h does the rest.
+ * series_trail.h handles series that vanish and return, and series_manager.h does the rest.
  */
 #ifndef ARCHIVE_WRITE_CLIENT_ARCHIVE_H
 #define ARCHIVE_WRITE_CLIENT_ARCHIVE_H

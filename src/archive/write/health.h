@@ -14,10 +14,10 @@ struct archive_health {
     /* The monotonic time at which the cluster had the newest point that is, or last was, restorable. */
     metric_gauge fresh_at;
     metric_gauge first_time, last_time, last_revision, bytes;
-    metric_gauge is_writing, has_failed;
+    metric_gauge is_writing, has_failed, has_lost_series;
     /* The wall time of the last passed trial; whether the last one failed. */
     metric_gauge proved_at, has_failed_trial;
-    metric_counter gaps, yields, unshipped_losses;
+    metric_counter gaps, filled_gaps, yields, unshipped_losses;
 };
 
 /* The figures of the full backups, which are reported together with the archive's. */

@@ -22,13 +22,15 @@
 struct member_archive {
     struct member_archive_config config;
     struct series_manager *manager;
+    struct series_trail trail;
     struct member_archive_view view;
     struct backlog backlog;
     struct rng rng;
     struct writer *writer;        /* NULL: the member has no series */
     const char *no_series_reason; /* for the log, when the next series begins */
     int64_t lost_after;
-    bool fits; /* in this step, the series' tail was a state of this member */
+    uint64_t left_series; /* the id of the last series that could not be continued */
+    bool fits;            /* in this step, the series' tail was a state of this member */
     /* A newer series, which another member may be writing, and its tail when it was first seen. */
     struct writer *candidate;
     struct changes_mark candidate_tail;
@@ -37,7 +39,8 @@ struct member_archive {
     int64_t moved_at;   /* when the tail's position last moved, or had no need to */
     int64_t marked_at;  /* when the tail last got a new mark */
     int64_t current_at; /* when the member caught up with its cluster; 0: it is behind */
-    int64_t found_at;   /* when the candidate appeared; 0: it was there at the start */
+    int64_t
+        found_at; /* when the candidate appeared; 0: it was there at the start, or the member has left it */
     int64_t listed_at, checksummed_at;
     uint64_t divergences; /* those after which a new series was begun */
 };
@@ -86,21 +89,35 @@ static void use_series(struct member_archive *archive, struct writer *writer)
     assert(writer == NULL || (writer != archive->writer && writer != archive->candidate));
     assert(writer == NULL || writer->series.cluster == archive->config.writer.cluster);
     assert(writer == NULL || !writer->series.is_from_api);
-    if (archive->writer != NULL) error_free(writer_finish(archive->writer));
+    if (archive->writer != NULL) {
+        error_free(writer_finish(archive->writer));
+        backlog_hold(&archive->backlog); /* the series may return */
+    }
     writer_free(archive->writer);
     series_manager_forget_series(archive->manager);
     archive->writer = writer;
-    archive->config.series = writer == NULL ? 0 : writer->series.id;
     archive->moved_at = archive->marked_at = archive->view.clock;
     archive->seen_tail = writer == NULL ? (struct changes_mark){0} : writer->tail;
+    if (writer == NULL) return;
+
+    series_trail_enter(&archive->trail, &writer->series);
+    archive->config.member.remember(archive->config.member.context, &writer->series, &archive->trail.memory);
 }
 
-static void leave_series(struct member_archive *archive, const char *why, bool is_gap)
+/* Stops writing the series. It stays in the trail. */
+static void suspend_series(struct member_archive *archive, const char *why, bool is_gap)
 {
     assert(archive->writer != NULL && why != NULL);
     archive->lost_after = is_gap ? archive->writer->tail.position.revision : 0;
     archive->no_series_reason = why;
     use_series(archive, NULL);
+}
+
+static void leave_series(struct member_archive *archive, const char *why, bool is_gap)
+{
+    archive->left_series = archive->writer->series.id;
+    series_trail_forget(&archive->trail, archive->left_series);
+    suspend_series(archive, why, is_gap);
 }
 
 static void drop_candidate(struct member_archive *archive)
@@ -109,29 +126,42 @@ static void drop_candidate(struct member_archive *archive)
     archive->candidate = NULL;
 }
 
+static bool is_writing(const struct member_archive *archive, const struct archive_series *series)
+{
+    return archive->writer != NULL && archive->writer->series.id == series->id;
+}
+
+/* Opens a series that the member has written before. continue_series finds out whether it still fits. */
+static struct error *return_to(struct member_archive *archive, const struct archive_series *series)
+{
+    struct writer *writer;
+    struct error *error = writer_open(&archive->config.writer, series, archive->view.clock, &writer);
+    if (error == NULL) {
+        use_series(archive, writer);
+        backlog_rewind(&archive->backlog);
+    }
+    if (error_is(error, ERROR_INVALID)) series_trail_forget(&archive->trail, series->id);
+    return error_ignore(ERROR_NOT_FOUND, error_ignore(ERROR_INVALID, error));
+}
+
 static struct error *open_series(struct member_archive *archive, const struct archive_series *all,
                                  size_t count)
 {
     const struct writer_config *config = &archive->config.writer;
-    const struct archive_series *newest = NULL;
-    for (const struct archive_series *series = all; series < all + count; series++) {
-        if (series->cluster != config->cluster || series->is_from_api) continue;
-        newest = series->id == archive->config.series ? NULL : series;
-        if (newest != NULL || archive->writer != NULL) continue;
-        struct writer *remembered = NULL;
-        struct error *error = writer_open(config, series, archive->view.clock, &remembered);
-        if (error != NULL && !error_is(error, ERROR_NOT_FOUND) && !error_is(error, ERROR_INVALID))
-            return error;
-        error_free(error);
-        use_series(archive, remembered);
-    }
+    const struct archive_series *own = series_trail_look(&archive->trail, all, count), *newest = NULL;
+    if (own != NULL && !is_writing(archive, own)) TRY(return_to(archive, own));
+
+    for (const struct archive_series *series = all; series < all + count; series++)
+        if (series->cluster == config->cluster && !series->is_from_api)
+            newest = is_writing(archive, series) ? NULL : series;
     if (archive->candidate != NULL && (newest == NULL || newest->id != archive->candidate->series.id))
         drop_candidate(archive);
     if (newest == NULL || archive->candidate != NULL) return NULL;
     error_free(writer_open(config, newest, archive->view.clock, &archive->candidate));
     if (archive->candidate == NULL) return NULL;
     archive->candidate_tail = archive->candidate->tail;
-    archive->found_at = archive->listed_at == 0 ? 0 : archive->view.clock;
+    archive->found_at =
+        archive->listed_at == 0 || newest->id == archive->left_series ? 0 : archive->view.clock;
     return NULL;
 }
 
@@ -149,8 +179,16 @@ static struct error *list_series(struct member_archive *archive)
     return error;
 }
 
+/* Whether there are revisions between the end of the member's series and the start of the candidate. */
+static bool has_gap_to_candidate(const struct member_archive *archive)
+{
+    return archive->writer != NULL &&
+           archive->writer->tail.position.revision < archive->candidate->series.changes[0].position.revision;
+}
+
 /* Switches to the candidate series once it has grown to a state that this member has had. So two members that each
- * began a series end up in the newer one. A member that is writing waits until the candidate has a base. */
+ * began a series end up in the newer one. A member that is writing waits until the candidate has a base, and any
+ * member first fills the gap before it. */
 static void try_candidate(struct member_archive *archive)
 {
     struct writer *candidate = archive->candidate;
@@ -159,8 +197,10 @@ static void try_candidate(struct member_archive *archive)
     error_free(error);
     if (archive->candidate == NULL || series_compare_marks(&candidate->tail, &archive->candidate_tail) == 0 ||
         (archive->writer != NULL && archive->writer->has_tail && candidate->series.base_count == 0) ||
+        has_gap_to_candidate(archive) ||
         backlog_fit(&archive->backlog, &candidate->tail, false) != BACKLOG_FITS)
         return;
+    if (archive->writer != NULL) series_trail_forget(&archive->trail, archive->writer->series.id);
     archive->candidate = NULL;
     use_series(archive, candidate);
     archive->config.member.has_series(archive->config.member.context, &candidate->series, NULL, 0);
@@ -321,11 +361,19 @@ static struct error *take_checksum(struct member_archive *archive)
     return end_reading(archive, read_database(archive, read_checksum, &archive->writer->checksum));
 }
 
+/* Held entries are needed only for a series that is lost, or that the member is yet to go on with. */
+static void note_up_to_date(struct member_archive *archive)
+{
+    series_trail_note_up_to_date(&archive->trail);
+    if (metric_gauge_read(&archive->config.health->has_lost_series) == 0 && archive->candidate == NULL)
+        backlog_release(&archive->backlog);
+}
+
 static struct error *continue_series(struct member_archive *archive)
 {
     struct error *error = look_at_series(archive);
-    if (error_is(error, ERROR_NOT_FOUND)) leave_series(archive, "it was removed", true);
-    if (error != NULL) return error;
+    if (error_is(error, ERROR_NOT_FOUND)) suspend_series(archive, "it was removed", true);
+    if (error != NULL) return error_ignore(ERROR_NOT_FOUND, error);
     enum backlog_fit fit = backlog_fit(&archive->backlog, &archive->writer->tail, true);
     bool is_abandoned = has_waited(archive, archive->moved_at, WAIT_FOR_OTHERS);
     if (fit == BACKLOG_TOO_LATE && (archive->writer->has_tail || is_abandoned)) {
@@ -340,6 +388,7 @@ static struct error *continue_series(struct member_archive *archive)
         error_free(take_checksum(archive)); /* a missing hash must not hold up the changes */
         TRY(write_backlog(archive));
         archive->fits = true;
+        if (archive->view.is_current && archive->marked_at == archive->view.clock) note_up_to_date(archive);
     }
 
     if (fit == BACKLOG_DIFFERS) leave_series(archive, "it has a different history", false);
@@ -450,6 +499,7 @@ static struct error *begin_series(struct member_archive *archive)
     struct writer *writer;
     bool needs_base = changes_compare(archive->backlog.from.position, CHANGES_EMPTY) != 0;
     if (needs_base) TRY(begin_base(archive, &base));
+    TRY(series_trail_note_loss(&archive->trail));
     TRY(writer_create(&archive->config.writer, (uint32_t)rng_next(&archive->rng) | 1, &base.mark,
                       archive->view.clock, &writer));
     use_series(archive, writer);
@@ -478,6 +528,8 @@ static struct error *begin_after_divergence(struct member_archive *archive)
     uint64_t divergences = archive->view.divergences;
     if (archive->writer != NULL)
         leave_series(archive, "this member's data had diverged, and may have reached it", false);
+    while (archive->trail.memory.ids[0] != 0)
+        series_trail_forget(&archive->trail, archive->trail.memory.ids[0]);
     if (!archive->view.is_current || archive->view.is_stopping) return NULL;
     TRY(end_reading(archive, begin_series(archive)));
     archive->divergences = divergences;
@@ -495,7 +547,10 @@ struct error *member_archive_step(struct member_archive *archive)
     TRY(list_series(archive));
     if (view->divergences != archive->divergences) return begin_after_divergence(archive);
     try_candidate(archive);
-    struct error *error = archive->writer == NULL ? NULL : continue_series(archive);
+    bool had_series = archive->writer != NULL;
+    struct error *error = had_series ? continue_series(archive) : NULL;
+    /* The directory may have another series to continue. */
+    if (had_series && archive->writer == NULL && error == NULL) error = list_series(archive);
     if (archive->writer == NULL && error == NULL && may_begin_series(archive))
         error = end_reading(archive, begin_series(archive));
     if (archive->writer == NULL) return error;
@@ -507,8 +562,15 @@ struct member_archive *member_archive_new(const struct member_archive_config *co
 {
     struct member_archive *archive = mem_zalloc(1, sizeof(*archive));
     archive->config = *config;
-    archive->no_series_reason =
-        config->series == 0 ? "this member knows of no series that it could continue" : "it was removed";
+    archive->trail = (struct series_trail){&archive->config.writer,
+                                           config->health,
+                                           config->member.tell,
+                                           config->member.context,
+                                           config->memory,
+                                           .expected = config->is_new_directory ? 0 : config->memory.ids[0]};
+    archive->no_series_reason = archive->trail.expected == 0
+                                    ? "this member knows of no series that it could continue"
+                                    : "it was removed";
     rng_init(&archive->rng, config->seed);
     archive->manager = series_manager_new(
         &(const struct series_manager_config){&archive->config.writer, config->health, config->retention,

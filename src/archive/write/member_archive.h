@@ -11,16 +11,18 @@
  *     have entries between them      reads these revisions from the database; if they are compacted, there is a gap
  *     differ                         begins a new series
  *
+ * While a series is lost, the backlog holds on to its entries, because the database has only the keys of the past.
+ *
  * A member continues a series only if it remembers it, or has seen it grow to a state that the member has had, too. Names
  * and ids are not enough: a restored cluster may have the same ones. Every two seconds, the member records a hash of its
- * database. series_manager.h handles space, base snapshots and retention.
+ * database. series_trail.h handles series that vanish and return; series_manager.h, space, base snapshots and retention.
  */
 #ifndef ARCHIVE_WRITE_MEMBER_ARCHIVE_H
 #define ARCHIVE_WRITE_MEMBER_ARCHIVE_H
 
 #include "archive/format/revision_times.h"
 #include "archive/write/backlog.h"
-#include "archive/write/series_manager.h"
+#include "archive/write/series_trail.h"
 
 /* This file in the folder `member` names the series to continue after a restart. An offline edit of the database must
  * remove it. etcd ignores it. */
@@ -51,9 +53,10 @@ struct member_archive_source {
     void (*end_reading)(void *context);
     /* Returns when a revision was made. It is called only from within `read`. */
     struct revision_period (*period_of)(void *context, int64_t revision);
-    /* Reports the series that is written from now on. Pass its id as member_archive_config.series after a restart. `why`
-     * is static text if the member has begun the series, and NULL if it has joined it. `lost_after` is the last revision
-     * before a gap, or 0. */
+    /* Reports the series that is written from now on. Pass `memory` in member_archive_config after a restart. */
+    void (*remember)(void *context, const struct archive_series *series, const struct series_memory *memory);
+    /* Reports a series that is new to the member. `why` is static text if the member has begun the series, and NULL if it
+     * has joined it. `lost_after` is the last revision before a gap, or 0. */
     void (*has_series)(void *context, const struct archive_series *series, const char *why,
                        int64_t lost_after);
     void (*tell)(void *context, enum archive_event event, const char *text);
@@ -63,7 +66,8 @@ struct member_archive_source {
 struct member_archive_config {
     struct writer_config writer;
     struct retention_policy retention;
-    uint64_t series; /* the id of the series that the member wrote before; 0: none */
+    struct series_memory memory;
+    bool is_new_directory; /* the series in `memory` were written elsewhere, so they are not missed here */
     uint64_t seed;
     struct member_archive_source member;
     struct archive_health *health; /* borrowed */

@@ -23,7 +23,11 @@ enum archive_event {
     ARCHIVE_BACKUPS_REMOVED, /* redundant full backups were removed */
     ARCHIVE_TRIAL_PASSED,
     ARCHIVE_TRIAL_FAILED,
-    ARCHIVE_TRIAL_POSTPONED
+    ARCHIVE_TRIAL_POSTPONED,
+    /* See series_trail.h. The text of the first two is the path of the note. */
+    ARCHIVE_SERIES_LOST,
+    ARCHIVE_LOSS_ENDED,
+    ARCHIVE_GAP_FILLED
 };
 
 struct series_manager_config {
