@@ -4,6 +4,7 @@
 #include "base/text.h"
 #include "base/thread.h"
 #include "shell/base/endpoints.h"
+#include "shell/base/long_call.h"
 #include "shell/base/time_flag.h"
 #include "shell/commands/commands.h"
 #include "shell/present/present_cluster.h"
@@ -37,7 +38,9 @@ static int visit_all(struct shell *shell, const struct invocation *line, enum cl
     for (size_t i = 0; i < endpoints.count; i++) {
         ProtobufCMessage *response;
         struct client_error *error =
-            shell_call(shell, rpc, request, SHELL_BOUNDED, endpoints.items[i], &response);
+            rpc == CLIENT_HASH_KV
+                ? long_call(shell, line, rpc, request, endpoints.items[i], &response)
+                : shell_call(shell, rpc, request, SHELL_BOUNDED, endpoints.items[i], &response);
         if (error == NULL) {
             visits->answers[visits->count++] = (struct endpoint_answer){endpoints.items[i], response};
             continue;

@@ -5,6 +5,7 @@
 #include "base/escape.h"
 #include "base/text.h"
 #include "shell/base/completions.h"
+#include "shell/base/long_call.h"
 #include "shell/base/progress.h"
 #include "shell/base/shell.h"
 #include "shell/base/time_flag.h"
@@ -411,7 +412,9 @@ static int run_compaction(struct shell *shell, const struct invocation *line)
     Etcdserverpb__CompactionRequest request = ETCDSERVERPB__COMPACTION_REQUEST__INIT;
     request.revision = revision;
     request.physical = flag_bool(&line->flags, "physical");
-    struct client_error *error = shell_call(shell, CLIENT_COMPACT, &request.base, SHELL_BOUNDED, NULL, NULL);
+    struct client_error *error =
+        request.physical ? long_call(shell, line, CLIENT_COMPACT, &request.base, NULL, NULL)
+                         : shell_call(shell, CLIENT_COMPACT, &request.base, SHELL_BOUNDED, NULL, NULL);
     if (error != NULL) return shell_fail_call(shell, SHELL_FAILED, error);
     shell_print(shell, "compacted revision %lld\n", (long long)revision);
     return SHELL_OK;

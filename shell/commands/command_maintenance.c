@@ -1,9 +1,8 @@
-/* alarm, defrag, move-leader and downgrade. */
+/* alarm, move-leader and downgrade. */
 #include "base/arena_text.h"
 #include "base/text.h"
 #include "shell/base/endpoints.h"
 #include "shell/base/members.h"
-#include "shell/base/progress.h"
 #include "shell/commands/commands.h"
 #include "shell/present/present_cluster.h"
 
@@ -68,74 +67,6 @@ const struct command command_alarm = {
     .summary = "Shows and clears the alarms NOSPACE and CORRUPT, which stop writes",
     .children = alarm_children,
     .properties = COMMAND_HELPS,
-};
-
-/* ---- defrag ---- */
-
-static const struct flag defrag_flags[] = {
-    PROGRESS_FLAG,
-    {"cluster", 0, FLAG_BOOL, "false", "use all endpoints from the cluster's member list", NULL},
-    {0},
-};
-
-static struct client_error *defragment(struct shell *shell, const struct invocation *line,
-                                       const char *endpoint)
-{
-    struct progress progress;
-    progress_begin(&progress, shell, line, arena_printf(shell->arena, "defragmenting %s", endpoint),
-                   PROGRESS_BYTES);
-    struct client_error *error =
-        shell_call(shell, CLIENT_DEFRAGMENT, EMPTY_REQUEST, SHELL_BOUNDED, endpoint, NULL);
-    progress_end(&progress);
-    return error;
-}
-
-static int run_defrag(struct shell *shell, const struct invocation *line)
-{
-    struct endpoint_list endpoints;
-    int status = endpoints_read(shell, line, &endpoints);
-    if (status != SHELL_OK) return status;
-    const char *all = arena_join(shell->arena, endpoints.items, endpoints.count, ", ");
-    if (!shell_confirm(shell, "Defragment %s? %s may pause while it runs.", all,
-                       endpoints.count == 1 ? "It" : "Each"))
-        return SHELL_FAILED;
-    status = shell_open(shell, line);
-    if (status != SHELL_OK) return status;
-
-    const char **titles = arena_alloc(shell->arena, endpoints.count * sizeof(*titles));
-    for (size_t i = 0; i < endpoints.count; i++)
-        titles[i] = arena_printf(shell->arena, "defragment %s", endpoints.items[i]);
-    for (size_t i = 0; i < endpoints.count; i++) {
-        int64_t start = client_now();
-        shell_show_steps(shell, &(struct shell_steps){titles, endpoints.count, .current = i});
-        struct client_error *error = defragment(shell, line, endpoints.items[i]);
-        struct buf took = {0};
-        text_go_duration(&took, client_now() - start);
-        if (error == NULL) {
-            shell_print(shell, "Finished defragmenting etcd member[%s]. took %s\n", endpoints.items[i],
-                        buf_string(&took));
-        } else {
-            status = SHELL_FAILED;
-            titles[i] = arena_printf(shell->arena, "%s: FAILED", titles[i]);
-            shell_print_error(shell, "Failed to defragment etcd member[%s]. took %s. (%s)\n",
-                              endpoints.items[i], buf_string(&took),
-                              client_error_take_text(error, shell->arena));
-        }
-        buf_deinit(&took);
-    }
-    return status;
-}
-
-const struct command command_defrag = {
-    .name = "defrag",
-    .topic = TOPIC_SPACE,
-    .usage = "",
-    .surplus = SURPLUS_WARNS,
-    .summary = "Returns the database's free space to the disk",
-    .examples = "defrag --cluster",
-    .flags = defrag_flags,
-    .run = run_defrag,
-    .properties = COMMAND_TAKES_LONG,
 };
 
 /* ---- move-leader ---- */

@@ -1,0 +1,121 @@
+"""defrag takes one member at a time. strace makes the last step of a defragmentation slow, as a large database would."""
+import re
+import signal
+import threading
+
+import pytest
+from harness.programs import ETCD35, OURS, installed, need_root, run
+from harness.waiting import wait_for
+
+ENDS = "finished defragmenting directory"
+
+
+@pytest.fixture
+def etcd(sandbox):
+    """The original, since it serves nobody while it defragments."""
+    return sandbox.cluster([ETCD35] * 3).start()
+
+
+def slow_down(member, seconds):
+    need_root("tracing a member")
+    tracer = member.sandbox.spawn(installed("strace"), "-f", "-o", "/dev/null", "-e", "trace=/^rename", "-p", member.pid,
+                                  "-e", f"inject=/^rename:delay_enter={seconds}s")
+    tracer.wait_for_log("attached")
+
+
+def defrag(endpoints, *words, **options):
+    return run(OURS.etcdctl, f"--endpoints={','.join(endpoints)}", "defrag", *words, **options)
+
+
+def finished(done):
+    return re.findall(r"^Finished defragmenting etcd member\[(.*)\]\. took ", done.stdout, re.MULTILINE)
+
+
+def begun(member):
+    return [line for line in member.records("defragmenting") if line["msg"] == "defragmenting"]
+
+
+def turns(cluster):
+    """The members in the order of their defragmentations. By their own logs, none began before the previous one had ended."""
+    wait_for("all have ended", lambda: all(len(begun(member)) == len(member.records(ENDS)) for member in cluster.running()))
+    spans = sorted((begin["ts"], end["ts"], member.name) for member in cluster.running()
+                   for begin, end in zip(begun(member), member.records(ENDS), strict=True))
+    assert all(first[1] <= second[0] for first, second in zip(spans, spans[1:], strict=False)), spans
+    return [name for *_, name in spans]
+
+
+@pytest.mark.quick
+def test_the_leader_is_last_and_a_member_with_two_endpoints_is_taken_once(etcd):
+    leader, (first, second) = etcd.leader(), etcd.followers()
+    done = defrag([leader.address, second.address, leader.endpoint, first.address])
+    assert finished(done) == [second.address, first.address, leader.address, leader.endpoint]
+    assert done.stderr == ""
+    assert turns(etcd) == [second.name, first.name, leader.name]
+
+
+def test_the_default_timeout_does_not_end_a_slow_defragmentation(etcd):
+    slow_down(etcd.followers()[0], 6)
+    assert len(finished(defrag([etcd[0].address], "--cluster"))) == len(turns(etcd)) == 3
+
+
+def test_a_given_timeout_ends_the_call_but_the_next_member_waits(etcd):
+    slow = etcd.followers()[0]
+    slow_down(slow, 4)
+    done = defrag([etcd[0].address], "--cluster", "--command-timeout=2s", status=1)
+    assert re.search(rf"Failed to defragment etcd member\[{slow.endpoint}\]\. took 2\.\d+s\. \(context deadline exceeded\)", done.stderr)
+    assert len(finished(done)) == 2
+    assert len(turns(etcd)) == 3
+
+
+@pytest.mark.parametrize("stays_away", [False, True], ids=["cuts_the_call", "gives_the_member_up"])
+def test_the_next_member_waits_if_a_proxy(sandbox, etcd, stays_away):
+    slow, other = etcd.followers()
+    relay = sandbox.relay(slow.port, deaf=False)
+    slow_down(slow, 3)
+
+    def cut():
+        wait_for("it has begun", lambda: begun(slow))
+        relay.lead_to(sandbox.port() if stays_away else slow.port)
+        wait_for("it has ended", lambda: slow.records(ENDS))
+        relay.to = slow.port
+    proxy = threading.Thread(target=cut)
+    proxy.start()
+    assert finished(defrag([relay.url, other.endpoint], status=1)) == [other.endpoint]
+    proxy.join()
+    assert turns(etcd) == [slow.name, other.name]
+
+
+def test_a_member_that_an_interrupted_run_has_left_blocked_is_waited_for(sandbox, etcd):
+    other, slow = etcd.followers()
+    slow_down(slow, 3)
+    earlier = sandbox.spawn(*slow.ctl_command("defrag"))
+    wait_for("it has begun", lambda: begun(slow))
+    earlier.process.send_signal(signal.SIGINT)
+    earlier.ended()
+    assert len(finished(defrag([other.address], "--cluster"))) == 3
+    assert len(turns(etcd)) == 4
+
+
+@pytest.mark.parametrize("fault", ["kill", "freeze"])
+def test_a_member_that_is_down_holds_up_nobody(cluster, fault):
+    leader, (down, up) = cluster.leader(), cluster.followers()
+    getattr(down, fault)()
+    done = defrag([down.address, leader.address, up.address], "--command-timeout=2s", status=1)
+    assert finished(done) == [up.address, leader.address]
+    assert f"Failed to defragment etcd member[{down.address}]" in done.stderr
+    if fault == "freeze":
+        down.thaw()
+
+
+def test_without_a_given_timeout_a_dead_endpoint_fails_as_soon_as_other_commands(sandbox):
+    done = defrag([f"127.0.0.1:{sandbox.port()}"], status=1, timeout=30)
+    assert "connection refused" in done.stderr and "(context deadline exceeded" in done.stderr
+
+
+def test_a_terminal_shows_the_progress(sandbox, etcd):
+    slow = etcd.followers()[0]
+    slow_down(slow, 4)
+    screen = sandbox.terminal(OURS.etcdctl, f"--endpoints={slow.address},{etcd.leader().address}", "defrag", "--command-timeout=1500ms")
+    screen.wait(f"defragmenting {slow.address} (1 of 2)")
+    screen.wait(f"waiting until {slow.address} serves again")
+    screen.wait("Finished defragmenting")
