@@ -116,6 +116,6 @@ def test_a_terminal_shows_the_progress(sandbox, etcd):
     slow = etcd.followers()[0]
     slow_down(slow, 4)
     screen = sandbox.terminal(OURS.etcdctl, f"--endpoints={slow.address},{etcd.leader().address}", "defrag", "--command-timeout=1500ms")
-    screen.wait(f"defragmenting {slow.address} (1 of 2)")
-    screen.wait(f"waiting until {slow.address} serves again")
-    screen.wait("Finished defragmenting")
+    screen.expect(rf"defragmenting {slow.address} \(1 of 2\)")
+    screen.expect(f"waiting until {slow.address} serves again")
+    screen.expect("Finished defragmenting")

@@ -659,6 +659,9 @@ static void a_quota_that_will_soon_be_full_is_predicted(void **state)
         if (i % 4 == 0) told[0].size++;
         refresh(model);
     }
+    assert_first(model, "quota-high.growing");
+    tell_usage(model, 1 << 20, 44 << 20);
+    refresh(model);
     assert_first(model, "quota-high.history");
     model_free(model);
 }
@@ -735,7 +738,7 @@ static void one_look_lasts_until_growth_can_be_predicted(void **state)
     do refresh(model);
     while ((unsigned)rounds <= model->patience);
     assert_int_equal(model->finding_count, 1);
-    finds(model, "quota-high.history", 1);
+    finds(model, "quota-high.growing", 1);
 }
 
 static void a_bulk_load_is_a_note_that_ends_with_it(void **state)
@@ -794,6 +797,8 @@ static void a_few_free_pages_do_not_hide_the_history(void **state)
             told[i].size = 90;
             told[i].in_use = in_use;
         }
+        refresh(model);
+        tell_usage(model, 1 << 20, (uint64_t)(in_use - 1) << 20);
         finds(model, in_use == 75 ? "quota-high.history" : "quota-high.free-pages", 1);
     }
 }

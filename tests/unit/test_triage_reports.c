@@ -504,7 +504,7 @@ static void above_the_quota_nobody_can_write_even_without_an_alarm(void **state)
     for (size_t i = 0; i < MEMBERS; i++) told[i].size = told[i].in_use = 101;
     refresh(model);
     assert_int_equal(model->verdict.health, MODEL_CRITICAL);
-    finds(model, "no-space.history", 1);
+    finds(model, "no-space.unmeasured", 1);
 }
 
 static void last_words_explain_only_a_port_that_refuses(void **state)

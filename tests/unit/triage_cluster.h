@@ -211,6 +211,17 @@ static inline void refresh(struct model *model)
     model_refresh(model, now, WALL + now);
 }
 
+/* Gives the model the measurement of what fills the database of the first member, in bytes. */
+static inline void tell_usage(struct model *model, uint64_t live, uint64_t history)
+{
+    Cetcdpb__Usage total = CETCDPB__USAGE__INIT;
+    Cetcdpb__UsageResponse response = CETCDPB__USAGE_RESPONSE__INIT;
+    total.bytes = live;
+    total.history_bytes = history;
+    response.total = &total;
+    model_apply_usage(model, 1, &response);
+}
+
 static inline Cetcdpb__Report healthy_report(uint64_t member_id)
 {
     Cetcdpb__Report report = CETCDPB__REPORT__INIT;

@@ -114,7 +114,7 @@ void answer_apply(const struct answer *answer, struct model *model)
         model_apply_waiting(model, answer->serial, message, answer->now, answer->wall);
         break;
     case ANSWER_USAGE:
-        model_apply_usage(model, message);
+        model_apply_usage(model, answer->serial, message);
         break;
     case ANSWER_CLIENTS:
         clients_apply(model, answer->serial, message, answer->now);

@@ -16,7 +16,7 @@ enum answer_kind {
     ANSWER_HASH,       /* HashKVResponse with hash_revision set */
     ANSWER_READ,       /* RangeResponse of a linearizable read at one member */
     ANSWER_CONDITIONS,
-    ANSWER_USAGE, /* UsageResponse for all keys */
+    ANSWER_USAGE, /* UsageResponse for all keys; for an original etcd, an estimate */
     ANSWER_CLIENTS,
     ANSWER_LOCAL,   /* evidence from the local host, as text in failure.why */
     ANSWER_ALIAS,   /* MemberListResponse at a model_alias, which `serial` names */

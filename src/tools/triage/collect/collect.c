@@ -653,21 +653,29 @@ static void ask_hashes(struct collector *collector)
     }
 }
 
-/* One member is asked, and the leader only if no other can answer. */
+/* One member is asked: one of ours if possible, since it knows exactly, and the leader only if no other can answer. */
 static void ask_usage(struct collector *collector)
 {
     enum { DIRECTORIES = 1000 };
     const struct model *model = collector->model;
     const struct model_member *asked = NULL;
+    int best = 0;
     for (size_t i = 0; i < model->member_count; i++) {
         const struct model_member *member = model->members[i];
-        bool can_answer = member->is_up && !member->is_learner && model_member_is_ours(model, member) &&
-                          !model_member_is_original(member);
-        if (can_answer && (asked == NULL || asked->id == model->leader)) asked = member;
+        int rank = 1 + (member->id != model->leader) + 2 * !model_member_is_original(member);
+        if (!member->is_up || member->is_learner || !model_member_is_ours(model, member) || rank <= best)
+            continue;
+        asked = member;
+        best = rank;
     }
     if (asked == NULL || !model->wants_usage || model->access.is_limited ||
         !is_due(&collector->usage_asked, USAGE_PERIOD))
         return;
+
+    if (model_member_is_original(asked)) {
+        collector_sample(collector, asked, on_reply, question_new(collector, ANSWER_USAGE, asked->serial));
+        return;
+    }
     Cetcdpb__UsageRequest request = CETCDPB__USAGE_REQUEST__INIT;
     request.directories = DIRECTORIES;
     request.keys = 1;

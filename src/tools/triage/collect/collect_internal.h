@@ -51,6 +51,11 @@ void collector_learn_access(struct collector *collector);
 /* Checks any reply for a refusal that suggests changed permissions. `is_of_keys` marks the reply to a Range. */
 void collector_note_refusal(struct collector *collector, const struct client_reply *reply, bool is_of_keys);
 
+/* Estimates from a sample what fills the member's database. `done` gets a UsageResponse with only the total, which is
+ * empty if nothing could be read. */
+void collector_sample(struct collector *collector, const struct model_member *member, client_reply_fn *done,
+                      void *context);
+
 /* Postpones the test reads while the permissions are being queried, but only briefly. */
 void collector_hold_reads(struct collector *collector);
 /* Lets the postponed test reads go ahead. */

@@ -153,7 +153,9 @@ static void derive_metrics(struct model *model, struct model_member *member)
     member->proposal_rate = scrape_rate(last->proposals_committed, now->proposals_committed, span);
     member->cpu = scrape_rate(last->cpu, now->cpu, span);
 
-    member->sent_rate = scrape_rate(first->sent, now->sent, now->at - first->at);
+    member->sent_rate = scrape_rate(first->sent, now->sent, now->at - first->at) -
+                        scrape_rate(first->own_sent, now->own_sent, now->at - first->at);
+    if (member->sent_rate < 0) member->sent_rate = 0;
     member->grant_rate = scrape_rate(first->leases_granted, now->leases_granted, now->at - first->at);
 
     /* Compute the median only from several scrapes, so that one bad second is not reported as a slow disk. */

@@ -523,6 +523,7 @@ void model_apply_metrics(struct model *model, uint64_t serial, const struct scra
     struct scrape *kept = &member->scrapes[member->scrape_next];
     kept->own_reads = (double)(member->experience.asked + member->own.ranges - member->own.keyless_reads);
     kept->own_failures = (double)(member->experience.refused + member->own.refusals);
+    kept->own_sent = (double)member->own.range_bytes;
     kept->own_events = (double)member->own.events;
     if (member->own.is_watching && kept->watchers >= 1 && kept->watch_streams >= 1) {
         kept->watchers--;
@@ -822,13 +823,15 @@ static struct model_share share_of(struct bytes path, bool is_rest, struct usage
     return share;
 }
 
-void model_apply_usage(struct model *model, const Cetcdpb__UsageResponse *response)
+void model_apply_usage(struct model *model, uint64_t serial, const Cetcdpb__UsageResponse *response)
 {
     enum { LEAST_PART = 20 }; /* smaller prefixes count for the one around them */
     struct model_usage *usage = &model->usage;
     struct arena *arena = arena_new();
     size_t count;
     *usage = (struct model_usage){.total = usage_of(response->total)};
+    const struct model_member *member = model_member_by_serial(model, serial);
+    if (member != NULL && model_member_is_original(member)) usage->sampled = (uint64_t)member->db_in_use;
     const struct usage_share *shares =
         usage_shares(response, usage_size(&usage->total) / LEAST_PART, arena, &count);
     for (size_t i = 0; i < count && i < MODEL_SHARES; i++)

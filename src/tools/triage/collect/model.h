@@ -162,7 +162,7 @@ struct model_member {
 
     /* What this program causes there besides those reads, and which is not the cluster's load. */
     struct model_own {
-        uint64_t ranges, events;
+        uint64_t ranges, events, range_bytes;
         uint64_t refusals;      /* among those ranges */
         uint64_t keyless_reads; /* those of the linearizable reads that were no Range */
         bool is_watching;
@@ -228,9 +228,10 @@ struct model_share {
     struct usage usage;
 };
 
-/* What fills the database. Only our members tell it, and they are asked only while space is a concern. */
+/* What fills the database. It is measured only while space is a concern. */
 struct model_usage {
     struct usage total;
+    uint64_t sampled; /* 0: `total` is exact. Else it is what a sample explains of so many bytes in use */
     struct model_share prefixes[MODEL_SHARES], key; /* the largest */
 };
 
@@ -365,7 +366,7 @@ void model_fail_advertised(struct model *model, uint64_t serial, struct model_fa
 /* Takes the member list as it is told at an alias. */
 void model_apply_alias(struct model *model, uint64_t serial, const Etcdserverpb__MemberListResponse *list);
 void model_fail_alias(struct model *model, uint64_t serial, struct model_failure failure);
-void model_apply_usage(struct model *model, const Cetcdpb__UsageResponse *response);
+void model_apply_usage(struct model *model, uint64_t serial, const Cetcdpb__UsageResponse *response);
 void model_apply_hash(struct model *model, uint64_t serial, const Etcdserverpb__HashKVResponse *hash);
 /* The result of a linearizable read at the member. failure.why is NULL if it succeeded. */
 void model_apply_read(struct model *model, uint64_t serial, struct model_failure failure, int64_t took,

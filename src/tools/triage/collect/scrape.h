@@ -36,6 +36,7 @@ struct scrape {
     bool has_calls;                             /* whether the page has any of them */
     double apply_seconds;                       /* counter */
     double own_reads, own_failures, own_events; /* counters: the collector's among those; set by the model */
+    double own_sent;                            /* the same for `sent` */
     double defragmenting, defragmented;         /* 1: at the moment; counter: seconds */
     double rpc_failures;                        /* counter: RPCs that did not end with OK */
     double proposals_committed;                 /* counter */

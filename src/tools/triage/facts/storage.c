@@ -1,5 +1,6 @@
 /* Gathers facts on disks, database space, whether all members have the same data, and backups. */
 #include "base/duration.h"
+#include "base/number.h"
 #include "tools/triage/facts/gather_internal.h"
 
 #define MIB             (1024.0 * 1024)
@@ -11,14 +12,16 @@
 #define REQUEST_LARGEST (1.5 * MIB)
 #define FREE_MUCH       0.30        /* the free share of the file that is worth a finding */
 #define FREE_WORTH      0.10        /* the free share at which defragmenting helps without a compaction */
-#define FREE_SOME       0.01        /* the free share that shows writes since the last defragmentation */
 #define COPY_SHARE      1.125       /* the disk space that defragmenting needs, relative to the size in use */
+#define LIVE_MOSTLY     0.75        /* the share of the data at which live keys are the cause */
+#define HISTORY_WORTH   0.10        /* the share of the data at which a compaction helps */
 #define HISTORY_LARGE   0.25        /* the share of the quota at which a long history is reported */
 #define SPACE_LOW       (256 * MIB) /* four WAL segments */
 #define SPACE_LAST      (64 * MIB)
 enum {
     SLOWER_THAN_OTHERS = 3, /* a factor, relative to the fastest member */
     HISTORY_LONG = 10000,   /* revisions */
+    RECORD_BYTES = 48,      /* what a version of a key takes in the file, besides key and value */
     INODES_LOW = 10000,     /* applies only below a twentieth of all inodes */
     INODES_LAST = 10,
     /* The remaining limits are in seconds. */
@@ -182,7 +185,8 @@ static void gather_hashes(const struct gathering *on)
     const struct gathering *corrupt = alarm_of(on, ETCDSERVERPB__ALARM_TYPE__CORRUPT), *odd = NULL;
     const char *hashes = NULL;
     size_t listed = (size_t)mask_count(MEMBERS_WITH(on, LISTED)), outvoted = 0;
-    bool differ = false, is_split = HAS(on, SPLIT) || MEMBERS_WITH(on, SPLIT) != 0;
+    int64_t common = on->model->revision;
+    bool is_at_rest = true, differ = false, is_split = HAS(on, SPLIT) || MEMBERS_WITH(on, SPLIT) != 0;
 
     EACH_MEMBER (each, on) {
         const struct model_member *member = each->member;
@@ -196,11 +200,15 @@ static void gather_hashes(const struct gathering *on)
                              member->hash.revision <= 0 ? ""
                                                         : TEXT(" (hash %08" PRIx32 " at %" PRId64 ")",
                                                                member->hash.hash, member->hash.revision)));
+        common = min_int64(common, member->revision);
+        is_at_rest &= member->is_at_rest;
         differ |= answers[MODEL_NO] > 0;
         if (2 * answers[MODEL_NO] > listed) odd = outvoted++ == 0 ? each : NULL;
         if (listed > 1 && answers[MODEL_YES] == listed) ADD_FACT(on, HASHES_AGREE);
     }
 
+    /* Members are hashed one after the other, so writes in between would make equal data look different. */
+    ADD_FACT(on, HASH_REVISION, .text = TEXT("%" PRId64, is_at_rest ? 0 : common));
     if (differ) ADD_FACT(on, HASHES, .text = hashes);
     if (corrupt != NULL)
         ADD_FACT(corrupt, CORRUPT, .others = UINT64_MAX);
@@ -232,47 +240,43 @@ static double history_of(const struct gathering *on)
     return history;
 }
 
-/* Whether a compaction would free enough space. cetcd members report the size of their history. For etcd it is
- * estimated: before the first compaction, each key has used one revision, and the other revisions are history. */
-static bool compaction_frees(const struct model *model, double history, double in_use, double room)
+/* Adds the fact that says what keeps the data in use above `room` bytes, or none if that is not measured. `grows_by` is
+ * what the clients' accounts show to be growing, or MEASURES. */
+static void gather_contents(const struct gathering *on, double room, enum measure_id grows_by)
 {
-    const struct usage *usage = &model->usage.total;
-    double size = (double)usage_size(usage);
-    if (!(history > 0)) return false;
-    if (size > 0)
-        return usage->history_bytes > usage->bytes / 10 && in_use * (double)usage->bytes / size < room;
-    return history < (double)model->revision
-               ? history > model->keys
-               : (history - 1 - model->keys) * REQUEST_LARGEST > fmax(in_use - room, 0);
-}
+    const struct model_usage *usage = &on->model->usage;
+    double in_use = (1 - free_part(on->member)) * (double)on->member->db_size, history = history_of(on);
+    double live = (double)(usage->total.bytes + RECORD_BYTES * usage->total.keys),
+           old = (double)(usage->total.history_bytes + RECORD_BYTES * usage->total.history);
+    double whole = fmax(live + old, (double)usage->sampled), live_share = live / whole,
+           old_share = old / whole;
+    ADD_FACT(on, CONTENTS, .value = in_use,
+             .text = live + old == 0
+                         ? "the share of live keys is not measured"
+                         : TEXT("%slive keys take %s and old revisions %s",
+                                usage->sampled > 0 ? "a sample shows that " : "", units_bytes(live).text,
+                                units_bytes(history == 0 ? 0 : old).text));
 
-/* Whether old revisions are the reason. Where the writes are measured, nothing is estimated from their number. */
-static bool history_fills(const struct gathering *on, enum measure_id held, double in_use, double room)
-{
-    const struct model *model = on->model;
-    const struct load all = load_of_message(model->clients.now == NULL ? NULL : model->clients.now->load);
-    double history = (double)all.now.of[LOAD_HISTORY_BYTES];
-    if (HAS(on, FILLS) && held != MEASURES) return held == MEASURE_HISTORY;
-
-    bool is_measured = held != MEASURES || (HAS(on, FILLS) && all.total.of[COST_STORED_BYTES] > 0);
-    if (is_measured && usage_size(&model->usage.total) == 0)
-        return history > fmax(in_use - room, in_use / 10);
-    return compaction_frees(model, history_of(on), in_use, room);
+    bool old_fills = old_share > HISTORY_WORTH && (1 - old_share) * in_use < room;
+    if (grows_by == MEASURE_LEASES)
+        ADD_FACT(on, LEASES_FILL);
+    else if (grows_by != MEASURES ? grows_by == MEASURE_HISTORY : old_fills && history != 0)
+        ADD_FACT(on, HISTORY_FILLS, .value = history, .text = units_count(on->model->keys).text);
+    /* Pages freed by a compaction count as free only after the next write, which the quota may block. */
+    else if (usage->sampled > 0 ? old_fills : whole > 0 && whole < fmin(room, in_use) / 2)
+        ADD_FACT(on, PAGES_MAYBE_FREE);
+    else if (live_share >= fmin(room / in_use, LIVE_MOSTLY))
+        ADD_FACT(on, LIVE_KEYS_FILL);
 }
 
 /* Adds facts on what would shrink the database below the fraction `goal` of its quota, such as a compaction. */
 static void gather_remedies(const struct gathering *on, double goal, enum measure_id held)
 {
-    const struct model *model = on->model;
     const struct model_member *member = on->member;
-    double history = history_of(on), room = goal * quota_of(member),
-           in_use = (1 - free_part(member)) * (double)member->db_size;
-    double size = (double)usage_size(&model->usage.total), others = NAN, largest = 0;
+    double room = goal * quota_of(member), others = NAN, largest = 0;
 
     EACH_MEMBER (each, on) {
         const struct model_member *other = each->member;
-        if (each->now != NULL && each->now->removals > 0 && history > 0 && size == 0)
-            ADD_FACT(on, KEYS_DELETED);
         if (each == on || !(other->quota_used > 0) || other->is_learner) continue;
         others = fmax(others, (double)other->db_size);
         largest = fmax(largest, quota_of(other));
@@ -288,17 +292,12 @@ static void gather_remedies(const struct gathering *on, double goal, enum measur
         scrape_open(on->first, API_CLASS_SNAPSHOT) > 0)
         ADD_FACT(on, SNAPSHOT_OPEN);
 
-    if (held == MEASURE_LEASES)
-        ADD_FACT(on, LEASES_FILL);
-    else if (history_fills(on, held, in_use, room))
-        ADD_FACT(on, HISTORY_FILLS, .value = history, .text = units_count(model->keys).text);
-    /* Pages freed by a compaction count as free only after the next write, which the quota may block. */
-    else if (size > 0 ? size < room / 2 : history < 1 && free_part(member) >= FREE_SOME)
-        ADD_FACT(on, PAGES_MAYBE_FREE);
+    gather_contents(on, room, HAS(on, FILLS) || held == MEASURE_LEASES ? held : MEASURES);
     /* If the history stays, a few free pages are soon used up again. */
-    if (in_use < room && free_part(member) >= (HAS(on, HISTORY_FILLS) ? FREE_MUCH : FREE_WORTH))
+    if (FACT_OF(on, CONTENTS)->value < room &&
+        free_part(member) >= (HAS(on, HISTORY_FILLS) ? FREE_MUCH : FREE_WORTH))
         ADD_FACT(on, PAGES_FREE, .value = free_part(member));
-    if (history == 0) ADD_FACT(on, HISTORY_SHORT);
+    if (history_of(on) == 0) ADD_FACT(on, HISTORY_SHORT);
 }
 
 static void gather_largest(const struct gathering *on)
@@ -310,7 +309,7 @@ static void gather_largest(const struct gathering *on)
     bool is_one_key = (double)usage_size(&usage->key.usage) > total / 2;
     const struct model_share *share = is_one_key ? &usage->key : &usage->prefixes[0];
     char text[TRAFFIC_KEY_MAX + 1];
-    if (total > 0)
+    if (total > 0 && usage->sampled == 0)
         ADD_FACT(on, LARGEST, .value = (double)usage_size(&share->usage) / total,
                  .text = TEXT("%s%s: %s now, %s of history", is_one_key ? "the key " : "", share->name,
                               units_bytes((double)share->usage.bytes).text,
@@ -356,9 +355,11 @@ static void gather_quota(const struct gathering *on, bool is_refusing)
         gather_remedies(on, is_soon ? used / 2 : MODEL_QUOTA_HIGH, filler.held);
     } else if (history > HISTORY_LONG && history >= 10 * model->keys &&
                used * (1 - free_part(member)) >= HISTORY_LARGE) {
-        ADD_FACT(on, HISTORY_LONG, .value = used * (1 - free_part(member)),
-                 .text = TEXT("%s revisions of %s keys", units_count(history).text,
-                              units_count(model->keys).text));
+        gather_contents(on, (1 - free_part(member)) * (double)member->db_size / 2, MEASURES);
+        if (!HAS(on, LIVE_KEYS_FILL))
+            ADD_FACT(on, HISTORY_LONG, .value = used * (1 - free_part(member)),
+                     .text = TEXT("%s revisions of %s keys", units_count(history).text,
+                                  units_count(model->keys).text));
     }
 
     if (left != 0 || on->now == NULL) return;

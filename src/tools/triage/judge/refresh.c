@@ -109,8 +109,7 @@ void model_refresh(struct model *model, int64_t now, int64_t wall)
     model->verdict = judgement->verdict;
     model->finding_count = judgement->finding_count;
     memcpy(model->findings, judgement->findings, judgement->finding_count * sizeof(model->findings[0]));
-    model->wants_usage = (facts_having(facts, F_QUOTA_FULL) | facts_having(facts, F_QUOTA_HIGH)) != 0 ||
-                         facts_own(facts, FACTS_CLUSTER, F_HISTORY_LONG) != NULL;
+    model->wants_usage = facts_having(facts, F_CONTENTS) != 0;
     model->patience = judgement->is_decided ? 0 : judgement->patience;
     model->is_decided = judgement->is_decided;
     model->broken = judgement->broken;
