@@ -169,6 +169,23 @@ def test_archive_fails(sandbox):
     goes("archive-late", [member])
 
 
+def test_archive_is_lost_until_it_returns_or_that_is_accepted(sandbox):
+    folder, away = sandbox.path("backups"), sandbox.path("away")
+    member = sandbox.member("--election-timeout=100", "--heartbeat-interval=10", f"--backup-dir={folder}").start()
+    wait_for("an archive", lambda: member.metric("etcd_server_archive_first_timestamp_seconds"))
+    (folder / "archive").rename(away)
+    comes([member], says="archive-lost")
+    for series in away.iterdir():
+        series.rename(folder / "archive" / series.name)
+    goes("archive-lost", [member])
+    goes("archive-gap", [member])
+
+    (folder / "archive").rename(sandbox.path("removed"))
+    comes([member], says="archive-lost")
+    (folder / "series-lost").unlink()
+    goes("archive-lost", [member])
+
+
 def test_shipping_fails(sandbox):
     remote = sandbox.path("remote")
     member = sandbox.member("--election-timeout=100", "--heartbeat-interval=10", f"--backup-dir={sandbox.path('backups')}",

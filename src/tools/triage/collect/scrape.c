@@ -71,6 +71,8 @@ static const struct {
     {"etcd_server_archive_size_bytes", FIELD(archive_size)},
     {"etcd_server_archive_failing", FIELD(archive_failing)},
     {"etcd_server_archive_gaps_total", FIELD(archive_gaps)},
+    {"etcd_server_archive_gaps_filled_total", FIELD(archive_gaps_filled)},
+    {"etcd_server_archive_series_lost", FIELD(archive_series_lost)},
     {"etcd_debugging_lease_granted_total", FIELD(leases_granted)},
     {"etcd_debugging_lease_revoked_total", FIELD(leases_revoked)},
     {"etcd_debugging_server_lease_expired_total", FIELD(leases_expired)},

@@ -73,11 +73,13 @@ struct scrape {
     double ship_trial_failed;
     double archive_trial_failed; /* 1: the last trial restore has */
     double archive_lag;          /* seconds; NAN: the member writes no archive */
-    double archive_since;   /* every moment since then can be restored, seconds since 1970; 0: none can */
-    double archive_size;    /* bytes */
-    double archive_failing; /* 1: it cannot be written */
-    double archive_gaps;    /* counter */
-    double clock_ahead;     /* of this machine's clock, in seconds; accurate to half a second */
+    double archive_since;       /* every moment since then can be restored, seconds since 1970; 0: none can */
+    double archive_size;        /* bytes */
+    double archive_failing;     /* 1: it cannot be written */
+    double archive_gaps;        /* counter */
+    double archive_gaps_filled; /* counter */
+    double archive_series_lost; /* 1: its directory lacks a series that has vanished */
+    double clock_ahead;         /* of this machine's clock, in seconds; accurate to half a second */
     double certificate_begins, certificate_ends; /* of the member's certificate; seconds since 1970 */
     double file_days; /* whole days until the first of its certificate files expires, except young ones */
     uint32_t young_files[10]; /* checksums of the paths of those that have much of their lifetime left */

@@ -138,7 +138,9 @@ void gather_disk(const struct gathering *on)
     if (now->ship_failing == 1) ADD_FACT(on, SHIPPING_FAILS, .text = logged_error(on, SIGN_SHIPPING_FAILS));
     if (now->ship_trial_failed == 1) ADD_FACT(on, COPY_FAILED);
     if (now->ship_trial_failed == 0 && now->ship_proved_at == 0) ADD_FACT(on, COPY_UNPROVED);
-    if (now->archive_gaps > 0 && on->wall - now->archive_since <= ARCHIVE_GAP_NEWS)
+    if (now->archive_series_lost == 1) ADD_FACT(on, ARCHIVE_LOST);
+    if (now->archive_gaps > fmax(now->archive_gaps_filled, 0) &&
+        on->wall - now->archive_since <= ARCHIVE_GAP_NEWS)
         ADD_FACT(on, ARCHIVE_GAP, .text = units_clock((int64_t)(fmin(now->archive_since, 9e9) * 1e9)).text);
 }
 
