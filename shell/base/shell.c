@@ -500,11 +500,12 @@ const char *shell_input_path(struct shell *shell, const char *path)
     return arena_printf(shell->arena, "/dev/fd/%d", descriptor);
 }
 
-/* Reads more into shell->input. Returns false at the end of the input or after an interrupt. */
+/* Reads more into shell->input. Returns false at the end of the input, at the limit, or after an interrupt. */
 static bool read_more(struct shell *shell)
 {
     const struct shell_source *in = &shell->streams.in;
-    if (shell->input_ended || in->read == NULL || shell->input.size > INPUT_MAX) return false;
+    shell->is_input_too_large = shell->input.size > INPUT_MAX;
+    if (shell->input_ended || in->read == NULL || shell->is_input_too_large) return false;
     uint8_t *at = buf_reserve(&shell->input, READ_SIZE);
     long size = in->read(in->context, at, READ_SIZE);
     if (size <= 0) {
@@ -528,19 +529,30 @@ bool shell_read_all(struct shell *shell, struct buf *content)
 bool shell_read_line(struct shell *shell, struct buf *line)
 {
     buf_clear(line);
-    for (;;) {
-        const uint8_t *end = bytes_find_byte(buf_bytes(&shell->input), '\n');
+    for (size_t searched = 0;;) {
+        const uint8_t *end = bytes_find_byte(bytes_skip(buf_bytes(&shell->input), searched), '\n');
         if (end != NULL) {
             size_t size = (size_t)(end - shell->input.data) + 1;
             buf_append(line, shell->input.data, size);
             buf_consume(&shell->input, size);
             return true;
         }
+        searched = shell->input.size;
         if (!read_more(shell)) break;
     }
     buf_append_bytes(line, buf_bytes(&shell->input));
     buf_clear(&shell->input);
     return false;
+}
+
+int shell_fail_input(struct shell *shell, int status, const char *message)
+{
+    if (!shell->is_input_too_large) return shell_fail(shell, status, "%s", message);
+    return shell_fail(
+        shell, status,
+        "the input is larger than %d MiB, the limit for one value or line: check what is sent to "
+        "standard input, or split it among several keys",
+        INPUT_MAX >> 20);
 }
 
 static void trim_secret(struct buf *secret)

@@ -145,8 +145,9 @@ struct shell {
     struct arena *arena; /* for the current command */
     struct buf input;    /* read from streams.in, but not yet used */
     bool input_ended;
-    bool has_read_secret; /* the owner of the shell resets it */
-    bool has_lost_output; /* and has said so */
+    bool is_input_too_large; /* the last read has stopped at the limit */
+    bool has_read_secret;    /* the owner of the shell resets it */
+    bool has_lost_output;    /* and has said so */
 
     bool is_prepared;              /* options and style are set for the current command */
     struct client_options options; /* memory in the arena */
@@ -295,11 +296,13 @@ void shell_log(struct shell *shell, enum log_level level, const char *message, c
 
 /* The path to open for a file that the user has named. After `< FILE`, "-" means that file. */
 const char *shell_input_path(struct shell *shell, const char *path);
-/* Reads the rest of the input. Returns false after an interrupt. */
+/* Reads the rest of the input. Returns false after an interrupt, or if there are more than 64 MiB. */
 bool shell_read_all(struct shell *shell, struct buf *content);
-/* Reads one line with its "\n". Returns false if the input ended first; *line then holds what came before the
- * end. */
+/* Reads one line with its "\n". Returns false if the input ended first, or the line has more than 64 MiB; *line
+ * then holds what came before. */
 bool shell_read_line(struct shell *shell, struct buf *line);
+/* Like shell_fail, after one of those two has returned false. Prints `message` unless the limit was the reason. */
+int shell_fail_input(struct shell *shell, int status, const char *message);
 /* Prints the prompt, reads one line without echo and removes blanks around it. */
 void shell_read_secret(struct shell *shell, const char *prompt, struct buf *secret);
 

@@ -7,8 +7,6 @@
 #include <fcntl.h>
 #include <unistd.h>
 
-#define WHOLE_MAX ((uint64_t)16 << 30)
-
 enum { CHUNK = 64 * 1024, MARK_MAX = 3 };
 enum { SURROGATE_MASK = 0xfc00, SURROGATE_HIGH = 0xd800, SURROGATE_LOW = 0xdc00 };
 
@@ -100,21 +98,13 @@ static struct error *read_more(struct text_file *file)
     if (file->used > 0) buf_consume(&file->text, file->used);
     file->used = 0;
     if (file->text.size > LINE_SIZE_MAX)
-        return error_new(ERROR_LIMIT, "%s, line %zu: the line is too long", file->name, file->line + 1);
+        return error_new(ERROR_LIMIT, "%s, line %zu: the line is too long; the limit is 64 MiB", file->name,
+                         file->line + 1);
     ssize_t size = read(file->descriptor, buf_reserve(&file->raw, CHUNK), CHUNK);
     if (size < 0) return error_system(errno, "read %s", file->name);
     file->raw.size += (size_t)size;
     file->ended = size == 0;
     return NULL;
-}
-
-/* Fails if the file uses bare carriage returns as line breaks, so that `line`, which was just read, is the
- * whole file. */
-static struct error *check_breaks(const struct text_file *file, struct bytes line)
-{
-    bool is_whole = file->line == 1 && line.size > 0 && line.data[line.size - 1] != '\n';
-    if (!is_whole || memchr(line.data, '\r', line.size - 1) == NULL) return NULL;
-    return error_new(ERROR_INVALID, "the lines of %s end in a bare CR: save it with LF or CRLF", file->name);
 }
 
 struct error *text_file_read_line(struct text_file *file, struct bytes *line)
@@ -133,24 +123,4 @@ struct error *text_file_read_line(struct text_file *file, struct bytes *line)
         searched = rest.size;
         TRY(read_more(file));
     }
-}
-
-struct error *text_file_read(const char *path, struct bytes start, struct arena *arena, struct bytes *text)
-{
-    struct text_file file;
-    TRY(text_file_open(&file, path, start));
-    struct buf whole = {0};
-    struct bytes line = BYTES_EMPTY;
-    struct error *error = NULL;
-    do {
-        error = text_file_read_line(&file, &line);
-        if (error == NULL) error = check_breaks(&file, line);
-        buf_append_bytes(&whole, line);
-        if (error == NULL && whole.size > WHOLE_MAX)
-            error = error_new(ERROR_LIMIT, "%s is larger than 16 GiB: split it", file.name);
-    } while (error == NULL && line.size > 0);
-    if (error == NULL) *text = bytes_of(arena_string(arena, buf_bytes(&whole)), whole.size);
-    buf_deinit(&whole);
-    text_file_close(&file);
-    return error;
 }

@@ -30,9 +30,6 @@ void text_file_close(struct text_file *file);
 struct error *text_file_read_line(struct text_file *file, struct bytes *line)
     __attribute__((warn_unused_result));
 
-/* Reads all of a file into the arena. Also fails if its lines end in a carriage return alone. */
-struct error *text_file_read(const char *path, struct bytes start, struct arena *arena, struct bytes *text)
-    __attribute__((warn_unused_result));
 /* The path, or "standard input". */
 const char *text_file_name(const char *path);
 

@@ -49,7 +49,7 @@ static int read_value(struct shell *shell, const struct invocation *line, struct
                           word_string(&line->words, 0), word_string(&line->words, 0));
     bool typed = shell->streams.manner == SHELL_CONVERSING && isatty(descriptor);
     if (typed) shell_note(shell, "type the value; Ctrl-D on a line of its own ends it");
-    if (!shell_read_all(shell, input)) return shell_fail(shell, SHELL_FAILED, "context canceled");
+    if (!shell_read_all(shell, input)) return shell_fail_input(shell, SHELL_FAILED, "context canceled");
     if (typed && input->size > 0 && input->data[input->size - 1] == '\n') input->size--;
     return SHELL_OK;
 }

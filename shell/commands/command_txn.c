@@ -4,6 +4,7 @@
 #include "base/arena_text.h"
 #include "base/array.h"
 #include "base/escape.h"
+#include "shell/base/whole_file.h"
 #include "shell/commands/commands.h"
 #include "shell/commands/txn_caution.h"
 #include "shell/commands/txn_grammar.h"
@@ -85,10 +86,12 @@ static int read_block(struct transaction *transaction, add_fn *add, struct point
 {
     struct shell *shell = transaction->shell;
     struct buf line = {0};
+    uint64_t memory_max = whole_file_size_max();
     int status = SHELL_OK;
     while (status == SHELL_OK) {
         if (!shell_read_line(shell, &line)) {
-            status = shell_fail(shell, SHELL_BAD_INPUT, "EOF");
+            status = shell_fail_input(shell, SHELL_BAD_INPUT, "EOF");
+            if (shell->is_input_too_large) break;
             shell_hint(shell, block == &transaction->failure
                                   ? "the transaction is missing its final blank line, so it was not sent: "
                                     "each of its three parts ends with one"
@@ -98,8 +101,9 @@ static int read_block(struct transaction *transaction, add_fn *add, struct point
         }
         struct bytes text = txn_trim(buf_bytes(&line));
         if (text.size == 0) break;
-        if (text.size > TXN_LINE_MAX || block->count == TXN_ITEMS_MAX)
-            status = shell_fail(shell, SHELL_BAD_INPUT, "the transaction is too long");
+        if (text.size > TXN_LINE_MAX || block->count == TXN_ITEMS_MAX ||
+            arena_footprint(shell->arena) > memory_max)
+            status = shell_fail(shell, SHELL_BAD_INPUT, "the transaction is too long: split it");
         else
             status = add(transaction, arena_copy(shell->arena, text), block);
     }

@@ -262,7 +262,7 @@ static int obey_input(struct shell *shell, struct blocking_inbox *inbox)
     /* Reads once and then handles every complete line. An incomplete line stays in shell->input. */
     do {
         if (!shell_read_line(shell, &line))
-            status = shell_fail(shell, SHELL_BAD_INPUT, "error reading watch request line: EOF");
+            status = shell_fail_input(shell, SHELL_BAD_INPUT, "error reading watch request line: EOF");
         else
             status = obey_line(shell, inbox, arena_copy(shell->arena, buf_bytes(&line)));
     } while (status == SHELL_OK && bytes_find_byte(buf_bytes(&shell->input), '\n') != NULL);

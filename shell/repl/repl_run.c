@@ -7,6 +7,7 @@
 
 #include "base/text.h"
 #include "shell/base/text_file.h"
+#include "shell/base/whole_file.h"
 #include "shell/commands/commands.h"
 #include "shell/commands/txn_grammar.h"
 #include "shell/repl/repl_bash.h"
@@ -108,7 +109,7 @@ int repl_refuse(struct repl *repl, const struct script *script, const char *name
 static int read_file(struct repl *repl, const char *path, struct bytes start, struct arena *arena,
                      struct bytes *text)
 {
-    struct error *error = text_file_read(path, start, arena, text);
+    struct error *error = whole_file_read(path, start, arena, text);
     int status = error == NULL                ? SHELL_OK
                  : repl_was_interrupted(repl) ? ENDED_BY_INTERRUPT
                                               : repl_fail(repl, "%s", error->text);

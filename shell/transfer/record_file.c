@@ -5,6 +5,7 @@
 #include "base/text.h"
 #include "shell/base/text_file.h"
 #include "shell/base/typo.h"
+#include "shell/base/whole_file.h"
 
 #include <strings.h>
 #include <yaml.h>
@@ -603,6 +604,6 @@ struct error *record_file_read(const char *path, enum record_encoding encoding, 
                                struct record_file *file)
 {
     struct bytes text;
-    TRY(text_file_read(path, BYTES_EMPTY, arena, &text));
+    TRY(whole_file_read(path, BYTES_EMPTY, arena, &text));
     return record_file_parse(text_file_name(path), text, encoding, arena, file);
 }

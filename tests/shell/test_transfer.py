@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 from harness.options import scale
-from harness.programs import OURS, run
+from harness.programs import OPTIMIZED, OURS, run
 
 JSON_LINES = '{"key":"/form/1","value":"é😀"}\r\n{"key":"/form/2","value":""}'
 YAML = "- key: /form/1\n  value: é😀\n", "- key: /form/2\n  value: ''\n"
@@ -258,3 +258,34 @@ def test_a_bundle_has_no_passwords(sandbox):
     assert [name for name, page in pages.items() if b"hunter" in page] == []
     assert json.loads(pages["vars.json"])["cmdline"][-4:] == [
         "--discovery-proxy=http://***@proxy.invalid", "--discovery-password=***", "-discovery-password", "***"]
+
+
+@pytest.mark.parametrize("words", ["put k", "txn", "watch -i", "import -"])
+def test_an_endless_value_or_line_is_refused_with_its_limit(server, words):
+    with open("/dev/zero", "rb") as endless:
+        done = server.ctl(*words.split(), stdin=endless, status=None)
+    assert done.returncode != 0
+    assert "64 MiB" in done.stderr
+
+
+@pytest.mark.parametrize("words", ["import -", "diff --prefix /k --from-file -", "-f -"])
+def test_an_endless_file_is_refused_before_the_memory_runs_out(server, words):
+    command = server.ctl_command(*words.split(), release=OPTIMIZED)
+    done = run("bash", "-c", 'ulimit -d 262144; yes \'{"key":"/k","value":""}\' | "$@"', "-", *command, status=None)
+    assert done.returncode != 0
+    assert "standard input is larger than 128 MiB" in done.stderr
+
+
+def test_a_file_that_is_too_large_is_refused_unread(server, sandbox):
+    with sandbox.path("huge.json").open("wb") as huge:
+        huge.write(b'{"key":"/k","value":""}\n')
+        huge.truncate(17 << 30)
+    assert "split it" in server.ctl("import", huge.name, status=3).stderr
+
+
+def test_a_file_of_several_pieces_is_read_whole(server, sandbox):
+    path = sandbox.path("padded.json")
+    path.write_text("".join(f'{{"key":"/pieces/{i}",{" " * 1_000_000}"value":"{i}"}}\n' for i in range(70)))
+    server.ctl("import", path)
+    values = server.ctl("get", "--prefix", "/pieces/", "--print-value-only").stdout.split()
+    assert sorted(map(int, values)) == list(range(70))

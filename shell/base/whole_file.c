@@ -1,0 +1,128 @@
+#include "shell/base/whole_file.h"
+
+#include "base/cgroup.h"
+#include "base/memory.h"
+#include "shell/base/text_file.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <sys/resource.h>
+#include <sys/stat.h>
+#include <sys/sysinfo.h>
+#include <unistd.h>
+
+#define WHOLE_MAX ((uint64_t)16 << 30)
+
+/* So large that the allocator returns each piece to the system when it is freed. */
+enum { PIECE_SIZE = 32 << 20 };
+
+uint64_t whole_file_size_max(void)
+{
+    struct sysinfo host;
+    struct rlimit space;
+    uint64_t memory = UINT64_MAX;
+    if (sysinfo(&host) == 0) {
+        uint64_t group = cgroup_memory(""), ram = (uint64_t)host.totalram * host.mem_unit;
+        memory = (group < ram ? group : ram) + (uint64_t)host.totalswap * host.mem_unit;
+    }
+    if (getrlimit(RLIMIT_AS, &space) == 0 && space.rlim_cur < memory) memory = space.rlim_cur;
+    if (getrlimit(RLIMIT_DATA, &space) == 0 && space.rlim_cur < memory) memory = space.rlim_cur;
+    return memory / 2 < WHOLE_MAX ? memory / 2 : WHOLE_MAX;
+}
+
+/* A text that is being read. It is kept in pieces, so that neither its growth nor its last copy doubles the memory. */
+struct whole {
+    struct buf *pieces;
+    size_t count;
+    uint64_t size;
+};
+
+static void append(struct whole *whole, struct bytes text)
+{
+    if (whole->count == 0 || whole->pieces[whole->count - 1].size + text.size > PIECE_SIZE) {
+        whole->pieces = mem_realloc(whole->pieces, (whole->count + 1) * sizeof(*whole->pieces));
+        whole->pieces[whole->count++] = (struct buf){0};
+    }
+    buf_append_bytes(&whole->pieces[whole->count - 1], text);
+    whole->size += text.size;
+}
+
+/* Frees the pieces. Unless `to` is NULL, it gets their content. */
+static void drain(struct whole *whole, uint8_t *to)
+{
+    for (size_t i = 0; i < whole->count; i++) {
+        if (to != NULL) to = mempcpy(to, whole->pieces[i].data, whole->pieces[i].size);
+        buf_deinit(&whole->pieces[i]);
+    }
+    free(whole->pieces);
+}
+
+/* Returns the least size of the text that the file has yet to give. That of a pipe is unknown, so it is 0. */
+static uint64_t least_to_come(const struct text_file *file)
+{
+    struct stat status;
+    off_t at = lseek(file->descriptor, 0, SEEK_CUR);
+    if (at < 0 || fstat(file->descriptor, &status) != 0 || !S_ISREG(status.st_mode) || status.st_size < at)
+        return 0;
+    return (uint64_t)(status.st_size - at) / (file->encoding == TEXT_FILE_BYTES ? 1 : 2);
+}
+
+static struct error *refuse_size(const struct text_file *file, uint64_t limit)
+{
+    if (limit == WHOLE_MAX) return error_new(ERROR_LIMIT, "%s is larger than 16 GiB: split it", file->name);
+    return error_new(ERROR_LIMIT,
+                     "%s is larger than %" PRIu64
+                     " MiB, half of the memory that this process may use: split it, "
+                     "or allow more memory",
+                     file->name, limit >> 20);
+}
+
+/* Fails if the file uses bare carriage returns as line breaks, so that `line`, which was just read, is the
+ * whole file. */
+static struct error *check_breaks(const struct text_file *file, struct bytes line)
+{
+    bool is_whole = file->line == 1 && line.size > 0 && line.data[line.size - 1] != '\n';
+    if (!is_whole || memchr(line.data, '\r', line.size - 1) == NULL) return NULL;
+    return error_new(ERROR_INVALID, "the lines of %s end in a bare CR: save it with LF or CRLF", file->name);
+}
+
+/* Like text_file_read_line, but takes all complete lines that have been read. */
+static struct error *read_lines(struct text_file *file, struct bytes *lines)
+{
+    TRY(text_file_read_line(file, lines));
+    TRY(check_breaks(file, *lines));
+    struct bytes rest = bytes_skip(buf_bytes(&file->text), file->used);
+    while (rest.size > 0 && rest.data[rest.size - 1] != '\n') rest.size--;
+    for (size_t i = 0; i < rest.size; i++) file->line += rest.data[i] == '\n';
+    lines->size += rest.size;
+    file->used += rest.size;
+    return NULL;
+}
+
+static struct error *read_whole(struct text_file *file, struct whole *whole)
+{
+    uint64_t limit = whole_file_size_max();
+    for (;;) {
+        struct bytes lines;
+        TRY(read_lines(file, &lines));
+        if (lines.size == 0) return NULL;
+        if (whole->size + lines.size + least_to_come(file) > limit) return refuse_size(file, limit);
+        append(whole, lines);
+    }
+}
+
+struct error *whole_file_read(const char *path, struct bytes start, struct arena *arena, struct bytes *text)
+{
+    struct text_file file;
+    struct whole whole = {0};
+    TRY(text_file_open(&file, path, start));
+    struct error *error = read_whole(&file, &whole);
+    text_file_close(&file);
+
+    uint8_t *content = error == NULL ? arena_alloc(arena, whole.size + 1) : NULL;
+    drain(&whole, content);
+    if (error != NULL) return error;
+    content[whole.size] = '\0';
+    *text = bytes_of(content, whole.size);
+    return NULL;
+}
