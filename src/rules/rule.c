@@ -304,6 +304,13 @@ void rule_write(struct buf *out, const Cetcdpb__Rule *rule)
     if (rule->observe) buf_append_string(out, " --observe");
 }
 
+const char *rule_text(const Cetcdpb__Rule *rule, struct arena *arena)
+{
+    struct buf text = {0};
+    rule_write(&text, rule);
+    return arena_take_text(arena, &text);
+}
+
 bool rule_names_client(const Cetcdpb__Rule *rule)
 {
     return *rule->user != '\0' || *rule->certificate != '\0' || *rule->address != '\0';

@@ -62,6 +62,8 @@ static inline bool rule_limits(const Cetcdpb__Rule *rule, enum rule_measure meas
 
 /* Appends the words that follow `etcdctl rule`, without name and reason. They are safe for a shell and a terminal. */
 void rule_write(struct buf *out, const Cetcdpb__Rule *rule);
+/* The same words as a string. */
+const char *rule_text(const Cetcdpb__Rule *rule, struct arena *arena) __attribute__((returns_nonnull));
 
 /* Who makes a request. What a client does not have is empty. */
 struct rule_client {

@@ -128,10 +128,3 @@ class Overload(threading.Thread):
 
     def since(self, begin):
         return sum(delay for at, delay in self.delays[-6000:] if at > begin and delay > 0.03) > 0.3
-
-
-def prepared_rules(member, *flags):
-    """The commands that a diagnosis offers once others are slowed: the rules for which it knows no bystander."""
-    rows = [line.split("\t") for line in member.ctl("diagnose", "--facts", *flags, status=None).stdout.splitlines()]
-    print([row for row in rows if len(row) > 9])
-    return [f"rule {row[-2]}" for row in rows if row[-1] == "" and len(row) > 2 and row[-2].endswith(" --for=1h")]

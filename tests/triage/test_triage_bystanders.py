@@ -1,69 +1,60 @@
-"""What a remedy does to innocent clients, and what a diagnosis says about rules, restarts and disks that hurt clients."""
+"""What a diagnosis says about rules, restarts and disks that hurt clients."""
 import contextlib
 import json
-import shlex
 import socket
 import time
 
 import pytest
-from diagnosis import MIB, look, prepared_rules
+from diagnosis import look
 from faults import inject
-from harness.outsider import Outsider, encoded
+from harness.outsider import Outsider
 from harness.programs import ETCD35, need_root
 from harness.waiting import wait_for
 
-NOISY = "127.0.0.77"
-OFFENCES = {
-    "lists": lambda client, prefix, _: client.call("kv/range", key=encoded(prefix), range_end=encoded(prefix[:-1] + "0")),
-    "large-values": lambda client, prefix, turn: client.put(f"{prefix}big/{turn}", 200_000),
-    "hot-key": lambda client, prefix, _: client.put(f"{prefix}big/0", 200_000),
-    "errors": lambda client, prefix, _: [client.put(f"{prefix}web/a", lease=7) for _ in range(5)],
-}
+NOISY, POLITE = "127.0.0.77", "127.0.0.55"
 
 
 def coded(member, code):
     return wait_for(code, lambda: [one for one in look([member])["findings"] if one["code"] == code])[0]
 
 
-@pytest.mark.timed
-@pytest.mark.parametrize("shared", ["prefix", "host", "api-server"])
-@pytest.mark.parametrize("offence", OFFENCES)
-@pytest.mark.parametrize("size", [8000, pytest.param(120_000, marks=pytest.mark.soak)])
-def test_no_offered_rule_touches_an_innocent_client(sandbox, offence, shared, size):
-    prefix = "/registry/pods/" if shared == "api-server" else "/app/"
-    member = sandbox.member(f"--quota-backend-bytes={500 * MIB}", "--backend-batch-interval=10ms").start()
-    if offence == "lists":
-        member.client.fill((f"{prefix}big/{number}".encode(), bytes(400_000)) for number in range(5))
-
-    def work(client, turn):
-        client.put(f"{prefix}web/{turn}", size)
-        client.call("kv/range", key=encoded(f"{prefix}web/{turn}"))
-    innocent = Outsider(member, "127.0.0.55" if shared == "prefix" else NOISY).repeat(work, max(0.1, size / 200_000))
-    noisy = Outsider(member, NOISY).repeat(lambda client, turn: OFFENCES[offence](client, prefix, turn), 0.08)
-    looks_alike = offence == "errors" or (size > 100_000 and offence != "lists")
-    if looks_alike and shared != "prefix":
-        wait_for("it is named", lambda: NOISY in member.ctl("diagnose", "--facts", status=None).stdout)
-        assert prepared_rules(member) == []
-        return
-
-    member.ctl(*shlex.split(wait_for("a rule", lambda: prepared_rules(member))[0]), "--name=offered")
-    wait_for("the rule acts", lambda: "a rule delays" in member.log() or "a rule refuses" in member.log())
-    noisy.leave()
-
-    def effects():
-        [status] = [one for one in json.loads(member.ctl("rule", "list", "-w", "json").stdout)["rules"] if one["rule"]["name"] == "offered"]
-        return status.get("refused"), status.get("delayed")
-    before, served = effects(), innocent.served
-    wait_for("the innocent client goes on", lambda: innocent.served > served + 10)
-    assert (effects(), innocent.refused) == (before, 0)
+def verdict(member):
+    """The exit status, the field can_write, and the codes of the findings about rules."""
+    done = member.ctl("diagnose", "-w", "json", status=None)
+    report = json.loads(done.stdout)
+    print(report["findings"])
+    return done.returncode, report["can_write"], [one["code"] for one in report["findings"] if one["id"] in ("rules-active", "clients-blocked")]
 
 
 @pytest.mark.timed
-def test_a_rule_is_offered_only_while_others_are_slowed(sandbox):
-    member = sandbox.member(f"--quota-backend-bytes={256 << 30}").start()
-    Outsider(member, NOISY).repeat(lambda client, _: client.put("/config/state", 100_000), 0.05)
-    found = wait_for("the reason", lambda: "not slowed now" in (one := coded(member, "hot-key"))["advice"] and one)
-    assert not (found["next"] or "").startswith("rule")
+@pytest.mark.parametrize("is_idle", [True, False], ids=["idle", "busy"])
+def test_a_stray_write_that_a_rule_refuses_is_a_note(member, is_idle):
+    member.ctl("rule", "block", "prefix:/legacy/", "--writes")
+    if not is_idle:
+        Outsider(member, POLITE).repeat(lambda client, _: client.put("/app/key"), 0.05)
+    stray = Outsider(member, NOISY)
+    for _ in range(1 if is_idle else 5):
+        assert not stray.put("/legacy/key")
+    coded(member, "rules-active.refusing")
+    assert verdict(member) == (0, True, ["rules-active.refusing"])
+    assert member.ctl("diagnose").stdout.startswith("HEALTHY  can write: yes")
+
+
+@pytest.mark.timed
+@pytest.mark.parametrize("rule", [("block",), ("throttle", "--requests=1"), ("cap", "--keys=1")], ids=lambda rule: rule[0])
+def test_a_rule_for_one_client_is_a_note_until_no_other_writes(member, rule):
+    member.ctl("rule", *rule, f"address:{NOISY}")
+    polite = Outsider(member, POLITE).repeat(lambda client, _: client.put("/app/key"), 0.2)
+    noisy = [Outsider(member, NOISY).repeat(lambda client, turn: client.put(f"/noise/{turn}"), 0.1) for _ in range(4)]
+    wait_for("most writes are refused", lambda: sum(one.refused for one in noisy) > polite.served + 10)
+    coded(member, "rules-active.refusing")
+    assert verdict(member) == (0, True, ["rules-active.refusing"])
+
+    polite.leave()
+    coded(member, "rules-active.writes")
+    status, can_write, codes = verdict(member)
+    assert (status, codes) == (1, ["rules-active.writes"])
+    assert can_write is None or rule[0] == "throttle", "which lets a write through now and then"
 
 
 def test_a_forgotten_cap_is_in_the_first_lines_and_in_the_timeline(sandbox):
@@ -71,9 +62,10 @@ def test_a_forgotten_cap_is_in_the_first_lines_and_in_the_timeline(sandbox):
     client = Outsider(member, NOISY).repeat(lambda client, turn: client.put(f"/app/{turn}"), 0.1)
     member.ctl("rule", "cap", "prefix:/app/", "--keys=1", "--name=forgotten")
     wait_for("it is refused", lambda: client.refused)
-    coded(member, "rules-active.refusing")
-    verdict, second, *_ = member.ctl("diagnose", status=1).stdout.splitlines()
-    assert "can write: partly" in verdict and "HEALTHY" not in verdict and "forgotten" in second
+    Outsider(member, POLITE).repeat(lambda client, _: client.put("/beat"), 0.5)
+    coded(member, "rules-active.writes")
+    first, second, *_ = member.ctl("diagnose", status=1).stdout.splitlines()
+    assert "can write: partly" in first and "HEALTHY" not in first and "forgotten" in second
 
     member.ctl("rule", "block", "prefix:/unused/", "--name=second")
     member.ctl("rule", "remove", "forgotten")

@@ -28,8 +28,7 @@ def test_among_200_clients_the_three_that_misbehave_are_named(member, same_agent
     found = wait_for("all three are found", lambda: len(found := about_load(look([member]))) == len(RULES) and found)
     for rule, caller in zip(RULES, (crowd.reader, crowd.watcher, crowd.leaser), strict=True):
         assert f"the client is {caller.address} ({caller.agent.decode()})" in found[rule]["text"]
-    if same_agent:  # a rule or a kill would hit all 200
-        assert all(finding["next"].startswith("client get") for finding in found.values())
+        assert not (found[rule]["next"] or "").startswith(("rule", "client kill")), "it may hit all 200"
     crowd.close()
     wait_for("the findings are gone", lambda: not about_load(look([member])))
 

@@ -1,12 +1,15 @@
 """Clients that do harm, and those that only keep a cluster busy."""
+import json
 import os
 import threading
+import time
 import timeit
 
 import pytest
 from diagnosis import MIB, faults, first_is, goes, look, rules
 from harness.client import put_op, rpc
 from harness.load import Worker
+from harness.programs import OURS
 from harness.waiting import wait_for
 
 pytestmark = pytest.mark.soak
@@ -44,6 +47,53 @@ def test_hot_key(single):
 def test_reads_everything(single):
     single[0].client.fill((b"fill/%d" % number, os.urandom(MIB // 2)) for number in range(32))
     fires_only_during("reads-everything", single, lambda client: client.everything(), "range requests/s", 2)
+
+
+def diagnosed(member):
+    report = json.loads(member.ctl("diagnose", "-w", "json", status=None).stdout)
+    print(report["findings"])
+    return report
+
+
+def is_named_in_its_pause(rule, cluster, release, act, pause):
+    """Many small reads of another client must not hide the few heavy calls."""
+    Nuisance(cluster, lambda client: (client.get(b"small"), time.sleep(0.01)))
+    done = threading.Semaphore(0)
+    Nuisance(cluster, lambda client: (act(client), done.release(), time.sleep(pause)))
+    assert all(done.acquire(timeout=60) for _ in range(2))
+    [found] = [one for one in diagnosed(cluster[0])["findings"] if one["code"] == rule]
+    assert ("the client is" in found["text"]) == (release is OURS)
+    return found
+
+
+@pytest.mark.timed
+def test_a_few_enormous_lists(single, release):
+    single[0].client.fill((b"fill/%d" % number, os.urandom(MIB)) for number in range(60))
+    assert is_named_in_its_pause("reads-everything", single, release, lambda client: client.everything(), 5)["severity"] == "warning"
+
+
+@pytest.mark.timed
+def test_a_few_slow_calls(single, release):
+    compare = rpc.Compare(key=b"0", range_end=b"9", target=rpc.Compare.VERSION, result=rpc.Compare.GREATER, version=0)
+    keys = 0
+
+    def request(client):
+        client.txn(compare=[compare] * 120)
+    while timeit.timeit(lambda: request(single[0].client), number=1) < 1:
+        for first in range(keys, keys := 2 * keys + 2000, 100):
+            single[0].client.txn(success=[put_op(b"%08d" % number) for number in range(first, first + 100)])
+    is_named_in_its_pause("slow-requests", single, release, request, 2)
+
+
+@pytest.mark.timed
+def test_many_cheap_calls_are_no_warning(single):
+    def calls(client):
+        for call in [client.later("range_", key=b"small") for _ in range(100)]:
+            call.result()
+        client.revoke_(ID=client.grant_(TTL=60).ID)
+    nuisance = Nuisance(single, calls)
+    wait_for("its rates have settled", lambda: nuisance.done > 200)
+    assert diagnosed(single[0])["health"] == "HEALTHY"
 
 
 @pytest.mark.timed

@@ -1,11 +1,12 @@
-"""Each incident ends by the command that the diagnosis prints, and a bystander goes on."""
+"""The diagnosis names the client at fault, and leaves it to the operator to hold it back. A rule then ends the
+incident, and a bystander goes on."""
 import json
 import re
 import shlex
 import threading
 
 import pytest
-from diagnosis import MIB, goes, look, prepared_rules, rules, run_next
+from diagnosis import MIB, goes, look, rules, run_next
 from harness import users
 from harness.client import put_op, rpc
 from harness.flight import wait_for_samples
@@ -37,18 +38,11 @@ def bystander(member, host=POLITE, key="/beat"):
     return Outsider(member, host).repeat(lambda client, _: client.put(key), 0.1)
 
 
-def with_rule(member, name, command, *flags):
-    """A lack of space gets its rule at once. Any other load gets it only while others are slowed."""
-    if name == "quota-high":
-        return finding(member, name, command)
-    found = finding(member, name, "", *flags)
-    return found | {"next": wait_for(command, lambda: [rule for rule in prepared_rules(member, *flags) if rule.startswith(command)])[0]}
-
-
-def ends(member, name, command, polite):
-    found = with_rule(member, name, command)
-    assert POLITE not in str(found)
-    run_next(found, member)
+def ends(member, name, rule, polite, culprit=RUDE):
+    """Sets the rule once the finding names the culprit."""
+    found = wait_for(f"{culprit} is named", lambda: culprit in str(one := finding(member, name)) and one)
+    assert POLITE not in str(found) and not (found["next"] or "").startswith(("rule", "client kill"))
+    member.ctl("rule", *shlex.split(rule))
     report = goes(found["id"], [member])
     assert "rules-active" in rules(report) and not REFUSALS & set(rules(report))
     served = polite.served
@@ -67,7 +61,7 @@ def test_a_writer_of_new_keys_is_capped_and_remembered(small):
     polite = bystander(small, RUDE)
     rude = Outsider(small, RUDE).repeat(lambda client, turn: client.put(f"/my reports/{turn}", 100_000), 0.05)
     wait_for_samples(small, 5)
-    assert ends(small, "quota-high", f"rule cap address:{RUDE} 'prefix:/my reports/' --bytes=", polite)["code"] == "quota-high.growing"
+    assert ends(small, "quota-high", f"cap address:{RUDE} 'prefix:/my reports/' --bytes=1MB", polite)["code"] == "quota-high.growing"
     wait_for("it is refused", lambda: rude.refused)
     rude.leave()
     past = json.loads(small.ctl("diagnose", "--since=1h", "-w", "json", status=None).stdout)["timeline"]["episodes"]
@@ -79,7 +73,7 @@ def test_a_writer_of_new_keys_is_capped_and_remembered(small):
 @pytest.mark.timed
 def test_a_writer_of_history_is_throttled(small):
     Outsider(small, RUDE).repeat(lambda client, turn: client.put(f"/state/{turn % 5}", 100_000), 0.05)
-    found = ends(small, "quota-high", f"rule throttle address:{RUDE} prefix:/state/ --bytes=", bystander(small))
+    found = ends(small, "quota-high", f"throttle address:{RUDE} prefix:/state/ --bytes=10kB", bystander(small))
     assert found["code"] == "quota-high.history"
 
 
@@ -89,7 +83,8 @@ def test_behind_api_servers_a_kind_of_resource_is_capped(small):
         client.put(f"/registry/example.io/reports/space-{turn}/{client.host}", 100_000)
     for host in RUDE, "127.0.0.78", "127.0.0.79":
         Outsider(small, host).repeat(write, 0.15)
-    ends(small, "quota-high", "rule cap prefix:/registry/example.io/reports/ --bytes=", bystander(small, RUDE, "/registry/pods/default/web"))
+    ends(small, "quota-high", "cap prefix:/registry/example.io/reports/ --bytes=1MB", bystander(small, RUDE, "/registry/pods/default/web"),
+         "/registry/example.io/reports/")
 
 
 def test_a_job_that_has_left_is_named_and_after_a_restart_nobody(sandbox):
@@ -119,8 +114,8 @@ def test_a_database_full_of_leases(sandbox):
 def test_under_the_alarm_the_writer_is_stopped_before_room_is_made(sandbox):
     member = sandbox.member(f"--quota-backend-bytes={4 * MIB}", COMMITS_SOON).start()
     rude = Outsider(member, RUDE).repeat(lambda client, turn: client.put(f"/reports/{turn}", 100_000))
-    run_next(finding(member, "no-space", f"rule cap address:{RUDE} prefix:/reports/"), member)
-    finding(member, "no-space", "du")
+    assert re.search(f"{RUDE} has stored .* under /reports/", str(finding(member, "no-space", "du")))
+    member.ctl("rule", "cap", f"address:{RUDE}", "prefix:/reports/", "--bytes=2MB")
 
     rude.leave()
     member.ctl("del", "--prefix", "/reports/")
@@ -151,15 +146,16 @@ def test_a_block_of_everybody_is_not_healthy(sandbox):
 def test_lists_are_throttled(member):
     member.client.fill((b"/data/%d" % number, bytes(500_000)) for number in range(4))
     Outsider(member, RUDE).repeat(lambda client, _: client.call("kv/range", key=encoded("/data/"), range_end=encoded("/data0")), 0.1)
-    ends(member, "reads-everything", f"rule throttle address:{RUDE} prefix:/data/ --bytes=", bystander(member))
+    found = ends(member, "reads-everything", f"throttle address:{RUDE} prefix:/data/ --bytes=1MB", bystander(member))
+    assert "its requests: Range /data/" in str(found["evidence"]) and "etcdctl rule --help" in found["advice"]
 
 
 @pytest.mark.timed
 def test_leaked_leases_are_capped_and_revoked(member):
     for _ in range(8):
         Outsider(member, RUDE).repeat(lambda client, _: client.call("lease/grant", TTL=600), 0.05)
-    found = ends(member, "lease-storm", f"rule cap address:{RUDE} --leases=", bystander(member))
-    assert "revoked" in member.ctl(*shlex.split(found["advice"].split("`")[1])[1:], "--idle=0s").stdout
+    found = ends(member, "lease-storm", f"cap address:{RUDE} --leases=10", bystander(member))
+    assert "revoked" in member.ctl(*shlex.split(re.search("`etcdctl (client revoke-leases .*?)`", found["advice"])[1]), "--idle=0s").stdout
 
 
 def test_leaked_connections_are_capped(sandbox):
@@ -167,7 +163,7 @@ def test_leaked_connections_are_capped(sandbox):
     polite = bystander(member)
     for _ in range(520):
         Outsider(member, RUDE).call("kv/range", key=encoded("a"))
-    ends(member, "descriptors-short", f"rule cap address:{RUDE} --connections=", polite)
+    ends(member, "descriptors-short", f"cap address:{RUDE} --connections=50", polite)
 
 
 @pytest.mark.parametrize(("name", "revision", "count"), [("client-fails", 2, 2), ("watch-leak", 0, 50)])
@@ -182,7 +178,7 @@ def test_loops_of_watches_are_throttled(member, name, revision, count):
         while not over.wait(0.05):
             yield from [rpc.WatchRequest(create_request=rpc.WatchCreateRequest(key=b"/c/k", start_revision=revision))] * count
     stream = member.connect().watch(requests())
-    ends(member, name, "rule throttle address:127.0.0.1 prefix:/c/ --requests=", bystander(member))
+    ends(member, name, "throttle address:127.0.0.1 prefix:/c/ --requests=1", bystander(member), "127.0.0.1:")
     stream.cancel()
 
 
@@ -193,7 +189,7 @@ def test_a_connection_for_each_call_is_throttled(member):
         client.link.close()
     for _ in range(8):
         Outsider(member, RUDE).repeat(call, 0.04)
-    ends(member, "connection-churn", f"rule throttle address:{RUDE} prefix:/config/ --requests=", bystander(member))
+    ends(member, "connection-churn", f"throttle address:{RUDE} prefix:/config/ --requests=5", bystander(member))
 
 
 def test_a_large_value_that_is_written_once_is_no_hot_key(member):
@@ -205,7 +201,7 @@ def test_a_large_value_that_is_written_once_is_no_hot_key(member):
 def test_a_hot_key_is_throttled(sandbox):
     member = sandbox.member(f"--quota-backend-bytes={256 << 30}").start()
     Outsider(member, RUDE).repeat(lambda client, _: client.put("/config/state", 100_000), 0.05)
-    ends(member, "hot-key", f"rule throttle address:{RUDE} prefix:/config/ --bytes=", bystander(member))
+    ends(member, "hot-key", f"throttle address:{RUDE} prefix:/config/ --bytes=10kB", bystander(member))
 
 
 @pytest.mark.timed
@@ -216,7 +212,7 @@ def test_a_flood_of_expensive_writes_is_throttled(member):
     compare = {"key": encoded("/jobs/"), "range_end": encoded("/jobs0"), "result": "GREATER", "version": 0}
     for _ in range(30):
         Outsider(member, RUDE).repeat(lambda client, _: client.call("kv/txn", compare=[compare] * 120, success=[{"request_put": {"key": encoded("/jobs/0")}}]))
-    ends(member, "slow-requests|call-flood", f"rule throttle address:{RUDE} prefix:/jobs/ --", bystander(member))
+    ends(member, "slow-requests|call-flood", f"throttle address:{RUDE} prefix:/jobs/ --requests=1", bystander(member))
 
 
 @pytest.mark.timed
@@ -227,29 +223,9 @@ def test_a_storm_of_logins_is_throttled_by_its_user(member, password):
     member.ctl(root, "user", "add", "app:word")
     for _ in range(8):
         Outsider(member, RUDE).repeat(lambda client, _: client.call("auth/authenticate", name="app", password=password))
-    member.ctl(root, *shlex.split(with_rule(member, "login-storm", "rule throttle user:app ", root)["next"]))
+    wait_for("it is named", lambda: "the client is app" in finding(member, "login-storm", "", root)["text"])
+    member.ctl(root, "rule", "throttle", "user:app", "--requests=1")
     goes("login-storm", [member], root)
-
-
-@pytest.mark.timed
-def test_the_victim_of_a_full_quota_gets_no_rule(member):
-    member.client.alarm(action=rpc.AlarmRequest.ACTIVATE, memberID=member.id(), alarm=rpc.NOSPACE)
-    victim = Outsider(member, POLITE).repeat(lambda client, _: client.put("/beat"), 0.03)
-    wait_for("its rate has settled", lambda: victim.refused > 100)
-    member.ctl("alarm", "disarm")
-    assert [one["next"] for one in look([member])["findings"] if (one["next"] or "").startswith("rule")] == []
-
-
-def test_a_client_that_lacks_a_permission_gets_no_rule(sandbox):
-    member = sandbox.member("--bcrypt-cost=4").start()
-    member.ctl("user", "add", "app:secret")
-    users.enable(member, "secret")
-    token = json.loads(member.http("/v3/auth/authenticate", {"name": "app", "password": "secret"}).text)["token"]
-    app = users.User(member, [("token", token)])
-    for _ in range(120):
-        assert app.call("KV/Put", {1: "key"}).status == users.DENIED
-    Outsider(member, POLITE).repeat(lambda *_: app.call("KV/Put", {1: "key"}), 0.1)
-    assert not (finding(member, "|".join(REFUSALS), "", "--user=root:secret")["next"] or "").startswith("rule")
 
 
 def test_what_a_throttle_delays_is_no_slowness(member):
@@ -268,10 +244,3 @@ def test_members_that_do_not_enforce_a_rule_are_named(sandbox):
     found = wait_for("only etcd lacks it", lambda: (one := finding(cluster[0], "rules-active"))["text"].endswith(f"by {cluster[2].name}") and one)
     assert f"out: block address:{RUDE}" in found["evidence"][0]
     assert not REFUSALS & set(rules(look(cluster)))
-
-
-@pytest.mark.timed
-def test_the_original_is_offered_no_rule(sandbox):
-    member = sandbox.member(f"--quota-backend-bytes={100 * MIB}", COMMITS_SOON, release=ETCD35).start()
-    Outsider(member, RUDE).repeat(lambda client, turn: client.put(f"/reports/{turn}", 100_000), 0.05)
-    assert "rule" not in str(finding(member, "quota-high|no-space"))

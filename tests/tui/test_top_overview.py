@@ -6,6 +6,7 @@ import signal
 import termios
 
 import pytest
+from harness.outsider import Outsider
 from harness.programs import ETCD35, OURS
 from harness.terminal import DOWN, END, ENTER, ESCAPE, F1, F3, F10, HOME, LEFT, PAGE_DOWN, RIGHT, TAB, UP, like
 from harness.waiting import wait_for
@@ -144,6 +145,19 @@ def test_a_finding_is_explained_and_its_next_command_runs(degraded):
     assert b"next      etcdctl member list -w table" in degraded.clipboard()
     degraded.send(ENTER).wait(":member list -w table", "PEER ADDRS", "m1")
     degraded.send("q").wait(like(r"triage  \d finding"))
+
+
+def test_a_next_command_that_changes_the_cluster_waits_for_a_second_enter(etcdtop, member):
+    clients = [Outsider(member, f"127.0.0.{host}") for host in (55, 77)]
+    assert all(client.put("/app/key") for client in clients)
+    member.ctl("rule", "block", "prefix:/app/", "--name=wide")
+    assert not clients[0].put("/app/key")
+    top = etcdtop(on=member.address, width=120)
+    top.wait("DEGRADED")
+    top.send("t").wait("etcdctl rule remove wide")
+    top.send(ENTER, " --").wait(":rule remove wide --")
+    assert not clients[0].put("/app/key")
+    top.send(ENTER).until("the rule is gone", lambda: clients[0].put("/app/key"))
 
 
 def test_triage_says_that_nothing_is_wrong(etcdtop, member):

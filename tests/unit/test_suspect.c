@@ -1,10 +1,10 @@
-/* Whom a flood is blamed on, and the rule that is offered. */
+/* Whom a flood is blamed on. */
 #include "accounting/ledger.h"
 #include "accounting/summary.h"
 #include "base/array.h"
 #include "base/duration.h"
 #include "expect.h"
-#include "tools/triage/remedy.h"
+#include "tools/triage/suspect.h"
 
 enum { WRITERS_MAX = 4 };
 
@@ -14,43 +14,29 @@ struct writer {
 };
 
 static const struct {
-    const char *rule;
+    const char *name;
     struct writer writers[WRITERS_MAX];
 } floods[] = {
-    {"throttle user:ann prefix:/a/ --requests=100 --method=Put", {{"ann", "10.0.0.1", "", "/a/k", 5000}}},
-    {"throttle user:ann address:10.0.0.1 prefix:/a/ --requests=100 --method=Put",
-     {{"ann", "10.0.0.1", "", "/a/k", 5000}, {"ann", "10.0.0.2", "", "/a/k", 5}}},
-    {"throttle user:ann prefix:/a/ --requests=100 --method=Put",
+    {"ann at 10.0.0.1", {{"ann", "10.0.0.1", "", "/a/k", 5000}, {"ann", "10.0.0.2", "", "/a/k", 5}}},
+    {"a group of 3: ann",
      {{"ann", "10.0.0.1", "", "/a/1/k", 900},
       {"ann", "10.0.0.2", "", "/a/2/k", 900},
       {"ann", "10.0.0.3", "", "/a/3/k", 900}}},
-    /* nobody stands out, or the load is small */
+    /* nobody stands out */
     {"",
      {{"", "10.0.0.1", "", "/a/k", 900},
       {"", "10.0.0.2", "", "/b/k", 900},
       {"", "10.0.0.3", "", "/c/k", 900}}},
-    {"", {{"", "10.0.0.1", "", "/a/k", 5}}},
-    /* an API server, whose users cannot be told apart by small calls */
-    {"",
-     {{"", "10.0.0.1", "", "/registry/events/a/k", 3100},
-      {"", "10.0.0.1", "", "/registry/events/b/k", 3100},
-      {"", "10.0.0.1", "", "/registry/pods/a/k", 2000}}},
-    {"",
-     {{"", "10.0.0.1", "", "/registry/events/a/k", 3000}, {"", "10.0.0.1", "", "/registry/pods/a/k", 3000}}},
-    {"", {{"", "10.0.0.1", "", "/registry/leases/a/k", 3000}}},
-    /* its neighbour, which no target tells from it */
-    {"", {{"", "10.0.0.1", "", "/registry/pods/a/k", 3}, {"", "10.0.0.1", "job", "17", 3000}}},
-    /* a proxy */
-    {"", {{"", "10.0.0.1", "etcd/1", "/a/k", 3000}, {"", "10.0.0.1", "etcd/1", "/b/k", 1000}}},
-    {"", {{"", "10.0.0.1", "etcd/1", "/a/k", 3000}, {"", "10.0.0.1", "etcd/1", "/b/k", 3000}}},
-    /* texts that shells would read differently */
-    {"throttle address:10.0.0.1 --requests=100 --method=Put",
-     {{"a\n", "10.0.0.1", "", "/' ; del a ; /k", 5000}}},
+    /* API servers are one group, whatever keys they use */
+    {"a group of 3",
+     {{"", "10.0.0.1", "", "/registry/events/a/k", 900},
+      {"", "10.0.0.2", "", "/registry/pods/b/k", 900},
+      {"", "10.0.0.3", "", "/registry/leases/a/k", 900}}},
+    /* the neighbor of an API server */
+    {"10.0.0.1 (job)", {{"", "10.0.0.1", "", "/registry/pods/a/k", 3}, {"", "10.0.0.1", "job", "17", 3000}}},
 };
 
-/* `methods` has one for each writer. NULL: they all put. */
-static Cetcdpb__ClientListResponse *list_of(const struct writer *writers, const enum api_method_id *methods,
-                                            struct arena *arena)
+static Cetcdpb__ClientListResponse *list_of(const struct writer *writers, struct arena *arena)
 {
     struct ledger *ledger = ledger_new(1);
     struct ledger_connection *connections[WRITERS_MAX];
@@ -60,8 +46,7 @@ static Cetcdpb__ClientListResponse *list_of(const struct writer *writers, const 
         const struct caller_names names = {.user = bytes_from_string(writer->user),
                                            .agent = bytes_from_string(writer->agent),
                                            .host = bytes_from_string(writer->host)};
-        enum api_method_id method = methods != NULL ? methods[count] : API_METHOD_PUT;
-        const struct kind kind = kind_of_keys(method, bytes_from_string(writer->key), BYTES_EMPTY);
+        const struct kind kind = kind_of_keys(API_METHOD_PUT, bytes_from_string(writer->key), BYTES_EMPTY);
         uint64_t calls = writer->rate * (METER_SECONDS - 1);
         connections[count] = ledger_connect(ledger, &names, NULL);
         ledger_count(ledger, connections[count], &kind,
@@ -76,44 +61,20 @@ static Cetcdpb__ClientListResponse *list_of(const struct writer *writers, const 
     return summary_of_clients(&answer, 1, arena);
 }
 
-static void a_flood_gets_the_narrowest_rule_or_none(void **state)
+static void a_flood_is_blamed_on_a_client_or_a_group(void **state)
 {
     struct arena *arena = arena_new();
     (void)state;
     for (size_t i = 0; i < ARRAY_COUNT(floods); i++) {
-        const Cetcdpb__ClientListResponse *list = list_of(floods[i].writers, NULL, arena);
-        const struct suspect suspect = suspect_find(list, MEASURE_CALLS, 0, arena);
-        const struct remedy remedy =
-            suspect.client == NULL ? (struct remedy){0} : remedy_for(list, suspect, MEASURE_CALLS, 0, arena);
-        bool is_offered = remedy.rule != NULL && remedy.bystander == NULL;
-        assert_string_equal(is_offered ? remedy_text(remedy.rule, arena) : "", floods[i].rule);
-    }
-    arena_free(arena);
-}
-
-static void reads_and_streamed_lists_get_one_rule(void **state)
-{
-    static const struct {
-        uint64_t reads, streams;
-        const char *method;
-    } mixes[] = {{5000, 1, "Range"}, {1, 5000, "RangeStream"}, {3000, 2000, "Range"}, {2000, 3000, "Range"}};
-    struct arena *arena = arena_new();
-    (void)state;
-    for (size_t i = 0; i < ARRAY_COUNT(mixes); i++) {
-        const struct writer reader[] = {{"ann", "10.0.0.1", "", "/a/k", mixes[i].reads},
-                                        {"ann", "10.0.0.1", "", "/a/k", mixes[i].streams},
-                                        {0}};
-        const enum api_method_id methods[] = {API_METHOD_RANGE, API_METHOD_RANGE_STREAM};
-        const Cetcdpb__ClientListResponse *list = list_of(reader, methods, arena);
-        const struct suspect suspect = suspect_find(list, MEASURE_CALLS, 0, arena);
-        assert_string_equal(remedy_for(list, suspect, MEASURE_CALLS, 0, arena).rule->method, mixes[i].method);
+        const struct suspect suspect =
+            suspect_find(list_of(floods[i].writers, arena), MEASURE_CALLS, 0, arena);
+        assert_string_equal(suspect.client == NULL ? "" : suspect_name(suspect, arena), floods[i].name);
     }
     arena_free(arena);
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(a_flood_gets_the_narrowest_rule_or_none),
-                                       cmocka_unit_test(reads_and_streamed_lists_get_one_rule)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(a_flood_is_blamed_on_a_client_or_a_group)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -177,8 +177,6 @@ static bool is_pending(const char *code)
                                         "quota-high.growing",
                                         "quota-high.history",
                                         "quota-high.leases",
-                                        "rules-active",
-                                        "rules-active.refusing",
                                         "timers-short"};
     for (size_t i = 0; i < sizeof(codes) / sizeof(codes[0]); i++)
         if (strcmp(codes[i], code) == 0) return true;
@@ -217,7 +215,13 @@ static void judge_scene(const struct scene *scene, const struct row *first, cons
     if (judgement.broken != NULL)
         fail_msg("%s and %s among %zu: not so that %s", first->code, second->code, scene->voters,
                  judgement.broken);
-    for (size_t i = 0; i < judgement.finding_count; i++) check_step(&judgement.findings[i]);
+    for (size_t i = 0; i < judgement.finding_count; i++) {
+        const struct model_finding *finding = &judgement.findings[i];
+        check_step(finding);
+        bool is_harmless = judgement.verdict.health == MODEL_HEALTHY || finding->severity == MODEL_NOTE;
+        if (is_harmless && (finding->command_effects & CHANGES_CLUSTER) != 0)
+            fail_msg("%s would change the cluster with %s", finding->code, finding->command);
+    }
 }
 
 /* The finding's step, and the further ones. */

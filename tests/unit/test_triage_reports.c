@@ -810,8 +810,9 @@ static void warnings_are_read_by_their_kinds(void **state)
     }
 }
 
-/* For some seconds, m1 sends 50 MB/s to one client, which calls this method. Returns the brief report. */
-static const char *report_on_receiver(struct model *model, enum api_method_id method, struct arena *arena)
+/* For some seconds, m1 sends 50 MB/s to one client, in so many calls of this method. Returns the brief report. */
+static const char *report_on_receiver(struct model *model, enum api_method_id method, uint64_t calls,
+                                      struct arena *arena)
 {
     Cetcdpb__ClientListRequest request = CETCDPB__CLIENT_LIST_REQUEST__INIT;
     Cetcdpb__ClientListResponse list = CETCDPB__CLIENT_LIST_RESPONSE__INIT;
@@ -825,13 +826,12 @@ static const char *report_on_receiver(struct model *model, enum api_method_id me
                                               .address = BYTES_LITERAL("10.0.0.7:1")},
                        NULL);
     ledger_count(ledger, connection, &kind,
-                 &(struct common_cost){{[COST_CALLS] = 15, [COST_BYTES_OUT] = 150000000}});
+                 &(struct common_cost){{[COST_CALLS] = calls, [COST_BYTES_OUT] = 150000000}});
     ledger_charge(connection, COST_LEASE_GRANTS, 1);
     ledger_list(ledger, &request, NULL, arena, &list);
     ledger_disconnect(ledger, connection);
     ledger_free(ledger);
 
-    rules.takes_narrow_rules = true;
     told[0].sent = 50e6;
     told[0].ranges = 5;
     for (int i = 0; i < 3; i++) {
@@ -849,11 +849,33 @@ static void a_client_is_named_only_for_what_it_does(void **state)
 {
     (void)state;
     struct arena *arena = arena_new();
-    assert_has(report_on_receiver(new_cluster(), API_METHOD_WATCH, arena), "nothing is wrong");
+    assert_has(report_on_receiver(new_cluster(), API_METHOD_WATCH, 15, arena), "nothing is wrong");
 
     struct model *model = new_cluster();
     told[0].grants = 1000;
-    assert_has(report_on_receiver(model, API_METHOD_WATCH, arena), "per second  [lease-storm]");
+    assert_has(report_on_receiver(model, API_METHOD_WATCH, 15, arena), "per second  [lease-storm]");
+    arena_free(arena);
+}
+
+static void large_reads_count_by_their_bytes(void **state)
+{
+    (void)state;
+    struct arena *arena = arena_new();
+    assert_has(report_on_receiver(new_cluster(), API_METHOD_RANGE, 1, arena),
+               "note  a client reads everything");
+    assert_has(report_on_receiver(new_cluster(), API_METHOD_RANGE, 2, arena),
+               "warning  a client reads everything");
+
+    /* The original etcd has only totals, in which small reads outnumber the one list. */
+    struct model *model = new_cluster();
+    told[0].ranges = 200;
+    for (int i = 0; i < MODEL_WINDOW; i++) {
+        told[0].sent = i < MODEL_WINDOW / 2 ? 0 : 200e6 / (rounds + 1); /* the counter stays at 200 MB */
+        refresh(model);
+    }
+    assert_int_equal(model->finding_count, 1);
+    assert_string_equal(model->findings[0].code, "reads-everything");
+    model_free(model);
     arena_free(arena);
 }
 
@@ -866,7 +888,7 @@ static void a_dead_member_does_not_hide_a_flood(void **state)
     told[2].failure = MODEL_REFUSED;
     told[0].active[2] = told[1].active[2] = 0;
     told[0].read = 900 * MILLISECOND;
-    const char *report = report_on_receiver(model, API_METHOD_RANGE, arena);
+    const char *report = report_on_receiver(model, API_METHOD_RANGE, 15, arena);
     assert_has(report, "[member-down]");
     assert_has(report, "also reads-everything");
     arena_free(arena);
@@ -911,6 +933,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_client_is_named_only_for_what_it_does),
+        cmocka_unit_test(large_reads_count_by_their_bytes),
         cmocka_unit_test(a_dead_member_does_not_hide_a_flood),
         cmocka_unit_test(listeners_are_compared_with_the_address_called),
         cmocka_unit_test(flags_and_network_are_told_apart),

@@ -3,6 +3,8 @@
 #include "base/memory.h"
 #include "base/wire.h"
 #include "shell/base/command.h"
+#include "tools/triage/judge/catalogue.h"
+#include "tools/triage/judge/phrase.h"
 #include "tools/triage/judge/refresh.h"
 #include "tui/app/app_internal.h"
 #include "tui/app/runner.h"
@@ -291,6 +293,18 @@ static void read_only_refuses_writes(void **state)
                                           "du",    "diff a b", "export",      "del --dry-run a"};
     for (size_t i = 0; i < sizeof(refused) / sizeof(refused[0]); i++) assert_true(runner_writes(refused[i]));
     for (size_t i = 0; i < sizeof(allowed) / sizeof(allowed[0]); i++) assert_false(runner_writes(allowed[i]));
+}
+
+/* Triage cannot ask the shell, so its list of next commands says which of them change the cluster. */
+static void triage_and_the_shell_agree_on_what_changes_the_cluster(void **state)
+{
+    (void)state;
+    for (enum next next = NEXT_NONE + 1; next < NEXTS; next++) {
+        const struct next_entry *entry = catalogue_next(next);
+        char line[MODEL_TEXT];
+        phrase_write(line, sizeof(line), &(struct phrase){.key = NULL}, entry->words);
+        if (runner_writes(line) != ((entry->effects & CHANGES_CLUSTER) != 0)) fail_msg("%s", line);
+    }
 }
 
 static void a_watch_line_becomes_a_stream(void **state)
@@ -816,6 +830,7 @@ int main(void)
         cmocka_unit_test(a_flood_of_events_takes_bounded_memory),
         cmocka_unit_test(commands_that_read_from_a_terminal_get_one),
         cmocka_unit_test(read_only_refuses_writes),
+        cmocka_unit_test(triage_and_the_shell_agree_on_what_changes_the_cluster),
         cmocka_unit_test(a_watch_line_becomes_a_stream),
         cmocka_unit_test(a_lease_is_read_again_before_its_time_runs_out),
         cmocka_unit_test(only_a_certain_renewal_is_told),

@@ -1,7 +1,6 @@
 /* The page of one client, whose id is the list's scope: its names, requests, connections, watchers and leases. */
 #include "base/array.h"
 #include "tools/triage/load_text.h"
-#include "tools/triage/remedy.h"
 #include "tui/views/client_lists.h"
 #include "tui/views/field.h"
 
@@ -124,20 +123,14 @@ static void run_kill(struct view *view, struct app *app)
     app_command(app, app_format(app, "client kill -- %s", field_word(app, client_of(view)->id)));
 }
 
-static const Cetcdpb__Rule *rule_of(const struct view *view)
-{
-    const struct client_list *own = (const struct client_list *)view;
-    return remedy_for_client(own->sum, client_of(view), own->list.arena);
-}
-
 static const char *why_no_rule(const struct view *view)
 {
-    return client_of(view) == NULL ? why_not_kill(view) : client_why_no_rule(view, rule_of(view));
+    return client_of(view) == NULL ? why_not_kill(view) : client_why_no_rule(view, client_of(view));
 }
 
 static void run_rule(struct view *view, struct app *app)
 {
-    client_offer_rule(app, rule_of(view));
+    client_begin_rule(app, client_of(view));
 }
 
 static const struct binding bindings[] = {

@@ -1,8 +1,9 @@
 #include "tui/views/client_lists.h"
 
+#include "api/message.h"
 #include "base/array.h"
 #include "tools/triage/load_text.h"
-#include "tools/triage/remedy.h"
+#include "tools/triage/suspect.h"
 #include "tui/views/panels.h"
 
 #include <inttypes.h>
@@ -10,7 +11,8 @@
 #include <stdio.h>
 #include <sys/param.h>
 
-#define NODE_SHARE_LEAST 0.005 /* less would be written as 0% */
+#define NODE_SHARE_LEAST      0.005 /* less would be written as 0% */
+#define THROTTLED_BYTES_LEAST 1e5   /* a second; a lighter load is limited by its calls */
 
 enum { DETAILS_MAX = 50 }; /* of each list about one client */
 
@@ -224,14 +226,53 @@ const char *client_list_next_label(const struct view *view)
     return next_list(view)->name;
 }
 
-const char *client_why_no_rule(const struct view *view, const Cetcdpb__Rule *rule)
+const char *client_why_no_rule(const struct view *view, const Cetcdpb__Client *client)
 {
     if (!app_model(view->app)->clients.takes_rules) return "no member has said that it takes rules";
-    return rule == NULL ? "a rule for this would hit too many; select a prefix among the requests" : NULL;
+    return client != NULL && suspect_speaks_for_others(client)
+               ? "a rule would hit all who use this API server or proxy; select a prefix among the requests"
+               : NULL;
 }
 
-void client_offer_rule(struct app *app, const Cetcdpb__Rule *rule)
+/* Clients choose these texts. One with a quote or an escape (caller_printable) would name something else. */
+static bool is_plain(const char *printable)
 {
-    const char *line = app_format(app, "rule %s" REMEDY_EXPIRY, remedy_text(rule, app_scratch(app)));
+    return strpbrk(printable, "'\\") == NULL;
+}
+
+/* The limit is a tenth of the load, as something to start from. */
+static void begin_throttle(struct app *app, Cetcdpb__Rule *rule, const Cetcdpb__Load *load)
+{
+    double bytes = measure_of(load, MEASURE_IN) + measure_of(load, MEASURE_OUT);
+    bool by_bytes = bytes >= THROTTLED_BYTES_LEAST;
+    double tenth = fmax(1, (by_bytes ? bytes : measure_of(load, MEASURE_CALLS)) / 10);
+    double unit = pow(10, floor(log10(tenth)));
+
+    rule_add_amount(&rule->limits, &rule->n_limits, by_bytes ? RULE_BYTES : RULE_REQUESTS,
+                    (uint64_t)(floor(tenth / unit) * unit), app_scratch(app));
+    const char *line = app_format(app, "rule %s --for=1h", rule_text(rule, app_scratch(app)));
     app_begin_command(app, bytes_from_string(line));
+}
+
+void client_begin_rule(struct app *app, const Cetcdpb__Client *client)
+{
+    Cetcdpb__Rule *rule = rule_new(RULE_THROTTLE, app_scratch(app));
+    if (is_plain(client->caller->user)) rule->user = client->caller->user;
+    if (is_plain(client->caller->certificate)) rule->certificate = client->caller->certificate;
+    if (is_plain(client->caller->address)) rule->address = client->caller->address;
+    begin_throttle(app, rule, client->load);
+}
+
+void client_begin_prefix_rule(struct app *app, const Cetcdpb__RequestKind *kind)
+{
+    Cetcdpb__Rule *rule = rule_new(RULE_THROTTLE, app_scratch(app));
+    rule->prefix = message_binary(bytes_from_string(kind->prefix));
+    begin_throttle(app, rule, kind->load);
+}
+
+const char *client_why_no_prefix_rule(const struct view *view, const Cetcdpb__RequestKind *kind)
+{
+    if (*kind->prefix == '\0' || !is_plain(kind->prefix))
+        return "these requests have no prefix that a rule could name";
+    return client_why_no_rule(view, NULL);
 }

@@ -94,9 +94,11 @@ void pane_request_kind(struct pane *pane, const char *label, const Cetcdpb__Requ
 void client_list_run_next(struct view *view, struct app *app);
 const char *client_list_next_label(const struct view *view);
 
-/* For `why_not`: why this rule, which may be NULL, cannot be offered. */
-const char *client_why_no_rule(const struct view *view, const Cetcdpb__Rule *rule);
-/* Puts the rule on the command line, where it can be changed. The command shows its preview, and asks. */
-void client_offer_rule(struct app *app, const Cetcdpb__Rule *rule);
+/* For `why_not`: why no rule can be made for the client or for the prefix of these requests; or NULL. */
+const char *client_why_no_rule(const struct view *view, const Cetcdpb__Client *client);
+const char *client_why_no_prefix_rule(const struct view *view, const Cetcdpb__RequestKind *kind);
+/* Put a throttle on the command line, where it can be changed. The command shows its preview, and asks. */
+void client_begin_rule(struct app *app, const Cetcdpb__Client *client);
+void client_begin_prefix_rule(struct app *app, const Cetcdpb__RequestKind *kind);
 
 #endif

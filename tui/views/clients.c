@@ -1,7 +1,6 @@
 /* The clients of all members, the heaviest first. Below a client are those of its connections whose load stands out,
  * because programs on one host often cannot be told apart otherwise. */
 #include "tools/triage/load_text.h"
-#include "tools/triage/remedy.h"
 #include "tui/views/client_lists.h"
 #include "tui/views/field.h"
 #include "tui/views/panels.h"
@@ -172,20 +171,14 @@ static void run_kill(struct view *view, struct app *app)
     list_command(view, "client kill");
 }
 
-static const Cetcdpb__Rule *rule_of(const struct view *view)
-{
-    const struct client_list *own = (const struct client_list *)view;
-    return remedy_for_client(own->sum, selected(view), own->list.arena);
-}
-
 static const char *why_no_rule(const struct view *view)
 {
-    return client_why_no_rule(view, rule_of(view));
+    return client_why_no_rule(view, selected(view));
 }
 
 static void run_rule(struct view *view, struct app *app)
 {
-    client_offer_rule(app, rule_of(view));
+    client_begin_rule(app, selected(view));
 }
 
 static const char *why_no_leases(const struct view *view)

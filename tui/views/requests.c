@@ -1,6 +1,5 @@
 /* The requests of all clients, by method and prefix, the heaviest first. */
 #include "tools/triage/load_text.h"
-#include "tools/triage/remedy.h"
 #include "tui/views/client_lists.h"
 
 enum { CLIENTS_SHOWN = 5 };
@@ -91,19 +90,14 @@ static const struct list_type requests_list = {
     .describe = describe,
 };
 
-static const Cetcdpb__Rule *rule_of(const struct view *view)
-{
-    return remedy_for_prefix(list_item(view), ((const struct list *)view)->arena);
-}
-
 static const char *why_no_rule(const struct view *view)
 {
-    return client_why_no_rule(view, rule_of(view));
+    return client_why_no_prefix_rule(view, list_item(view));
 }
 
 static void run_rule(struct view *view, struct app *app)
 {
-    client_offer_rule(app, rule_of(view));
+    client_begin_prefix_rule(app, list_item(view));
 }
 
 static const struct binding bindings[] = {

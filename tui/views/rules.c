@@ -1,6 +1,6 @@
 /* The operator's rules, which block, throttle or cap clients. The lists of clients and requests suggest new ones. */
 #include "tools/triage/load_text.h"
-#include "tools/triage/remedy.h"
+#include "tools/triage/suspect.h"
 #include "tui/views/client_lists.h"
 
 enum { NAME, RULE, REFUSED, DELAYED, ENDS };
@@ -35,7 +35,7 @@ static void cell(const struct list *list, const void *item, size_t column, struc
         cell_text(cell, clients_not_enforcing(list->model, status->rule) != 0 ? STYLE_WARNING : STYLE_ACCENT,
                   "%s", status->rule->name);
     else if (column == RULE)
-        cell_text(cell, STYLE_NORMAL, "%s", remedy_text(status->rule, list->arena));
+        cell_text(cell, STYLE_NORMAL, "%s", rule_text(status->rule, list->arena));
     else if (column != ENDS)
         cell_number(cell, count, units_count(count));
     else if (status->milliseconds_left > 0)
@@ -48,7 +48,7 @@ static void describe(const struct list *list, const void *item, struct pane *pan
     const Cetcdpb__RuleStatus *status = item;
     const Cetcdpb__ClientListResponse *busiest = model->clients.now;
     pane_title(pane, "rule %s", status->rule->name);
-    pane_say(pane, "rule", STYLE_NORMAL, "%s", remedy_text(status->rule, pane->arena));
+    pane_say(pane, "rule", STYLE_NORMAL, "%s", rule_text(status->rule, pane->arena));
     pane_say(pane, "reason", STYLE_NORMAL, "%s", status->rule->reason);
     pane_say(pane, "requests", STYLE_NORMAL, "%s refused, %s delayed%s",
              units_count((double)status->refused).text, units_count((double)status->delayed).text,
@@ -56,7 +56,7 @@ static void describe(const struct list *list, const void *item, struct pane *pan
     if (status->milliseconds_left > 0)
         pane_say(pane, "ends in", STYLE_NORMAL, "%s", load_text_age(status->milliseconds_left / 1000).text);
     for (size_t i = 0; busiest != NULL && i < busiest->n_clients; i++)
-        if (remedy_applies(status->rule, busiest->clients[i]))
+        if (suspect_is_under(busiest->clients[i], status->rule))
             pane_client(pane, "applies to", busiest->clients[i]->id, busiest->clients[i]->caller);
 
     uint64_t lacking = clients_not_enforcing(model, status->rule);
@@ -67,7 +67,7 @@ static void describe(const struct list *list, const void *item, struct pane *pan
 }
 
 static const struct list_type rules_list = {
-    .none = "no rules; a adds one, and Q in the clients view suggests one",
+    .none = "no rules; a adds one, and Q in the clients view drafts one",
     LIST_COLUMNS(columns),
     .fill = fill,
     .cell = cell,

@@ -148,10 +148,13 @@ static const char *next_label(const struct view *view)
 
 static void run_next(struct view *view, struct app *app)
 {
-    if (next_command(view) != NULL)
-        app_command(app, next_command(view));
-    else
+    const struct model_finding *finding = list_item(view);
+    if (next_command(view) == NULL)
         app_follow(app, pane_current(view->pane)->target);
+    else if ((finding->command_effects & CHANGES_CLUSTER) != 0)
+        app_begin_command(app, bytes_from_string(finding->command)); /* not all of these ask by themselves */
+    else
+        app_command(app, finding->command);
 }
 
 static const struct model_member *selected_member(const struct view *view)
@@ -194,7 +197,7 @@ static const struct binding bindings[] = {
     {{INPUT_ENTER},
      "Enter",
      "next",
-     "run the finding's next command, or else open its client or member; what changes something asks first",
+     "run the finding's next command, or else open its client or member; a change waits for a second Enter",
      BINDING_BOTTOM,
      run_next,
      why_no_next,

@@ -17,21 +17,18 @@ bool suspect_is_dashboard(const Cetcdpb__Client *client)
     return caller_is_dashboard(bytes_from_string(client->caller->agent));
 }
 
-const char *suspect_resource_of(const char *prefix)
+static bool is_of_kubernetes(const char *prefix)
 {
-    static const char *const roots[] = {"/registry/", "/kubernetes.io/", "/openshift.io/"};
-    for (size_t i = 0; i < ARRAY_COUNT(roots); i++)
-        if (strstr(prefix, roots[i]) != NULL) return strstr(prefix, roots[i]) + strlen(roots[i]);
-    return NULL;
+    return strstr(prefix, "/registry/") != NULL || strstr(prefix, "/kubernetes.io/") != NULL ||
+           strstr(prefix, "/openshift.io/") != NULL;
 }
 
 /* An API server has no user agent of its own. A tool that only reads Kubernetes' keys is not one. */
-bool suspect_is_api_server(const Cetcdpb__Client *client)
+static bool is_api_server(const Cetcdpb__Client *client)
 {
     for (size_t i = 0; i < client->n_prefixes; i++) {
         const Cetcdpb__Load *load = client->prefixes[i]->load;
-        if (suspect_resource_of(client->prefixes[i]->prefix) != NULL &&
-            load->watchers + load->total->writes > 0)
+        if (is_of_kubernetes(client->prefixes[i]->prefix) && load->watchers + load->total->writes > 0)
             return true;
     }
     return strstr(client->caller->certificate, "apiserver") != NULL ||
@@ -41,7 +38,31 @@ bool suspect_is_api_server(const Cetcdpb__Client *client)
 /* Of all proxies, only our grpc-proxy can be recognized. */
 bool suspect_speaks_for_others(const Cetcdpb__Client *client)
 {
-    return suspect_is_api_server(client) || string_starts_with(client->caller->agent, "etcd/");
+    return is_api_server(client) || string_starts_with(client->caller->agent, "etcd/");
+}
+
+/* ---- Clients under a rule ---- */
+
+/* Whether such requests may be for the rule's prefix. */
+static bool touches(const Cetcdpb__Rule *rule, const Cetcdpb__RequestKind *kind)
+{
+    struct bytes prefix = bytes_from_string(kind->prefix);
+    bool is_wider =
+        kind->has_keys && !kind->exact_key && bytes_starts_with(message_bytes(rule->prefix), prefix);
+    return is_wider || rule_matches_range(rule, prefix, BYTES_EMPTY);
+}
+
+bool suspect_is_under(const Cetcdpb__Client *client, const Cetcdpb__Rule *rule)
+{
+    const Cetcdpb__Caller *caller = client->caller;
+    bool uses_prefix = rule->prefix.len == 0;
+    for (size_t i = 0; i < client->n_prefixes; i++)
+        uses_prefix |= rule_matches_range(rule, bytes_from_string(client->prefixes[i]->prefix), BYTES_EMPTY);
+    for (size_t i = 0; i < client->n_requests; i++) uses_prefix |= touches(rule, client->requests[i]);
+
+    const struct rule_client names = {bytes_from_string(caller->user), bytes_from_string(caller->certificate),
+                                      bytes_from_string(caller->address)};
+    return uses_prefix && rule_matches_client(rule, &names);
 }
 
 /* ---- Groups ---- */
@@ -54,7 +75,7 @@ static const char *group_key(const Cetcdpb__Client *client, enum grouping groupi
     if (suspect_is_dashboard(client)) return "";
     if (grouping == ALONE) return client->id;
     if (grouping == ALL) return "all";
-    if (grouping == API_SERVERS) return suspect_is_api_server(client) ? "all" : "";
+    if (grouping == API_SERVERS) return is_api_server(client) ? "all" : "";
     if (suspect_speaks_for_others(client)) return "";
     if (grouping == BY_KEYS && client->n_requests == 0) return "";
     if (grouping == BY_KEYS)

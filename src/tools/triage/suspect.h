@@ -19,7 +19,7 @@ struct suspect {
  * of one host, all with one user or certificate, or all that use the same keys. `list` may be NULL. */
 struct suspect suspect_find(const Cetcdpb__ClientListResponse *list, enum measure_id id, double least,
                             struct arena *arena);
-/* All clients as one group, which only a rule for a prefix can hold back. */
+/* All clients as one group. */
 struct suspect suspect_all(const Cetcdpb__ClientListResponse *list, struct arena *arena);
 /* "alice at 10.0.0.7 (grpc-go)", or "a group of 3: alice". */
 const char *suspect_name(struct suspect suspect, struct arena *arena) __attribute__((returns_nonnull));
@@ -27,10 +27,9 @@ const char *suspect_name(struct suspect suspect, struct arena *arena) __attribut
 /* Returns the connection that causes most of the client's load by this measure, or NULL. */
 const Cetcdpb__Connection *suspect_main_connection(const Cetcdpb__Client *client, enum measure_id id);
 bool suspect_is_dashboard(const Cetcdpb__Client *client);
-bool suspect_is_api_server(const Cetcdpb__Client *client);
 /* Whether it is an API server or a proxy. */
 bool suspect_speaks_for_others(const Cetcdpb__Client *client);
-/* Returns what follows the root of Kubernetes' keys in the prefix, or NULL. */
-const char *suspect_resource_of(const char *prefix);
+/* Whether the rule names the client, and a prefix that it uses. */
+bool suspect_is_under(const Cetcdpb__Client *client, const Cetcdpb__Rule *rule);
 
 #endif

@@ -10,6 +10,8 @@
 #define FILE_OVERHEAD 4.0
 #define LEASE_BYTES   40.0 /* of a lease's row */
 
+enum { RECENT_SECONDS = 60 };
+
 /* ---- Rules ---- */
 
 bool gather_is_throttled(const struct gathering *on, const Cetcdpb__Client *client)
@@ -19,7 +21,7 @@ bool gather_is_throttled(const struct gathering *on, const Cetcdpb__Client *clie
         const Cetcdpb__RuleStatus *status = &clients->rules[i];
         bool bites = status->rule->action == RULE_THROTTLE && !status->rule->observe &&
                      status->delayed + status->refused > 0;
-        if (bites && (client == NULL || remedy_applies(status->rule, client))) return true;
+        if (bites && (client == NULL || suspect_is_under(client, status->rule))) return true;
     }
     return false;
 }
@@ -34,13 +36,12 @@ static bool shuts_out(const Cetcdpb__RuleStatus *status, const Cetcdpb__Client *
         if (kind->has_keys && !rule_matches_range(rule, bytes_from_string(kind->prefix), BYTES_EMPTY))
             return false;
     }
-    return remedy_applies(rule, client);
+    return suspect_is_under(client, rule);
 }
 
 /* A block of a single client is what was meant, even if the cluster has no other. */
 static void gather_wide_block(const struct gathering *on, const Cetcdpb__RuleStatus *status)
 {
-    enum { RECENT_SECONDS = 60 };
     const Cetcdpb__ClientListResponse *list = on->model->clients.now;
     double all = 0, blocked = 0;
     for (size_t i = 0; list != NULL && i < list->n_clients; i++) {
@@ -56,35 +57,65 @@ static void gather_wide_block(const struct gathering *on, const Cetcdpb__RuleSta
         ADD_FACT(on, BLOCKS_ALL, .value = blocked / all, .text = status->rule->name);
 }
 
-static double failed_writes(const struct scrape *scrape)
+/* Whether the rule names the few clients that it is meant for, and at least as many others write. Then it does its
+ * job, however often those few try again. */
+static bool singles_out(const struct gathering *on, const Cetcdpb__Rule *rule)
 {
-    struct call_count writes = call_counts_with(&scrape->calls, API_WRITES_KEYS);
-    return writes.ended - writes.succeeded;
+    const Cetcdpb__ClientListResponse *list = on->model->clients.now;
+    size_t named = 0, others = 0;
+    for (size_t i = 0; list != NULL && i < list->n_clients; i++) {
+        const Cetcdpb__Client *client = list->clients[i];
+        if (suspect_is_dashboard(client) || client->idle_seconds > RECENT_SECONDS) continue;
+        if (suspect_is_under(client, rule))
+            named++;
+        else
+            others += client->load->total->writes > 0 && client->idle_seconds <= METER_SECONDS;
+    }
+    return rule_names_client(rule) && others > 0 && others >= named;
 }
 
-/* For a rule that refuses calls. Only the members' counters tell whether these are writes. */
-static bool refuses_writes(const struct gathering *on, const Cetcdpb__Rule *rule)
+/* Decides whether the rules `names`, which have refused so many calls since they were set, refuse most writes now.
+ * Only the members' counters tell writes from reads. A stray write does not count, even if there is no other. */
+static void gather_refused_writes(const struct gathering *on, const char *names, double refused)
 {
-    EACH_MEMBER (each, on)
-        if (each->now != NULL && failed_writes(each->now) > failed_writes(each->first)) return true;
-    return rule->action == RULE_CAP || rule->writes;
+    enum { STRAYS_EVER = 3, STRAYS_NOW = 1 };
+    double all = 0, failed = 0;
+    if (refused <= STRAYS_EVER) return;
+    EACH_MEMBER (each, on) {
+        if (each->now == NULL) continue;
+        const struct call_count before = call_counts_with(&each->first->calls, API_WRITES_KEYS),
+                                now = call_counts_with(&each->now->calls, API_WRITES_KEYS);
+        all += now.ended - before.ended;
+        failed += (now.ended - now.succeeded) - (before.ended - before.succeeded);
+    }
+
+    failed = fmin(failed, refused);
+    if (failed > STRAYS_NOW && failed > all / 2)
+        ADD_FACT(on, RULES_STOP_WRITES, .value = failed / all, .text = names);
+    else if (failed >= all / 2)
+        ADD_FACT(on, AWAIT_LOAD, .value = PATIENCE_MOST); /* too few writes to tell */
 }
 
 void gather_rules(const struct gathering *on)
 {
     const struct model_clients *clients = &on->model->clients;
-    const char *rules = NULL, *refusing = NULL;
+    const char *rules = NULL, *refusing = NULL, *wide = NULL;
+    double refused = 0; /* by the wide ones */
     uint64_t lacking = 0;
     for (size_t i = 0; i < clients->rule_count; i++) {
         const Cetcdpb__RuleStatus *status = &clients->rules[i];
         rules = gather_join(on, rules, "; ",
                             TEXT("%s: %s (%" PRIu64 " refused, %" PRIu64 " delayed)", status->rule->name,
-                                 remedy_text(status->rule, on->arena), status->refused, status->delayed));
+                                 rule_text(status->rule, on->arena), status->refused, status->delayed));
         lacking |= clients_not_enforcing(on->model, status->rule);
         gather_wide_block(on, status);
-        if (status->refuses) refusing = gather_join(on, refusing, ", ", status->rule->name);
-        if (status->refuses && refuses_writes(on, status->rule)) ADD_FACT(on, RULES_STOP_WRITES);
+        if (!status->refuses) continue;
+        refusing = gather_join(on, refusing, ", ", status->rule->name);
+        if (singles_out(on, status->rule)) continue;
+        wide = gather_join(on, wide, ", ", status->rule->name);
+        refused += (double)status->refused;
     }
+    gather_refused_writes(on, wide, refused);
     if (refusing != NULL) ADD_FACT(on, RULES_REFUSE, .text = refusing);
     if (rules != NULL)
         ADD_FACT(on, RULES, .value = (double)clients->rule_count, .text = rules, .others = lacking);

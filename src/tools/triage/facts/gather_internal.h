@@ -7,7 +7,7 @@
 #include "base/array.h"
 #include "tools/triage/collect/links.h"
 #include "tools/triage/facts/gather.h"
-#include "tools/triage/remedy.h"
+#include "tools/triage/suspect.h"
 #include "tools/triage/units.h"
 
 #include <inttypes.h>

@@ -1,12 +1,14 @@
 /* Gathers the facts about client load. Metrics give the totals, also for the original etcd. The per-client
  * accounting of cetcd members names the client, and reveals one that the totals hide. Rates are per second. */
 #include "accounting/caller.h"
+#include "accounting/meter.h"
 #include "base/cstring.h"
 #include "tools/triage/collect/trend.h"
 #include "tools/triage/facts/gather_internal.h"
 
 #define BUSY_SHARE       0.2   /* the share of a member's time that makes it busy */
 #define CALL_EXPENSIVE   1e-3  /* seconds of the node's time */
+#define CALL_CPU_MOST    2e-3  /* seconds of the process's CPU for an ordinary call */
 #define READ_HIGH        5e6   /* bytes to one client */
 #define READ_LARGE       200e3 /* bytes of an answer */
 #define EVENT_LARGE      20e3  /* bytes */
@@ -24,6 +26,7 @@ enum {
     CONNECTIONS_MANY = 15,
     OPEN_SOME = 10, /* connections of one client at one member */
     OPEN_MANY = 200,
+    PAUSE_LONGEST = 10, /* seconds between the heavy calls of a client that is still at work */
     LEAK_STEPS = 3,
     LEAK_SCRAPES = 5,
     CALLS_MANY = 1000,
@@ -190,25 +193,58 @@ static void gather_watchers(const struct gathering *on)
                  .text = TEXT(", and %s events are pending", units_count(now->pending_events).text));
 }
 
-/* Gathers the kinds of heavy load that are reported only while calls are slow, and are harmless otherwise. */
-static void gather_heavy_load(const struct gathering *on)
+/* Returns the share of a core that the member uses beyond what ordinary calls would take. It is the only measure of
+ * slow reads that etcd 3.5 has. */
+static double excess_cpu(const struct gathering *on)
 {
+    double calls = 0;
+    for (enum api_class id = 0; id < API_CLASSES; id++) calls += RATE(on, calls.of[id].ended);
+    return RATE(on, cpu) - calls * CALL_CPU_MOST;
+}
+
+/* Returns the share of the member's time that expensive requests take, by the highest of the measures that it has. */
+static double time_of_heavy_requests(const struct gathering *on)
+{
+    const Cetcdpb__ClientListResponse *list = on->member->last_clients;
     const Cetcdpb__Condition *slow = gather_logged(on, SIGN_SLOW_APPLY, 5);
-    double applying = slow != NULL        ? gather_tally(slow->recent, slow->n_recent, 5, 0).share
-                      : HAS(on, ORIGINAL) ? RATE(on, apply_seconds)
-                                          : 0;
+    double share = 0;
+    for (size_t i = 0; list != NULL && i < list->n_requests; i++) {
+        double time = measure_of(list->requests[i]->load, MEASURE_TIME);
+        if (time >= CALL_EXPENSIVE * measure_of(list->requests[i]->load, MEASURE_CALLS)) share += time;
+    }
+
+    if (slow != NULL) share = fmax(share, gather_tally(slow->recent, slow->n_recent, 5, 0).share);
+    if (HAS(on, ORIGINAL)) share = fmax(share, RATE(on, apply_seconds));
+    if (RATE(on, slow_applies) > 0) share = fmax(share, excess_cpu(on));
+    return share;
+}
+
+/* Expensive requests count by their time, however few they are. They are a note until calls are slow. */
+static void gather_heavy_requests(const struct gathering *on, bool hurts)
+{
+    double share = time_of_heavy_requests(on);
+    if (share >= BUSY_SHARE && RATE(on, cpu) >= BUSY_SHARE) {
+        ADD_FACT(on, HEAVY_REQUESTS, .value = fmin(1, share), .degree = hurts ? 0 : -1,
+                 .client = gather_heaviest(on, MEASURE_TIME));
+        return;
+    }
+
+    /* A call is counted only when it ends, so a short look can fall into one, or between two. */
+    double open = call_count_open(call_counts_with(&on->now->calls, API_READS_KEYS | API_WRITES_KEYS)),
+           uptime = model_uptime(on->model, on->member);
+    bool is_in_one = open > 0 && excess_cpu(on) >= BUSY_SHARE / 2;
+    bool are_usual =
+        on->now->slow_applies > uptime / (2 * PAUSE_LONGEST) && on->now->cpu >= uptime * BUSY_SHARE / 2;
+    if (is_in_one || are_usual) ADD_FACT(on, AWAIT_LOAD, .value = PATIENCE_MOST);
+}
+
+/* Gathers the loads of many cheap calls or events, which are reported only while calls are slow. */
+static void gather_floods(const struct gathering *on)
+{
     double reads = RATE(on, calls.of[API_CLASS_READ].ended), writes = 0;
     for (enum api_class id = 0; id < API_CLASSES; id++)
         if (api_class_has(id, API_WRITES_KEYS)) writes += RATE(on, calls.of[id].ended);
 
-    /* Requests may keep the node busy without any of them being slow enough for the log. */
-    const Cetcdpb__Load *load = on->member->last_clients == NULL ? NULL : on->member->last_clients->load;
-    double time = measure_of(load, MEASURE_TIME);
-    if (time >= 2 * BUSY_SHARE && time >= CALL_EXPENSIVE * measure_of(load, MEASURE_CALLS))
-        applying = fmax(applying, time);
-
-    if (applying >= BUSY_SHARE && RATE(on, cpu) >= BUSY_SHARE)
-        ADD_FACT(on, HEAVY_REQUESTS, .value = fmin(1, applying), .client = gather_heaviest(on, MEASURE_TIME));
     if (on->member->event_rate >= EVENTS_MANY)
         ADD_FACT(on, FAN_OUT, .value = on->member->event_rate, .text = units_count(on->now->watchers).text,
                  .client = gather_heaviest(on, MEASURE_WATCHERS));
@@ -235,7 +271,8 @@ void gather_member_load(const struct gathering *on)
          is_strained = hurts || HAS(on, CPU_HIGH) || member->waits.of[WAIT_ADMISSION] >= 0.5;
     double logins = RATE(on, calls.of[API_CLASS_LOGIN].ended),
            waiting = fmin(scrape_open(on->now, API_CLASS_LOGIN), scrape_open(on->first, API_CLASS_LOGIN));
-    if (hurts) gather_heavy_load(on);
+    gather_heavy_requests(on, hurts);
+    if (hurts) gather_floods(on);
 
     /* A throttled client still connects and asks to log in, at the pace of the rule's refusals. */
     enum measure_id knocks = logins > 0 ? MEASURE_ADMISSION : MEASURE_CONNECTIONS;
@@ -251,7 +288,7 @@ void gather_member_load(const struct gathering *on)
     else if (closed >= fmax(member->waits.calls / 4, member->waits.connections / 2) &&
              closed >= (is_strained ? CONNECTIONS_MANY : 4 * CONNECTIONS_MANY))
         ADD_FACT(on, HANDSHAKES, .value = member->waits.connections,
-                 .text = units_count(member->waits.calls).text,
+                 .text = units_count(member->waits.calls).text, .degree = is_strained ? 0 : -1,
                  .client = gather_cause(on, MEASURE_CONNECTIONS, member->waits.connections));
 }
 
@@ -272,14 +309,13 @@ static void blame(const struct gathering *on, const Cetcdpb__Client *client, enu
 {
     fact.subject = gather_place(on, client, id)->subject;
     fact.client = gather_blamed(on, (struct suspect){client, 1}, id);
-    /* A throttled reader's load comes in bursts. Unless others suffer, the rule has done its job. */
-    if (fact.kind == F_LARGE_READS && gather_is_throttled(on, client)) fact.degree = -1;
     const struct fact *known = facts_own(on->facts, fact.subject, fact.kind);
     if (known == NULL || known->value < fact.value) facts_add(on->facts, fact);
 }
 
 struct reads {
     double bytes, calls, time;
+    uint64_t calls_ever;
 };
 
 /* Sums up the kinds of read that have large answers. */
@@ -294,11 +330,12 @@ static struct reads large_reads(Cetcdpb__RequestKind *const *kinds, size_t count
         sum.bytes += measure_of(load, MEASURE_OUT);
         sum.calls += measure_of(load, MEASURE_CALLS);
         sum.time += measure_of(load, MEASURE_TIME);
+        sum.calls_ever += measure_of(load, MEASURE_OUT) > 0 ? load->total->calls : 0;
     }
     return sum;
 }
 
-static void gather_requests(const struct gathering *on, const Cetcdpb__Client *client)
+static void gather_failures(const struct gathering *on, const Cetcdpb__Client *client)
 {
     for (size_t i = 0; i < client->n_requests; i++) {
         const Cetcdpb__RequestKind *kind = client->requests[i];
@@ -309,28 +346,54 @@ static void gather_requests(const struct gathering *on, const Cetcdpb__Client *c
             add_refusal(on, refusal);
         }
     }
+}
 
-    /* Require repeated reads: a single large list, as before a watch, is normal. */
+/* Whether the client makes only large or slow calls, and may be about to make the next. */
+static bool pauses_between_large_calls(const Cetcdpb__Client *client)
+{
+    const Cetcdpb__Cost *total = client->load->total;
+    double calls = (double)total->calls;
+    return calls > 1 && client->idle_seconds <= PAUSE_LONGEST &&
+           ((double)total->bytes_out >= calls * READ_HIGH * METER_SECONDS ||
+            (double)total->node_nanoseconds / 1e9 >= calls * BUSY_SHARE * METER_SECONDS);
+}
+
+/* Large reads count by their bytes and time, however few they are. A first list, as before a watch, is normal, and a
+ * throttled reader's load comes in bursts. So those two are notes, unless others suffer. */
+static void gather_large_reads(const struct gathering *on, const Cetcdpb__Client *client)
+{
     const struct reads reads = large_reads(client->requests, client->n_requests);
-    if ((reads.bytes >= READ_HIGH || reads.time >= BUSY_SHARE) && reads.calls >= 0.6)
+    if (reads.bytes >= READ_HIGH || reads.time >= BUSY_SHARE)
         blame(on, client, MEASURE_OUT,
               (struct fact){.kind = F_LARGE_READS,
                             .value = reads.bytes,
+                            .degree = reads.calls_ever == 1 || gather_is_throttled(on, client) ? -1 : 0,
                             .text = TEXT("%s range requests/s, with answers of %s each",
                                          units_count(reads.calls).text,
                                          units_bytes(reads.bytes / reads.calls).text)});
+    else if (measure_of(client->load, MEASURE_CALLS) == 0 && pauses_between_large_calls(client))
+        ADD_FACT(on, AWAIT_LOAD, .value = PATIENCE_MOST);
+}
+
+/* Leases that are soon revoked again are only cheap calls. Those that stay pile up. */
+static int degree_of_grants(double grants, double leases)
+{
+    return leases < grants ? -1 : 0;
 }
 
 static void gather_client(const struct gathering *on, const Cetcdpb__Client *client)
 {
     const struct model_clients *clients = &on->model->clients;
     const Cetcdpb__Load *load = client->load;
-    if (client->idle_seconds <= 2) gather_requests(on, client);
+    if (client->idle_seconds <= 2) gather_failures(on, client);
+    gather_large_reads(on, client);
 
     if (measure_of(load, MEASURE_GRANTS) >= GRANTS_HIGH && client->idle_seconds <= 1)
         blame(on, client, MEASURE_GRANTS,
               (struct fact){.kind = F_LEASE_GRANTS,
                             .value = measure_of(load, MEASURE_GRANTS),
+                            .degree =
+                                degree_of_grants(measure_of(load, MEASURE_GRANTS), (double)load->leases),
                             .text = units_count((double)load->leases).text});
 
     if (keeps_lagging(clients, client))
@@ -374,33 +437,72 @@ static struct fact_client reader_of(const struct gathering *on, double bytes)
     return gather_blamed(on, suspect, MEASURE_OUT);
 }
 
-/* Finds heavy load in the metrics' totals, where the per-client accounting is missing or has shown nothing. */
-static void gather_sums(const struct gathering *on)
+/* The reads of clients between two scrapes. */
+static double reads_between(const struct scrape *before, const struct scrape *after)
+{
+    return fmax(0, (scrape_ended(after, API_CLASS_READ) - after->own_reads) -
+                       (scrape_ended(before, API_CLASS_READ) - before->own_reads));
+}
+
+/* Returns a size that the largest answer had at least. It takes each interval alone, since the many small reads of a
+ * long time would hide a few enormous ones. */
+static double largest_answer(const struct model_member *member)
+{
+    double size = 0;
+    for (size_t age = 1; age < member->scrape_count; age++) {
+        const struct scrape *before = model_scrape(member, age), *after = model_scrape(member, age - 1);
+        size = fmax(size, (after->sent - before->sent) / fmax(1, reads_between(before, after)));
+    }
+    return size;
+}
+
+/* The bytes a second that the member has sent from its start until we began to watch, unless they were events. */
+static double usually_sent(const struct gathering *on)
+{
+    if (on->first->watch_events * EVENT_LARGE > on->first->sent) return 0;
+    return on->first->sent / fmax(PAUSE_LONGEST, model_uptime(on->model, on->member));
+}
+
+/* Finds large reads in the metrics' totals, where the per-client accounting is missing or has shown nothing. */
+static void gather_sent(const struct gathering *on)
 {
     const struct gathering *sender = NULL;
-    double sent = 0, answers = 0, grants = 0, expiries = 0;
-
+    double sent = 0, usual = 0, answers = 0, size = 0;
+    if (MEMBERS_WITH(on, LARGE_READS) != 0 || HAS(on, LARGE_READS)) return;
     EACH_MEMBER (each, on) {
         if (!each->member->is_up || isnan(each->member->sent_rate)) continue;
         sent += sent_to_readers(each);
-        double before = scrape_ended(each->first, API_CLASS_READ) - each->first->own_reads;
-        double after = fmax(scrape_ended(each->now, API_CLASS_READ) - each->now->own_reads, before);
-        answers += fmax(0, scrape_rate(before, after, each->now->at - each->first->at));
-        grants = fmax(grants, each->member->grant_rate);
-        expiries = fmax(expiries, RATE(each, leases_expired));
+        usual += usually_sent(each);
+        answers += reads_between(each->first, each->now) / gather_span(each);
+        size = fmax(size, largest_answer(each->member));
         if (sender == NULL || sent_to_readers(each) > sent_to_readers(sender)) sender = each;
     }
 
-    double least = gather_has_symptoms(on) ? READ_HIGH : SENT_HIGH;
-    if (sender != NULL && sent > least && answers > 0 && sent / answers >= READ_LARGE &&
-        MEMBERS_WITH(on, LARGE_READS) == 0 && !HAS(on, LARGE_READS))
-        ADD_FACT(sent_to_readers(sender) > sent / 2 ? sender : on, LARGE_READS, .value = sent,
-                 .client = reader_of(on, sent),
-                 .text = TEXT("%s range requests/s, with answers of %s each", units_count(answers).text,
-                              units_bytes(sent / answers).text));
+    /* A short look can fall between two lists, or onto the only one. */
+    bool is_usual = usual >= READ_HIGH / 2, is_proved = is_usual || gather_has_symptoms(on);
+    if (is_usual && sent < fmax(READ_HIGH, usual / 2)) ADD_FACT(on, AWAIT_LOAD, .value = PATIENCE_MOST);
+    if (sender == NULL || sent < READ_HIGH || answers == 0 || size < READ_LARGE) return;
+    if (!is_proved) ADD_FACT(on, AWAIT_LOAD, .value = PATIENCE_LOAD);
+
+    ADD_FACT(sent_to_readers(sender) > sent / 2 ? sender : on, LARGE_READS, .value = sent,
+             .client = reader_of(on, sent),
+             .degree = (is_proved || sent >= SENT_HIGH) && !gather_is_throttled(on, NULL) ? 0 : -1,
+             .text = TEXT("%s range requests/s, with answers of %s or more among them",
+                          units_count(answers).text, units_bytes(size).text));
+}
+
+static void gather_leases(const struct gathering *on)
+{
+    double grants = 0, expiries = 0;
+    EACH_MEMBER (each, on) {
+        if (!each->member->is_up) continue;
+        grants = fmax(grants, each->member->grant_rate);
+        expiries = fmax(expiries, RATE(each, leases_expired));
+    }
 
     if (grants > GRANTS_MANY && MEMBERS_WITH(on, LEASE_GRANTS) == 0 && !HAS(on, LEASE_GRANTS))
         ADD_FACT(on, LEASE_GRANTS, .value = grants, .client = gather_cause(on, MEASURE_GRANTS, grants),
+                 .degree = degree_of_grants(grants, on->model->leases),
                  .text = units_count(on->model->leases).text);
     else if (expiries > EXPIRIES_MANY && grants < expiries / 2)
         ADD_FACT(on, LEASES_EXPIRE, .value = expiries);
@@ -490,6 +592,7 @@ void gather_client_load(const struct gathering *on)
     gather_compactions(on);
     gather_locks(on);
     EACH_CLIENT (each, now) gather_client(on, *each);
-    gather_sums(on);
+    gather_sent(on);
+    gather_leases(on);
     gather_hot_key(on);
 }

@@ -75,6 +75,13 @@ static bool risks_data(const struct facts *facts, const struct model_verdict *ve
             verdict->reads != MODEL_YES || mask_count(HAVING(VOTER)) < 3);
 }
 
+static bool changes_healthy_cluster(const struct facts *facts, const struct model_verdict *verdict,
+                                    const struct model_finding *finding)
+{
+    (void)facts;
+    return verdict->health == MODEL_HEALTHY && (finding->command_effects & CHANGES_CLUSTER) != 0;
+}
+
 const char *invariants_enforce(const struct facts *facts, struct judgement *judgement)
 {
     static const struct {
@@ -89,6 +96,7 @@ const char *invariants_enforce(const struct facts *facts, struct judgement *judg
         {"nothing needs a quorum that is lost", NULL, needs_missing_quorum},
         {"no advice costs the quorum", NULL, costs_quorum},
         {"data is given up only if it is at fault and has copies", NULL, risks_data},
+        {"no next command changes a healthy cluster", NULL, changes_healthy_cluster},
     };
 
     const char *broken = NULL;

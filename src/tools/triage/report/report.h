@@ -28,8 +28,7 @@ struct model_certificate;
 size_t report_certificate(const struct model_certificate *certificate, struct buf *out);
 /* Appends a sentence if this program itself was stalled or starved of CPU. */
 void report_own_delay(const struct model *model, struct buf *out);
-/* Appends a short report: the verdict, and the first finding with two facts and its next step. The first finding that
- * offers a rule is shown too, because a client goes on doing harm while another fault is repaired. */
+/* Appends a short report: the verdict, and the first finding with two facts and its next step. */
 void report_brief(const struct model *model, const struct report_program *program, struct buf *out);
 /* Appends the verdict, and all findings, members and events. */
 void report_text(const struct model *model, const struct report_program *program, struct buf *out);
