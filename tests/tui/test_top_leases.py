@@ -206,6 +206,15 @@ def test_the_keys_of_a_lease_are_sorted(etcdtop, sandbox):
     top.send("l").wait(like("300 +/k000"), like(r"/k000.*\n.*/k001.*\n.*/k002"))
 
 
+def test_leases_keep_their_order_whatever_order_a_member_lists_them_in(etcdtop, sandbox):
+    follower = sandbox.cluster([ETCD35] * 3).start().followers()[0]
+    for lease in range(1, 7):
+        follower.client.grant(700 - lease, lease)
+    top = etcdtop(FAST, on=follower.address)
+    top.wait("★ leader")
+    top.send("l").wait(like(r".*\n.*".join(f"{lease:016x}" for lease in range(1, 7))))
+
+
 def test_a_lease_without_keys_says_why_enter_does_nothing(etcdtop, sandbox):
     member = sandbox.member(release=ETCD35).start()
     member.client.grant(600, 5)

@@ -35,9 +35,8 @@ def furnish(sandbox, cluster, release):
     if release is OURS:
         run(*as_root, "rule", "throttle", "user:reports", "--requests=100")
 
-    # Leases are sorted by their time left. These are far apart, and are not renewed soon, so no row moves while it is walked.
-    for ttl in 14400, 21600:
-        sandbox.spawn(*as_root, "lock", "/app/locks/billing", f"--ttl={ttl}")
+    for _ in range(2):
+        sandbox.spawn(*as_root, "lock", "/app/locks/billing", "--ttl=600")
     sandbox.spawn(*as_root, "watch", "--prefix", "/app/")
     wait_for("one waits for the lock", lambda: run(*as_root, "get", "--prefix", "--keys-only", "/app/locks/").stdout.count("billing") == 2)
     return root

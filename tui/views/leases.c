@@ -133,7 +133,9 @@ static struct completeness fill(struct list *list, const struct model *model)
     if (leases->sought != 0) add_row(leases, leases->sought);
     if (fetch_status_of_leases(model).state == COMPLETENESS_REFUSED) return completeness(leases, model);
 
-    for (size_t i = 0; i < model->lease_id_count; i++) add_row(leases, model->lease_ids[i]);
+    /* The rows are in the order of their ids. A follower of the original etcd lists them in a new order each time. */
+    for (size_t i = 0; i < leases->table.count; i++)
+        if (leases->table.leases[i].is_listed) add_row(leases, leases->table.leases[i].id);
     if (model->lease_list.answered != 0)
         list_remark(list, "%s in total, fetched %s ago", units_count(model->leases).text,
                     units_age(model_age(model, &model->lease_list)).text);
