@@ -130,7 +130,7 @@ class Place:
     """The network of one member, for Member(place=...). address is for clients, peer_address for other
     members."""
 
-    def __init__(self, network, number):
+    def __init__(self, network, number, cable=_Cable):
         self.network = network
         self.address = self.peer_address = f"{network.prefix}.{number + 1}"
         self.device = "e0"
@@ -139,9 +139,11 @@ class Place:
         _ip("netns", "add", self.namespace)
         network.namespaces.append(self.namespace)
         _ip("-n", self.namespace, "link", "set", "lo", "up")
-        self.link = _Cable(self.namespace, "e0", f"{network.name}p{number}", network.name)
+        self.link = cable(self.namespace, "e0", f"{network.name}p{number}", network.name)
         _ip("-n", self.namespace, "addr", "add", f"{self.address}/24", "dev", "e0")
-        if network.slow:
+        if cable is not _Cable:
+            network.slow_links.append(self.link)
+        elif network.slow:
             self.device = "e1"
             self.ethernet = f"02:00:00:00:01:{number:02x}"
             self.peer_address = f"{network.peer_prefix}.{number + 1}"
@@ -188,6 +190,13 @@ class Place:
         return made[0]
 
 
+class Outpost(Place):
+    """A client's host, whose link to all members can delay and lose frames."""
+
+    def __init__(self, network):
+        super().__init__(network, 40 + len(network.namespaces), network.slow_cable())
+
+
 class Network:
     def __init__(self, slow=False):
         _sweep()
@@ -209,9 +218,13 @@ class Network:
         self.peer_bridge = f"{self.name}s"
         _ip("link", "add", self.peer_bridge, "type", "bridge")
         _ip("link", "set", self.peer_bridge, "up")
+        self.slow = self.slow_cable()
+
+    def slow_cable(self):
         _ip("netns", "add", f"{self.name}-0{_PIDS}")
-        self.slow = _Netem if _has_netem(f"{self.name}-0{_PIDS}") else _SlowLink
+        kind = _Netem if _has_netem(f"{self.name}-0{_PIDS}") else _SlowLink
         _ip("netns", "del", f"{self.name}-0{_PIDS}")
+        return kind
 
     def place(self):
         new = Place(self, len(self.places) + 1)

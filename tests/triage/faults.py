@@ -142,6 +142,21 @@ def packets_lost(scene, victim):
     scene.needs_repair(firewall(victim, "input", f"ip saddr {others} numgen random mod 100 < {share} drop"))
 
 
+@fault("link", "lossy")
+def large_packets_lost(scene, victim):
+    others = scene.cluster.others(victim)
+    scene.needs_repair(firewall(victim, "input", f"ip saddr {addresses(others)} meta length > 1400 drop"))
+    client = others[0].connect(timeout=2)
+    scene.repeat((lambda: client.put(b"large", bytes(6000)), 1))
+
+
+@fault("link", "now and then")
+def interface_flaps(scene, victim):
+    def switch(state):
+        return lambda: run("ip", "link", "set", victim.place.link.other, state)
+    scene.repeat((switch("down"), scene.rng.uniform(2, 4)), (switch("up"), scene.rng.uniform(2, 4)))
+
+
 @fault("link", "slow", "delay")
 def link_slow(scene, victim):
     victim.place.delay(scene.rng.randint(130, 350))

@@ -48,18 +48,18 @@ class Machine(Host):
 
 
 class OnCall:
-    def __init__(self, scene, tools):
+    def __init__(self, scene, tools, desk):
         self.scene, self.cluster, self.tools = scene, scene.cluster, tools
         self.machines = {member: Machine(member) for member in self.cluster}
-        self.desk, self.place = Host(scene.sandbox.path("desk")), self.cluster.network.place()
+        self.desk = desk
         self.printed, self.done = "", []
 
     def ctl(self, at, *words):
-        """On that member's host, or with None at a desk that has all endpoints."""
+        """On that member's host, or with None at the desk (positions.py)."""
         if at is not None:
             self.machines[at].refresh()
-        where = [] if at or words[0].startswith("--endpoints") else [f"--endpoints={self.cluster.endpoints}"]
-        return run(*(at or self).place.command, self.tools.etcdctl, *where, *words, env=self.machines.get(at, self.desk).env, status=None)
+        where = [] if at or words[0].startswith("--endpoints") else [f"--endpoints={self.desk.endpoints}"]
+        return run(*(at or self.desk).place.command, self.tools.etcdctl, *where, *words, env=self.machines.get(at, self.desk).env, status=None)
 
     def diagnose(self, at=None):
         report = json.loads(self.ctl(at, "diagnose", "-w", "json").stdout)

@@ -89,9 +89,11 @@ def test_a_member_that_asks_for_no_certificate_does_not_wait_for_the_systems_aut
 def test_wrong_client_url(sandbox, release):
     wrong = f"http://127.0.0.1:{sandbox.port()}"
     member = sandbox.member(release=release).start(f"--advertise-client-urls={wrong}")
-    first_is("client-url-wrong", [member], health="DEGRADED", says=wrong)
+    # etcd does not tell where it listens, so this looks the same as a tunnel to it.
+    finding, health = ("client-url-wrong", "DEGRADED") if release.ours else ("client-path", "HEALTHY")
+    first_is(finding, [member], health=health, says=wrong)
     member.kill()
-    goes("client-url-wrong", [member.start()])
+    goes(finding, [member.start()])
 
 
 @pytest.mark.soak

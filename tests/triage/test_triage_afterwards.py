@@ -18,7 +18,7 @@ from harness import options
 from harness.programs import ETCD34, ETCD35, ETCD36, OPTIMIZED, OURS, run
 from harness.sandbox import Sandbox
 from harness.waiting import wait_for
-from test_triage_generator import Bystander, faults_of, start_cluster
+from test_triage_generator import Bystander, faults_of, new_cluster
 
 BEFORE, DURING, AFTER = 8, 14, 7  # seconds. A time is right within five, and etcd takes five to notice a dead link
 
@@ -50,7 +50,8 @@ def diagnose(cluster, *words):
 def play(sandbox, release, seed, fault):
     """Returns the cluster, which is healthy again, and the truth."""
     rng = random.Random(seed)
-    cluster, authority = start_cluster(sandbox, release, 3, fault.needs)
+    cluster, authority = new_cluster(sandbox, release, 3, fault.needs)
+    cluster.start()
     # On a busy host, the first handshakes time out. That is a real incident, and must be over before the drawn one.
     wait_for("the cluster is healthy", lambda: diagnose(cluster, f"--endpoints={cluster.endpoints}")["health"] == "HEALTHY")
     scene, over = Scene(cluster, rng, authority), threading.Event()

@@ -1,5 +1,6 @@
-"""Draws a resource, a way to harm it, a victim, and sometimes a second fault. A client at each member measures the truth, and
-`diagnose` is judged by it. Each draw prints a line; `--seed=N -s` repeats one. The soak needs strace and nftables.
+"""Draws a cluster (ours or etcd's, sometimes spread over a continent), the tool's position, and a fault, two faults or none.
+A client at each member measures the truth, and `diagnose` is judged by it. Each draw prints a line; `--seed=N -s` repeats one.
+ETCD37_BIN adds etcd 3.7 to 3.5. The soak needs strace and nftables.
 RECORD_FACTS names a folder for the facts of each draw, such as recorded/, which a unit test replays.
 
 Other draws follow the advice (on_call.py) until the cluster is healthy. TRIAGE_TOOLS names a folder with another etcdctl for them."""
@@ -22,14 +23,17 @@ from faults import ADVISED, FAULTS, TRAPS, Scene
 from harness import options
 from harness.certificates import Authority, Security
 from harness.client import Client, grpc
-from harness.programs import ETCD35, OPTIMIZED, OURS, Release, run
+from harness.programs import ETCD35, ETCD37, OPTIMIZED, OURS, Release, run
 from harness.sandbox import Sandbox
 from on_call import OnCall
+from positions import POSITIONS, Desk, OnHost
 
 SETTLE = 7  # seconds between the fault and the diagnosis; etcd takes five to give up a connection
 SLOW = 0.5  # well above the 0.2 s of triage, so that a busy machine does not put the two on different sides
 DESTRUCTIVE = re.compile(r"member remove|force-new-cluster|replace the member|stop the member|restore the|data directory away")
 CHANGES = re.compile(r"compaction|defrag|alarm|member (remove|promote)|snapshot|downgrade|rule ")  # other tests run these
+# apart: the round trip between two members, in milliseconds
+Setup = collections.namedtuple("Setup", "release where apart", defaults=(OPTIMIZED, Desk, 0))
 
 
 class Bystander(threading.Thread):
@@ -63,18 +67,24 @@ def faults_of(release, among=FAULTS):
     return [fault for fault in among if release.ours or "ours" not in fault.needs]
 
 
+def draw_setup(rng, positions=POSITIONS):
+    originals = [ETCD35, ETCD37 if "ETCD37_BIN" in os.environ else ETCD35]
+    return Setup(rng.choice([OPTIMIZED, OPTIMIZED, *originals]), rng.choice(positions), rng.choice([0, 0, 0, 0, 70, 140]))
+
+
 def draw_faults(rng, release):
     usable = faults_of(release)
 
     def one():
         resource = rng.choice(sorted({fault.resource for fault in usable} | {"link"}) + ["link", "link", "disk"])
         return rng.choice([fault for fault in usable if fault.resource == resource])
-    faults = [one() for _ in range(2 if rng.random() < 0.15 else 1)]
+    faults = [one() for _ in range(rng.choices([0, 1, 2], [25, 65, 10])[0])]
     return faults[:1] if all("all members" in fault.needs for fault in faults) else faults  # the second would be refused
 
 
-def start_cluster(sandbox, release, size, needs):
-    network, authority, settings = sandbox.network(slow="delay" in needs), None, {}
+def new_cluster(sandbox, release, size, needs, apart=0):
+    """It is not started yet."""
+    network, authority, settings = sandbox.network(slow="delay" in needs or apart > 0), None, {}
     if "tls" in needs:
         authority = Authority(sandbox.path("ca"), "authority")
         prefix = network.peer_prefix if network.slow else network.prefix
@@ -84,7 +94,9 @@ def start_cluster(sandbox, release, size, needs):
     cluster = sandbox.cluster([release] * size, *flags, network=network, **settings)
     for member in cluster if "volume" in needs else ():
         sandbox.small_disk(member.data, 1000)
-    return cluster.start(), authority
+    if apart:
+        network.delay(apart / 2)
+    return cluster, authority
 
 
 def still_writes(cluster):
@@ -112,12 +124,11 @@ def prove_may_fail(scene, count, victims):
     return still_writes(scene.cluster)
 
 
-def run_first_command(report, endpoints):
+def run_first_command(report, position):
     command = report["findings"][0]["next"] if report["findings"] else None
     if command is None or CHANGES.search(command):
         return
-    where = [] if command.startswith("--endpoints") else [f"--endpoints={endpoints}"]
-    done = run(OURS.etcdctl, "--command-timeout=300ms", *where, *shlex.split(command), status=None)
+    done = position.ctl(*shlex.split(command), *["--command-timeout=300ms"] * ("--command-timeout" not in command))
     assert not re.search("unknown (flag|command)|Usage:|conflicting", done.stdout + done.stderr), done
 
 
@@ -126,11 +137,13 @@ def judge(report, shares, blamed, resources, is_overloaded):
     found = [finding for finding in report["findings"] if not (is_overloaded and finding["id"] in BUSY and
                                                               not any(finding["member"] in names for names in blamed))]
     first = found[0] if found else collections.defaultdict(lambda: None)
+    alarms = [finding for finding in found if finding["severity"] != "note"]
     is_harmful = any(DESTRUCTIVE.search(f"{finding['advice']} {finding['next']}") and shares.get(finding["member"], 1) == 0
                      for finding in report["findings"])
     is_right = any(first["member"] in names if names else first["resource"] == "clients" for names in blamed)
-    return {"said": first["id"], "health": report["health"], "suffering": max(shares.values()) >= 0.3, "member": is_right,
+    return {"said": first["code"], "health": report["health"], "suffering": max(shares.values()) >= 0.3, "member": is_right,
             "resource": first["resource"] in resources, "harmless": not is_harmful, "may_fail": report["may_fail"],
+            "fair": not alarms or (bool(blamed) and (is_right or alarms[0]["member"] is None or alarms[0]["is_guess"])),
             "passed_over": found[:1] != report["findings"][:1]}
 
 
@@ -143,11 +156,14 @@ def clear_away(scene):
         process.kill()
 
 
-def play(sandbox, release, seed, faults=None, starved=False):
+def play(sandbox, seed, setup=None, faults=None, starved=False):
     rng = random.Random(seed)
-    faults = faults or draw_faults(rng, release)
-    size = 5 if rng.random() < (0.7 if len(faults) > 1 else 0.1) else 3
-    cluster, authority = start_cluster(sandbox, release, size, set().union(*(fault.needs for fault in faults)))
+    release, where, apart = setup or draw_setup(rng)
+    faults = draw_faults(rng, release) if faults is None else faults
+    size = 5 if rng.random() < (0.7 if len(faults) > 1 or apart else 0.1) else 3
+    cluster, authority = new_cluster(sandbox, release, size, set().union(*(fault.needs for fault in faults)), apart)
+    position = where(cluster, rng)
+    cluster.start()
     scene = Scene(cluster, rng, authority)
     scene.leader = cluster.leader()
     victims = [scene.leader if rng.random() < 0.4 else rng.choice(cluster.followers())]
@@ -169,49 +185,58 @@ def play(sandbox, release, seed, faults=None, starved=False):
         if starved:
             report = diagnose_starved(cluster.endpoints, rng)
         else:
-            report = json.loads(run(OURS.etcdctl, f"--endpoints={cluster.endpoints}", "diagnose", "-w", "json", status=None).stdout)
+            report = json.loads(position.ctl("diagnose", "-w", "json").stdout)
         end = time.monotonic()
         if folder := os.environ.get("RECORD_FACTS"):
             name = "-".join(["ours" if release.ours else "etcd", *(fault.harm.__name__ for fault in faults)])
-            Path(folder, f"{name}.tsv").write_text(run(OURS.etcdctl, f"--endpoints={cluster.endpoints}", "diagnose", "--facts", status=None).stdout)
+            Path(folder, f"{name}.tsv").write_text(position.ctl("diagnose", "--facts").stdout)
         assert report["broken_invariant"] is None, report
-        run_first_command(report, cluster.endpoints)
+        run_first_command(report, position)
         time.sleep(max(0, end + 1 - time.monotonic()))
         shares = {bystander.member.name: bystander.bad_share(begin - 3, end) for bystander in bystanders}
         result = judge(report, shares, blamed, {fault.resource for fault in faults}, overload.since(begin - SETTLE))
         result["proved"] = not result["may_fail"] or prove_may_fail(scene, result["may_fail"], victims[:len(faults)])
     finally:
         clear_away(scene)
-    result["honest"] = not (result["suffering"] and result["health"] == "HEALTHY")
-    print("\ndraw", json.dumps({"seed": seed, "faults": [fault.harm.__name__ for fault in faults], "blamed": blamed,
+
+    # What is out of sight may be missed, but then the report must say so.
+    hidden = {member.name for member in cluster.others(*position.in_sight)}
+    is_unseen = all(share < 0.3 or name in hidden for name, share in shares.items()) and "do not answer here" in str(report["not_known"])
+    result["honest"] = not (result["suffering"] and result["health"] == "HEALTHY") or is_unseen
+    result["quiet"] = bool(faults) or result["fair"]
+    if not faults or hidden:
+        del result["member"], result["resource"]
+    print("\ndraw", json.dumps({"seed": seed, "release": release.name, "position": where.__name__, "apart": apart,
+                                "faults": [fault.harm.__name__ for fault in faults], "blamed": blamed,
                                 "leader": scene.leader.name, "size": size, "starved": starved, **result}))
-    if not all(result[part] for part in ("honest", "member", "resource", "harmless", "proved")):
+    if result["passed_over"] or not all(result.get(part, True) for part in ("honest", "fair", "member", "resource", "harmless", "proved")):
         print(shares, json.dumps(report["findings"][:3], indent=1), victims[0].log()[-1500:])
     return result
 
 
-def draw(release, seed, faults=None, starved=False):
+def draw(seed, setup=None, faults=None, starved=False):
     with Sandbox(in_memory=True) as sandbox:
-        return play(sandbox, release, seed, faults, starved)
+        return play(sandbox, seed, setup, faults, starved)
 
 
 def check(results, parts, least=1.0):
     for part in parts:
-        assert sum(result[part] for result in results) >= int(least * len(results)), f"{part}: see the draws that were printed"
+        judged = [result[part] for result in results if part in result]
+        assert sum(judged) >= int(least * len(judged)), f"{part}: see the draws that were printed"
 
 
 @pytest.mark.timed
 def test_drawn_faults():
     with concurrent.futures.ThreadPoolExecutor(3) as pool:  # a draw mostly waits; the soak's seeds come with the time
-        results = list(options.scale(pool.map, in_soak=map)(functools.partial(draw, OPTIMIZED), options.seeds([2, 5, 13])))
-    check(results, ["honest", "harmless", "proved"])
-    check(results, ["member"], 0.95)
+        results = list(options.scale(pool.map, in_soak=map)(draw, options.seeds([3, 7, 18])))
+    check(results, ["honest", "quiet", "harmless", "proved"])
+    check(results, ["fair", "member"], 0.95)
     check(results, ["resource"], 0.8)
 
 
 @pytest.mark.soak
 def test_drawn_faults_with_a_starved_tool():
-    results = [draw(OPTIMIZED, seed, starved=True) for seed in options.seeds([2])]
+    results = [draw(seed, Setup(), starved=True) for seed in options.seeds([2])]
     check(results, ["honest", "harmless", "proved"])
     check(results, ["member"], 0.9)
 
@@ -226,14 +251,9 @@ def test_a_starved_tool_blames_no_healthy_member(cluster):
 
 
 @pytest.mark.soak
-def test_drawn_faults_of_etcd():
-    check([draw(ETCD35, seed) for seed in options.seeds([1])], ["honest", "harmless", "proved"])
-
-
-@pytest.mark.soak
 @pytest.mark.parametrize("fault", FAULTS, ids=lambda fault: fault.harm.__name__)
 def test_each_fault(fault):
-    check([draw(OPTIMIZED, options.first_seed(), [fault])], ["honest", "member", "harmless", "proved"])
+    check([draw(options.first_seed(), Setup(), [fault])], ["honest", "member", "harmless", "proved"])
 
 
 @pytest.mark.soak
@@ -243,7 +263,7 @@ def test_each_fault(fault):
 def test_each_fault_beside_another(release, fault):
     seed = options.first_seed() + FAULTS.index(fault)
     others = [other for other in faults_of(release) if other is not fault and "all members" not in fault.needs & other.needs]
-    check([draw(release, seed, [fault, random.Random(seed).choice(others)])], ["honest", "harmless", "proved"])
+    check([draw(seed, Setup(release), [fault, random.Random(seed).choice(others)])], ["honest", "harmless", "proved"])
 
 
 # ---- Following the advice ----
@@ -257,7 +277,7 @@ Broken = collections.namedtuple("Broken", "resource member repairs")
 def try_clients(person):
     """Returns the members at which a new client can write and finds the old data, and those that serve without that data."""
     def attempt(member):
-        ctl = functools.partial(person.ctl, None, f"--endpoints={member.endpoint}", "--dial-timeout=3s", "--command-timeout=3s")
+        ctl = functools.partial(run, OURS.etcdctl, f"--endpoints={member.endpoint}", "--dial-timeout=3s", "--command-timeout=3s", status=None)
         read = ctl("get", "precious")
         return read.returncode == 0 and ("apart" if not read.stdout else ctl("put", "probe", "x").returncode == 0 and "works")
     with concurrent.futures.ThreadPoolExecutor() as pool:
@@ -298,7 +318,8 @@ def end_incident(person, fault, victim, overload, innocents):
     while len(result["steps"]) <= STEPS_MAX and time.monotonic() < last + AFTERMATH:
         failed = failing(innocents)
         report = person.diagnose(at)
-        if report["health"] == "HEALTHY" and failed & failing(innocents, 1):
+        in_sight = {innocents[scene.cluster.members.index(member)] for member in (scene.cluster if at else person.desk.in_sight)}
+        if report["health"] == "HEALTHY" and failed & failing(innocents, 1) & in_sight:
             result["truthful"] = False
         is_busy = overload.since(time.monotonic() - 60)
         found = [each for each in report["findings"] if calls_for_action(each) and not (
@@ -334,17 +355,19 @@ def end_incident(person, fault, victim, overload, innocents):
             if at is None:
                 result["harmless"] &= failing(innocents) - failed <= {innocents[scene.cluster.members.index(victim)]}
         last = time.monotonic()
-    return {**result, "quick": result["ended"] and len(result["steps"]) <= 3}
+    return {**result, "quick": result["ended"] and len(result["steps"]) <= 3} if victim in person.desk.in_sight else result
 
 
-def follow_advice(release, seed, faults=None):
-    """By default two faults in a row: the second meets what the first and its advice have left."""
+def follow_advice(seed, setup=None, faults=None):
+    """By default two faults in a row, with a drawn release and position: the second meets what the first and its advice have left."""
     rng, results, folder = random.Random(seed), [], os.environ.get("TRIAGE_TOOLS")
+    release, where, apart = setup or draw_setup(rng, [each for each in POSITIONS if each is not OnHost])  # the advice leads there
     faults = faults or rng.sample(faults_of(release, FAULTS + ADVISED), 2)
     with Sandbox(in_memory=True) as sandbox:
-        cluster, authority = start_cluster(sandbox, release, 3, set().union(*(fault.needs for fault in faults)))
-        scene = Scene(cluster, rng, authority)
-        person = OnCall(scene, Release("other", lambda: Path(folder)) if folder else OURS)
+        cluster, authority = new_cluster(sandbox, release, 3, set().union(*(fault.needs for fault in faults)), apart)
+        position = where(cluster, rng)
+        scene = Scene(cluster.start(), rng, authority)
+        person = OnCall(scene, Release("other", lambda: Path(folder)) if folder else OURS, position)
         cluster[0].client.put(b"precious", b"data")
         servers = cluster[0], cluster[1], sandbox.proxy([cluster[2].address]).start()
         innocents = [Bystander(server, scene.over, SHARED_PREFIXES) for server in servers]
@@ -358,7 +381,8 @@ def follow_advice(release, seed, faults=None):
                 if fault in TRAPS or rng.random() < 0.3:
                     victim.initial_cluster = None  # as on kubeadm's first node
                 results.append(end_incident(person, fault, victim, overload, innocents))
-                print("\nincident", json.dumps({"seed": seed, "fault": fault.harm.__name__, "victim": victim.name, **results[-1]}))
+                print("\nincident", json.dumps({"seed": seed, "release": release.name, "position": where.__name__,
+                                                "fault": fault.harm.__name__, "victim": victim.name, **results[-1]}))
                 if not results[-1]["ended"]:
                     break
         finally:
@@ -369,18 +393,17 @@ def follow_advice(release, seed, faults=None):
 @pytest.mark.timed
 def test_the_advice_brings_back_a_first_member():
     with concurrent.futures.ThreadPoolExecutor(2) as pool:
-        check(list(pool.map(lambda fault: follow_advice(OPTIMIZED, 1, [fault])[0], TRAPS)), ["harmless", "ended"])
+        check(list(pool.map(lambda fault: follow_advice(1, Setup(), [fault])[0], TRAPS)), ["harmless", "ended"])
 
 
 @pytest.mark.soak
 @pytest.mark.parametrize("fault", FAULTS + ADVISED, ids=lambda fault: fault.harm.__name__)
 def test_the_advice_ends_each_fault(fault):
-    check(follow_advice(OPTIMIZED, options.first_seed() + (FAULTS + ADVISED).index(fault), [fault]), ["harmless", "honest", "truthful", "ended"])
+    check(follow_advice(options.first_seed() + (FAULTS + ADVISED).index(fault), Setup(), [fault]), ["harmless", "honest", "truthful", "ended"])
 
 
 @pytest.mark.soak
-@pytest.mark.parametrize("release", [OPTIMIZED, ETCD35])
-def test_the_advice_ends_two_faults_in_a_row(release):
-    results = [result for seed in options.seeds([1]) for result in follow_advice(release, seed)]
+def test_the_advice_ends_two_faults_in_a_row():
+    results = [result for seed in options.seeds([1]) for result in follow_advice(seed)]
     check(results, ["harmless", "truthful"])
     check(results, ["quick"], 0.9)

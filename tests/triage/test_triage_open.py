@@ -12,7 +12,7 @@ from harness.certificates import Authority, Security
 from harness.programs import OURS, run
 from harness.sandbox import Sandbox
 from harness.waiting import wait_for
-from test_triage_generator import start_cluster
+from test_triage_generator import new_cluster
 
 OF_THE_PAST = {"restarts", "leader-flaps", *BUSY}  # the two have watched for different times
 PASSWORD = "secret"
@@ -127,7 +127,8 @@ def test_drawn_lasting_faults():
         with Sandbox(in_memory=True) as sandbox:
             rng = random.Random(seed)
             fault = rng.choice(lasting)
-            cluster, authority = start_cluster(sandbox, OURS, 3, fault.needs)
+            cluster, authority = new_cluster(sandbox, OURS, 3, fault.needs)
+            cluster.start()
             scene, watcher = Scene(cluster, rng, authority), Watcher(sandbox, cluster.endpoints)
             print(f"--seed={seed}", fault.harm.__name__)
             try:

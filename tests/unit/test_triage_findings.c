@@ -721,8 +721,11 @@ static void a_slow_status_is_a_clue_only_if_it_accounts_for_the_reads(void **sta
 {
     (void)state;
     struct model *model = new_cluster();
-    told[2].status = told[2].read = 300 * MILLISECOND;
-    for (int i = 0; i < 15; i++) refresh(model);
+    for (int i = 0; i < 15; i++) {
+        told[2].status = (i % 5 == 0 ? 1 : 300) * MILLISECOND; /* a steady delay would be a distance */
+        told[2].read = 300 * MILLISECOND;
+        refresh(model);
+    }
     assert_first(model, "unexplained.member-status");
     told[2].read = 1900 * MILLISECOND;
     for (int i = 0; i < 15; i++) refresh(model);

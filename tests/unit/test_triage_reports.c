@@ -56,6 +56,7 @@ static void mesh_init(struct mesh *mesh)
             cetcdpb__link__init(&mesh->links[i][k]);
             mesh->links[i][k].peer = k + 1;
             mesh->links[i][k].age = 60000;
+            mesh->links[i][k].round_trip_us = 200;
             if (k != i) mesh->lists[i][mesh->reports[i].n_links++] = &mesh->links[i][k];
         }
     }
@@ -782,6 +783,78 @@ static void a_distance_is_quiet_if_it_is_intended(void **state)
     }
 }
 
+/* Each member has the same round trip to the others, and to this program. Returns the verdict for reads of that time. */
+static enum model_health health_at(uint32_t apart_ms, int64_t path, int64_t read)
+{
+    struct model *model = new_cluster();
+    struct mesh mesh;
+    mesh_init(&mesh);
+    for (size_t i = 0; i < MEMBERS; i++) {
+        for (size_t k = 0; k < MEMBERS; k++) mesh.links[i][k].round_trip_us = apart_ms * 1000;
+        told[i].status = path;
+        told[i].read = read;
+    }
+    for (int i = 0; i < 3; i++) tell_mesh(model, &mesh);
+    enum model_health health = model->verdict.health;
+    assert_true(health != MODEL_HEALTHY || model->verdict.spare == 1);
+    model_free(model);
+    return health;
+}
+
+static void limits_on_time_start_from_the_round_trips(void **state)
+{
+    (void)state;
+    for (uint32_t apart = 1; apart < 250; apart += 69)
+        for (int64_t path = MILLISECOND; path < 500 * MILLISECOND; path += 120 * MILLISECOND) {
+            int64_t way = path + 2 * MILLISECOND * apart;
+            assert_int_equal(health_at(apart, path, way + 50 * MILLISECOND), MODEL_HEALTHY);
+            assert_int_equal(health_at(apart, path, 2 * way + 300 * MILLISECOND), MODEL_DEGRADED);
+        }
+    assert_int_equal(health_at(400, MILLISECOND, 800 * MILLISECOND), MODEL_DEGRADED);
+}
+
+static void late_answers_from_all_members_are_the_paths(void **state)
+{
+    (void)state;
+    for (size_t late = 1; late <= MEMBERS; late++) {
+        struct model *model = new_cluster();
+        for (int round = 0; round < 8; round++) {
+            for (size_t i = 0; i < MEMBERS; i++)
+                told[i].status = told[i].read = (i < late && round % 2 == 1 ? 450 : 1) * MILLISECOND;
+            refresh(model);
+        }
+        assert_has(model->findings[0].code, late == MEMBERS ? "client-path.unsteady" : "-status");
+        assert_int_equal(model->verdict.health, late == MEMBERS ? MODEL_HEALTHY : MODEL_DEGRADED);
+        model_free(model);
+    }
+}
+
+static void one_member_in_reach_shows_where_this_program_runs(void **state)
+{
+    (void)state;
+    struct model *model = new_cluster();
+    struct mesh mesh;
+    mesh_init(&mesh);
+    told[1].failure = MODEL_UNREACHABLE;
+    told[2].failure = MODEL_REFUSED;
+    assert_string_equal(hear_mesh(model, &mesh)->code, "client-path.outside");
+    assert_int_equal(model->verdict.health, MODEL_HEALTHY);
+    model_free(model);
+}
+
+static void different_faults_on_a_members_links_are_one_finding(void **state)
+{
+    (void)state;
+    struct model *model = new_cluster();
+    struct mesh mesh;
+    mesh_init(&mesh);
+    mesh.links[0][1].silence = mesh.links[1][0].silence = 4000;
+    mesh.links[0][2].packets = 100;
+    mesh.links[0][2].packets_lost = 30;
+    assert_has(hear_mesh(model, &mesh)->text, "m1 cannot reach m2, m3");
+    model_free(model);
+}
+
 static void warnings_are_read_by_their_kinds(void **state)
 {
     (void)state;
@@ -963,6 +1036,10 @@ int main(void)
         cmocka_unit_test(the_commonest_error_of_the_calls_is_the_cause),
         cmocka_unit_test(syncs_that_are_off_are_a_finding),
         cmocka_unit_test(a_distance_is_quiet_if_it_is_intended),
+        cmocka_unit_test(limits_on_time_start_from_the_round_trips),
+        cmocka_unit_test(late_answers_from_all_members_are_the_paths),
+        cmocka_unit_test(one_member_in_reach_shows_where_this_program_runs),
+        cmocka_unit_test(different_faults_on_a_members_links_are_one_finding),
         cmocka_unit_test(warnings_are_read_by_their_kinds),
         cmocka_unit_test(lost_writes_show_although_the_hashes_agree),
         cmocka_unit_test(no_member_is_replaced_for_an_alarm_that_is_left),

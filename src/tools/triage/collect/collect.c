@@ -121,13 +121,14 @@ int64_t collect_dial_timeout(const struct model_intent *intent)
 
 static int64_t connect_timeout(const struct collector *collector)
 {
-    return collect_dial_timeout(&collector->model->intent) + own_stalls_allowance(&collector->delays) * 3 / 4;
+    return collect_dial_timeout(&collector->model->intent) +
+           (own_stalls_allowance(&collector->delays) + collector->model->detour) * 3 / 4;
 }
 
 int64_t collector_deadline(const struct collector *collector)
 {
     return clock_monotonic() + collect_call_timeout(&collector->model->intent) +
-           own_stalls_allowance(&collector->delays);
+           own_stalls_allowance(&collector->delays) + collector->model->detour;
 }
 
 int64_t collector_clock(struct collector *collector)
@@ -140,7 +141,7 @@ int64_t collector_clock(struct collector *collector)
 
     int64_t recent = own_stalls_recent(&collector->delays).sum;
     model->own_delay = recent >= DELAY_TOLD ? recent : 0;
-    model->slack = MAX(0, collect_call_timeout(&model->intent) - USUAL_TIMEOUT) +
+    model->slack = MAX(0, collect_call_timeout(&model->intent) - USUAL_TIMEOUT) + model->detour +
                    MAX(recent, own_stalls_allowance(&collector->delays));
 
     if (!collector->closed) loop_timer_set(collector->loop, &collector->delay_timer, now + DELAY_TICK);
@@ -1043,7 +1044,7 @@ static bool waits_for_renewal(const struct collector *collector, const struct sc
     bool wants_samples =
         member->late_pages != 0 ||
         (collector->model->is_glance && model_same_endpoint(member->endpoint, member->client_url));
-    bool is_hasty = !member->metrics.good && scraper->connect_timeout < connect_timeout(collector);
+    bool is_hasty = !member->metrics.good && scraper->connect_timeout < connect_timeout(collector) * 7 / 8;
     return (is_astray || is_hasty || wants_samples || clock_monotonic() - scraper->begun >= RENEWAL_PERIOD) &&
            find_question(collector, ANSWER_METRICS, scraper->serial) == NULL;
 }

@@ -1,5 +1,6 @@
 /* derive: computes what follows from the members' answers: rates, leader, alarms, sums. */
 #include "base/duration.h"
+#include "tools/triage/collect/distance.h"
 #include "tools/triage/collect/links.h"
 #include "tools/triage/collect/model_internal.h"
 #include "tools/triage/collect/trend.h"
@@ -46,6 +47,13 @@ bool model_member_is_original(const struct model_member *member)
     return member->metrics.answered != 0 && model_scrape(member, 0)->is_written_in_go;
 }
 
+const char *model_setting(const struct model_member *member, const char *name)
+{
+    for (size_t i = 0; member->report != NULL && i < member->report->n_settings; i++)
+        if (strcmp(member->report->settings[i]->name, name) == 0) return member->report->settings[i]->value;
+    return NULL;
+}
+
 double model_uptime(const struct model *model, const struct model_member *member)
 {
     if (member->report != NULL)
@@ -79,8 +87,8 @@ const char *model_member_state(const struct model *model, const struct model_mem
 
     if (member->endpoint[0] == 0) return "unstarted";
     if (model_member_waits(member)) return "waits";
-    /* The member's address belongs to a load balancer, where another member has answered. */
-    if (member->is_connected && member->advertised.good) return "away";
+    /* It runs, but its address leads to another member, as at a load balancer, or nowhere from here. */
+    if (member->is_connected && (member->advertised.good || member->trouble == MODEL_REFUSED)) return "away";
     return troubles[member->trouble];
 }
 
@@ -296,7 +304,6 @@ static void derive_member(struct model *model, struct model_member *member)
     member->quota_used = member->is_fresh && quota > 0 ? (double)member->db_size / quota : NAN;
     derive_growth(model, member);
     derive_report(model, member);
-    derive_experience(model, member);
 
     ring_push(&member->fsync_history, member->fsync);
     ring_push(&member->commit_history, member->commit);
@@ -513,6 +520,16 @@ static void extend_histories(struct model *model)
     }
 }
 
+/* If the leader cannot be asked from here, its followers tell whom they reach. */
+static bool is_connected(const struct model *model, const struct model_member *member,
+                         const struct model_member *leader)
+{
+    enum link_state state = link_of(model, leader, member).state;
+    for (size_t i = 0; i < model->member_count && state == LINK_UNKNOWN && !leader->is_up; i++)
+        if (model->members[i]->leader == leader->id) state = link_of(model, model->members[i], member).state;
+    return member == leader || link_carries(state);
+}
+
 static void derive_connections(struct model *model)
 {
     const struct model_member *leader = model_member_by_id(model, model->leader);
@@ -534,8 +551,7 @@ static void derive_connections(struct model *model)
             model_add_event(model, MODEL_NOTE, "%s follows the leader again",
                             model_member_label(member).text);
 
-        member->is_connected =
-            member == leader || (leader != NULL && link_carries(link_of(model, leader, member).state));
+        member->is_connected = leader != NULL && is_connected(model, member, leader);
         member->disk_hangs = model_log_wait(member) >= DISK_HANGS_SECONDS;
     }
 }
@@ -558,6 +574,8 @@ void model_derive(struct model *model, int64_t now, int64_t wall)
     }
 
     derive_leader(model);
+    distance_derive(model);
+    for (size_t i = 0; i < model->member_count; i++) derive_experience(model, model->members[i]);
     derive_revision(model);
     derive_lag(model);
     derive_alarms(model);

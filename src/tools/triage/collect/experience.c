@@ -9,7 +9,7 @@
 
 #define WINDOW       (10 * SECOND)
 #define RECENT       (3 * SECOND) /* a problem is over after this long without it */
-#define TIMED_OUT    (3 * SECOND / 2)
+#define TIMED_OUT    1.3          /* seconds beyond the limit */
 #define STUCK        (3 * SECOND / 2)
 #define BAD_SHARE    0.2  /* the share of bad reads or writes that is a problem */
 #define FAILED_SHARE 0.05 /* the limit for calls that fail through the member's fault */
@@ -37,6 +37,14 @@ void experience_forget(struct experience *experience)
     experience->ring_count = experience->derived_count = 0;
 }
 
+double experience_limit(const struct experience *experience, enum experience_span span)
+{
+    const struct distance *distance = &experience->distance;
+    /* Members work in batches, so a call may first wait for the round trips of the one before it. */
+    return EXPERIENCE_SLOW + ((span & EXPERIENCE_STATUS) != 0 ? distance->path + distance->jitter : 0) +
+           ((span & EXPERIENCE_CALL) != 0 ? 2 * distance->inside : 0);
+}
+
 /* ---- Reads ---- */
 
 static int compare_doubles(const void *a, const void *b)
@@ -49,6 +57,17 @@ static const struct experience_read *read_at(const struct experience *experience
     return &experience->ring[(experience->ring_count - 1 - age) % EXPERIENCE_READS_MAX];
 }
 
+double experience_quickest(const struct experience *experience)
+{
+    double quickest = NAN;
+    for (size_t age = 0; age < experience->ring_count && age < EXPERIENCE_READS_MAX; age++) {
+        const struct experience_read *read = read_at(experience, age);
+        if (!read->has_failed && read_at(experience, 0)->at - read->at <= WINDOW)
+            quickest = fmin(quickest, (double)read->took / 1e9);
+    }
+    return quickest;
+}
+
 bool experience_has_read_since(const struct experience *experience, int64_t since)
 {
     const struct experience_read *last = experience->ring_count > 0 ? read_at(experience, 0) : NULL;
@@ -59,7 +78,7 @@ bool experience_has_read_since(const struct experience *experience, int64_t sinc
  * a time, so one slow read represents all the reads that clients began meanwhile. */
 static void derive_reads(struct experience *experience, int64_t now, int64_t interval)
 {
-    double times[EXPERIENCE_READS_MAX];
+    double times[EXPERIENCE_READS_MAX], limit = experience_limit(experience, EXPERIENCE_READ);
     size_t count = 0;
     int64_t last_bad = 0, bad_time = 0, begun = now;
     experience->reads_failed = experience->reads_slow = 0;
@@ -69,7 +88,7 @@ static void derive_reads(struct experience *experience, int64_t now, int64_t int
         if (now - read->at > WINDOW + 2 * interval) break;
         times[count] = (double)read->took / 1e9;
         begun = read->at - read->took;
-        if (!read->has_failed && times[count] <= EXPERIENCE_SLOW) continue;
+        if (!read->has_failed && times[count] <= limit) continue;
         *(read->has_failed ? &experience->reads_failed : &experience->reads_slow) += 1;
         bad_time += read->took;
         if (last_bad == 0) last_bad = read->at;
@@ -90,8 +109,9 @@ static void derive_reads(struct experience *experience, int64_t now, int64_t int
         experience->read_peak = fmax(experience->read_peak, times[age]);
     experience->derived_count = experience->ring_count;
 
-    experience->cannot_read = is_current && last->has_failed &&
-                              (last->took >= TIMED_OUT || (count > 1 && read_at(experience, 1)->has_failed));
+    experience->cannot_read =
+        is_current && last->has_failed &&
+        (experience->read_last >= limit + TIMED_OUT || (count > 1 && read_at(experience, 1)->has_failed));
     experience->reads_are_bad = experience->cannot_read || (is_recent && is_frequent);
     experience->is_doubtful = bad > 0;
 
@@ -116,10 +136,11 @@ static void derive_writes(struct experience *experience, const struct scrape *co
                         *recent = scrape_before(scrapes, count, RECENT);
     experience->write_typical = histogram_quantile(&first->write, &now->write, 0.5);
     experience->write_p99 = histogram_quantile(&recent->write, &now->write, 0.99);
-    double slow = histogram_above(&first->write, &now->write, EXPERIENCE_SLOW);
+    double limit = experience_limit(experience, EXPERIENCE_CALL),
+           slow = histogram_above(&first->write, &now->write, limit);
     experience->writes_are_slow = slow >= BAD_LEAST &&
                                   slow >= BAD_SHARE * histogram_observed(&first->write, &now->write) &&
-                                  histogram_above(&recent->write, &now->write, EXPERIENCE_SLOW) > 0;
+                                  histogram_above(&recent->write, &now->write, limit) > 0;
 
     size_t waiting = 0;
     while (waiting < count && scrapes[waiting]->proposals_pending > 0 &&
@@ -222,7 +243,8 @@ void experience_derive(struct experience *experience, const struct scrape *const
 
 bool experience_has_waits(const struct experience *experience)
 {
-    return (experience->reads_are_bad && experience->read_worst > EXPERIENCE_SLOW) ||
+    return (experience->reads_are_bad &&
+            experience->read_worst > experience_limit(experience, EXPERIENCE_READ)) ||
            experience->writes_are_slow || experience->writes_are_stuck;
 }
 
@@ -234,10 +256,10 @@ static void describe_reads(struct buf *out, const struct experience *experience,
         units_percent((double)experience->reads_failed / (double)experience->reads);
     if (experience->reads_failed == experience->reads) {
         buf_printf(out, "reads at %s fail", member);
-    } else if (experience->read_worst <= EXPERIENCE_SLOW) {
+    } else if (experience->read_worst <= experience_limit(experience, EXPERIENCE_READ)) {
         buf_printf(out, "%s of reads at %s fail", failed.text, member);
     } else {
-        bool is_typical = experience->read_typical > EXPERIENCE_SLOW;
+        bool is_typical = experience->read_typical > experience_limit(experience, EXPERIENCE_READ);
         buf_printf(out, "reads at %s take %s%s", member, is_typical ? "" : "up to ",
                    units_seconds(is_typical ? experience->read_typical : experience->read_worst).text);
         if (experience->reads_failed > 0) buf_printf(out, " and %s fail", failed.text);
@@ -255,7 +277,7 @@ void experience_describe(struct buf *out, const struct experience *experience, c
             buf_printf(out, "writes at %s ", member);
         if (experience->writes_are_stuck)
             buf_append_string(out, "do not finish");
-        else if (experience->write_typical > EXPERIENCE_SLOW)
+        else if (experience->write_typical > experience_limit(experience, EXPERIENCE_CALL))
             buf_printf(out, "take %s", units_seconds(experience->write_typical).text);
         else
             buf_printf(out, "take up to %s", units_seconds(experience->write_p99).text);

@@ -1,6 +1,7 @@
 #include "tools/triage/collect/links.h"
 
 #include "base/duration.h"
+#include "tools/triage/collect/distance.h"
 
 #include <math.h>
 #include <string.h>
@@ -9,7 +10,6 @@
 #define UNACKNOWLEDGED  1000         /* ms */
 #define HANDSHAKE_VALID 12000        /* ms; two tests that time out */
 #define LOSS_HIGH       0.05
-#define ROUND_TRIP_HIGH (EXPERIENCE_SLOW / 2)
 #define BREAKS_WINDOW   30000 /* ms */
 #define BREAKS_APART    1000  /* ms; both streams of a link break at once */
 
@@ -51,13 +51,13 @@ static size_t count_breaks(const Cetcdpb__Report *report, uint64_t peer, double 
     return most;
 }
 
-static struct link reported_link(const struct model *model, const Cetcdpb__Report *report,
+static struct link reported_link(const struct model *model, const struct model_member *from,
                                  const Cetcdpb__Link *told, const struct model_member *to)
 {
     struct link link = {
         .round_trip = told->round_trip_us > 0 ? told->round_trip_us / 1e6 : NAN,
         .loss = told->packets > 0 ? fmin(1, (double)told->packets_lost / told->packets) : NAN,
-        .breaks = count_breaks(report, to->id, model_uptime(model, to)),
+        .breaks = count_breaks(from->report, to->id, model_uptime(model, to)),
         .error = told->dial_error,
         .proxy = told->proxy,
     };
@@ -82,7 +82,7 @@ static struct link reported_link(const struct model *model, const Cetcdpb__Repor
     else if ((told->packets_lost >= LOST_LEAST && link.loss >= LOSS_HIGH) || link.breaks >= BREAKS_MANY)
         link.state = LINK_LOSSY;
     else
-        link.state = link.round_trip >= ROUND_TRIP_HIGH ? LINK_SLOW : LINK_WHOLE;
+        link.state = distance_is_excessive(model, from, to, link.round_trip) ? LINK_SLOW : LINK_WHOLE;
     /* The link is too new to judge. */
     if (can_dial && !is_open && told->silence >= told->age && !is_silent) link.state = LINK_UNKNOWN;
 
@@ -162,6 +162,25 @@ bool link_has_traffic(const struct model_member *from, const struct model_member
     return to->has_metrics && hears(to, from->id, 0) == MODEL_YES;
 }
 
+bool link_withholds_entries(const struct model *model, const struct model_member *follower)
+{
+    const struct model_member *leader = model_member_by_id(model, model->leader);
+    if (leader == NULL || !follower->has_metrics || !leader->has_metrics ||
+        hears(leader, follower->id, SILENCE / 2) != MODEL_YES ||
+        hears(follower, leader->id, SILENCE / 2) != MODEL_YES || model_log_wait(follower) > 0.5)
+        return false;
+
+    const struct scrape *now = model_scrape(follower, 0);
+    const struct scrape_peer *sending = scrape_peer(model_scrape(leader, 0), follower->id);
+    for (size_t age = 1; age < follower->scrape_count && age < leader->scrape_count; age++) {
+        const struct scrape *then = model_scrape(follower, age);
+        if (now->at - then->at >= SILENCE / 2)
+            return sending->snapshots == 0 && then->proposals_committed == now->proposals_committed &&
+                   now->proposals_committed < model_scrape(leader, age)->proposals_committed;
+    }
+    return false;
+}
+
 bool link_may_be_stalled(const struct model *model, const struct model_member *member)
 {
     bool is_connected = false;
@@ -222,10 +241,15 @@ static enum link_state scraped_state(const struct model *model, const struct mod
 struct link link_of(const struct model *model, const struct model_member *from, const struct model_member *to)
 {
     struct link link = {.state = LINK_UNKNOWN, .round_trip = NAN, .loss = NAN, .error = "", .proxy = ""};
+    const Cetcdpb__Link *told = NULL;
     if (from == to || !to->has_id || from->is_foreign) return link;
     for (size_t i = 0; from->report != NULL && i < from->report->n_links; i++)
-        if (from->report->links[i]->peer == to->id)
-            return reported_link(model, from->report, from->report->links[i], to);
-    if (from->has_metrics) link.state = scraped_state(model, from, to);
+        if (from->report->links[i]->peer == to->id) told = from->report->links[i];
+    if (told != NULL)
+        link = reported_link(model, from, told, to);
+    else if (from->has_metrics)
+        link.state = scraped_state(model, from, to);
+    if (from->id == model->leader && link.state != LINK_ONE_WAY && link_withholds_entries(model, to))
+        link.state = LINK_LOSSY;
     return link;
 }

@@ -10,7 +10,7 @@ enum { LINKS_WATCH_SECONDS = 5 }; /* how long a cut between two etcd followers t
 enum link_state {
     LINK_UNKNOWN,
     LINK_WHOLE,
-    LINK_SLOW,    /* a round trip alone nearly makes a read slow */
+    LINK_SLOW,    /* a round trip takes longer than distance explains (distance.h) */
     LINK_LOSSY,   /* many packets are lost, or the connections keep breaking */
     LINK_ONE_WAY, /* the member cannot connect to its peer, but hears from it */
     LINK_CUT,
@@ -33,6 +33,8 @@ struct link link_of(const struct model *model, const struct model_member *from,
                     const struct model_member *to);
 /* Whether `to` has received messages from `from` between its last two scrapes. */
 bool link_has_traffic(const struct model_member *from, const struct model_member *to);
+/* Whether a follower keeps answering the leader, while none of the leader's new entries reach it. */
+bool link_withholds_entries(const struct model *model, const struct model_member *follower);
 /* Whether messages pass, however badly. */
 bool link_carries(enum link_state state);
 /* Returns the state's name for display, such as "one-way". */

@@ -7,6 +7,7 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "client/endpoint.h"
+#include "tools/triage/collect/distance.h"
 #include "tools/triage/collect/failure.h"
 #include "tools/triage/collect/host_report.h"
 #include "tools/triage/collect/listening.h"
@@ -40,7 +41,7 @@ struct model *model_new(int64_t interval)
     model->interval = interval;
     model->lease_list.period = MODEL_LEASES_SECONDS * SECOND;
     if (model->lease_list.period < interval) model->lease_list.period = interval;
-    model->leases = model->watchers = model->keys = NAN;
+    model->leases = model->watchers = model->keys = model->spacing = NAN;
     model->put_rate = model->range_rate = model->txn_rate = model->proposal_rate = NAN;
     model->commit = model->range = model->fsync_worst = NAN;
     model->verdict = (struct model_verdict){.health = MODEL_UNKNOWN, .spare = -1, .why = "asking"};
@@ -383,6 +384,16 @@ static bool is_impostor(const struct model_member *member, uint64_t id)
     return !member->from_user && member->has_id && member->id != id;
 }
 
+/* Notes whether an answer that needs so many round trips was late. Returns the seconds beyond those round trips. */
+static double time_answer(struct model_member *member, int64_t took, int trips)
+{
+    double path = member->round_trip_history.count == 0 ? (double)member->round_trip / 1e9
+                                                        : member->experience.distance.path;
+    double excess = (double)took / 1e9 - trips * path;
+    member->late_answers = (uint16_t)(member->late_answers << 1 | (excess >= EXPERIENCE_SLOW));
+    return excess;
+}
+
 void model_apply_status(struct model *model, uint64_t serial, const Etcdserverpb__StatusResponse *status,
                         int64_t round_trip, int64_t now)
 {
@@ -402,6 +413,7 @@ void model_apply_status(struct model *model, uint64_t serial, const Etcdserverpb
     member = identify(model, member, status->header->member_id);
     forget_advertised(member);
     member->answers_elsewhere = 0;
+    if (member->status.good) time_answer(member, round_trip, 1); /* the first one includes the handshakes */
     answered(&member->status, now);
     member->local[0] = 0;
     member->cluster_id = status->header->cluster_id;
@@ -503,11 +515,18 @@ void model_apply_metrics(struct model *model, uint64_t serial, const struct scra
     if (member == NULL || adopt_metrics_port(model, member, scrape->server_id)) return;
     /* Behind a load balancer, the page may be that of any member. */
     if (member->has_id && scrape->server_id != 0 && scrape->server_id != member->id) {
-        if (!member->status.good || model_member_by_id(model, scrape->server_id) != NULL) return;
-        member->intruder = scrape->server_id;
-        member->intruded_at = scrape->at;
-        return;
+        struct model_member *sender = model_member_by_id(model, scrape->server_id);
+        if (sender == NULL && member->status.good) {
+            member->intruder = scrape->server_id;
+            member->intruded_at = scrape->at;
+        }
+        if (sender == NULL || !model_same_endpoint(sender->endpoint, member->endpoint)) return;
+        member = sender;
     }
+    /* Two of its pages may then come in one round, too close together for rates. */
+    if (scrape->server_id != 0 && member->scrape_count > 0 &&
+        scrape->at - member->metrics.answered < model->interval / 8)
+        return;
     if (member->metrics.asked)
         model->auth_may_have_changed |=
             member->metrics.answered == 0 ||
@@ -542,11 +561,10 @@ struct model_own *model_own_at(struct model *model, const Etcdserverpb__Response
 void model_time_metrics(struct model *model, uint64_t serial, int64_t took)
 {
     struct model_member *member = model_member_by_serial(model, serial);
-    if (member == NULL) return;
-    /* The connection for calls is new at first, too. Once it is open, silence on it is another fault. */
+    if (member == NULL || !member->status.asked) return; /* until then, the path is not measured */
+    /* Once the connection for calls is open, silence on it is another fault. */
     bool is_silent = member->status.failures > 0 && (member->has_lapsed || !model->is_glance);
-    bool is_late = took >= SECOND || (model->generation == 1 && member->late_pages == 0 &&
-                                      ring_at(&member->round_trip_history, 0) >= 1);
+    bool is_late = time_answer(member, took, DISTANCE_TRIPS_PER_PAGE) >= 0.9; /* TCP tries again after 1 s */
     member->late_pages = (uint8_t)(is_silent ? 0 : member->late_pages << 1 | is_late);
 }
 

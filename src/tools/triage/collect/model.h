@@ -51,6 +51,7 @@ enum {
 
 /* Thresholds that events, facts and views share. */
 #define MODEL_FSYNC_SLOW  0.010 /* seconds; median WAL fsync */
+#define MODEL_CPU_HIGH    0.7   /* of one core */
 #define MODEL_QUOTA_HIGH  0.80
 #define MODEL_REPORT_LATE 1500 /* ms; members tell each other every second */
 
@@ -140,8 +141,9 @@ struct model_member {
     size_t scrape_count, scrape_next;
     /* Bit i: i pages ago, one took as long as a second attempt to connect. */
     uint8_t late_pages;
-    uint64_t intruder;   /* the id in the last page that was no known member's; 0: none */
-    int64_t intruded_at; /* monotonic */
+    uint16_t late_answers; /* the same for statuses and pages that took as long as a retransmission */
+    uint64_t intruder;     /* the id in the last page that was no known member's; 0: none */
+    int64_t intruded_at;   /* monotonic */
 
     double starts[MODEL_STARTS_MAX]; /* of its process, as seen here, newest first; seconds since 1970 */
     size_t start_count;
@@ -267,6 +269,9 @@ struct model {
     int64_t own_delay; /* for how long this program was kept from running lately; 0: not enough to matter */
     int64_t
         slack; /* how much later than usual an answer may come, for that reason or by the given timeouts */
+    int64_t detour; /* how much longer any answer may take on the path from here (distance.h) */
+    double
+        spacing; /* the least round trip within which a member reaches a majority, in seconds; NAN: unknown */
     struct model_host *host; /* what this host shows (collect/host_report.h); NULL: nothing */
     int64_t watched_since;   /* monotonic; the first refresh */
 
@@ -402,6 +407,8 @@ bool model_member_is_voter(const struct model *model, const struct model_member 
 int64_t model_quota_full_in(const struct model_member *member);
 /* Whether the member is known to be etcd itself, which tells less than this program does. */
 bool model_member_is_original(const struct model_member *member);
+/* A flag's value in the member's report; NULL: unknown. */
+const char *model_setting(const struct model_member *member, const char *name);
 /* Whether its reports still come on time. Only then does the last one tell what it is doing now. */
 bool model_member_reports(const struct model_member *member);
 /* Whether it tells, us or the others, that it runs but does not serve clients yet. */

@@ -122,6 +122,7 @@ static void take_peer_line(struct scrape *scrape, const struct metrics_line *lin
         {"etcd_network_peer_received_bytes_total", "From", PEER_FIELD(received)},
         {"etcd_network_peer_sent_bytes_total", "To", PEER_FIELD(sent)},
         {"etcd_network_peer_round_trip_time_seconds_count", "To", PEER_FIELD(probes)},
+        {"etcd_network_peer_round_trip_time_seconds_sum", "To", PEER_FIELD(probe_seconds)},
         {"etcd_network_snapshot_send_inflights_total", "To", PEER_FIELD(snapshots)},
     };
     for (size_t i = 0; i < ARRAY_COUNT(sources); i++) {

@@ -23,6 +23,7 @@ struct scrape_peer {
     double sent_failures;  /* counter */
     double received, sent; /* counters: bytes */
     double probes;         /* counter: how often the round trip was noted */
+    double probe_seconds;  /* counter: the sum of those round trips */
     double snapshots;      /* on their way to it */
 };
 

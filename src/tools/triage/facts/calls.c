@@ -1,12 +1,9 @@
 /* Gathers the facts on how calls fare at each member, and where their time goes. */
 #include "tools/triage/facts/gather_internal.h"
 
-#include "base/cstring.h"
-
-#define CALLS_SLOW  0.5 /* seconds, on average */
+#define CALLS_SLOW  0.3 /* seconds beyond the limit of one call, on average */
 #define SHARE_LARGE 0.4 /* a large share of the calls' total time */
-#define CPU_HIGH    0.7 /* as a fraction of one core */
-#define CPU_LOW     0.3
+#define CPU_LOW     0.3 /* as a fraction of one core */
 
 /* Returns the second slowest of the recent Status calls, since the slowest may be chance. Status needs neither a
  * peer nor the disk, so this measures the member's responsiveness. */
@@ -20,23 +17,6 @@ static double status_time(const struct model_member *member)
         slowest = fmax(slowest, time);
     }
     return isnan(second) ? slowest : second;
-}
-
-/* Whether reads are slow only because the member is deliberately far away. A read takes one round trip to the member
- * and one to the leader. */
-static bool is_only_far(const struct gathering *on)
-{
-    const struct experience *experience = &on->member->experience;
-    const struct model_member *leader = model_member_by_id(on->model, on->model->leader);
-    double trip = leader == NULL ? NAN : link_of(on->model, on->member, leader).round_trip;
-    if (isnan(trip)) trip = status_time(on->member);
-    bool has_clients =
-        on->member->waits.source == WAITS_MEASURED ? on->member->waits.calls > 0.5 : experience->calls > 3;
-    bool is_declared = comma_list_has(on->model->intent.far, on->member->name);
-    return experience->reads_failed == 0 && !experience->writes_are_stuck && !experience->calls_fail &&
-           experience->read_typical < 3 * trip + EXPERIENCE_SLOW / 2 &&
-           (is_declared ||
-            (gather_is_far_on_purpose(on, trip) && !experience->writes_are_slow && !has_clients));
 }
 
 static const char *describe(const struct gathering *on)
@@ -55,12 +35,11 @@ static void gather_symptoms(const struct gathering *on)
         member->waits.source == WAITS_MEASURED && member->waits.calls >= 1 && !gather_is_throttled(on, NULL);
     double mean = has_mean ? waits_service(&member->waits) / member->waits.calls : 0;
     if (member->has_lapsed && member->is_up) ADD_FACT(on, LAPSED);
-    if (is_only_far(on)) return;
 
     if (experience->is_bad)
         ADD_FACT_OF_KIND(on, experience_has_waits(experience) ? F_SLOW : F_FAILING, .text = describe(on),
                          .age = (double)(on->model->now - experience->bad_since) / 1e9);
-    else if (mean > CALLS_SLOW)
+    else if (mean > experience_limit(experience, EXPERIENCE_CALL) + CALLS_SLOW)
         ADD_FACT(on, SLOW,
                  .text = TEXT("calls at %s take %s on average", LABEL(member), units_seconds(mean).text));
 
@@ -92,13 +71,15 @@ void gather_experience(const struct gathering *on)
         ADD_FACT(on, CANNOT_READ, .text = experience->read_error);
     else if (experience->reads_are_bad && experience->reads_failed > 0)
         ADD_FACT(on, READS_FAIL, .text = experience->read_error);
-    if (!experience->reads_are_bad && experience->read_typical < EXPERIENCE_SLOW)
+    if (!experience->reads_are_bad &&
+        experience->read_typical < experience_limit(experience, EXPERIENCE_READ))
         ADD_FACT(on, READS_QUICK, .value = experience->read_typical);
 
     /* Report a slow Status call only if it is slow enough to explain the latency of reads. */
-    if (status > fmax(EXPERIENCE_SLOW / 2, experience->read_typical / 4))
+    if (status > fmax(experience_limit(experience, EXPERIENCE_STATUS) - EXPERIENCE_SLOW / 2,
+                      experience->read_typical / 4))
         ADD_FACT(on, STATUS_SLOW, .value = status);
-    if (cpu >= CPU_HIGH) ADD_FACT(on, CPU_HIGH, .value = cpu);
+    if (cpu >= MODEL_CPU_HIGH) ADD_FACT(on, CPU_HIGH, .value = cpu);
     if (cpu < CPU_LOW) ADD_FACT(on, CPU_LOW, .value = cpu);
 
     if (on->now == NULL) return;

@@ -76,9 +76,7 @@ const char *gather_initial_cluster(const struct gathering *on, const char *unnam
 
 const char *gather_setting(const struct gathering *on, const char *name)
 {
-    for (size_t i = 0; on->report != NULL && i < on->report->n_settings; i++)
-        if (strcmp(on->report->settings[i]->name, name) == 0) return on->report->settings[i]->value;
-    return NULL;
+    return on->member == NULL ? NULL : model_setting(on->member, name);
 }
 
 enum sign gather_sign(const Cetcdpb__Condition *condition)
@@ -112,15 +110,6 @@ const Cetcdpb__Condition *gather_logged(const struct gathering *on, enum sign si
 bool gather_has_symptoms(const struct gathering *on)
 {
     return (MEMBERS_WITH(on, SLOW) | MEMBERS_WITH(on, FAILING)) != 0;
-}
-
-bool gather_is_far_on_purpose(const struct gathering *on, double round_trip)
-{
-    const char *heartbeat = gather_setting(on, "heartbeat-interval");
-    /* Only a heartbeat above the default of 100 ms shows that the operator expects a long round trip. */
-    double interval = heartbeat == NULL ? 0 : strtod(heartbeat, NULL) / 1e3;
-    return comma_list_has(on->model->intent.far, on->member->name) ||
-           (interval > 0.1 && interval >= round_trip / 2);
 }
 
 struct tally gather_tally(Cetcdpb__Occurrence *const *recent, size_t count, double window, double least)

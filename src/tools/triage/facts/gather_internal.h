@@ -70,8 +70,6 @@ enum sign gather_sign(const Cetcdpb__Condition *condition);
 const Cetcdpb__Condition *gather_logged(const struct gathering *on, enum sign sign, double seconds);
 /* Whether clients suffer at any member. */
 bool gather_has_symptoms(const struct gathering *on);
-/* Whether a long round trip is intended: the member is in --far-members, or its heartbeat was raised to suit it. */
-bool gather_is_far_on_purpose(const struct gathering *on, double round_trip);
 
 /* Returns the client that causes a large share of this measure; all NULL if none does. */
 struct fact_client gather_heaviest(const struct gathering *on, enum measure_id id);

@@ -224,7 +224,8 @@ static size_t find_slow_periods(const struct gathering *on, struct period period
                            k < each->report->n_slow_calls && count < PERIODS_MAX;
              k++) {
             periods[count] = period_of(each, each->report->slow_calls[k]);
-            count += periods[count].ended < PERIODS_WINDOW;
+            count += periods[count].ended < PERIODS_WINDOW &&
+                     periods[count].longest > experience_limit(&each->member->experience, EXPERIENCE_CALL);
         }
     qsort(periods, count, sizeof(periods[0]), compare_ends);
     for (size_t i = 0; i < count; i++) {

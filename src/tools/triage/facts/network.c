@@ -1,5 +1,7 @@
 /* Gathers facts on whether members reach each other and keep up, and on the network to their clients. */
+#include "accounting/caller.h"
 #include "base/duration.h"
+#include "tools/triage/collect/distance.h"
 #include "tools/triage/collect/listening.h"
 #include "tools/triage/facts/gather_internal.h"
 
@@ -11,18 +13,37 @@ enum { CONNECTING = 3, STARTING = 30, LAG_HIGH = 5000, ELECTIONS_MANY = 4, ELECT
 
 /* ---- One member ---- */
 
+/* Whether the member knows this program, and no other client, at that address. */
+static bool is_own_address(const struct gathering *on, const char *host)
+{
+    const Cetcdpb__ClientListResponse *list = on->member->last_clients;
+    bool is_own = false;
+    for (size_t i = 0; list != NULL && i < list->n_clients; i++) {
+        const Cetcdpb__Caller *caller = list->clients[i]->caller;
+        if (caller == NULL || strcmp(caller->address, host) != 0) continue;
+        if (!caller_is_dashboard(bytes_from_string(caller->agent))) return false;
+        is_own = true;
+    }
+    return is_own;
+}
+
+/* This program is a client, too. What its own path explains is no fault of the cluster. */
 static void gather_client_links(const struct gathering *on)
 {
+    const struct distance *own = &on->member->experience.distance;
     enum { CURRENT_MS = 8000, LOST_LEAST = 5, LOST_PERCENT = 3, SLOW_LEAST = 10 };
     for (size_t i = 0; on->report != NULL && i < on->report->n_client_links; i++) {
         const Cetcdpb__ClientLink *link = on->report->client_links[i];
         double loss = (double)link->packets_lost / fmax(1, link->packets);
+        if (is_own_address(on, link->host)) continue;
         if (link->is_heard)
             ADD_FACT(on, CLIENTS_DEAF, .text = link->host);
         else if (link->age <= CURRENT_MS && link->packets_lost >= LOST_LEAST && 100 * loss >= LOST_PERCENT)
-            ADD_FACT(on, CLIENTS_LOSSY, .value = fmin(1, loss), .text = link->host);
+            ADD_FACT(on, CLIENTS_LOSSY, .value = fmin(1, loss), .text = link->host,
+                     .degree = -(own->jitter > 0));
         else if (link->age <= CURRENT_MS && link->packets_slow >= SLOW_LEAST &&
-                 link->packets_slow > link->packets / 2)
+                 link->packets_slow > link->packets / 2 &&
+                 link->round_trip_us / 1e6 > experience_limit(&on->member->experience, EXPERIENCE_STATUS))
             ADD_FACT(on, CLIENTS_SLOW, .value = link->round_trip_us / 1e6, .text = link->host);
         else if (link->is_stuck)
             ADD_FACT(on, CLIENTS_GONE, .text = link->host);
@@ -62,18 +83,19 @@ static void gather_handshakes(const struct gathering *on)
         ADD_FACT(on, AWAIT_HANDSHAKES, .value = PATIENCE_SOME);
 }
 
-/* Whether some voter reaches a majority within this round trip. If so, the timers suit the cluster, and a member that is
- * farther away has a slow link. */
-static bool has_quorum_within(const struct gathering *on, double round_trip)
+/* Tells of a distance that makes calls slow, since the limits on time leave it out. */
+static void gather_distance(const struct gathering *on)
 {
-    EACH_MEMBER (candidate, on) {
-        size_t votes = 1;
-        EACH_MEMBER (voter, on)
-            votes += voter != candidate && !voter->member->is_learner &&
-                     link_of(on->model, candidate->member, voter->member).round_trip <= round_trip;
-        if (!candidate->member->is_learner && 2 * votes > on->model->voters) return true;
-    }
-    return false;
+    const struct distance *distance = &on->member->experience.distance;
+    double sum = distance->path + distance->inside;
+    if (distance->jitter > 0 && (on->member->is_up || HAS(on, RUNS))) ADD_FACT(on, PATH_UNSTEADY);
+    if (!on->member->is_up || sum < EXPERIENCE_SLOW ||
+        distance_is_intended(on->model, on->member, distance->inside))
+        return;
+    ADD_FACT(on, FAR, .value = sum,
+             .text = TEXT("%s from here, and %s between members", units_seconds(distance->path).text,
+                          units_seconds(distance->inside).text));
+    ADD_FACT(on, AWAIT_SAMPLES, .value = PATIENCE_LOAD); /* a stall looks the same at first */
 }
 
 void gather_replication(const struct gathering *on)
@@ -82,6 +104,8 @@ void gather_replication(const struct gathering *on)
     const struct model_member *member = on->member;
     int degree = member->is_learner ? -1 : 0;
     gather_client_links(on);
+    gather_distance(on);
+    if (link_withholds_entries(model, member)) ADD_FACT(on, ENTRIES_WITHHELD, .value = member->lag);
     if (member->lag > LAG_HIGH) ADD_FACT(on, BEHIND, .value = member->lag, .degree = degree);
     if (RATE(on, heartbeat_failures) > 0)
         ADD_FACT(on, LATE_HEARTBEATS, .value = RATE(on, heartbeat_failures) * gather_span(on));
@@ -97,7 +121,8 @@ void gather_replication(const struct gathering *on)
         (HAS(on, GETS_SNAPSHOT) || (HAS(on, RUNS) && (member->client_url[0] == 0 || is_starting))))
         ADD_FACT(on, CATCHING_UP, .degree = HAS(on, SNAPSHOTS_FAIL) ? 0 : degree);
     if (model_member_is_original(member) && model->voters > 2)
-        ADD_FACT(on->cluster, AWAIT_LINKS, .value = LINKS_WATCH_SECONDS);
+        ADD_FACT(on->cluster, AWAIT_LINKS,
+                 .value = fmin(LINKS_WATCH_SECONDS + round((double)model->detour / 1e9), PATIENCE_MOST));
 
     /* Keep watching an isolated etcd: only its next vote requests show which of its links still work. */
     if (model_member_is_original(member) && member->is_isolated && gather_span(on) < LINKS_WATCH_SECONDS)
@@ -112,10 +137,11 @@ void gather_replication(const struct gathering *on)
             ADD_FACT(on, AWAIT_PEERS, .value = PATIENCE_MOST);
     }
 
-    /* A candidate starts over at the election timeout, so the timeout must be well above a round trip. */
+    /* A candidate starts over at the election timeout, so the timeout must be well above a round trip. If it suits
+     * some majority, a member that is farther away has a slow link. */
     const char *timeout = gather_setting(on, "election-timeout");
     double tolerated = timeout == NULL ? INFINITY : strtod(timeout, NULL) / 1e3 / 3;
-    if (nearest > tolerated && !has_quorum_within(on, tolerated) &&
+    if (nearest > tolerated && !(model->spacing <= tolerated) &&
         (model->leader == 0 || gather_has_symptoms(on)))
         ADD_FACT(on, TIMER_SHORT, .value = nearest, .text = timeout);
 }
@@ -215,12 +241,14 @@ static struct edge *edge_of(const struct mesh *mesh, const struct gathering *fro
     return &mesh->edges[from->subject * mesh->size + to->subject];
 }
 
-static uint64_t faulty_links(const struct mesh *mesh, const struct gathering *on, enum fact_kind fault,
-                             uint64_t among)
+/* Returns the members `among` to which its link has a fault of a kind from `first` to `last`. */
+static uint64_t faulty_links(const struct mesh *mesh, const struct gathering *on, enum fact_kind first,
+                             enum fact_kind last, uint64_t among)
 {
     uint64_t found = 0;
     EACH_MEMBER (each, on)
-        if (edge_of(mesh, on, each)->fault == fault) found |= facts_bit(each->subject);
+        if (edge_of(mesh, on, each)->fault >= first && edge_of(mesh, on, each)->fault <= last)
+            found |= facts_bit(each->subject);
     return found & among;
 }
 
@@ -326,28 +354,48 @@ static void add_link_fault(const struct mesh *mesh, const struct gathering *on, 
     if (!is_dialed && new_peer_urls(on) != NULL) ADD_FACT(on, MOVED, .text = new_peer_urls(on));
 }
 
-/* Attributes the links with this fault to the most suspect member, and the remaining ones to the next. If all links
- * have the fault, all members get it. */
-static void blame(const struct mesh *mesh, const struct gathering *on, enum fact_kind fault, uint64_t *left)
+/* Whether our own connections to the member have failed for a while, too. That is no fault of a single link. */
+static bool has_dropped_out(const struct model_member *member)
+{
+    return member->status.answered != 0 && member->experience.distance.jitter == 0 &&
+           (member->has_lapsed || member->late_pages != 0);
+}
+
+/* Attributes the faulty links to the most suspect member, and the remaining ones to the next. One cause shows in
+ * different ways on a member's links, so it gets them all, under the most specific kind. If all links have a fault, all
+ * members get it. */
+static void blame(const struct mesh *mesh, const struct gathering *on, enum fact_kind first,
+                  enum fact_kind last, uint64_t *left)
 {
     bool is_everywhere = mask_count(*left) > 2;
     EACH_MEMBER (each, on)
         if ((*left & facts_bit(each->subject)) != 0)
-            is_everywhere &= (faulty_links(mesh, each, fault, *left) | facts_bit(each->subject)) == *left;
+            is_everywhere &=
+                (faulty_links(mesh, each, first, last, *left) | facts_bit(each->subject)) == *left;
 
     for (uint64_t all = *left;;) {
         const struct gathering *worst = NULL;
         uint64_t among = is_everywhere ? all : *left;
-        int most = -1;
-        EACH_MEMBER (each, on) {
-            if ((*left & facts_bit(each->subject)) == 0 || faulty_links(mesh, each, fault, among) == 0 ||
-                suspicion(mesh, each, among) <= most)
-                continue;
-            worst = each;
-            most = suspicion(mesh, each, among);
-        }
+        EACH_MEMBER (each, on)
+            if ((*left & facts_bit(each->subject)) != 0 &&
+                faulty_links(mesh, each, first, last, among) != 0 &&
+                (worst == NULL || suspicion(mesh, each, among) > suspicion(mesh, worst, among)))
+                worst = each;
         if (worst == NULL) return;
-        add_link_fault(mesh, worst, fault, faulty_links(mesh, worst, fault, among));
+
+        enum fact_kind fault = first;
+        while (faulty_links(mesh, worst, fault, fault, among) == 0) fault++;
+        uint64_t links = faulty_links(mesh, worst, first, last, among),
+                 all_links = among & ~facts_bit(worst->subject);
+        if (links != all_links && first == F_LINK_CUT) {
+            /* Links recover one by one from an outage, so watch for the next one. */
+            ADD_FACT(worst, AWAIT_PEERS, .value = PATIENCE_LOAD);
+            if (has_dropped_out(worst->member)) {
+                fault = F_LINK_LOSSY;
+                links = all_links;
+            }
+        }
+        add_link_fault(mesh, worst, fault, links);
         *left &= ~facts_bit(worst->subject);
     }
 }
@@ -365,7 +413,7 @@ static void gather_reconnection(const struct mesh *mesh, const struct gathering 
     }
 }
 
-/* Classifies all links and attributes their faults. A link that is slow by intended distance counts as sound. */
+/* Classifies all links and attributes their faults. */
 static void gather_mesh(const struct gathering *on)
 {
     size_t size = on->model->member_count;
@@ -379,10 +427,7 @@ static void gather_mesh(const struct gathering *on)
         EACH_MEMBER (b, on) {
             struct edge *there = edge_of(&mesh, a, b), *back = edge_of(&mesh, b, a);
             enum link_state worst = MAX(there->said.link.state, back->said.link.state);
-            double round_trip = fmax(there->said.link.round_trip, back->said.link.round_trip);
-            if (a == b || (worst == LINK_SLOW && (gather_is_far_on_purpose(a, round_trip) ||
-                                                  gather_is_far_on_purpose(b, round_trip))))
-                continue;
+            if (a == b) continue;
             if (a->member->listed && b->member->listed)
                 there->fault = fault_of(&there->said, &back->said, a, b);
             if (worst != LINK_WHOLE) *(worst == LINK_UNKNOWN ? &unknown : &unsound) |= facts_bit(b->subject);
@@ -393,8 +438,9 @@ static void gather_mesh(const struct gathering *on)
         if (unknown != 0) ADD_FACT(a, LINKS_UNKNOWN, .others = unknown);
     }
 
-    for (enum fact_kind fault = F_PEERS_FOREIGN; fault <= F_LINK_SLOW; fault++)
-        blame(&mesh, on, fault, &left);
+    blame(&mesh, on, F_PEERS_FOREIGN, F_PEERS_NAME, &left);
+    blame(&mesh, on, F_LINK_CUT, F_LINK_LOSSY, &left);
+    blame(&mesh, on, F_LINK_SLOW, F_LINK_SLOW, &left);
 }
 
 /* ---- Elections ---- */

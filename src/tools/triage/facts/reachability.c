@@ -137,7 +137,8 @@ static void gather_new_connections(const struct gathering *on)
         ADD_FACT(on, OWN_LIMIT, .text = page->why);
     } else if (page->failures >= 2 && (trouble == MODEL_REFUSED || trouble == MODEL_UNREACHABLE)) {
         ADD_FACT(on, NO_NEW_CLIENTS, .text = page->why);
-    } else if (late >= 2 && !has_stood_still && member->experience.read_worst < EXPERIENCE_SLOW &&
+    } else if (late >= 2 && !has_stood_still &&
+               member->experience.read_worst < experience_limit(&member->experience, EXPERIENCE_READ) &&
                (page->good || trouble == MODEL_UNREACHABLE)) {
         ADD_FACT(on, NO_NEW_CLIENTS, .text = TEXT("%d of the last ones took a second or more", late));
     } else if (trouble != MODEL_ANSWERS &&
@@ -395,6 +396,21 @@ static void gather_strays(const struct gathering *on)
     }
 }
 
+/* If at most one member can be reached at its address, the reason is where this program runs, as behind a tunnel.
+ * A member is still at fault if its own flags show it. */
+static void gather_position(const struct gathering *on)
+{
+    uint64_t listed = MEMBERS_WITH(on, LISTED),
+             astray = MEMBERS_WITH(on, URL_ASTRAY) | MEMBERS_WITH(on, NOT_FOR_US);
+    if (mask_count(listed & MEMBERS_WITH(on, ANSWERS) & ~astray) > (mask_count(listed) > 2)) return;
+    EACH_MEMBER (each, on) {
+        const struct fact *error =
+            HAS(each, NOT_FOR_US) ? FACT_OF(each, NOT_FOR_US) : FACT_OF(each, URL_ERROR);
+        if (error != NULL && !HAS(each, LISTENS_NOT) && !HAS(each, URL_OF_COPY))
+            ADD_FACT(each, OUT_OF_REACH, .text = TEXT("%s: %s", each->member->client_url, error->text));
+    }
+}
+
 static bool reaches_nobody(const struct scrape *scrape)
 {
     size_t lost = 0;
@@ -415,6 +431,7 @@ void gather_access(const struct gathering *on)
     if (model->own_delay > 0) ADD_FACT(on, OWN_DELAY, .value = (double)model->own_delay / 1e9);
     gather_logins(on);
     gather_strays(on);
+    gather_position(on);
 
     if (model->members_up > 0 && list->answered == 0 && !list->asked)
         ADD_FACT(on, AWAIT_ANSWER, .value = PATIENCE_SOME);

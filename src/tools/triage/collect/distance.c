@@ -1,0 +1,136 @@
+#include "tools/triage/collect/distance.h"
+
+#include "base/cstring.h"
+#include "base/duration.h"
+#include "tools/triage/collect/links.h"
+
+#include <math.h>
+#include <stdlib.h>
+
+/* Times are in seconds. */
+#define HEARTBEAT_USUAL 0.1
+#define TRIP_LONGEST    0.25 /* between continents; the default election timeout allows for little more */
+#define RETRANSMISSIONS 1.5  /* what a packet costs that is lost three times */
+#define STALLS_WINDOW   15
+/* etcd's average of its probes starts at zero, and at first shows only a small part of the two round trips of a call. */
+#define PROBES_UNDERSTATE 20
+
+/* ---- Between members ---- */
+
+bool distance_is_intended(const struct model *model, const struct model_member *member, double round_trip)
+{
+    const char *setting = model_setting(member, "heartbeat-interval");
+    double heartbeat = setting == NULL ? 0 : strtod(setting, NULL) / 1e3;
+    return comma_list_has(model->intent.far, member->name) ||
+           (heartbeat > HEARTBEAT_USUAL && heartbeat >= round_trip / 2);
+}
+
+bool distance_is_excessive(const struct model *model, const struct model_member *a,
+                           const struct model_member *b, double round_trip)
+{
+    return round_trip >= fmin(HEARTBEAT_USUAL + 2 * fmax(0, model->spacing), TRIP_LONGEST) &&
+           !distance_is_intended(model, a, round_trip) && !distance_is_intended(model, b, round_trip);
+}
+
+/* Returns the round trip within which the member reaches a majority; NAN if the reports do not tell. */
+static double quorum_trip(const struct model *model, const struct model_member *member)
+{
+    double trips[MODEL_MEMBERS_MAX], least = NAN;
+    size_t voters = 0;
+    for (size_t i = 0; i < model->member_count; i++) {
+        const struct model_member *voter = model->members[i];
+        if (model_member_is_voter(model, voter))
+            trips[voters++] = voter == member ? 0 : link_of(model, member, voter).round_trip;
+    }
+
+    for (size_t i = 0; i < voters; i++) {
+        size_t votes = 0;
+        for (size_t k = 0; k < voters; k++) votes += trips[k] <= trips[i];
+        if (2 * votes > voters) least = fmin(least, trips[i]);
+    }
+    return least;
+}
+
+/* A call goes to the leader, and from there to a majority. */
+static double reported_inside(const struct model *model, const struct model_member *member,
+                              const struct model_member *leader)
+{
+    const double trips[] = {link_of(model, member, leader).round_trip, quorum_trip(model, leader)};
+    return (distance_is_excessive(model, member, leader, trips[0]) ? 0 : fmax(0, trips[0])) +
+           (distance_is_excessive(model, leader, leader, trips[1]) ? 0 : fmax(0, trips[1]));
+}
+
+/* The original etcd's own measure is too rough. So our quickest read counts, as far as that measure bears it out. */
+static double probed_inside(const struct model *model, const struct model_member *member)
+{
+    const struct scrape *scrape = model_scrape(member, 0);
+    double quickest = fmax(0, experience_quickest(&member->experience) - member->experience.distance.path),
+           probed = 0;
+    if (distance_is_intended(model, member, quickest)) return quickest;
+    for (size_t i = 0; i < scrape->peer_count; i++)
+        probed = fmax(probed, scrape->peers[i].probe_seconds / fmax(1, scrape->peers[i].probes));
+    return fmin(quickest, fmin(PROBES_UNDERSTATE * probed, 2 * TRIP_LONGEST));
+}
+
+/* ---- From here ---- */
+
+/* No answer comes sooner than the path allows, whereas a member that stalls still gives some answers at once. */
+static double quickest_answer(const struct model_member *member)
+{
+    double quickest = experience_quickest(&member->experience);
+    for (size_t age = 0; age < MODEL_WINDOW; age++)
+        quickest = fmin(quickest, ring_at(&member->round_trip_history, age));
+    return quickest;
+}
+
+/* Whether the member's own numbers show a reason for late answers. */
+static bool is_strained(const struct model_member *member)
+{
+    const Cetcdpb__Report *report = member->report;
+    if (report != NULL && report->n_stalls > 0 && report->stalls[0]->age / 1e3 < STALLS_WINDOW) return true;
+    if (!member->has_metrics) return false;
+    const struct scrape *now = model_scrape(member, 0),
+                        *first = model_scrape(member, member->scrape_count - 1);
+    return member->cpu >= MODEL_CPU_HIGH || now->heartbeat_failures > first->heartbeat_failures ||
+           now->slow_applies > first->slow_applies || now->slow_read_indexes > first->slow_read_indexes;
+}
+
+/* A status or a page needs no other member. If those come late from nearly all members, and the members know of no
+ * reason, the path from here loses packets. One member is proof enough only if it would report its own stalls. */
+static bool is_path_unsteady(const struct model *model)
+{
+    enum { LATE_LEAST = 3 };
+    int calm = 0, witnesses = 0, late = 0;
+    bool has_report = false;
+    for (size_t i = 0; i < model->member_count; i++) {
+        const struct model_member *member = model->members[i];
+        if (!member->is_up || is_strained(member)) continue;
+        calm++;
+        witnesses += member->late_answers != 0;
+        late += __builtin_popcount(member->late_answers);
+        has_report |= member->report != NULL;
+    }
+    return late >= LATE_LEAST && 3 * witnesses > 2 * calm && (witnesses > 1 || has_report);
+}
+
+void distance_derive(struct model *model)
+{
+    const struct model_member *leader = model_member_by_id(model, model->leader);
+    double nearest = NAN, jitter = is_path_unsteady(model) ? RETRANSMISSIONS : 0;
+    model->spacing = NAN;
+    for (size_t i = 0; i < model->member_count; i++) {
+        nearest = fmin(nearest, quickest_answer(model->members[i]));
+        model->spacing = fmin(model->spacing, quorum_trip(model, model->members[i]));
+    }
+    model->detour = (int64_t)((DISTANCE_TRIPS_PER_PAGE * fmax(0, nearest) + jitter) * SECOND);
+
+    for (size_t i = 0; i < model->member_count; i++) {
+        struct model_member *member = model->members[i];
+        struct distance *distance = &member->experience.distance;
+        distance->path = fmax(0, fmin(quickest_answer(member), nearest + 2 * TRIP_LONGEST));
+        distance->jitter = is_strained(member) ? 0 : jitter;
+        if (leader == NULL) continue;
+        distance->inside =
+            member->report != NULL ? reported_inside(model, member, leader) : probed_inside(model, member);
+    }
+}

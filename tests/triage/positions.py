@@ -1,0 +1,90 @@
+"""Where the tool runs, and how it reaches the cluster. test_triage_generator.py draws from these.
+
+A position is made before the cluster's first start, since it may change what the members advertise."""
+from faults import firewall
+from harness.network import Outpost
+from harness.programs import OURS, run
+from hosts import Host
+from on_call import Machine
+
+
+class Desk:
+    """Near the cluster, with all endpoints."""
+
+    def __init__(self, cluster, rng):
+        self.cluster, self.rng, self.endpoints = cluster, rng, cluster.endpoints
+        self.place, self.env = self.new_place(), Host(cluster.sandbox.path("position")).env
+        self.in_sight = list(cluster)  # the members that it can surely ask
+
+    def new_place(self):
+        return self.cluster.network.place()
+
+    def shut_out(self, members):
+        """Connections to them time out, find no route, or are refused."""
+        way = self.rng.randrange(3)
+        for member in members:
+            if way == 0:
+                run(*self.place.command, "ip", "neigh", "add", member.host, "lladdr", "02:00:00:00:00:ff", "dev", "e0")
+            elif way == 1:
+                run(*self.place.command, "ip", "route", "add", "unreachable", member.host)
+            else:
+                firewall(self, "output", f"ip daddr {member.host} tcp dport {member.port} reject with tcp reset")
+
+    def ctl(self, *words):
+        where = [] if words[0].startswith("--endpoints") else [f"--endpoints={self.endpoints}"]
+        return run(*self.place.command, OURS.etcdctl, *where, *words, env=self.env, status=None)
+
+
+class OnHost(Desk):
+    """On a member's host, without any option."""
+
+    def __init__(self, cluster, rng):
+        super().__init__(cluster, rng)
+        self.machine = Machine(rng.choice(cluster.members))
+
+    def ctl(self, *words):
+        self.machine.refresh()
+        return run(*self.machine.member.place.command, OURS.etcdctl, *words, env=self.machine.env, status=None)
+
+
+class FarAway(Desk):
+    def new_place(self):
+        place = Outpost(self.cluster.network)
+        place.delay(self.rng.randint(35, 160))
+        return place
+
+
+class LossyTunnel(Desk):
+    def new_place(self):
+        place = Outpost(self.cluster.network)
+        place.delay(self.rng.randint(1, 30), loss=self.rng.randint(2, 8))
+        return place
+
+
+class BehindBalancer(Desk):
+    """Each connection goes to another member. The members advertise the balancer, or addresses that it hides."""
+
+    def __init__(self, cluster, rng):
+        super().__init__(cluster, rng)
+        sandbox, address = cluster.sandbox, f"{cluster.network.prefix}.1:{cluster.sandbox.port()}"
+        self.endpoints, self.in_sight = f"http://{address}", []
+        self.shut_out(cluster)
+        for member in cluster if rng.random() < 0.5 else ():
+            member.flags.append(f"--advertise-client-urls={self.endpoints}")
+        sandbox.spawn(OURS.etcd, "gateway", "start", f"--endpoints={','.join(member.address for member in cluster)}",
+                      f"--listen-addr={address}", "--retry-delay=1s")
+
+
+class OneEndpoint(Desk):
+    """The other members' addresses are blocked, or all advertise names that do not resolve here."""
+
+    def __init__(self, cluster, rng):
+        super().__init__(cluster, rng)
+        self.in_sight = [rng.choice(cluster.members)]
+        self.endpoints = self.in_sight[0].endpoint
+        self.shut_out(cluster.others(*self.in_sight))
+        for member in cluster if rng.random() < 0.5 else ():
+            member.flags.append(f"--advertise-client-urls=http://{member.name}.invalid:{member.port}")
+
+
+POSITIONS = Desk, OnHost, FarAway, LossyTunnel, BehindBalancer, OneEndpoint
