@@ -211,15 +211,11 @@ def test_learner_catches_up(sandbox):
     assert "remove" not in str(first_is("member-joining.snapshot", [cluster[0]]))
 
 
-def test_printed_commands_run_whatever_the_environment_says(cluster):
-    """etcdctl refuses a flag whose variable is set."""
-    victim, *_ = victims = cluster.followers()
-    environment = {"ETCDCTL_ENDPOINTS": cluster.endpoints, "PATH": f"{OURS.folder}:{os.environ['PATH']}"}
-    for member in victims:
-        member.kill()
+def test_printed_commands_run_whatever_the_environment_says(cluster, sandbox):
+    """etcdctl refuses a flag whose variable is set. An endpoint of another cluster makes the command need --endpoints."""
+    stranger = sandbox.member().start()
+    environment = {"ETCDCTL_ENDPOINTS": f"{cluster.endpoints},{stranger.endpoint}", "PATH": f"{OURS.folder}:{os.environ['PATH']}"}
     commands = re.findall(r"(?m)^ +next +(.*)$", run(OURS.etcdctl, "diagnose", env=environment, status=1).stdout)
-    assert any(victim.endpoint in command for command in commands)
-    for member in victims:
-        member.start()
+    assert any(" --endpoints=" in command for command in commands)
     for command in commands:
         run("sh", "-c", command, env=environment)

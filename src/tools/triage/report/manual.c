@@ -64,9 +64,11 @@ static bool has_id(const struct row *row, const char *id, int size)
 bool manual_explain(const char *code, struct buf *out)
 {
     size_t start = out->size;
-    for (size_t i = 0; i < catalogue_size(); i++) {
-        const struct row *row = catalogue_row(i);
-        if (strcmp(row->code, code) != 0 && !has_id(row, code, (int)strlen(code))) continue;
+    /* The finding itself comes before its variants. */
+    for (size_t i = 0; i < 2 * catalogue_size(); i++) {
+        const struct row *row = catalogue_row(i % catalogue_size());
+        bool is_itself = strcmp(row->code, code) == 0;
+        if (i < catalogue_size() ? !is_itself : is_itself || !has_id(row, code, (int)strlen(code))) continue;
         if (out->size > start) buf_append_byte(out, '\n');
         say_row(out, row);
     }
