@@ -9,7 +9,7 @@
 
 /* Keys per page. The first page is small, because the size of the values is still unknown. Later pages grow
  * if the values are small, because an original etcd counts all remaining keys for every page. */
-enum { LIMIT_FIRST = 16, LIMIT_MAX = 16384 };
+enum { LIMIT_FIRST = 16, LIMIT_UNFENCED = 64, LIMIT_MAX = 16384 };
 
 struct size {
     struct bytes key;
@@ -23,6 +23,7 @@ struct side {
     struct arena *arena;      /* holds the current page */
     struct size *sizes;
     size_t count, at;
+    bool is_fenced; /* the request ends before `part` does */
 };
 
 struct usage_pages {
@@ -82,6 +83,20 @@ const Etcdserverpb__RangeRequest *usage_pages_next(struct usage_pages *pages)
     return pages->asked == NULL ? NULL : &pages->asked->pager.request;
 }
 
+/* Small values in one directory say nothing about the next one, where a long page could take gigabytes. So the next
+ * page ends with the directory that holds the second half of this one. */
+static void fence_next_page(struct side *side)
+{
+    const struct bytes middle = side->sizes[side->count / 2].key, last = side->sizes[side->count - 1].key;
+    size_t directory = 0;
+    for (size_t i = 0; i < middle.size && i < last.size && middle.data[i] == last.data[i]; i++)
+        if (last.data[i] == '/') directory = i + 1;
+
+    const struct bytes fence = key_prefix_end(bytes_of(last.data, directory), side->arena);
+    side->is_fenced = side->pager.request.limit > LIMIT_UNFENCED && key_in_range(fence, last, side->part.end);
+    side->pager.request.range_end = message_binary(side->is_fenced ? fence : side->part.end);
+}
+
 /* Merges the sorted pages of both revisions into the tally, until one of them needs its next page. */
 static void merge(struct usage_pages *pages)
 {
@@ -104,7 +119,9 @@ static void merge(struct usage_pages *pages)
 void usage_pages_take(struct usage_pages *pages, const Etcdserverpb__RangeResponse *page)
 {
     struct side *side = pages->asked;
-    arena_reset(side->arena);
+    struct arena *previous = side->arena; /* holds the end of the request */
+    bool was_fenced = side->is_fenced;
+    side->arena = arena_new();
     side->sizes = arena_alloc(side->arena, page->n_kvs * sizeof(*side->sizes));
     side->count = side->at = 0;
 
@@ -112,7 +129,9 @@ void usage_pages_take(struct usage_pages *pages, const Etcdserverpb__RangeRespon
     Etcdserverpb__RangeResponse last_accepted = {.header = page->header, .more = page->more};
     for (size_t i = 0; i < page->n_kvs; i++) {
         struct bytes key = message_bytes(page->kvs[i]->key);
-        if (!key_in_range(key, message_bytes(side->pager.request.key), side->part.end)) continue;
+        if (!key_in_range(key, message_bytes(side->pager.request.key),
+                          message_bytes(side->pager.request.range_end)))
+            continue;
         if (side->count > 0 && bytes_compare(key, side->sizes[side->count - 1].key) <= 0) continue;
         side->sizes[side->count++] = (struct size){arena_copy(side->arena, key), page->kvs[i]->value.len};
         last_accepted.kvs = &page->kvs[i];
@@ -121,10 +140,18 @@ void usage_pages_take(struct usage_pages *pages, const Etcdserverpb__RangeRespon
 
     key_pager_advance(&side->pager, &last_accepted);
     key_pager_fit_limit(&side->pager, page, LIMIT_MAX);
-    if (!side->pager.has_more && access_next_readable(&pages->access, pages->end, &side->part))
+    side->is_fenced = false;
+    if (side->pager.has_more) {
+        fence_next_page(side);
+    } else if (was_fenced) {
+        key_pager_seek(&side->pager, message_bytes(side->pager.request.range_end), side->part.end);
+        side->pager.request.limit = LIMIT_FIRST;
+    } else if (access_next_readable(&pages->access, pages->end, &side->part)) {
         key_pager_seek(&side->pager, side->part.key, side->part.end);
+    }
+    arena_free(previous);
 
-    if (side == &pages->now) pages->total = pages->done + (uint64_t)page->count;
+    if (side == &pages->now && !was_fenced) pages->total = pages->done + (uint64_t)page->count;
     if (side == &pages->now) pages->done += side->count;
     merge(pages);
 }

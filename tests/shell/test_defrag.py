@@ -4,16 +4,16 @@ import signal
 import threading
 
 import pytest
-from harness.programs import ETCD35, OURS, installed, need_root, run
+from harness.programs import ETCD35, ETCD37, OURS, installed, need_root, run
 from harness.waiting import wait_for
 
 ENDS = "finished defragmenting directory"
 
 
-@pytest.fixture
-def etcd(sandbox):
+@pytest.fixture(params=[ETCD35, pytest.param(ETCD37, marks=pytest.mark.soak)], ids=str)
+def etcd(sandbox, request):
     """The original, since it serves nobody while it defragments."""
-    return sandbox.cluster([ETCD35] * 3).start()
+    return sandbox.cluster([request.param] * 3, "--bcrypt-cost=4").start()
 
 
 def slow_down(member, seconds):
@@ -58,10 +58,13 @@ def test_the_default_timeout_does_not_end_a_slow_defragmentation(etcd):
     assert len(finished(defrag([etcd[0].address], "--cluster"))) == len(turns(etcd)) == 3
 
 
-def test_a_given_timeout_ends_the_call_but_the_next_member_waits(etcd):
+@pytest.mark.parametrize("login", [[], ["--user=root:pw"]], ids=["open", "with_login"])
+def test_a_given_timeout_ends_the_call_but_the_next_member_waits(etcd, login):
     slow = etcd.followers()[0]
+    for words in ("user add root:pw", "role add root", "user grant-role root root", "auth enable") if login else ():
+        slow.ctl(*words.split())
     slow_down(slow, 4)
-    done = defrag([etcd[0].address], "--cluster", "--command-timeout=2s", status=1)
+    done = defrag([member.endpoint for member in (slow, *etcd.others(slow))], *login, "--command-timeout=2s", status=1)
     assert re.search(rf"Failed to defragment etcd member\[{slow.endpoint}\]\. took 2\.\d+s\. \(context deadline exceeded\)", done.stderr)
     assert len(finished(done)) == 2
     assert len(turns(etcd)) == 3

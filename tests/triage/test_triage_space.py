@@ -1,6 +1,7 @@
 """What fills a full quota is measured, on our server and on etcd. tests/unit/test_triage_space.c tries many more mixes."""
 import json
 import random
+import re
 
 import pytest
 from harness.client import put_op, refusal
@@ -69,3 +70,11 @@ def test_without_the_permission_to_measure_the_step_is_to_measure(sandbox, relea
     finding = first_finding(member, "--user=app:pw")
     assert (finding["code"], finding["next"]) == ("no-space.unmeasured", "--user=root du")
     assert first_finding(member, "--user=root:pw")["code"] == "no-space.history"
+
+
+def test_du_reads_no_huge_page_where_large_values_follow_small_ones(sandbox):
+    member = start(sandbox, ETCD35)
+    for first in range(0, 3000, 100):
+        member.client.txn(success=[put_op(b"/events/%d" % number) for number in range(first, first + 100)])
+    member.client.fill((b"/secrets/%d" % number, bytes(200_000)) for number in range(100))
+    assert re.search(r" 3,?100 +100.0%", member.ctl("du", f"--max-recv-bytes={6 * MIB}").stdout)
