@@ -4,6 +4,7 @@
  * proxy or Ctrl-C. So the end of a call proves nothing. Instead, all endpoints are probed before each call. A member
  * that is blocked still gives its member list, but not its status, which needs the database. */
 #include "base/arena_text.h"
+#include "base/cstring.h"
 #include "base/number.h"
 #include "base/text.h"
 #include "shell/base/endpoints.h"
@@ -49,17 +50,34 @@ static bool is_same_member(const Etcdserverpb__StatusResponse *a, const Etcdserv
            a->header->member_id == b->header->member_id && a->header->cluster_id == b->header->cluster_id;
 }
 
-/* A refusal by the member counts as an answer. An error that a proxy has made up does not. */
-static bool answers(struct shell *shell, const char *endpoint, enum client_rpc rpc, void *response)
+/* A refusal by the member counts as an answer. A timeout does not, nor an error that a proxy has made up. */
+static bool is_answer(const struct client_error *error)
+{
+    if (error == NULL || client_error_is_refusal(error) || error->code == GRPC_UNIMPLEMENTED) return true;
+    return error->known != API_OK && error->known != API_ERROR_DEADLINE_EXCEEDED &&
+           error->known != API_ERROR_CONTEXT_CANCELED && error->known != API_ERROR_CANCELED;
+}
+
+/* `token` is as in client_call_options. */
+static bool answers(struct shell *shell, const char *endpoint, const char *token, enum client_rpc rpc,
+                    void *response)
 {
     const struct client_call_options options = {.endpoint = endpoint,
+                                                .token = token,
                                                 .deadline = client_deadline_after(PROBE_TIMEOUT),
                                                 .fails_fast = true};
     struct client_error *error =
         blocking_call(shell->client, rpc, EMPTY_REQUEST, &options, shell->arena, response);
-    bool is_answer = error == NULL || error->known != API_OK || client_error_is_refusal(error);
+    bool has_answered = is_answer(error);
     client_error_free(error);
-    return is_answer;
+    return has_answered;
+}
+
+/* A blocked member has not applied a recent login, so its token waits, too. Without one, the refusal comes at once. */
+static bool is_running(struct shell *shell, const char *endpoint)
+{
+    return answers(shell, endpoint, NULL, CLIENT_MEMBER_LIST, NULL) ||
+           (string_is_set(shell->options.user) && answers(shell, endpoint, "", CLIENT_MEMBER_LIST, NULL));
 }
 
 /* Takes the member for blocked until its status shows otherwise. If it can no longer be reached, it may be down, or at
@@ -75,8 +93,9 @@ static void presume_blocked(struct target *target)
 static void probe(struct shell *shell, struct target *target)
 {
     target->status = NULL;
-    bool is_up = answers(shell, target->endpoint, CLIENT_MEMBER_LIST, NULL);
-    if (is_up && !answers(shell, target->endpoint, CLIENT_STATUS, &target->status)) presume_blocked(target);
+    bool is_up = is_running(shell, target->endpoint);
+    if (is_up && !answers(shell, target->endpoint, NULL, CLIENT_STATUS, &target->status))
+        presume_blocked(target);
 
     const Etcdserverpb__StatusResponse *status = target->status;
     if (target->state == TARGET_BLOCKED && status != NULL &&
@@ -115,6 +134,7 @@ static const char *wait_for_all(struct defrag *defrag)
 {
     struct shell *shell = defrag->shell;
     int64_t end = client_now() + LONG_CALL_LIMIT;
+    show_steps(defrag, "checking that no member is blocked");
     const struct target *blocked = find_blocked(defrag);
     while (blocked != NULL && client_now() < end && !shell->interrupted) {
         const struct target *awaited = blocked;

@@ -2,6 +2,7 @@
 import re
 import signal
 import threading
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from harness.programs import ETCD35, ETCD37, OURS, installed, need_root, run
@@ -21,6 +22,7 @@ def slow_down(member, seconds):
     tracer = member.sandbox.spawn(installed("strace"), "-f", "-o", "/dev/null", "-e", "trace=/^rename", "-p", member.pid,
                                   "-e", f"inject=/^rename:delay_enter={seconds}s")
     tracer.wait_for_log("attached")
+    return tracer
 
 
 def defrag(endpoints, *words, **options):
@@ -58,13 +60,10 @@ def test_the_default_timeout_does_not_end_a_slow_defragmentation(etcd):
     assert len(finished(defrag([etcd[0].address], "--cluster"))) == len(turns(etcd)) == 3
 
 
-@pytest.mark.parametrize("login", [[], ["--user=root:pw"]], ids=["open", "with_login"])
-def test_a_given_timeout_ends_the_call_but_the_next_member_waits(etcd, login):
+def test_a_given_timeout_ends_the_call_but_the_next_member_waits(etcd):
     slow = etcd.followers()[0]
-    for words in ("user add root:pw", "role add root", "user grant-role root root", "auth enable") if login else ():
-        slow.ctl(*words.split())
     slow_down(slow, 4)
-    done = defrag([member.endpoint for member in (slow, *etcd.others(slow))], *login, "--command-timeout=2s", status=1)
+    done = defrag([etcd[0].address], "--cluster", "--command-timeout=2s", status=1)
     assert re.search(rf"Failed to defragment etcd member\[{slow.endpoint}\]\. took 2\.\d+s\. \(context deadline exceeded\)", done.stderr)
     assert len(finished(done)) == 2
     assert len(turns(etcd)) == 3
@@ -88,14 +87,21 @@ def test_the_next_member_waits_if_a_proxy(sandbox, etcd, stays_away):
     assert turns(etcd) == [slow.name, other.name]
 
 
-def test_a_member_that_an_interrupted_run_has_left_blocked_is_waited_for(sandbox, etcd):
+@pytest.mark.parametrize("login", [[], ["--user=root:pw"]], ids=["open", "with_login"])
+def test_a_member_that_an_interrupted_run_has_left_blocked_is_waited_for(sandbox, etcd, login):
     other, slow = etcd.followers()
-    slow_down(slow, 3)
-    earlier = sandbox.spawn(*slow.ctl_command("defrag"))
+    for words in ("user add root:pw", "role add root", "user grant-role root root", "auth enable") if login else ():
+        slow.ctl(*words.split())
+    tracer = slow_down(slow, 10)  # longer than all probes of one round
+    earlier = sandbox.spawn(*slow.ctl_command("defrag", *login))
     wait_for("it has begun", lambda: begun(slow))
     earlier.process.send_signal(signal.SIGINT)
     earlier.ended()
-    assert len(finished(defrag([other.address], "--cluster"))) == 3
+    with ThreadPoolExecutor() as pool:
+        later = pool.submit(defrag, [other.address], "--cluster", *login)
+        slow.wait_for_log(ENDS)
+        tracer.kill()
+        assert len(finished(later.result())) == 3
     assert len(turns(etcd)) == 4
 
 
