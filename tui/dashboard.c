@@ -10,6 +10,7 @@
 #include "shell/base/denial.h"
 #include "shell/repl/repl_secret.h"
 #include "tools/host/postmortem.h"
+#include "tools/playback/recall.h"
 #include "tools/source/source.h"
 #include "tools/triage/judge/examine.h"
 #include "tools/triage/judge/refresh.h"
@@ -692,6 +693,7 @@ struct error *dashboard_once(const struct options *options, int *status)
     host_init(&postmortem.host, getenv(HOST_ROOT_VARIABLE));
     examine_look(examination, &(struct examine_hooks){&postmortem, postmortem_explain,
                                                       isatty(STDERR_FILENO) ? tell_awaited : NULL});
+    recall_examined(examination);
     host_deinit(&postmortem.host);
     struct model *model = examine_model(examination);
     model->program = &options->program;

@@ -6,6 +6,7 @@
 #include "net/loop.h"
 #include "tools/playback/fetch.h"
 #include "tools/playback/playback.h"
+#include "tools/playback/recall.h"
 #include "tui/data/timeline_job.h"
 
 #include <stdlib.h>
@@ -166,6 +167,7 @@ static void proceed(struct rewind *rewind)
         if (!ensure_fetched(rewind, chart_span(rewind->present->begun, rewind->present->interval), MINUTE))
             return;
         playback_fill_charts(recorders, rewind->present);
+        (void)recall_findings(recorders, rewind->present, clock_monotonic() + SECOND / 4);
         rewind->charts = CHARTS_FILLED;
     }
 

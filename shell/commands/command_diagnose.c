@@ -16,8 +16,8 @@
 #include <string.h>
 #include <unistd.h>
 
-/* Without --since, diagnose spends at most this long on the history and on the logs of running members. */
-#define HISTORY_BUDGET SECOND
+/* Without --since, diagnose waits at most this long for the logs of running members. */
+#define LOG_BUDGET (SECOND / 2)
 
 static int explain(struct shell *shell, const char *code)
 {
@@ -36,8 +36,7 @@ struct diagnosis {
     struct shell *shell;
     const struct invocation *line;
     bool is_json, is_verbose;
-    bool wants_timeline; /* print the whole timeline, not a one-line summary */
-    int64_t budget;      /* nanoseconds for reading the history; 0: no limit */
+    bool wants_timeline;
     struct incident *incident;
     struct progress progress;
     struct buf out;
@@ -154,37 +153,34 @@ static bool has_log_waiting(int input)
     return is_log;
 }
 
-static void report_cluster(struct diagnosis *diagnosis, struct inspection *inspection)
+static const struct timeline *read_timeline(struct diagnosis *diagnosis, struct inspection *inspection)
 {
-    struct model *model = examine_model(inspection->examination);
-    struct buf earlier = {0}, *out = &diagnosis->out;
     progress_begin(&diagnosis->progress, diagnosis->shell, diagnosis->line, "reading the past",
                    PROGRESS_BYTES);
-    if (diagnosis->budget > 0)
-        incident_set_budget(diagnosis->incident,
-                            diagnosis->budget - inspection->postmortem.log_spent + model->own_delay);
     incident_read_cluster(diagnosis->incident, inspection->examination, &inspection->postmortem.host);
     const struct timeline *timeline = incident_timeline(diagnosis->incident);
     progress_end(&diagnosis->progress);
-    model->past_limit = incident_limit(diagnosis->incident);
-    timeline_report_line(timeline, model->verdict.health == MODEL_HEALTHY, &earlier);
+    examine_model(inspection->examination)->past_limit = NULL;
+    return timeline;
+}
 
+static void report_cluster(struct diagnosis *diagnosis, struct inspection *inspection)
+{
+    const struct timeline *timeline = diagnosis->wants_timeline ? read_timeline(diagnosis, inspection) : NULL;
+    const struct model *model = examine_model(inspection->examination);
+    struct buf *out = &diagnosis->out;
     if (diagnosis->is_json) {
         json_t *root = report_json_object(model);
-        json_object_set_new(root, "earlier",
-                            earlier.size > 0 ? json_string(buf_string(&earlier)) : json_null());
-        if (diagnosis->wants_timeline) json_object_set_new(root, "timeline", timeline_report_json(timeline));
+        json_object_set_new(root, "earlier", json_null()); /* scripts may still read it */
+        if (timeline != NULL) json_object_set_new(root, "timeline", timeline_report_json(timeline));
         report_json_write(root, out);
-    } else {
-        (diagnosis->is_verbose ? report_text : report_brief)(model, &inspection->program, out);
-        if (diagnosis->wants_timeline || (diagnosis->is_verbose && earlier.size > 0))
-            buf_append_byte(out, '\n');
-        if (diagnosis->wants_timeline)
-            timeline_report_text(timeline, diagnosis->is_verbose, out);
-        else if (earlier.size > 0)
-            buf_printf(out, "earlier, %s; --since 1h tells more\n", buf_string(&earlier));
+        return;
     }
-    buf_deinit(&earlier);
+
+    (diagnosis->is_verbose ? report_text : report_brief)(model, &inspection->program, out);
+    if (timeline == NULL) return;
+    buf_append_byte(out, '\n');
+    timeline_report_text(timeline, diagnosis->is_verbose, out);
 }
 
 static int diagnose_cluster(struct diagnosis *diagnosis)
@@ -193,10 +189,9 @@ static int diagnose_cluster(struct diagnosis *diagnosis)
     int status = inspection_open(&inspection, diagnosis->shell, diagnosis->line);
     if (status != SHELL_OK) return status;
 
-    int64_t timeout = examine_model(inspection.examination)->intent.command_timeout;
+    int64_t timeout = examine_model(inspection.examination)->intent.command_timeout / 2;
     if (!diagnosis->wants_timeline)
-        diagnosis->budget = timeout > 0 && timeout < HISTORY_BUDGET ? timeout : HISTORY_BUDGET;
-    inspection.postmortem.log_budget = diagnosis->budget / 2;
+        inspection.postmortem.log_budget = timeout > 0 && timeout < LOG_BUDGET ? timeout : LOG_BUDGET;
 
     inspection_observe(&inspection);
     if (has_log_waiting(diagnosis->shell->streams.in.descriptor))
@@ -245,7 +240,7 @@ static int run_diagnose(struct shell *shell, const struct invocation *line)
     if (status == SHELL_OK && files.count == 0 && shell->options.dial_file != NULL)
         words_add(&files, shell->arena, bytes_from_string(endpoint_file(shell->options.endpoints[0])));
 
-    struct span wanted = {files.count > 0 || asks_for_past(line) ? 0 : clock_wall() - HOUR, INT64_MAX};
+    struct span wanted = {0, INT64_MAX};
     if (status == SHELL_OK)
         status = time_flag_span(shell, line, "since", &wanted.begin,
                                 flag_changed(&line->flags, "until") ? NULL : &wanted.end);
@@ -298,7 +293,8 @@ const struct command command_diagnose = {
                 "diagnose etcd.log",
     .description = "Says whether clients can write and read, the likeliest cause of trouble, two facts that "
                    "show it, and the next step. It watches for a second or two, or for up to ten while the "
-                   "facts do not decide, and changes nothing. Ends with 0 when the cluster is healthy now, "
+                   "facts do not decide, and changes nothing. A fault of the last minutes counts for as long "
+                   "as it keeps recurring. Ends with 0 when the cluster is healthy now, "
                    "else with 1. --since adds a timeline, from the members' flight recorders and the logs on "
                    "this host. With files, it tells their timeline and asks no cluster: logs, bundles, data "
                    "directories, folders of them, or - for standard input. Then it ends with 0 if they show "

@@ -5,6 +5,7 @@
 #include "base/duration.h"
 #include "base/shell_word.h"
 #include "shell/base/environment.h"
+#include "tools/playback/recall.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -67,6 +68,7 @@ void inspection_observe(struct inspection *inspection)
     bool is_quiet = inspection->shell->style.format == OUTPUT_JSON;
     examine_look(inspection->examination,
                  &(struct examine_hooks){inspection, postmortem_explain, is_quiet ? NULL : announce_wait});
+    recall_examined(inspection->examination);
     if (!inspection->postmortem.is_scanned) host_scan(&inspection->postmortem.host);
 }
 

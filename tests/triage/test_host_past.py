@@ -58,7 +58,7 @@ def test_a_plain_diagnose_gives_up_on_a_journal_that_hangs_or_never_ends(sandbox
     host = host_of(sandbox, member)
     host.write("/bin/journalctl", f"#!/bin/sh\nexec {journalctl}\n")
     limits = str(json.loads(host.ctl("--local", "diagnose", "-w", "json", status=None).stdout)["not_known"])
-    assert "journalctl is slow" in limits and "the logs on this host took too long" in limits
+    assert "journalctl is slow" in limits
 
 
 def test_a_log_in_a_data_directory_is_read_but_not_the_data(dead):

@@ -702,7 +702,7 @@ def test_a_crash_is_told_from_the_cluster_a_bundle_and_a_dead_members_directory(
     def tells_crash(*words):
         return any(step["text"].startswith(f"{victim} ended without") for episode in timeline(*words)["episodes"] for step in episode["steps"])
     wait_for("the crash is told", lambda: tells_crash("--since=1h", f"--endpoints={cluster.endpoints}"))
-    wait_for("a plain diagnose mentions it", lambda: "\nearlier, at " in victim.ctl("diagnose", status=None).stdout)
+    wait_for("a plain diagnose mentions it", lambda: f"{victim} has restarted" in victim.ctl("diagnose", "-v", status=None).stdout)
     assert "diagnose -" in victim.ctl("diagnose", input=victim.log()[:4000], status=None).stderr
 
     bundle = sandbox.path("sent.tar.gz")

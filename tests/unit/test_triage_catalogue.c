@@ -157,27 +157,11 @@ static size_t count_words(const char *line)
 /* The findings whose advice is not one short step yet. */
 static bool is_pending(const char *code)
 {
-    static const char *const codes[] = {"ca-rotation.kept",
-                                        "certificate-expires",
-                                        "certificate-expires.ca",
-                                        "client-url-wrong",
-                                        "client-url-wrong.copy",
-                                        "clients-rejected",
-                                        "host-certificates.ca",
-                                        "link-lossy.untold",
-                                        "no-compaction",
-                                        "no-space",
-                                        "no-space.growing",
-                                        "no-space.history",
-                                        "no-space.leases",
-                                        "partition.or-disk",
-                                        "peer-certificate.logged",
-                                        "peer-url-wrong.or-disk",
-                                        "quota-high",
-                                        "quota-high.growing",
-                                        "quota-high.history",
-                                        "quota-high.leases",
-                                        "timers-short"};
+    static const char *const codes[] = {
+        "client-url-wrong",   "client-url-wrong.copy",  "link-lossy.untold", "no-compaction",
+        "no-space",           "no-space.growing",       "no-space.history",  "no-space.leases",
+        "partition.or-disk",  "peer-url-wrong.or-disk", "quota-high",        "quota-high.growing",
+        "quota-high.history", "quota-high.leases",      "timers-short"};
     for (size_t i = 0; i < sizeof(codes) / sizeof(codes[0]); i++)
         if (strcmp(codes[i], code) == 0) return true;
     return false;

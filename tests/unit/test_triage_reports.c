@@ -548,13 +548,13 @@ static void slow_calls_count_while_they_keep_coming(void **state)
 {
     (void)state;
     static const struct {
-        uint32_t count, last, period, uptime, sync_earlier; /* seconds */
+        uint32_t count, last, period, uptime, apply_earlier; /* seconds */
         enum model_health health;
         enum sign sign;
     } cases[] = {
-        {3, 15, 20, 999, 0, MODEL_DEGRADED, SIGN_SLOW_SYNC}, {3, 15, 20, 999, 5, MODEL_DEGRADED, SIGN_NONE},
-        {3, 60, 20, 999, 0, MODEL_HEALTHY, SIGN_SLOW_SYNC},  {3, 15, 20, 30, 5, MODEL_HEALTHY, SIGN_NONE},
-        {1, 15, 20, 999, 0, MODEL_HEALTHY, SIGN_SLOW_SYNC},
+        {3, 15, 20, 999, 0, MODEL_DEGRADED, SIGN_SLOW_APPLY}, {3, 15, 20, 999, 5, MODEL_DEGRADED, SIGN_NONE},
+        {3, 60, 20, 999, 0, MODEL_HEALTHY, SIGN_SLOW_APPLY},  {3, 15, 20, 30, 5, MODEL_HEALTHY, SIGN_NONE},
+        {1, 15, 20, 999, 0, MODEL_HEALTHY, SIGN_SLOW_APPLY},
     };
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         Cetcdpb__Occurrence times[6], *list[6];
@@ -564,10 +564,10 @@ static void slow_calls_count_while_they_keep_coming(void **state)
         mesh_init(&mesh);
         for (uint32_t k = 0; k < 6; k++) {
             cetcdpb__occurrence__init(list[k] = &times[k]);
-            times[k].age = 1000 * (cases[i].last + k % 3 * cases[i].period + k / 3 * cases[i].sync_earlier);
+            times[k].age = 1000 * (cases[i].last + k % 3 * cases[i].period + k / 3 * cases[i].apply_earlier);
             times[k].took = 2000;
         }
-        logged.message = TEXT("slow fdatasync");
+        logged.message = TEXT("apply request took too long");
         logged.is_effect = true;
         logged.recent = list + 3;
         mesh.reports[0].slow_calls = list;
@@ -688,6 +688,7 @@ static void short_waits_do_not_hide_a_long_one_before_them(void **state)
         times[i].age = 60000 + 3000 * i;
         times[i].took = i < 3 ? 600 : 4000;
     }
+    told[1].is_ours = true;
     report.slow_calls = list;
     report.n_slow_calls = 4;
     hear(model, &report);

@@ -35,7 +35,8 @@ static struct told {
     double fsync;             /* duration of each sync in seconds */
     int64_t size, in_use;     /* of the database in MiB; the quota is 100 */
     double growth;            /* of the size in the metrics; bytes per second */
-    bool hides_metrics, is_learner;
+    bool hides_metrics, is_learner, is_ours;
+    double refused_writes;  /* so far */
     int64_t read;           /* how long a linearizable read takes; 0: none is made */
     int64_t status;         /* how long the status takes */
     double refused;         /* calls per second, and as many succeed */
@@ -167,7 +168,8 @@ static inline void tell_metrics(struct model *model, size_t i)
         scrape.quota = 100 << 20;
     }
     scrape.cluster_version = 3006;
-    scrape.is_written_in_go = true;
+    scrape.is_written_in_go = !told[i].is_ours;
+    scrape.refused_writes[GRPC_INVALID_ARGUMENT] = told[i].refused_writes;
     for (double bound = 0.001; bound < 2; bound *= 2)
         histogram_add(&syncs[i], bound, bound >= told[i].fsync ? 100 : 0);
     histogram_add(&syncs[i], INFINITY, 100);

@@ -5,6 +5,7 @@
 #include "base/cstring.h"
 #include "base/duration.h"
 #include "net/loop.h"
+#include "tools/host/log_report.h"
 #include "tools/host/run_end.h"
 #include "tools/triage/collect/collect.h"
 
@@ -14,8 +15,6 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-enum { REPEATED = 3 }; /* a logged problem is reported if it occurs this often in a minute */
-
 bool survey_is_alone(const struct survey *survey)
 {
     size_t listed = 0;
@@ -23,63 +22,15 @@ bool survey_is_alone(const struct survey *survey)
     return listed == 1 && !survey->subject->is_silent && survey->subject->peer_url[0] != 0;
 }
 
-/* ---- The last minute of the log ---- */
+/* ---- The log and the process ---- */
 
-/* Turns a log line into a fact, or F_NONE. A rejected caller counts only if it presented a certificate, which health
- * checks and port scanners do not. */
-static struct fact fact_of(const struct survey *survey, const struct member_log_line *line)
-{
-    const char *words = run_end_quote(survey->arena, line);
-    enum sign message = sign_of(AT_MESSAGE, line->message), step = sign_of(AT_LINE, line->message);
-    enum sign caller = sign_of(AT_CALLER, words), peer = sign_of(AT_PEER, words),
-              system = sign_of(AT_SYSTEM, words);
-    bool is_of_peer = message == SIGN_REJECTS_PEER || step == SIGN_RUN_WAITS;
-    bool predates_renewal = line->wall < survey->renewed;
-
-    if (caller == SIGN_CALLER_UNKNOWN && survey_is_alone(survey))
-        return (struct fact){.kind = F_HOST_CALLED, .text = words};
-    if (message == SIGN_REJECTS_CLIENT && caller != SIGN_NONE && !predates_renewal)
-        return (struct fact){.kind = F_HOST_REJECTS, .text = words, .sign = caller};
-    if (is_of_peer && peer != SIGN_PEER_SCHEME &&
-        sign_entry(peer)->resource == CETCDPB__RESOURCE__CERTIFICATES && !predates_renewal)
-        return (struct fact){.kind = F_HOST_PEER_TLS, .text = words, .sign = peer};
-    if (system == SIGN_NO_DESCRIPTORS || system == SIGN_HOST_DESCRIPTORS || system == SIGN_NO_SPACE ||
-        system == SIGN_READ_ONLY)
-        return (struct fact){.kind = F_HOST_LACKS, .text = words, .sign = system};
-    return (struct fact){.kind = F_NONE};
-}
-
-/* Reports the problems that the log repeats, unless they have not recurred for longer than `pause`. */
 static void survey_log(const struct survey *survey)
 {
-    static const struct {
-        enum fact_kind kind;
-        int64_t pause; /* the longest gap between repetitions; clients back off */
-    } troubles[] = {{F_HOST_REJECTS, MINUTE / 2},
-                    {F_HOST_CALLED, MINUTE / 2},
-                    {F_HOST_PEER_TLS, 10 * SECOND},
-                    {F_HOST_LACKS, 10 * SECOND}};
-    const struct member_log *log = &survey->log;
-    struct facts *seen = facts_new(survey->arena);
     int64_t now = clock_wall();
-
-    for (size_t i = run_first_line(log, log->count); i < log->count; i++) {
-        const struct member_log_line *line = &log->lines[i];
-        if (line->wall < now - MINUTE || line->wall > now + MINUTE) continue;
-        struct fact fact = fact_of(survey, line);
-        if (fact.kind == F_NONE) continue;
-
-        const struct fact *before = facts_own(seen, 0, fact.kind);
-        fact.value = before == NULL ? 1 : before->value + 1;
-        fact.age = (double)(now - line->wall) / 1e9;
-        facts_add(seen, fact);
-    }
-
-    for (size_t i = 0; i < ARRAY_COUNT(troubles); i++) {
-        const struct fact *last = facts_own(seen, 0, troubles[i].kind);
-        if (last != NULL && last->value >= REPEATED && last->age < (double)troubles[i].pause / 1e9)
-            facts_add(survey->facts, *last);
-    }
+    Cetcdpb__Report *report = log_report_of(&survey->log, !survey->subject->is_silent, now, survey->arena);
+    /* The postmortem explains a member that is gone. */
+    if (survey->subject->is_refused) report->n_conditions = report->n_slow_calls = 0;
+    host_report_write_log(survey->out, now, report);
 }
 
 /* Notes a process that started before its certificates were renewed. If the log does not show the start, it uses the
@@ -96,22 +47,6 @@ static void survey_start(const struct survey *survey)
     else if (stat(TEXT("%s/proc/%d", survey->host->root, survey->member->pid), &process) == 0)
         started = (process.st_mtime + 1) * SECOND;
     if (started < survey->renewed) ADD_FACT(HOST_STARTED, .value = (double)started / 1e9);
-}
-
-static void survey_restarts(const struct survey *survey)
-{
-    int64_t now = clock_wall(), later = now, first_restart = now;
-    double starts = 0;
-    for (size_t i = survey->log.count; i-- > 0;) {
-        const struct member_log_line *line = &survey->log.lines[i];
-        if (line->event.kind != EVENT_STARTS || (starts > 0 && later - line->wall < SECOND))
-            continue; /* a start has several lines */
-        if (later - line->wall > MODEL_RESTART_PERIOD_MAX * SECOND) break;
-        first_restart = later;
-        later = line->wall;
-        starts++;
-    }
-    if (starts > 1) ADD_FACT(HOST_RESTARTS, .value = starts - 1, .age = (double)(now - first_restart) / 1e9);
 }
 
 /* Our members report these themselves. The original etcd does not, and without descriptors it serves no metrics. */
@@ -224,14 +159,13 @@ static void survey_member(struct survey *survey)
     survey_replacement(survey);
 
     read_log(survey);
+    survey_log(survey);
     survey_certificates(survey);
     ADD_FACT(HOST_RENEWED, .value = (double)survey->renewed / 1e9);
     survey_peers(survey);
     survey_start(survey);
-    survey_restarts(survey);
     survey_process(survey);
     if (!survey->member->is_stopped || survey->member->tracer > 0) survey_threads(survey);
-    if (!survey->subject->is_refused) survey_log(survey);
 
     member_log_deinit(&survey->log);
     facts_write(survey->facts, survey->out);

@@ -1,5 +1,5 @@
 /* survey: checks the installation of the cluster's members on this host, whether they answer or not: their
- * installer, all certificates, the last minute of their logs, and what their configured peers say. Untrusted members
+ * installer, all certificates, the last minutes of their logs, and what their configured peers say. Untrusted members
  * are left out. The result is text in the format of tools/triage/collect/host_report.h, so that it can be recorded. */
 #ifndef TOOLS_HOST_SURVEY_H
 #define TOOLS_HOST_SURVEY_H

@@ -23,9 +23,6 @@
 
 enum { VERDICTS_MAX = 16 };
 
-/* Each stage gets an equal share of the time budget, plus what the earlier stages have left. */
-enum stage { STAGE_FETCH, STAGE_HOST, STAGE_PLAYBACK, STAGES };
-
 struct incident {
     struct arena *arena;
     struct history *history;
@@ -36,10 +33,6 @@ struct incident {
     void *context;
     struct incident_verdict verdicts[VERDICTS_MAX];
     size_t verdict_count;
-
-    enum stage stage;
-    int64_t deadlines[STAGES]; /* monotonic */
-    bool is_cut[STAGES];       /* the stage ran out of time */
 
     /* The members of the running cluster, copied from its model. */
     struct known_member {
@@ -64,7 +57,6 @@ struct incident *incident_new(struct span wanted, incident_progress_fn *on_progr
                           .recorders = recorder_data_new(),
                           .wanted = {max_int64(wanted.begin, HISTORY_LEAD_IN) - HISTORY_LEAD_IN,
                                      min_int64(wanted.end, INT64_MAX - HISTORY_LEAD_IN) + HISTORY_LEAD_IN},
-                          .deadlines = {INT64_MAX, INT64_MAX, INT64_MAX},
                           .on_progress = on_progress,
                           .context = context};
     return incident;
@@ -77,23 +69,6 @@ void incident_free(struct incident *incident)
     history_free(incident->history);
     arena_free(incident->arena);
     free(incident);
-}
-
-void incident_set_budget(struct incident *incident, int64_t budget)
-{
-    for (int i = 0; i < STAGES; i++) incident->deadlines[i] = clock_monotonic() + budget * (i + 1) / STAGES;
-}
-
-const char *incident_limit(struct incident *incident)
-{
-    bool lacks_host = incident->is_cut[STAGE_HOST];
-    bool lacks_recorders = incident->is_cut[STAGE_FETCH] || incident->is_cut[STAGE_PLAYBACK];
-    if (!lacks_host && !lacks_recorders) return NULL;
-    return arena_printf(incident->arena,
-                        "a part of the past, since %s%s%s took too long to read; --since 1h waits for them",
-                        lacks_recorders ? "the flight recorders" : "",
-                        lacks_recorders && lacks_host ? " and " : "",
-                        lacks_host ? "the logs on this host" : "");
 }
 
 static const char *copy_line(struct incident *incident, const char *text)
@@ -118,8 +93,6 @@ static void take_line(void *context, const struct log_line *line)
 static bool take_progress(void *context, uint64_t done, uint64_t total)
 {
     struct incident *incident = context;
-    incident->is_cut[incident->stage] |= clock_monotonic() >= incident->deadlines[incident->stage];
-    if (incident->is_cut[incident->stage]) return false;
     return incident->on_progress == NULL || incident->on_progress(incident->context, done, total);
 }
 
@@ -325,8 +298,7 @@ static bool read_local(struct incident *incident, const struct host *host, const
     history_expect(incident->history, 0, NULL);
 
     /* The member still runs, so the time since its last line is quiet and not a gap. */
-    if (local->pid != 0 && !incident->is_cut[STAGE_HOST] && incident->last_line != 0 &&
-        incident->last_line < incident->now)
+    if (local->pid != 0 && incident->last_line != 0 && incident->last_line < incident->now)
         history_add_member(incident->history, id, name, (struct span){incident->last_line, incident->now});
     return incident->last_line != 0 || recorder_data_count(incident->recorders) > known_before;
 }
@@ -344,7 +316,6 @@ static void note_lack(struct incident *incident, const struct known_member *memb
 
 void incident_read_host(struct incident *incident, const struct host *host)
 {
-    incident->stage = STAGE_HOST;
     for (const struct known_member *member = incident->members;
          member < incident->members + incident->member_count; member++) {
         const struct postmortem_subject *subject = &member->subject;
@@ -362,10 +333,8 @@ void incident_read_cluster(struct incident *incident, struct examination *examin
                            const struct host *host)
 {
     copy_members(incident, examine_model(examination));
-    incident->is_cut[STAGE_FETCH] =
-        !flight_fetch_examined(incident->recorders, examination, incident->wanted.begin,
-                               incident->deadlines[STAGE_FETCH],
-                               &(struct flight_fetch_handler){.context = incident, .on_lack = take_lack});
+    (void)flight_fetch_examined(incident->recorders, examination, incident->wanted.begin, INT64_MAX,
+                                &(struct flight_fetch_handler){.context = incident, .on_lack = take_lack});
     incident_read_host(incident, host);
 }
 
@@ -386,7 +355,6 @@ static bool take_model(void *context, const struct model *model, int64_t step)
 const struct timeline *incident_timeline(struct incident *incident)
 {
     struct recorder_data *recorders = incident->recorders;
-    incident->stage = STAGE_PLAYBACK;
     for (size_t i = 0; i < recorder_data_count(recorders); i++) {
         const struct flight_member *member = recorder_data_member(recorders, i);
         for (size_t k = 0; k < member->span_count; k++)

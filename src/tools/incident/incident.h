@@ -28,11 +28,6 @@ struct incident *incident_new(struct span wanted, incident_progress_fn *on_progr
 /* NULL is allowed. */
 void incident_free(struct incident *incident);
 
-/* Limits incident_read_cluster and incident_timeline together to about `budget` nanoseconds from now. */
-void incident_set_budget(struct incident *incident, int64_t budget);
-/* Returns a sentence on what was left out to meet the budget, or NULL if nothing was. */
-const char *incident_limit(struct incident *incident);
-
 /* Reads logs, bundles, data directories, and folders or archives of them. Fails as log_files_read does. */
 struct error *incident_read_files(struct incident *incident, const char *const *paths, size_t count)
     __attribute__((warn_unused_result));

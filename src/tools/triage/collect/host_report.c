@@ -1,6 +1,8 @@
 #include "tools/triage/collect/host_report.h"
 
+#include "api/message.h"
 #include "base/escape.h"
+#include "base/text.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -51,6 +53,26 @@ void host_report_write_endpoint(struct buf *out, const char *url)
     end_line(out, url);
 }
 
+void host_report_write_log(struct buf *out, int64_t wall, const Cetcdpb__Report *report)
+{
+    struct buf packed = {0};
+    message_pack(&packed, &report->base);
+    buf_printf(out, "log\t%" PRId64 "\t", wall);
+    text_base64(out, buf_bytes(&packed));
+    buf_append_byte(out, '\n');
+    buf_deinit(&packed);
+}
+
+static void read_log(struct host_report_member *member, const char *const fields[FIELDS], struct arena *arena)
+{
+    struct buf packed = {0};
+    member->log_read = strtoll(fields[1], NULL, 10);
+    if (text_parse_base64(bytes_from_string(fields[2]), &packed))
+        member->log =
+            (Cetcdpb__Report *)message_unpack(&cetcdpb__report__descriptor, buf_bytes(&packed), arena, NULL);
+    buf_deinit(&packed);
+}
+
 static unsigned index_of(const char *const *names, unsigned count, const char *name)
 {
     unsigned at = 0;
@@ -95,12 +117,14 @@ struct model_host *host_report_read(const char *text)
 
         if (strcmp(fields[TYPE], "member") == 0 && host->member_count < MODEL_MEMBERS_MAX) {
             member = &host->members[host->member_count++];
-            *member = (struct host_report_member){strtoull(fields[1], NULL, 10), bytes_of(at, 0)};
+            *member = (struct host_report_member){.serial = strtoull(fields[1], NULL, 10),
+                                                  .lines = bytes_of(at, 0)};
         }
         if (member == NULL) continue;
 
         member->lines.size += (size_t)(next - at);
         if (strcmp(fields[TYPE], "certificate") == 0) read_certificate(host, member->serial, fields);
+        if (strcmp(fields[TYPE], "log") == 0) read_log(member, fields, arena);
         if (strcmp(fields[TYPE], "endpoint") == 0 && host->endpoint_count < MODEL_MEMBERS_MAX)
             host->endpoints[host->endpoint_count++] = fields[1];
     }

@@ -5,6 +5,7 @@
  *     member SERIAL            the lines up to the next such one are about this row of the model
  *     certificate ROLE STATE NEEDED POSITION BEGINS ENDS PATH
  *     endpoint URL             where another member of its cluster can be asked
+ *     log TIME REPORT          what its log says (tools/host/log_report.h), in base64; TIME is in nanoseconds
  *     0 HOST_...               a fact (facts/facts.h) */
 #ifndef TOOLS_TRIAGE_COLLECT_HOST_REPORT_H
 #define TOOLS_TRIAGE_COLLECT_HOST_REPORT_H
@@ -55,6 +56,8 @@ struct model_host {
     struct host_report_member {
         uint64_t serial;
         struct bytes lines;
+        const Cetcdpb__Report *log; /* or NULL */
+        int64_t log_read;           /* wall; the ages in `log` count back from then */
     } members[MODEL_MEMBERS_MAX];
     struct model_certificate certificates[HOST_REPORT_CERTIFICATES_MAX];
     const char *endpoints[MODEL_MEMBERS_MAX];
@@ -64,6 +67,7 @@ struct model_host {
 void host_report_write_member(struct buf *out, uint64_t serial);
 void host_report_write_certificate(struct buf *out, const struct model_certificate *certificate);
 void host_report_write_endpoint(struct buf *out, const char *url);
+void host_report_write_log(struct buf *out, int64_t wall, const Cetcdpb__Report *report);
 
 /* Parses a report. Safe with any text. */
 struct model_host *host_report_read(const char *text) __attribute__((returns_nonnull, warn_unused_result));

@@ -24,6 +24,7 @@
 #include "tools/triage/collect/scrape.h"
 #include "tools/triage/collect/traffic.h"
 #include "tools/triage/finding.h"
+#include "tools/triage/recurrence.h"
 #include "tools/triage/ring.h"
 
 #include "conditions.pb-c.h"
@@ -241,6 +242,7 @@ struct model_usage {
 struct model_episode {
     struct model_finding finding; /* as last seen */
     size_t times;                 /* how often it has come */
+    struct recurrence seen;       /* in seconds since 1970 */
     int64_t first, last;          /* wall; when it was seen */
     uint64_t generation;          /* of the model, at the last time */
 };

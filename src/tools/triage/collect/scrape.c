@@ -150,6 +150,8 @@ static void take_ended_calls(struct scrape *scrape, const struct metrics_line *l
         add(&scrape->rpc_failures, line->value);
     else if (method == api_method(API_METHOD_MOVE_LEADER))
         scrape->leader_moves += line->value;
+    if (code != GRPC_OK && api_method_has(method, API_WRITES_KEYS))
+        scrape->refused_writes[code] += line->value;
     if (method != NULL) call_counts_end(&scrape->calls, method, code, line->value);
 }
 

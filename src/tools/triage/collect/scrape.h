@@ -29,13 +29,14 @@ struct scrape_peer {
 
 /* Values missing from the page are NAN. Counters count from the member's start. */
 struct scrape {
-    int64_t at;                                 /* arrival time; ns, monotonic */
-    uint64_t server_id;                         /* 0: not reported */
-    double puts;                                /* counter: keys written, also in transactions */
-    double removals;                            /* counter: keys deleted, in any way */
-    struct call_counts calls;                   /* counters; 0 if they are missing */
-    bool has_calls;                             /* whether the page has any of them */
-    double apply_seconds;                       /* counter */
+    int64_t at;                        /* arrival time; ns, monotonic */
+    uint64_t server_id;                /* 0: not reported */
+    double puts;                       /* counter: keys written, also in transactions */
+    double removals;                   /* counter: keys deleted, in any way */
+    struct call_counts calls;          /* counters; 0 if they are missing */
+    bool has_calls;                    /* whether the page has any of them */
+    double refused_writes[GRPC_CODES]; /* counters: writes of keys that have ended with each code but OK */
+    double apply_seconds;              /* counter */
     double own_reads, own_failures, own_events; /* counters: the collector's among those; set by the model */
     double own_sent;                            /* the same for `sent` */
     double defragmenting, defragmented;         /* 1: at the moment; counter: seconds */

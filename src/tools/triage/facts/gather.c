@@ -3,6 +3,20 @@
 
 #include <stdlib.h>
 
+/* Chooses where the member's recent past comes from. */
+static void find_recent(struct gathering *on)
+{
+    const struct model_host *host = on->model->host;
+    for (size_t i = 0; host != NULL && i < host->member_count; i++)
+        if (host->members[i].serial == on->member->serial && !on->member->is_foreign)
+            on->local = &host->members[i];
+
+    const Cetcdpb__Report *log = on->local != NULL ? on->local->log : NULL;
+    on->recent = on->report != NULL ? on->report : log != NULL ? log : on->cluster->recent;
+    on->recent_age =
+        on->recent == log ? fmax(0, on->wall - (double)on->local->log_read / 1e9) : on->report_age;
+}
+
 struct facts *gather_facts(const struct model *model, struct arena *arena)
 {
     static gather_fn *const of_members[] = {gather_identity,     gather_survey,      gather_experience,
@@ -12,6 +26,7 @@ struct facts *gather_facts(const struct model *model, struct arena *arena)
         gather_membership, gather_access,          gather_links,       gather_slow_periods, gather_data,
         gather_settings,   gather_shared_slowness, gather_client_load, gather_rules,        gather_host};
 
+    static const Cetcdpb__Report nothing = CETCDPB__REPORT__INIT;
     struct gathering *all = arena_zalloc(arena, (model->member_count + 1) * sizeof(*all)),
                      *cluster = &all[model->member_count];
     *cluster = (struct gathering){.model = model,
@@ -20,7 +35,8 @@ struct facts *gather_facts(const struct model *model, struct arena *arena)
                                   .subject = FACTS_CLUSTER,
                                   .wall = (double)model->wall / 1e9,
                                   .all = all,
-                                  .cluster = cluster};
+                                  .cluster = cluster,
+                                  .recent = &nothing};
 
     for (size_t i = 0; i < model->member_count; i++) {
         const struct model_member *member = model->members[i];
@@ -29,6 +45,7 @@ struct facts *gather_facts(const struct model *model, struct arena *arena)
         all[i].member = member;
         all[i].report = member->report;
         all[i].report_age = (double)(model->now - member->reported) / 1e9;
+        find_recent(&all[i]);
         if (!member->has_metrics || member->is_foreign) continue;
         all[i].now = model_scrape(member, 0);
         all[i].first = model_scrape(member, member->scrape_count - 1);
@@ -97,8 +114,8 @@ static enum sign request_of(const Cetcdpb__Condition *condition)
 const Cetcdpb__Condition *gather_logged(const struct gathering *on, enum sign sign, double seconds)
 {
     const Cetcdpb__Condition *newest = NULL;
-    for (size_t i = 0; on->report != NULL && i < on->report->n_conditions; i++) {
-        const Cetcdpb__Condition *condition = on->report->conditions[i];
+    for (size_t i = 0; i < on->recent->n_conditions; i++) {
+        const Cetcdpb__Condition *condition = on->recent->conditions[i];
         if (gather_tally(condition->recent, condition->n_recent, seconds, 0).count > 0 &&
             (newest == NULL || condition->recent[0]->age < newest->recent[0]->age) &&
             (gather_sign(condition) == sign || request_of(condition) == sign))
@@ -131,6 +148,5 @@ struct tally gather_tally(Cetcdpb__Occurrence *const *recent, size_t count, doub
 
 struct tally gather_stalls(const struct gathering *on, double window, double least)
 {
-    if (on->report == NULL) return (struct tally){.count = 0};
-    return gather_tally(on->report->stalls, on->report->n_stalls, window, least);
+    return gather_tally(on->recent->stalls, on->recent->n_stalls, window, least);
 }

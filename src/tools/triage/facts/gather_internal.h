@@ -5,8 +5,10 @@
 
 #include "accounting/measure.h"
 #include "base/array.h"
+#include "tools/triage/collect/host_report.h"
 #include "tools/triage/collect/links.h"
 #include "tools/triage/facts/gather.h"
+#include "tools/triage/recurrence.h"
 #include "tools/triage/suspect.h"
 #include "tools/triage/units.h"
 
@@ -44,8 +46,12 @@ struct gathering {
     const struct gathering *all, *cluster;
     /* The remaining fields are zero if the subject is the cluster. */
     const struct model_member *member;
-    const Cetcdpb__Report *report;    /* NULL if there is no current one */
-    double report_age;                /* seconds since the member's last report was made */
+    const Cetcdpb__Report *report;          /* NULL if there is no current one */
+    double report_age;                      /* seconds since the member's last report was made */
+    const struct host_report_member *local; /* what this host shows of it; NULL if it is elsewhere */
+    /* Its warnings, slow calls and earlier runs: `report`, or else what its log on this host says, or else empty. */
+    const Cetcdpb__Report *recent;
+    double recent_age;
     const struct scrape *now, *first; /* the newest and the oldest metrics; NULL if there are none */
 };
 

@@ -179,20 +179,9 @@ static void gather_replacement(const struct gathering *on)
 
 /* ---- Entry points ---- */
 
-/* Returns the member's part of the host report, or NULL if it is not on this host. */
-static const struct host_report_member *host_report_of(const struct gathering *on)
-{
-    const struct model_host *host = on->model->host;
-    for (size_t i = 0; host != NULL && i < host->member_count; i++)
-        if (host->members[i].serial == on->member->serial && !on->member->is_foreign)
-            return &host->members[i];
-    return NULL;
-}
-
 void gather_survey(const struct gathering *on)
 {
-    const struct host_report_member *local = host_report_of(on);
-    if (local != NULL) facts_read(on->facts, local->lines, on->subject);
+    if (on->local != NULL) facts_read(on->facts, on->local->lines, on->subject);
 }
 
 void gather_host(const struct gathering *on)
@@ -201,7 +190,7 @@ void gather_host(const struct gathering *on)
         const struct fact *refusal = FACT_OF(each, TLS_EXPIRED);
         if (refusal != NULL && refusal->sign == SIGN_SERVER_EXPIRED)
             ADD_FACT(each, SERVES_EXPIRED, .sign = refusal->sign);
-        if (host_report_of(each) == NULL) continue;
+        if (each->local == NULL) continue;
 
         if (each->report != NULL) ADD_FACT(each, REPORTS);
         if (!gather_faults(each)) gather_unused(each);

@@ -86,6 +86,40 @@ static void add_refusal(const struct gathering *on, const Cetcdpb__Refusal *refu
                  .sign = sign_of(AT_CALL, refusal->error));
 }
 
+/* Finds writes that are refused again and again among many that succeed, at the original etcd, which keeps no accounts.
+ * Reads are left out, since health checks and our own probes are refused as a matter of course. */
+static void gather_counted_refusals(const struct gathering *on)
+{
+    const struct model_member *member = on->member;
+    struct recurrence times = {0};
+    enum grpc_code code = GRPC_OK;
+    if (on->now == NULL || !HAS(on, ORIGINAL) || HAS(on, CALLS_REFUSED)) return;
+
+    for (enum grpc_code each = 0; each < GRPC_CODES; each++)
+        if (sign_of_code(each) != SIGN_NONE && each != GRPC_UNAUTHENTICATED &&
+            each != GRPC_RESOURCE_EXHAUSTED &&
+            on->now->refused_writes[each] - on->first->refused_writes[each] >
+                on->now->refused_writes[code] - on->first->refused_writes[code])
+            code = each;
+    for (size_t age = member->scrape_count - 1; age-- > 0;) {
+        const struct scrape *later = model_scrape(member, age);
+        if (later->refused_writes[code] > model_scrape(member, age + 1)->refused_writes[code])
+            recurrence_add(&times, (double)later->at / 1e9, (double)later->at / 1e9);
+    }
+
+    double lasts = recurrence_lasts(&times, (double)on->now->at / 1e9), so_far = 0;
+    for (enum grpc_code each = 0; each < GRPC_CODES; each++)
+        if (sign_of_code(each) != SIGN_NONE) so_far += on->now->refused_writes[each];
+    if (lasts > 0 && on->now->refused_writes[code] >= SEVERAL) {
+        ADD_FACT(on, CLIENT_FAILS, .value = RATE(on, refused_writes[code]), .text = "write", .lasts = lasts);
+        ADD_FACT(on->cluster, REFUSAL, .sign = sign_of_code(code),
+                 .text = TEXT("%s has refused %.0f writes with %s since its start", LABEL(member),
+                              on->now->refused_writes[code], grpc_code_name(code)));
+    } else if (so_far >= SEVERAL) {
+        ADD_FACT(on, AWAIT_LOAD, .value = times.count > 0 ? PATIENCE_MOST : PATIENCE_SOME);
+    }
+}
+
 static void gather_refusals(const struct gathering *on)
 {
     enum { LASTING_MS = 4000 };
@@ -263,6 +297,7 @@ void gather_member_load(const struct gathering *on)
 {
     const struct model_member *member = on->member;
     gather_refusals(on);
+    gather_counted_refusals(on);
     if (on->now == NULL) return;
     gather_watchers(on);
     gather_connections(on);

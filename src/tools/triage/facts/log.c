@@ -1,5 +1,6 @@
-/* Gathers facts from the warnings and slow calls that members remember, which reveal intermittent problems that a
- * look of a few seconds would miss. Times are in seconds, and ages count back from the last refresh. */
+/* Gathers facts from a member's recent warnings and slow calls, which reveal intermittent problems that a look of a few
+ * seconds would miss. They come from its report or from its log, and nothing here asks which (gathering.recent).
+ * Times are in seconds, and ages count back from the last refresh. */
 #include "base/duration.h"
 #include "tools/triage/facts/gather_internal.h"
 
@@ -8,13 +9,11 @@
 enum {
     REPORTED_WINDOW = 60,
     REPEATED_WINDOW = 10,
-    REPEATED = 3,
-    BURSTS_APART = 3,      /* closer repetitions may be the retries of one command */
-    BACKOFF_LONGEST = 150, /* the longest backoff of a gRPC client, with jitter */
-    FILES_MISSED = 35,     /* a member whose files are gone stops within this time */
-    AFTERMATH = 30,        /* failed calls are remembered this long after a repair */
-    OUTVOTED_REPEATS = 4,  /* a member repeats that this often while it has its former database */
-    DISPUTE_REPEATS = 70,  /* a member whose data still differs warns again within this time */
+    SYNC_LATE = 1,        /* etcd logs no shorter one */
+    FILES_MISSED = 35,    /* a member whose files are gone stops within this time */
+    AFTERMATH = 30,       /* failed calls are remembered this long after a repair */
+    OUTVOTED_REPEATS = 4, /* a member repeats that this often while it has its former database */
+    DISPUTE_REPEATS = 70, /* a member whose data still differs warns again within this time */
 };
 
 static size_t times_within(const Cetcdpb__Condition *condition, double seconds)
@@ -22,26 +21,31 @@ static size_t times_within(const Cetcdpb__Condition *condition, double seconds)
     return gather_tally(condition->recent, condition->n_recent, seconds, 0).count;
 }
 
-/* Whether a warning still recurs. Clients back off and jobs run periodically, so it counts as over only when its
- * next occurrence is long overdue. */
-static bool goes_on(const Cetcdpb__Condition *condition)
+/* Returns for how long a warning goes on if it does not recur (recurrence.h). */
+static double lasts_of(const Cetcdpb__Condition *condition)
 {
-    if (times_within(condition, REPEATED_WINDOW) >= REPEATED && times_within(condition, 3) > 0) return true;
-    Cetcdpb__Occurrence *const *recent = condition->recent;
-    for (size_t i = 1, bursts = 1; i < condition->n_recent; i++) {
-        bursts += recent[i]->age - recent[i - 1]->age >= BURSTS_APART * 1000;
-        if (bursts == REPEATED)
-            return recent[0]->age < fmin(2.0 * (recent[i]->age - recent[0]->age), BACKOFF_LONGEST * 1000);
-    }
-    return false;
+    struct recurrence times = {0};
+    for (size_t i = condition->n_recent; i-- > 0;)
+        recurrence_add(&times, condition->recent[i]->age / -1e3, condition->recent[i]->age / -1e3);
+    return recurrence_lasts(&times, 0);
+}
+
+static const char *words_of(const struct gathering *on, const Cetcdpb__Condition *condition)
+{
+    return TEXT("%s%s%s", condition->message, condition->detail[0] != 0 ? ": " : "", condition->detail);
 }
 
 /* Classifies a warning. Its message says what the member was doing, but its error may name the missing resource. */
-static enum sign sign_of_condition(const Cetcdpb__Condition *condition)
+static enum sign sign_of_condition(const Cetcdpb__Condition *condition, const char *words)
 {
     enum sign message = gather_sign(condition), error = sign_of(AT_SYSTEM, condition->detail);
     if (message == SIGN_REJECTS_CLIENT && sign_of(AT_MESSAGE, condition->detail) == SIGN_TLS_VERSIONS)
         return SIGN_TLS_VERSIONS;
+    /* A certificate error proves a real client, since a port scanner presents no certificate. */
+    if (message == SIGN_REJECTS_CLIENT && sign_of(AT_CALLER, words) != SIGN_NONE)
+        return sign_of(AT_CALLER, words);
+    if (message == SIGN_NONE && condition->resource == CETCDPB__RESOURCE__CLIENTS)
+        return sign_of(AT_CALL, words);
     if (sign_entry(message)->remedy[0] != 0) return message;
     if (error != SIGN_NONE && condition->resource != CETCDPB__RESOURCE__LINK) return error;
     return condition->resource == CETCDPB__RESOURCE__DATA   ? SIGN_OF_DATA
@@ -61,14 +65,14 @@ static enum fact_kind kind_of(const Cetcdpb__Condition *condition, enum sign sig
     Cetcdpb__Resource resource = sign_entry(sign)->resource != CETCDPB__RESOURCE__UNSPECIFIED
                                      ? sign_entry(sign)->resource
                                      : condition->resource;
-    bool is_news = times_within(condition, REPORTED_WINDOW) > 0;
+    bool is_news = times_within(condition, REPORTED_WINDOW) > 0, goes_on = lasts_of(condition) > 0;
 
     if (condition->is_effect)
         return condition->peer == 0 && times_within(condition, REPEATED_WINDOW) > 0 ? F_LOGGED : F_NONE;
     if (sign == SIGN_FILES_GONE && times_within(condition, FILES_MISSED) > 0) return F_FILES_GONE;
 
     /* Storage errors do not fix themselves, so they count for as long as the member remembers them. */
-    if (is_of_storage(sign)) return is_news || goes_on(condition) ? F_LOGS_DAMAGE : F_LOGS_NOTE;
+    if (is_of_storage(sign)) return is_news || goes_on ? F_LOGS_DAMAGE : F_LOGS_NOTE;
     if ((resource == CETCDPB__RESOURCE__DESCRIPTORS || sign == SIGN_NO_MEMORY) &&
         times_within(condition, REPEATED_WINDOW) > 0)
         return F_LOGS_DAMAGE;
@@ -82,10 +86,11 @@ static enum fact_kind kind_of(const Cetcdpb__Condition *condition, enum sign sig
     /* A port scanner or a health check triggers the same message as a misconfigured client. */
     bool may_be_stranger =
         resource == CETCDPB__RESOURCE__CLIENTS && (sign == SIGN_REJECTS_CLIENT || sign == SIGN_REJECTS_PEER);
-    if (goes_on(condition)) return may_be_stranger ? F_LOGS_NOTE : F_LOGS_ERROR;
+    if (goes_on && (sign_entry(sign)->places & AT_CALLER) != 0) return F_HOST_REJECTS;
+    if (goes_on) return may_be_stranger ? F_LOGS_NOTE : F_LOGS_ERROR;
     /* A typo causes a single refusal, so only repeated ones count. */
     if (resource == CETCDPB__RESOURCE__CLIENTS || resource == CETCDPB__RESOURCE__CERTIFICATES)
-        return times_within(condition, REPEATED_WINDOW) >= REPEATED ? F_LOGS_NOTE : F_LOGGED;
+        return times_within(condition, REPEATED_WINDOW) >= RECURRENCE_TIMES ? F_LOGS_NOTE : F_LOGGED;
     return is_news ? F_LOGS_NOTE : F_LOGGED;
 }
 
@@ -132,48 +137,94 @@ static bool is_of_fitness(enum sign sign)
            sign == SIGN_DATA_DISPUTED || sign == SIGN_OUTVOTED;
 }
 
-/* Whether a TLS rejection is outdated, because the certificates were renewed after it. */
-static bool predates_renewal(const struct gathering *on, enum sign sign, double age)
+/* Whether a TLS error is outdated, because the certificates were renewed after it. */
+static bool predates_renewal(const struct gathering *on, double age)
 {
-    const struct fact *renewed = FACT_OF(on, HOST_RENEWED);
-    return (sign == SIGN_REJECTS_CLIENT || sign == SIGN_REJECTS_PEER) && renewed != NULL &&
-           on->wall - age < renewed->value;
+    return HAS(on, HOST_RENEWED) && on->wall - age < FACT_OF(on, HOST_RENEWED)->value;
+}
+
+/* Adds the fact for a warning. Of several with one kind, those about storage go first, and then the newest. */
+static void add_warning(const struct gathering *on, enum fact_kind kind, enum sign sign,
+                        const Cetcdpb__Condition *condition, double age)
+{
+    const struct fact *known = facts_own(on->facts, on->subject, kind);
+    if (known != NULL && (is_of_storage(known->sign) == is_of_storage(sign) ? known->value <= age
+                                                                            : is_of_storage(known->sign)))
+        return;
+    double lasts = lasts_of(condition);
+    if (kind == F_LOGS_DAMAGE && is_of_storage(sign)) lasts = fmax(lasts, REPORTED_WINDOW - age);
+    ADD_FACT_OF_KIND(on, kind, .value = age, .sign = sign, .text = words_of(on, condition), .lasts = lasts,
+                     .others = facts_bit(gather_by_id(on, condition->peer)->subject));
+}
+
+static void gather_warning(const struct gathering *on, const Cetcdpb__Condition *condition)
+{
+    enum sign message = gather_sign(condition), sign = sign_of_condition(condition, words_of(on, condition));
+    if (gather_contradiction(on, condition) || is_of_fitness(message) || condition->n_recent == 0) return;
+    if (sign == SIGN_LOG_LOST && gather_logged(on, SIGN_LOG_DAMAGED, INFINITY) != NULL)
+        return; /* it has started over */
+
+    enum fact_kind kind = kind_of(condition, sign);
+    double age = on->recent_age + condition->recent[0]->age / 1e3;
+    if (kind == F_CA_DROPPED && condition->detail[0] != 0) { /* 0.7.0 gives no detail */
+        ADD_FACT(on, CA_DROPPED, .sign = sign, .text = condition->detail);
+        ADD_FACT(on, CA_KEPT);
+    } else if (kind != F_NONE && !((message == SIGN_REJECTS_CLIENT || message == SIGN_REJECTS_PEER) &&
+                                   predates_renewal(on, age))) {
+        add_warning(on, kind, sign, condition, age);
+    }
+}
+
+/* Adds what only a log tells about peers: a report has the state of its links in place of these lines. */
+static void gather_peer_warning(const struct gathering *on, const Cetcdpb__Condition *condition)
+{
+    if (lasts_of(condition) == 0) return;
+    const char *words = words_of(on, condition);
+    enum sign peer = sign_of(AT_PEER, words);
+    double age = on->wall - (double)on->local->log_read / 1e9 + condition->recent[0]->age / 1e3;
+    bool is_of_peer =
+        gather_sign(condition) == SIGN_REJECTS_PEER || sign_of(AT_LINE, condition->message) == SIGN_RUN_WAITS;
+    bool is_alone = on->member->is_up && MEMBERS_WITH(on, LISTED) == facts_bit(on->subject);
+
+    if (sign_of(AT_CALLER, words) == SIGN_CALLER_UNKNOWN && is_alone)
+        add_warning(on, F_HOST_CALLED, SIGN_NONE, condition, age);
+    else if (is_of_peer && peer != SIGN_PEER_SCHEME && !predates_renewal(on, age) &&
+             sign_entry(peer)->resource == CETCDPB__RESOURCE__CERTIFICATES)
+        add_warning(on, F_HOST_PEER_TLS, peer, condition, age);
+}
+
+/* Finds a disk that stalls again and again, however quick it is meanwhile. A process that stands still has slow syncs,
+ * too, so those do not count. */
+static void gather_slow_syncs(const struct gathering *on)
+{
+    const Cetcdpb__Condition *slow = gather_logged(on, SIGN_SLOW_SYNC, INFINITY);
+    struct recurrence times = {0};
+    double longest = 0, first = 0;
+    for (size_t i = slow == NULL ? 0 : slow->n_recent; i-- > 0;) {
+        double age = slow->recent[i]->age / 1e3, took = slow->recent[i]->took / 1e3;
+        double stalled =
+            gather_stalls(on, age + took, 0).seconds - gather_stalls(on, age - SYNC_LATE, 0).seconds;
+        if (took < SYNC_LATE || stalled > took / 2) continue;
+        recurrence_add(&times, -age - took, -age);
+        longest = fmax(longest, took);
+        first = fmax(first, age + took);
+    }
+    /* One burst is a slow disk, which the metrics show while it lasts. */
+    if (times.bursts >= RECURRENCE_TIMES && recurrence_lasts(&times, 0) > 0)
+        ADD_FACT(on, DISK_STALLS, .value = longest, .age = first, .lasts = recurrence_lasts(&times, 0),
+                 .sign = SIGN_SLOW_SYNC,
+                 .text = TEXT("%zu times in %s, last %s ago", times.bursts, gather_age(on, first),
+                              gather_age(on, on->recent_age - times.ends[0])));
 }
 
 void gather_log(const struct gathering *on)
 {
-    const struct model_member *member = on->member;
+    const Cetcdpb__Report *log = on->local != NULL ? on->local->log : NULL;
     if (on->report != NULL) gather_fitness(on);
-    for (size_t i = 0; on->report != NULL && i < on->report->n_conditions; i++) {
-        const Cetcdpb__Condition *condition = on->report->conditions[i];
-        if (gather_contradiction(on, condition) || is_of_fitness(gather_sign(condition))) continue;
-
-        enum sign sign = sign_of_condition(condition);
-        if (sign == SIGN_LOG_LOST && gather_logged(on, SIGN_LOG_DAMAGED, INFINITY) != NULL)
-            continue; /* it has started over */
-        enum fact_kind kind = condition->n_recent == 0 ? F_NONE : kind_of(condition, sign);
-        if (kind == F_NONE) continue;
-        if (kind == F_CA_DROPPED && condition->detail[0] != 0) { /* 0.7.0 gives no detail */
-            ADD_FACT(on, CA_DROPPED, .sign = sign, .text = condition->detail);
-            ADD_FACT(on, CA_KEPT);
-            continue;
-        }
-        const struct fact *known = facts_own(on->facts, on->subject, kind);
-        double age = on->report_age + condition->recent[0]->age / 1e3;
-        if (predates_renewal(on, sign, age)) continue;
-
-        /* A certificate error proves a real client, since a port scanner presents no certificate. */
-        enum sign caller = sign == SIGN_REJECTS_CLIENT ? sign_of(AT_CALLER, condition->detail) : SIGN_NONE;
-        if (sign_entry(caller)->resource == CETCDPB__RESOURCE__CERTIFICATES) sign = caller;
-        if (known != NULL && (is_of_storage(known->sign) == is_of_storage(sign) ? known->value <= age
-                                                                                : is_of_storage(known->sign)))
-            continue;
-        ADD_FACT_OF_KIND(on, kind, .value = age, .sign = sign,
-                         .others = facts_bit(gather_by_id(on, condition->peer)->subject),
-                         .text = TEXT("%s%s%s", condition->message, condition->detail[0] != 0 ? ": " : "",
-                                      condition->detail));
-    }
-    if (member->is_up && member->errors[0] != 0) ADD_FACT(on, LOGS_ERROR, .text = member->errors);
+    for (size_t i = 0; i < on->recent->n_conditions; i++) gather_warning(on, on->recent->conditions[i]);
+    for (size_t i = 0; log != NULL && i < log->n_conditions; i++) gather_peer_warning(on, log->conditions[i]);
+    gather_slow_syncs(on);
+    if (on->member->is_up && on->member->errors[0] != 0) ADD_FACT(on, LOGS_ERROR, .text = on->member->errors);
 }
 
 /* ---- Periods of slow calls ---- */
@@ -185,7 +236,7 @@ enum {
     LASTING = 5,     /* one period of this length is as bad as many */
     AFTER_START = 5, /* slowness this soon after any member's start may be a planned restart */
     PERIODS_MAX = 256,
-    PERIODS_MANY = 3,
+    PERIODS_SHOWN = 3,
 };
 
 /* A period in which clients had to wait. */
@@ -197,7 +248,7 @@ struct period {
 
 static struct period period_of(const struct gathering *on, const Cetcdpb__Occurrence *occurrence)
 {
-    double ended = on->report_age + occurrence->age / 1e3;
+    double ended = on->recent_age + occurrence->age / 1e3;
     return (struct period){ended + fmax(occurrence->span, occurrence->took) / 1e3, ended,
                            occurrence->took / 1e3, facts_bit(on->subject)};
 }
@@ -220,10 +271,9 @@ static size_t find_slow_periods(const struct gathering *on, struct period period
 {
     size_t count = 0, kept = 0;
     EACH_MEMBER (each, on)
-        for (size_t k = 0; each->report != NULL && !each->member->is_learner &&
-                           k < each->report->n_slow_calls && count < PERIODS_MAX;
+        for (size_t k = 0; k < each->recent->n_slow_calls && !each->member->is_learner && count < PERIODS_MAX;
              k++) {
-            periods[count] = period_of(each, each->report->slow_calls[k]);
+            periods[count] = period_of(each, each->recent->slow_calls[k]);
             count += periods[count].ended < PERIODS_WINDOW &&
                      periods[count].longest > experience_limit(&each->member->experience, EXPERIENCE_CALL);
         }
@@ -237,28 +287,28 @@ static size_t find_slow_periods(const struct gathering *on, struct period period
     return kept;
 }
 
-/* Whether the slow periods continue. They are over once the next one is long overdue. */
-static bool periods_go_on(const struct gathering *on, const struct period *periods, size_t count)
+/* Returns for how long the slow periods go on if no other comes. */
+static double periods_last(const struct gathering *on, const struct period *periods, size_t count)
 {
-    const struct period *last = &periods[0], *third = &periods[PERIODS_MANY - 1];
+    struct recurrence times = {0};
     double settled = INFINITY;
     EACH_MEMBER (each, on) settled = fmin(settled, model_uptime(on->model, each->member) - AFTER_START);
-    if (fmin(last->began, settled) - last->ended >= LASTING + last->longest &&
-        last->ended < APART + last->longest)
-        return true;
-    return count >= PERIODS_MANY && third->ended < settled &&
-           last->ended < third->ended - last->began + last->longest;
+    for (size_t i = count; i-- > 0;)
+        if (periods[i].ended < settled) recurrence_add(&times, -periods[i].began, -periods[i].ended);
+
+    bool is_long = count > 0 && fmin(periods->began, settled) - periods->ended >= LASTING + periods->longest;
+    return fmax(recurrence_lasts(&times, 0), is_long ? APART + periods->longest - periods->ended : 0);
 }
 
 /* Whether the member noted `sign` during most of the slow periods, and for about as long. */
 static bool coincides(const struct gathering *on, enum sign sign, const struct period *periods, size_t count)
 {
     const Cetcdpb__Condition *logged = gather_logged(on, sign, PERIODS_WINDOW);
-    if (on->report == NULL || (logged == NULL && sign != SIGN_STOOD_STILL)) return false;
-    Cetcdpb__Occurrence *const *recent = logged != NULL ? logged->recent : on->report->stalls;
+    if (logged == NULL && sign != SIGN_STOOD_STILL) return false;
+    Cetcdpb__Occurrence *const *recent = logged != NULL ? logged->recent : on->recent->stalls;
     size_t fitting = 0;
     for (const struct period *period = periods; period < periods + count; period++)
-        for (size_t i = 0; i < (logged != NULL ? logged->n_recent : on->report->n_stalls); i++) {
+        for (size_t i = 0; i < (logged != NULL ? logged->n_recent : on->recent->n_stalls); i++) {
             const struct period noted = period_of(on, recent[i]);
             if (fmin(noted.began, period->began) - fmax(noted.ended, period->ended) < period->longest / 2)
                 continue;
@@ -290,13 +340,13 @@ void gather_slow_periods(const struct gathering *on)
     /* The order of `signs` matters: a stalled process also has slow syncs and slow requests. */
     enum sign request = gather_long_request(on, SIGN_SLOW_REVOKE) ? SIGN_SLOW_REVOKE : SIGN_NONE;
     if (gather_long_request(on, SIGN_SLOW_DELETE)) request = SIGN_SLOW_DELETE;
-    const enum sign signs[] = {request, SIGN_STOOD_STILL, SIGN_SLOW_SYNC, SIGN_SLOW_APPLY};
+    const enum sign signs[] = {request, SIGN_STOOD_STILL, SIGN_DEFRAGMENTED, SIGN_SLOW_SYNC, SIGN_SLOW_APPLY};
 
     struct period periods[PERIODS_MAX];
     size_t found = find_slow_periods(on, periods), count = 0;
-    bool is_current = found > 0 && periods_go_on(on, periods, found);
-    for (size_t i = 0; i < found && count < PERIODS_MANY; i++)
-        if (is_current || periods[i].longest >= FELT) periods[count++] = periods[i];
+    double lasts = periods_last(on, periods, found);
+    for (size_t i = 0; i < found && count < PERIODS_SHOWN; i++)
+        if (lasts > 0 || periods[i].longest >= FELT) periods[count++] = periods[i];
     if (count == 0) return;
 
     struct period all = periods[0];
@@ -320,7 +370,7 @@ void gather_slow_periods(const struct gathering *on)
     }
 
     /* Members also count the calls that a rule has delayed. */
-    if (names == NULL && gather_is_throttled(on, NULL)) is_current = false;
-    ADD_FACT(at, SPELLS, .value = all.longest, .others = all.members, .age = all.began, .degree = is_current,
-             .text = TEXT("calls were slow from %s", times));
+    if (names == NULL && gather_is_throttled(on, NULL)) lasts = 0;
+    ADD_FACT(at, SPELLS, .value = all.longest, .others = all.members, .age = all.began, .degree = lasts > 0,
+             .lasts = lasts, .text = TEXT("calls were slow from %s", times));
 }

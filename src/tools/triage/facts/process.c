@@ -101,49 +101,61 @@ static void gather_absence(const struct gathering *on)
 struct restarts {
     size_t all, crashes, rapid;
     double span; /* seconds since the first restart that was counted */
+    double uptime;
+    const Cetcdpb__Run *last; /* how the previous run has ended; NULL: not known */
 };
 
-static struct restarts told_restarts(const Cetcdpb__Report *report, double uptime)
+/* Counts the restart before those counted so far. Returns false if it is too long before them. */
+static bool count_restart(struct restarts *restarts, double age, bool is_crash)
 {
-    struct restarts restarts = {.crashes = 0};
+    if (age - restarts->span > MODEL_RESTART_PERIOD_MAX) return false;
+    restarts->all++;
+    restarts->crashes += is_crash;
+    restarts->rapid += age <= RESTARTS_RAPID;
+    restarts->span = age;
+    return true;
+}
+
+/* Counts the restarts in a report that was made `age` seconds ago, by the member or from its log. */
+static struct restarts told_restarts(const Cetcdpb__Report *report, double age)
+{
+    struct restarts restarts = {.uptime = (double)report->uptime / 1e3 + age,
+                                .last = report->n_runs > 0 ? report->runs[0] : NULL};
     for (size_t i = 0; i < report->n_runs; i++) {
-        double age = (double)report->started + uptime -
-                     (double)(i == 0 ? report->started : report->runs[i - 1]->started);
-        if (age - restarts.span > MODEL_RESTART_PERIOD_MAX) break;
-        restarts.all++;
-        restarts.crashes += report->runs[i]->end != CETCDPB__RUN__END__STOPPED;
-        restarts.rapid += age <= RESTARTS_RAPID;
-        restarts.span = age;
+        double earlier = i == 0 ? 0 : (double)report->started - (double)report->runs[i - 1]->started;
+        if (!count_restart(&restarts, restarts.uptime + earlier,
+                           report->runs[i]->end != CETCDPB__RUN__END__STOPPED))
+            break;
     }
     return restarts;
 }
 
-/* Counts restarts from the start times that we have observed. The earliest start also counts as a restart if another
- * member was already running then, and that run was short. */
+/* Counts restarts from the start times in the metrics. The earliest start also counts as a restart if another member
+ * was already running then, and that run was short. */
 static struct restarts seen_restarts(const struct gathering *on)
 {
     const struct model_member *member = on->member;
-    struct restarts restarts = {.crashes = 0};
+    struct restarts restarts = {.uptime = model_uptime(on->model, member)};
     double oldest = INFINITY;
     EACH_MEMBER (each, on)
         if (each->member->start_count > 0)
             oldest = fmin(oldest, each->member->starts[each->member->start_count - 1]);
     for (size_t i = 0; i < member->start_count; i++) {
-        double age = on->wall - member->starts[i];
         bool is_ordinary = member->starts[i] < oldest + 3 ||
                            (i > 0 && member->starts[i - 1] - member->starts[i] > RUN_SHORT);
-        if (age - restarts.span > MODEL_RESTART_PERIOD_MAX || (i + 1 == member->start_count && is_ordinary))
+        if ((i + 1 == member->start_count && is_ordinary) ||
+            !count_restart(&restarts, on->wall - member->starts[i], false))
             break;
-        restarts.all++;
-        restarts.rapid += age <= RESTARTS_RAPID;
-        restarts.span = age;
     }
-
-    const struct fact *logged = FACT_OF(on, HOST_RESTARTS);
-    if (logged != NULL && logged->value > (double)restarts.all)
-        return (struct restarts){(size_t)fmin(logged->value, 1e6), .rapid = restarts.rapid,
-                                 .span = logged->age};
     return restarts;
+}
+
+/* Takes the source that knows most. */
+static struct restarts restarts_of(const struct gathering *on)
+{
+    if (on->member->last_report != NULL) return told_restarts(on->member->last_report, on->report_age);
+    const struct restarts logged = told_restarts(on->recent, on->recent_age), seen = seen_restarts(on);
+    return logged.all > 0 && logged.all >= seen.all ? logged : seen;
 }
 
 static void gather_restarts(const struct gathering *on)
@@ -154,39 +166,36 @@ static void gather_restarts(const struct gathering *on)
                                      [CETCDPB__RUN__END__OUT_OF_MEMORY] = SIGN_NO_MEMORY};
 
     const struct model_member *member = on->member;
-    const Cetcdpb__Report *report = member->last_report;
-    const Cetcdpb__Run *run =
-        report != NULL && report->n_runs > 0 && (size_t)report->runs[0]->end < ARRAY_COUNT(ends)
-            ? report->runs[0]
-            : NULL;
-    double uptime =
-        report == NULL ? model_uptime(on->model, member) : (double)report->uptime / 1e3 + on->report_age;
-
-    const struct restarts restarts = report != NULL ? told_restarts(report, uptime) : seen_restarts(on);
-    double count = (double)restarts.all;
-    bool are_many = report == NULL ? restarts.rapid >= 2 && member->start_count >= 2
-                                   : restarts.crashes >= CRASHES_MANY || restarts.rapid >= STOPS_MANY;
+    const struct restarts restarts = restarts_of(on);
+    const Cetcdpb__Run *run = restarts.last;
+    double count = (double)restarts.all, uptime = restarts.uptime;
+    /* Start times alone do not tell a crash from a stop, but no plan restarts a member twice while we watch. */
+    bool are_many = run == NULL ? restarts.rapid >= 2 && member->start_count >= 2
+                                : restarts.crashes >= CRASHES_MANY || restarts.rapid >= STOPS_MANY;
     bool has_reason = run != NULL && restarts.crashes > 0 && run->end >= CETCDPB__RUN__END__FAILED;
 
     /* The original etcd does not report earlier runs, so wait to see a second restart. */
-    if (model_member_is_original(member) && restarts.rapid == 1 && uptime < 10)
+    if (model_member_is_original(member) && run == NULL && restarts.rapid == 1 && uptime < 10)
         ADD_FACT(on, AWAIT_RESTART, .value = PATIENCE_MOST);
 
     /* A restart loop is over once a run has lasted much longer than those before. */
-    if (are_many && !(uptime > 30 + 3 * (restarts.span - uptime) / count))
+    double loop_lasts = 30 + 3 * (restarts.span - uptime) / fmax(1, count) - uptime,
+           stops_last = 30 + (restarts.span - uptime) / fmax(1, count - 1) - uptime;
+    if (are_many && !(loop_lasts <= 0))
         ADD_FACT(on, RESTART_LOOP, .value = count, .text = gather_age(on, restarts.span),
-                 .age = restarts.span);
-    else if (restarts.all >= STOPS_MANY && !(uptime > 30 + (restarts.span - uptime) / (count - 1)))
+                 .age = restarts.span, .lasts = member->is_up ? loop_lasts : 0);
+    else if (restarts.all >= STOPS_MANY && !(stops_last <= 0))
         ADD_FACT(on, OFTEN_STOPPED, .value = count, .text = gather_age(on, restarts.span),
-                 .age = restarts.span);
-    else if (are_many || (member->is_up && (restarts.crashes >= 2 || has_reason)))
+                 .age = restarts.span, .lasts = member->is_up ? stops_last : 0);
+    else if (are_many || (member->is_up && restarts.crashes > 0))
         ADD_FACT(on, RESTARTED, .value = count, .text = gather_age(on, restarts.span),
-                 .degree = has_reason && restarts.crashes >= 2 && uptime < FAILURE_NEWS);
+                 .degree = has_reason && restarts.crashes >= 2 && uptime < FAILURE_NEWS,
+                 .lasts = FAILURE_NEWS - uptime);
     else
         return;
 
     if (!isnan(uptime)) ADD_FACT(on, JUST_STARTED, .value = uptime);
-    if (run != NULL)
+    if (run != NULL && (size_t)run->end < ARRAY_COUNT(ends))
         ADD_FACT(on, LAST_END, .text = run->error,
                  .sign = run->end == CETCDPB__RUN__END__FAILED ? sign_of_end(run->error) : ends[run->end]);
 }

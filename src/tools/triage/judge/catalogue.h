@@ -43,6 +43,11 @@ enum { ROW_NEEDS_MAX = 3, ROW_UNLESS_MAX = 3, ROW_SHOWS_MAX = 7 };
 
 #define LAYER(name) (1U << LAYER_##name)
 
+/* These layers are not taken from replayed findings, which keep them for minutes, but from events, which are exact. */
+#define LAYERS_OF_EVENTS                                                                                     \
+    (LAYER(RUNS) | LAYER(JOINING) | LAYER(QUORUM) | LAYER(DOWN) | LAYER(ELECTIONS) | LAYER(PAST) |           \
+     LAYER(PROBE))
+
 /* The etcdctl command that a finding suggests running next. */
 enum next {
     NEXT_NONE,

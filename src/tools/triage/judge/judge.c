@@ -3,10 +3,13 @@
 #include "base/array.h"
 #include "base/number.h"
 #include "tools/triage/judge/phrase.h"
+#include "tools/triage/units.h"
 
 #include <math.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 /* The layers whose facts affect clients directly. */
 #define SYMPTOMS (LAYER(QUORUM) | LAYER(SHARED) | LAYER(FAILS) | LAYER(WAITS))
@@ -281,6 +284,21 @@ static bool are_alike(const struct match *a, const struct match *b)
            strcmp(a->lead->client.id, b->lead->client.id) == 0;
 }
 
+void judge_say_end(struct model_finding *finding, double lasts)
+{
+    if (!(lasts > 0) || finding->severity == MODEL_NOTE) return;
+    snprintf(finding->check, sizeof(finding->check),
+             "if it does not happen again, this finding ends in about %s",
+             units_age((int64_t)(ceil(fmin(lasts, 1e9)) * 1e9)).text);
+
+    /* It comes second, so that the short report shows it. */
+    size_t at = finding->evidence_count > 0, count = MIN(finding->evidence_count + 1, MODEL_EVIDENCE_MAX);
+    memmove(finding->evidence[at + 1], finding->evidence[at],
+            (count - at - 1) * sizeof(finding->evidence[0]));
+    memcpy(finding->evidence[at], finding->check, sizeof(finding->check));
+    finding->evidence_count = count;
+}
+
 static void write_findings(struct judge_state *state, struct judgement *judgement)
 {
     struct match *end = state->matches + state->count;
@@ -297,8 +315,9 @@ static void write_findings(struct judge_state *state, struct judgement *judgemen
             match->subjects |= other->subjects;
             other->is_explained = true;
         }
-        finding_text_write(state->facts, state->verdict, match,
-                           &judgement->findings[judgement->finding_count++]);
+        struct model_finding *finding = &judgement->findings[judgement->finding_count++];
+        finding_text_write(state->facts, state->verdict, match, finding);
+        judge_say_end(finding, match->lead->lasts);
     }
 }
 

@@ -25,6 +25,8 @@ struct judgement {
 };
 
 void judge(struct facts *facts, struct judgement *judgement);
+/* Has a warning about a fault that recurs say when it ends, `lasts` seconds from now. Does nothing unless that is positive. */
+void judge_say_end(struct model_finding *finding, double lasts);
 
 /* ---- The rules of step 2, for a timeline ---- */
 

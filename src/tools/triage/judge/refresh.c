@@ -3,6 +3,7 @@
 #include "base/duration.h"
 #include "base/memory.h"
 #include "tools/triage/facts/gather.h"
+#include "tools/triage/judge/catalogue.h"
 #include "tools/triage/judge/judge.h"
 #include "tools/triage/units.h"
 
@@ -10,9 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define EPISODE_KEPT  (3 * MINUTE) /* how long a finding is remembered after it was last seen */
-#define EPISODE_SHOWN MINUTE       /* how long an intermittent finding is still shown after it has gone */
-enum { EPISODES_MANY = 3 };        /* a finding that has appeared this often is intermittent */
+#define EPISODE_KEPT (3 * MINUTE) /* how long a finding is remembered after it was last seen */
 
 static bool is_same(const struct model_finding *a, const struct model_finding *b)
 {
@@ -46,39 +45,47 @@ static struct model_episode *episode_of(struct model *model, const struct model_
     return quietest;
 }
 
-static void mark_intermittent(struct model_finding *finding, const struct model_episode *episode,
-                              int64_t wall)
-{
-    finding->is_intermittent = true;
-    finding->since = episode->first;
-    if (finding->evidence_count == MODEL_EVIDENCE_MAX) finding->evidence_count--;
-    snprintf(finding->evidence[finding->evidence_count++], sizeof(finding->evidence[0]),
-             "it comes and goes: %zu times in %s, last at %s", episode->times,
-             units_age(wall - episode->first).text, units_clock(episode->last).text);
-}
-
-static void count_episode(struct model *model, struct model_finding *finding)
+static void count_episode(struct model *model, const struct model_finding *finding)
 {
     struct model_episode *episode = episode_of(model, finding);
-    episode->times += episode->generation + 1 != model->generation || episode->times == 0;
+    bool is_back = episode->generation + 1 != model->generation || episode->times == 0;
+    episode->times += is_back;
+    recurrence_add(&episode->seen, (double)(is_back ? model->wall : episode->last) / 1e9,
+                   (double)model->wall / 1e9);
     episode->generation = model->generation;
     episode->last = model->wall;
     episode->finding = *finding;
-    if (episode->times >= EPISODES_MANY) mark_intermittent(finding, episode, model->wall);
 }
 
-/* Inserts a currently absent intermittent finding after the warnings. Skips it if a warning has the same member and
- * resource, since one fault can show in several ways: a lossy link looks cut at times. */
-static void insert_intermittent(struct model *model, const struct model_episode *episode)
+static enum layer layer_of(const struct model_finding *finding)
 {
-    size_t at = 0;
-    for (; at < model->finding_count && model->findings[at].severity >= MODEL_WARNING; at++)
-        if (model->findings[at].member == episode->finding.member &&
-            model->findings[at].resource == episode->finding.resource)
-            return;
+    return fact_type(catalogue_find(finding->code)->needs[0])->layer;
+}
 
-    struct model_finding *finding = &model->findings[at];
-    memmove(finding + 1, finding, (model->finding_count++ - at) * sizeof(*finding));
+/* Whether a remembered cause goes before a present finding: a note, or a guess about a symptom that it explains. */
+static bool goes_before(const struct model_finding *cause, const struct model_finding *finding)
+{
+    return finding->severity == MODEL_NOTE ||
+           (finding->severity == MODEL_WARNING && finding->is_guess && !cause->is_guess &&
+            layer_of(finding) >= LAYER_BUSY &&
+            catalogue_explains(catalogue_find(cause->code), layer_of(finding)));
+}
+
+/* Returns the finding for an episode, which is inserted if it is absent at the moment. Returns NULL instead if another
+ * warning has the same member and resource, since one fault can show in several ways: a lossy link looks cut at times. */
+static struct model_finding *finding_of(struct model *model, const struct model_episode *episode,
+                                        double lasts)
+{
+    struct model_finding *finding = model->findings, *end = finding + model->finding_count;
+    for (struct model_finding *present = finding; present < end; present++)
+        if (is_same(present, &episode->finding)) return present;
+    for (; finding < end && !goes_before(&episode->finding, finding); finding++)
+        if (finding->member == episode->finding.member && finding->resource == episode->finding.resource)
+            return NULL;
+    if (model->finding_count == MODEL_FINDINGS_MAX) return NULL;
+
+    model->finding_count++;
+    memmove(finding + 1, finding, (size_t)(end - finding) * sizeof(*finding));
     *finding = episode->finding;
     finding->severity = MODEL_WARNING;
     /* Clear the fields that apply only while the fault is present. */
@@ -87,8 +94,34 @@ static void insert_intermittent(struct model *model, const struct model_episode 
     finding->brief = finding->state = NULL;
     snprintf(finding->text, sizeof(finding->text), "now and then, %.*s", MODEL_TEXT - 16,
              episode->finding.text);
-    mark_intermittent(finding, episode, model->wall);
+    judge_say_end(finding, lasts);
     if (model->verdict.health == MODEL_HEALTHY) model->verdict.health = MODEL_DEGRADED;
+    return finding;
+}
+
+static void show_if_intermittent(struct model *model, const struct model_episode *episode)
+{
+    double lasts = recurrence_lasts(&episode->seen, (double)model->wall / 1e9);
+    struct model_finding *finding =
+        episode->times >= RECURRENCE_TIMES && lasts > 0 ? finding_of(model, episode, lasts) : NULL;
+    if (finding == NULL || finding->is_intermittent) return;
+
+    finding->is_intermittent = true;
+    finding->since = episode->first;
+    if (finding->evidence_count == MODEL_EVIDENCE_MAX) finding->evidence_count--;
+    snprintf(finding->evidence[finding->evidence_count++], sizeof(finding->evidence[0]),
+             "it comes and goes: %zu times in %s, last at %s", episode->times,
+             units_age(model->wall - episode->first).text, units_clock(episode->last).text);
+}
+
+void model_recall(struct model *model, const struct model_episode *episode)
+{
+    /* The members' reports count restarts and elections exactly, and tell the planned ones from the others. */
+    if ((LAYERS_OF_EVENTS >> layer_of(&episode->finding) & 1) != 0 || episode->finding.is_guess) return;
+    struct model_episode *own = episode_of(model, &episode->finding);
+    *own = *episode;
+    own->generation = 0;
+    show_if_intermittent(model, own);
 }
 
 void model_refresh(struct model *model, int64_t now, int64_t wall)
@@ -115,10 +148,6 @@ void model_refresh(struct model *model, int64_t now, int64_t wall)
     model->broken = judgement->broken;
     memcpy(model->awaited, judgement->awaited, sizeof(model->awaited));
 
-    for (const struct model_episode *episode = model->episodes;
-         episode < model->episodes + MODEL_EPISODES_MAX; episode++)
-        if (episode->times >= EPISODES_MANY && episode->generation != model->generation &&
-            model->wall - episode->last <= EPISODE_SHOWN && model->finding_count < MODEL_FINDINGS_MAX)
-            insert_intermittent(model, episode);
+    for (size_t i = 0; i < MODEL_EPISODES_MAX; i++) show_if_intermittent(model, &model->episodes[i]);
     free(judgement);
 }

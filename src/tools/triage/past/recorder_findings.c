@@ -9,10 +9,6 @@
 
 enum { RECORDED_MAX = 20000 };
 
-/* These layers are taken from logged events, which are exact, and not from models, which keep them for minutes. */
-#define TOLD_BY_EVENTS                                                                                       \
-    (LAYER(RUNS) | LAYER(JOINING) | LAYER(QUORUM) | LAYER(DOWN) | LAYER(ELECTIONS) | LAYER(PAST) |           \
-     LAYER(PROBE))
 #define FLICKER (5 * SECOND)
 
 struct step {
@@ -118,7 +114,8 @@ void history_add_model(struct history *history, const struct model *model, int64
          finding < model->findings + model->finding_count; finding++) {
         enum fact_kind lead = catalogue_find(finding->code)->needs[0];
         bool matters = finding->severity > MODEL_NOTE || fact_standing(lead) == STANDING_FORECAST;
-        if (matters && (TOLD_BY_EVENTS >> fact_type(lead)->layer & 1) == 0) record_all(&step, lead, finding);
+        if (matters && (LAYERS_OF_EVENTS >> fact_type(lead)->layer & 1) == 0)
+            record_all(&step, lead, finding);
     }
     record_all(&step, F_STOOD_STILL, NULL);
     record_all(&step, F_FAILING, NULL);

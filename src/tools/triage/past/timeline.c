@@ -3,6 +3,7 @@
 #include "base/memory.h"
 #include "tools/triage/judge/judge.h"
 #include "tools/triage/judge/phrase.h"
+#include "tools/triage/recurrence.h"
 
 #include <math.h>
 #include <stdlib.h>
@@ -325,6 +326,7 @@ static struct draft draft_of(struct builder *builder, const struct node *first)
     struct span_list failures = {0};
     int severity = MODEL_NOTE;
     size_t repeats = 0;
+    struct recurrence causes = {0};
     bool may_be_routine = true, has_crash = false;
     for (const struct node *node = first->head; node != NULL; node = node->next) {
         int own = (int)node->row->severity + fact_of(node)->degree;
@@ -337,6 +339,9 @@ static struct draft draft_of(struct builder *builder, const struct node *first)
         has_crash |= fact_of(node)->kind == F_WAS_KILLED;
         if (node->cause == NULL && !node->timed->has_ended)
             episode->goes_on |= node->timed->span.end >= builder->history->seen.end - 2 * SECOND;
+        if (node->cause == NULL && !is_mild(node) && !node->timed->has_ended)
+            recurrence_add(&causes, (double)node->timed->span.begin / 1e9,
+                           (double)node->timed->span.end / 1e9);
         bool is_restart =
             fact_of(node)->kind == F_WAS_STOPPED || (node->cause == NULL && node->timed->may_be_routine);
         repeats += is_restart && fact_of(node)->subject == fact_of(first)->subject;
@@ -373,6 +378,8 @@ static struct draft draft_of(struct builder *builder, const struct node *first)
     episode->goes_on &=
         !(is_routine && is_planned) &&
         (episode->absent != 0 || episode->cause_span.end >= builder->history->collected - ONSET);
+    episode->goes_on |= !is_routine && builder->history->collected != 0 &&
+                        recurrence_lasts(&causes, (double)builder->history->collected / 1e9) > 0;
     if (!is_routine && span_overlap(episode->span, builder->history->wanted) >= 0)
         EACH_IN (span, failures) ARRAY_ADD(builder->failures.items, builder->failures.count, *span);
     free(failures.items);

@@ -35,7 +35,7 @@ struct episode {
     uint64_t others;  /* for link faults, the other ends; if there is only one, either end may be at fault */
     bool is_guess;
     bool is_symptom; /* nothing points to a cause */
-    bool goes_on;    /* the episode lasts until the sources end */
+    bool goes_on;    /* the episode lasts until the sources end, or its cause was due to recur then */
     /* The impact on clients. */
     uint64_t failing, absent;   /* the members at which calls failed, and those that were down */
     uint64_t missing;           /* other voters that were already down when calls began to fail */

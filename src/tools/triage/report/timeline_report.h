@@ -10,8 +10,6 @@ struct json_t;
 /* Appends the worst episodes with their steps, the others in a line each, and what was not seen. `is_verbose` gives
  * all of them in full. */
 void timeline_report_text(const struct timeline *timeline, bool is_verbose, struct buf *out);
-/* Appends "at 03:11:08: ..." for the worst episode, if any. Ongoing episodes count only with `tells_current`. */
-void timeline_report_line(const struct timeline *timeline, bool tells_current, struct buf *out);
 /* Returns the timeline as a new JSON object, with the worst episode first. */
 struct json_t *timeline_report_json(const struct timeline *timeline)
     __attribute__((returns_nonnull, warn_unused_result));

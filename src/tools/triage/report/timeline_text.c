@@ -299,16 +299,3 @@ void timeline_report_text(const struct timeline *timeline, bool is_verbose, stru
     write_limits(&page);
     buf_deinit(&page.line);
 }
-
-void timeline_report_line(const struct timeline *timeline, bool tells_current, struct buf *out)
-{
-    for (const struct episode *episode = timeline->episodes;
-         episode < timeline->episodes + timeline->episode_count; episode++) {
-        if ((episode->goes_on && !tells_current) || (episode->severity == MODEL_NOTE && episode->absent == 0))
-            continue;
-        buf_printf(out, "at %s: ", units_clock(episode->span.begin).text);
-        escape_line(out, bytes_from_string(episode->title));
-        if (episode->has_election && !episode->is_symptom) buf_append_string(out, " (the leader changed)");
-        return;
-    }
-}
