@@ -9,6 +9,7 @@
 #include "member/repair.h"
 #include "member/start_over.h"
 #include "password/password.h"
+#include "raft/memory_storage.h"
 #include "rescue/startup_repair.h"
 #include "server/accounting/trust_report.h"
 #include "server/conditions/conditions.h"
@@ -416,6 +417,8 @@ static struct error *wait_for_member(struct server *server, const struct member_
     int64_t began = clock_monotonic(), tell_at = began + LOCK_USUAL;
     bool is_told = false;
     for (;;) {
+        server->former_log.written_by =
+            revision_clock_last_write(options->data_directory, options->wal_directory);
         struct error *error = member_open(options, &server->member);
         if (!error_is(error, ERROR_LOCKED)) return error;
         int64_t now = clock_monotonic();
@@ -481,6 +484,10 @@ static struct error *make_engine(struct server *server)
     log_info(server->logger, "starting etcd server", LOG_HEX("local-member-id", server->member.id),
              LOG_STRING("local-server-version", server->version),
              LOG_STRING("cluster-version", "to_be_decided"));
+    if (config.recovery.log != NULL) {
+        server->former_log.index = raft_memory_storage_last_index(config.recovery.log);
+        server->former_log.term = raft_memory_storage_last_term(config.recovery.log);
+    }
     struct error *error = engine_new(&config, &server->engine);
     server->member.recovery.log = NULL;
     server->member.recovery.keys = NULL;
@@ -617,6 +624,7 @@ static struct error *make_clock(struct server *server)
         .directory = server->member.directory.member,
         .cluster_id = server->member.cluster_id,
         .election_timeout = (int64_t)server->options->election_timeout * MILLISECOND,
+        .log = server->former_log,
         .logger = server->logger,
     };
     return revision_clock_new(&config, &server->clock);

@@ -15,6 +15,7 @@
 #include "server/compactor.h"
 #include "server/engine/engine.h"
 #include "server/engine/helper_pool.h"
+#include "server/engine/revision_clock.h"
 #include "server/http/gateway_limit.h"
 #include "server/http/http_endpoints.h"
 #include "server/http/metrics.h"
@@ -125,6 +126,7 @@ struct server {
     struct helper_pool *helpers;
     struct compactor *compactor;
     struct revision_clock *clock;
+    struct revision_clock_log former_log;
     struct archiver *archiver; /* NULL: there is no archive */
     struct service_context services;
     struct grpc_server_config grpc_config;

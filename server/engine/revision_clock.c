@@ -5,11 +5,14 @@
 #include "base/container.h"
 #include "base/memory.h"
 #include "base/number.h"
+#include "member/datadir.h"
 #include "mvcc/revision.h"
 #include "server/engine/rpc.h"
 
 #include <pthread.h>
 #include <stdlib.h>
+#include <sys/stat.h>
+#include <time.h>
 
 #include "rpc.pb-c.h"
 
@@ -18,6 +21,8 @@
 #define PAUSE_MIN (1500 * MILLISECOND)
 /* How often the file is saved while there are no new revisions, to advance its known_until. */
 #define IDLE_SAVE_INTERVAL (10 * SECOND)
+/* How long a file system may take to make the date of a file durable. */
+#define DATE_DELAY_MAX MINUTE
 
 /* The state of a write to member/times, which runs on libuv's thread pool. */
 struct saving {
@@ -48,8 +53,9 @@ struct revision_clock {
     struct revision_times times;
     enum { STARTING, CURRENT, LEADERLESS, BEHIND } state;
     int64_t looked_at;
-    int64_t stamped; /* the revision that was applied last */
-    bool is_cut;     /* periods were removed from `times`, so the file must be rewritten */
+    int64_t stamped;   /* the revision that was applied last */
+    bool is_replaying; /* that revision came from the log of an earlier process */
+    bool is_cut;       /* the file must be rewritten, because appending to it would not give `times` */
 };
 
 /* ---- whether the member is current; the caller holds the mutex ---- */
@@ -76,15 +82,27 @@ static bool update_state(struct revision_clock *clock, int64_t now)
         if (clock->stamped < revision_times_newest(&clock->times)) clock->is_cut = true;
         revision_times_cut(&clock->times, clock->stamped);
         clock->state = CURRENT;
+        clock->is_replaying = false;
         clock->looked_at = now;
     }
 
-    if (revision_times_read_clock(&clock->times, now)) clock->is_cut = true;
+    /* The outage comes after the replayed entries. */
+    if (!clock->is_replaying && revision_times_read_clock(&clock->times, now, clock_monotonic()))
+        clock->is_cut = true;
     if (now - clock->looked_at > PAUSE_MIN) fall_behind(clock, false);
     if (clock->state == CURRENT && metric_gauge_read(&node->has_leader) == 0) fall_behind(clock, true);
     if (clock->state == LEADERLESS && metric_gauge_read(&node->is_leader) != 0) clock->state = CURRENT;
-    if (clock->state == CURRENT) clock->times.known_until = now;
+    if (clock->state == CURRENT) revision_times_confirm(&clock->times, now);
     return clock->state == CURRENT;
+}
+
+/* Whether the entry that is being applied was in the log at the start. */
+static bool is_replayed(const struct revision_clock *clock)
+{
+    const struct revision_clock_log *log = &clock->config.log;
+    return clock->state == STARTING && log->written_by != 0 &&
+           backend_consistent_index(clock->config.backend) <= log->index &&
+           backend_consistent_term(clock->config.backend) <= log->term;
 }
 
 /* Records and returns the time interval in which the revision being applied was written. A revision that is
@@ -92,18 +110,26 @@ static bool update_state(struct revision_clock *clock, int64_t now)
 static struct revision_period stamp(struct revision_clock *clock, int64_t revision)
 {
     struct revision_times *times = &clock->times;
-    int64_t now = clock_wall();
-    update_state(clock, now);
+    int64_t latest = clock_wall(), written_by = clock->config.log.written_by;
+    clock->is_replaying = is_replayed(clock);
+    update_state(clock, latest);
     clock->stamped = revision;
     if (revision < revision_times_newest(times)) return revision_times_find(times, revision);
-    /* A clock that was set back meanwhile cannot tell how long the member has been behind. In the map, the
-     * period then extends the last one, because an unknown start would merge all earlier ones into it. */
-    bool was_set_back = times->known_until > now;
-    int64_t since =
-        was_set_back ? revision_times_find(times, revision_times_newest(times)).earliest : times->known_until;
-    struct revision_period period = {revision, min_int64(since, now), now};
+
+    /* A date that precedes the recorded times cannot be that of a new revision: it was taken from another clock. */
+    bool is_new = revision > revision_times_newest(times);
+    if (clock->is_replaying && (!is_new || written_by >= times->known_until - TIME_TOLERANCE)) {
+        latest = latest < times->known_until ? written_by : min_int64(written_by, latest);
+        latest = max_int64(latest, times->known_until);
+        if (is_new) times->reading = latest;
+    } else if (clock->is_replaying) {
+        clock->config.log.written_by = 0;
+        return stamp(clock, revision);
+    }
+
+    const struct revision_period period = {revision, time_period_since(times->known_until, latest).earliest,
+                                           .latest = latest};
     revision_times_add(times, period);
-    if (was_set_back) period.earliest = 0;
     return period;
 }
 
@@ -257,6 +283,36 @@ static void look(struct loop *loop, struct loop_timer *timer)
 }
 
 /* ---- the interface ---- */
+
+static int64_t date_of(const char *path)
+{
+    struct stat status;
+    return stat(path, &status) == 0 ? status.st_mtim.tv_sec * SECOND + status.st_mtim.tv_nsec : 0;
+}
+
+int64_t revision_clock_last_write(const char *data_directory, const char *wal_directory)
+{
+    struct datadir directory;
+    char **names = NULL;
+    size_t count = 0;
+    datadir_init(&directory, data_directory, wal_directory);
+    int64_t date = date_of(directory.database);
+    error_free(fs_list(fs_real(), directory.wal, &names, &count));
+    for (size_t i = 0; i < count; i++) {
+        char *path = mem_printf("%s/%s", directory.wal, names[i]);
+        date = max_int64(date, date_of(path));
+        free(path);
+    }
+    fs_names_free(names, count);
+    datadir_deinit(&directory);
+    if (count == 0) return 0;
+
+    /* The log is synced without its date. So after a reboot, the date may be that of an earlier write. */
+    struct timespec uptime = {0};
+    clock_gettime(CLOCK_BOOTTIME, &uptime);
+    int64_t age = clock_wall() - date;
+    return age >= 0 && age < uptime.tv_sec * SECOND ? date : date + DATE_DELAY_MAX;
+}
 
 struct error *revision_clock_new(const struct revision_clock_config *config, struct revision_clock **out)
 {

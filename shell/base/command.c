@@ -173,7 +173,7 @@ enum command_outcome command_read(const struct command *root, const struct words
                                   struct invocation *line)
 {
     struct words rest;
-    *line = (struct invocation){.path = ""};
+    *line = (struct invocation){.path = "", .typed = *words};
     if (!command_find(root, words, arena, &line->route, &rest, &line->mistake)) return COMMAND_UNKNOWN;
     line->command = command_of(&line->route);
     line->path = command_path_text(&line->route, arena);

@@ -28,6 +28,7 @@ struct invocation {
     const char *path; /* "lease grant" */
     struct flag_set flags;
     struct words words; /* positional arguments */
+    struct words typed; /* the whole line, without the program */
     struct command_path route;
     struct bytes mistake; /* the unknown name, or what is wrong with a flag; ends with a zero byte */
 };

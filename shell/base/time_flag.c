@@ -3,6 +3,7 @@
 #include "base/moment.h"
 #include "client/times.h"
 #include "net/loop.h"
+#include "shell/base/time_choice.h"
 
 /* The timeout used if --command-timeout has not been read yet, as when a background watch is the first
  * command of a session. */
@@ -52,28 +53,51 @@ int time_flag_span(struct shell *shell, const struct invocation *line, const cha
     return SHELL_OK;
 }
 
-int time_flag_ask(struct shell *shell, const struct invocation *line, struct blocking_client *client,
-                  const char *time_flag, int64_t *revision)
+struct error *time_flag_take(struct shell *shell, const struct invocation *line,
+                             struct blocking_client *client, int64_t timeout, struct time_flags flags,
+                             const struct time_answer *answer, int64_t *revision)
 {
+    if (time_answer_is_exact(answer)) {
+        *revision = answer->lower.revision + flags.offset;
+        return NULL;
+    }
+    struct time_choice choice = {*answer, "etcdctl", flags.time, .client = client, .timeout = timeout};
+    const int64_t bounds[2] = {answer->lower.revision, answer->upper.revision};
+    for (size_t i = 0; i < 2; i++)
+        choice.options[i] =
+            arena_printf(shell->arena, "--%s=%lld", flags.revision, (long long)bounds[i] + flags.offset);
+    return time_choice_refuse(shell, line, &choice);
+}
+
+int time_flag_ask(struct shell *shell, const struct invocation *line, struct blocking_client *client,
+                  struct time_flags flags, int64_t *revision)
+{
+    struct time_answer answer;
     int64_t timeout = shell->command_timeout > 0 ? shell->command_timeout : BACKGROUND_TIMEOUT;
-    struct error *error = times_revision_at(client, flag_string(&line->flags, time_flag), timeout, revision);
-    if (error != NULL) return fail(shell, time_flag, error);
-    shell_note(shell, "revision %lld", (long long)*revision);
+    struct error *error = times_resolve(client, flag_string(&line->flags, flags.time), timeout, &answer);
+    if (error == NULL) error = time_flag_take(shell, line, client, timeout, flags, &answer, revision);
+    if (error != NULL) return fail(shell, flags.time, error);
+    shell_note(shell, "revision %lld", (long long)answer.lower.revision);
     return SHELL_OK;
+}
+
+static int read_either(struct shell *shell, const struct invocation *line, struct blocking_client *client,
+                       struct time_flags flags, int64_t *revision)
+{
+    int64_t time;
+    int status = time_flag_read(shell, line, flags.time, flags.revision, &time, revision);
+    return status != SHELL_OK || time == 0 ? status : time_flag_ask(shell, line, client, flags, revision);
 }
 
 int time_flag_revision(struct shell *shell, const struct invocation *line, struct blocking_client *client,
                        const char *time_flag, const char *revision_flag, int64_t *revision)
 {
-    int64_t time;
-    int status = time_flag_read(shell, line, time_flag, revision_flag, &time, revision);
-    return status != SHELL_OK || time == 0 ? status : time_flag_ask(shell, line, client, time_flag, revision);
+    return read_either(shell, line, client, (struct time_flags){time_flag, .revision = revision_flag},
+                       revision);
 }
 
 int time_flag_start_revision(struct shell *shell, const struct invocation *line,
                              struct blocking_client *client, int64_t *revision)
 {
-    int status = time_flag_revision(shell, line, client, "at", "rev", revision);
-    if (status == SHELL_OK && flag_changed(&line->flags, "at")) ++*revision;
-    return status;
+    return read_either(shell, line, client, (struct time_flags){"at", "rev", .offset = 1}, revision);
 }

@@ -5,6 +5,7 @@
 #ifndef SHELL_BASE_TIME_FLAG_H
 #define SHELL_BASE_TIME_FLAG_H
 
+#include "api/time_resolver.h"
 #include "shell/base/shell.h"
 
 #define AT_FLAG(name, help)                                                                                  \
@@ -25,9 +26,20 @@ int time_flag_read(struct shell *shell, const struct invocation *line, const cha
 int time_flag_span(struct shell *shell, const struct invocation *line, const char *flag, int64_t *time,
                    int64_t *end) __attribute__((warn_unused_result));
 
-/* Asks the cluster of `client` which revision it had at the time given in `time_flag`. */
+/* How a command takes a time, and a revision in its place. */
+struct time_flags {
+    const char *time, *revision;
+    int64_t offset; /* is added to the revision of the time */
+};
+
+/* Sets *revision if the answer, which is from `client`, is exact. Otherwise returns the refusal of time_choice.h. */
+struct error *time_flag_take(struct shell *shell, const struct invocation *line,
+                             struct blocking_client *client, int64_t timeout, struct time_flags flags,
+                             const struct time_answer *answer, int64_t *revision)
+    __attribute__((warn_unused_result));
+/* Asks the cluster of `client` which revision it had at the time given in the flag. */
 int time_flag_ask(struct shell *shell, const struct invocation *line, struct blocking_client *client,
-                  const char *time_flag, int64_t *revision) __attribute__((warn_unused_result));
+                  struct time_flags flags, int64_t *revision) __attribute__((warn_unused_result));
 
 /* The revision that either flag names in the cluster of `client`; 0 if neither is given. */
 int time_flag_revision(struct shell *shell, const struct invocation *line, struct blocking_client *client,

@@ -165,16 +165,24 @@ static struct error *open_stored(struct shell *shell, struct key_reader_origin *
     return NULL;
 }
 
-static struct error *find_revision(struct key_reader_origin *origin, const char *time)
+static const struct time_flags side_flags[2] = {{"at", .revision = "rev"}, {"to-at", .revision = "to-rev"}};
+
+static struct error *find_revision(struct shell *shell, const struct invocation *line,
+                                   struct time_flags flags, struct key_reader_origin *origin)
 {
+    struct time_answer answer;
+    const struct bulk_client *bulk = &origin->bulk;
+    const char *time = flag_string(&line->flags, flags.time);
+    if (time[0] == 0) return NULL;
     if (origin->file != NULL)
         return error_new(ERROR_INVALID, "%s is an export, which has no timestamps", origin->file);
-    return times_revision_at(origin->bulk.client, time, origin->bulk.timeout, &origin->revision);
+    TRY(times_resolve(bulk->client, time, bulk->timeout, &answer));
+    return time_flag_take(shell, line, bulk->client, bulk->timeout, flags, &answer, &origin->revision);
 }
 
-/* Opens both sides and compares them. `times` holds the values of --at and --to-at, or "". */
-static struct error *compare_origins(struct comparison *comparison, struct key_reader_origin origins[2],
-                                     const char *const times[2])
+/* Opens both sides and compares them. */
+static struct error *compare_origins(struct comparison *comparison, const struct invocation *line,
+                                     struct key_reader_origin origins[2])
 {
     struct stored_side stored[2] = {{0}, {0}};
     struct key_reader *sides[2] = {NULL, NULL};
@@ -182,7 +190,7 @@ static struct error *compare_origins(struct comparison *comparison, struct key_r
     for (size_t i = 0; i < 2 && error == NULL; i++) {
         comparison->shell->wal_directory = comparison->logs[i];
         error = open_stored(comparison->shell, &origins[i], &stored[i]);
-        if (error == NULL && times[i][0] != 0) error = find_revision(&origins[i], times[i]);
+        if (error == NULL) error = find_revision(comparison->shell, line, side_flags[i], &origins[i]);
         if (error == NULL) error = key_reader_open(&origins[i], &sides[i]);
     }
     if (error == NULL) error = compare(comparison, sides);
@@ -246,7 +254,6 @@ static int run_diff(struct shell *shell, const struct invocation *line)
     };
 
     struct blocking_client *other = NULL;
-    const char *const times[2] = {flag_string(&line->flags, "at"), flag_string(&line->flags, "to-at")};
     int status = time_flag_read(shell, line, "at", "rev", &(int64_t){0}, &origins[0].revision);
     if (status == SHELL_OK)
         status = time_flag_read(shell, line, "to-at", "to-rev", &(int64_t){0}, &origins[1].revision);
@@ -269,7 +276,7 @@ static int run_diff(struct shell *shell, const struct invocation *line)
                     is_first_stored || flag_changed(&line->flags, "to-wal-dir") ? "to-wal-dir" : "wal-dir");
     origins[0].bulk = origins[1].bulk = (struct bulk_client){shell->client, shell->command_timeout, shell};
     if (other != NULL) origins[1].bulk.client = other;
-    struct error *error = compare_origins(&comparison, origins, times);
+    struct error *error = compare_origins(&comparison, line, origins);
     blocking_free(other);
     return finish(&comparison, error);
 }

@@ -67,7 +67,8 @@ static int read_since(struct shell *shell, const struct invocation *line, Cetcdp
     request->since = strtoll(text, &end, 0);
     int status = time_flag_sets_no_bound(shell, line, "since") || *end == '\0'
                      ? SHELL_OK
-                     : time_flag_ask(shell, line, shell->client, "since", &request->since);
+                     : time_flag_ask(shell, line, shell->client,
+                                     (struct time_flags){"since", .revision = "since"}, &request->since);
     if (status == SHELL_OK &&
         (request->since < 0 || (request->revision != 0 && request->since > request->revision)))
         return shell_fail(shell, SHELL_BAD_ARGUMENTS,

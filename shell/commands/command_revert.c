@@ -106,22 +106,37 @@ static struct error *check_history(const struct revert *revert, struct bulk_clie
 
 /* ---- The keys as they were ---- */
 
-static struct error *read_old_keys(struct revert *revert, struct bulk_client bulk)
+/* Turns --at into the revision. Files may not know the time, as a snapshot never does. The live cluster is then asked,
+ * and *asks_cluster says that its answer was taken. */
+static struct error *find_revision(struct revert *revert, struct bulk_client bulk, bool *asks_cluster)
 {
     struct shell *shell = revert->plan.shell;
     const char *at = flag_string(&revert->line->flags, "at");
-    revert->revision = flag_int(&revert->line->flags, "rev");
-    struct error *error = flag_changed(&revert->line->flags, "at")
-                              ? times_revision_at(bulk.client, at, bulk.timeout, &revert->revision)
-                              : NULL;
-    /* A snapshot does not record the times of revisions, so ask the live cluster, which may still know. */
-    bool asks_cluster = error_is(error, ERROR_NOT_FOUND) && bulk.client != shell->client;
-    if (asks_cluster) {
-        struct error *again = times_revision_at(shell->client, at, shell->command_timeout, &revert->revision);
-        error_free(again != NULL ? again : error);
-        if (again == NULL) error = NULL;
+    struct time_answer answer, live;
+    struct error *error = times_resolve(bulk.client, at, bulk.timeout, &answer);
+    bool is_open = error == NULL ? !time_answer_is_exact(&answer) : error_is(error, ERROR_NOT_FOUND);
+
+    *asks_cluster = is_open && bulk.client != shell->client &&
+                    call_succeeds(times_resolve(shell->client, at, shell->command_timeout, &live)) &&
+                    (error != NULL || time_answer_is_exact(&live));
+    if (*asks_cluster) {
+        error_free(error);
+        answer = live;
+        bulk = plan_client(shell);
+    } else if (error != NULL) {
+        return error;
     }
-    if (error != NULL) return error;
+    return time_flag_take(shell, revert->line, bulk.client, bulk.timeout,
+                          (struct time_flags){"at", .revision = "rev"}, &answer, &revert->revision);
+}
+
+static struct error *read_old_keys(struct revert *revert, struct bulk_client bulk)
+{
+    struct shell *shell = revert->plan.shell;
+    struct error *error = NULL;
+    bool asks_cluster = false;
+    revert->revision = flag_int(&revert->line->flags, "rev");
+    if (flag_changed(&revert->line->flags, "at")) TRY(find_revision(revert, bulk, &asks_cluster));
 
     bool chooses_revision = revert->revival.space.size > 0 && revert->revision == 0;
     if (revert->revival.space.size > 0)

@@ -95,6 +95,7 @@ struct restoring {
     struct steps steps;
     unsigned accepted;   /* the kinds of archive_doubt that do not stop the restore */
     int64_t began;       /* the wall time at which the restore began */
+    size_t first_word;   /* the first argument that names files */
     const char *scratch; /* a temporary folder, or NULL */
     /* These two are set only for `snapshot restore`. */
     struct stored_input *input;
@@ -148,7 +149,12 @@ static struct error *make_database(struct restoring *restoring, const char *path
     end_steps(&restoring->steps);
     if (restoring->restored.passed != NULL)
         shell_print_error(restoring->steps.shell, "%s", restoring->restored.passed);
-    return error;
+    if (error == NULL || restoring->restore.target.time == 0) return error;
+
+    const struct steps *steps = &restoring->steps;
+    const struct archive_place names = etcdutl_place(steps->shell, steps->line, restoring->first_word);
+    return stored_input_refuse_time(steps->shell, steps->line, &names, &restoring->restore.place,
+                                    &restoring->restored.bounds, error);
 }
 
 static struct error *copy_snapshot(struct restoring *restoring, const struct stored_input *input,
@@ -347,6 +353,7 @@ static int run_keep(struct shell *shell, const struct invocation *line)
         return shell_fail(shell, SHELL_BAD_ARGUMENTS, "--from needs a directory");
     int status = etcdutl_read_target(shell, line, NULL, &restoring.restore.target);
     if (status != SHELL_OK) return status;
+    restoring.first_word = 1;
     restoring.accepted |= ARCHIVE_DOUBT_RIVAL; /* keeping one state loses no other */
 
     const char *directory = restoring.restore.place.directories[0];
@@ -506,6 +513,15 @@ static void report_simple(struct print_target *target, const void *response)
                    span->first_revision, span->last_revision, moment_text(span->first_time).text,
                    moment_text(span->last_time).text, span->folder);
     }
+    for (size_t i = 0; i < report->undated_count; i++) {
+        const struct time_answer *bounds = &report->undated[i].bounds;
+        buf_printf(target->out,
+                   "BY REVISION ONLY from %s to %s: revisions %" PRId64 " to %" PRId64 "%s\n    in %s\n",
+                   moment_text(bounds->lower.time).text, moment_text(bounds->upper.time).text,
+                   bounds->lower.revision, bounds->upper.revision,
+                   bounds->doubt == TIME_WRONG_CLOCK ? ", because a clock was wrong" : "",
+                   report->undated[i].folder);
+    }
 
     for (size_t i = 0; i < report->loose_count; i++)
         buf_printf(target->out, "snapshot %s: revision %" PRId64 "\n", report->loose[i].file.path,
@@ -538,6 +554,19 @@ static void span_json(struct buf *out, const struct archive_span *span)
     json_close(out, '}');
 }
 
+static void undated_json(struct buf *out, const struct archive_undated *undated)
+{
+    const struct time_answer *bounds = &undated->bounds;
+    json_open(out, NULL, '{');
+    json_add_int(out, "firstRevision", bounds->lower.revision);
+    json_add_int(out, "lastRevision", bounds->upper.revision);
+    json_add_string(out, "firstTime", moment_text(bounds->lower.time).text);
+    json_add_string(out, "lastTime", moment_text(bounds->upper.time).text);
+    json_add_bool(out, "wrongClock", bounds->doubt == TIME_WRONG_CLOCK);
+    json_add_go_string(out, "folder", undated->folder);
+    json_close(out, '}');
+}
+
 static void report_json(struct print_target *target, const void *response)
 {
     const struct archive_report *report = response;
@@ -545,6 +574,10 @@ static void report_json(struct print_target *target, const void *response)
     json_open(out, NULL, '{');
     json_open(out, "spans", '[');
     for (size_t i = 0; i < report->span_count; i++) span_json(out, &report->spans[i]);
+    json_close(out, ']');
+
+    json_open(out, "byRevisionOnly", '[');
+    for (size_t i = 0; i < report->undated_count; i++) undated_json(out, &report->undated[i]);
     json_close(out, ']');
 
     json_open(out, "namedPoints", '[');

@@ -1,10 +1,10 @@
 /* defrag, hashkv and migrate: commands for a backend that no server has open. */
+#include "api/time_message.h"
 #include "archive/format/revision_times.h"
 #include "backend/backend.h"
 #include "base/error_combine.h"
 #include "base/json_writer.h"
 #include "base/text.h"
-#include "client/times.h"
 #include "member/datadir.h"
 #include "member/migrate.h"
 #include "mvcc/store.h"
@@ -148,8 +148,7 @@ static struct error *hash_store(struct mvcc_store *store, int64_t revision, stru
     return error;
 }
 
-static struct error *find_revision(struct shell *shell, const struct opened *opened, int64_t time,
-                                   int64_t *revision)
+static struct time_answer resolve_in_member(struct shell *shell, const struct opened *opened, int64_t time)
 {
     Cetcdpb__RevisionTimesRequest request = CETCDPB__REVISION_TIMES_REQUEST__INIT;
     struct revision_times times = {0};
@@ -161,24 +160,40 @@ static struct error *find_revision(struct shell *shell, const struct opened *ope
     datadir_deinit(&directory);
     free(folder);
     request.time = time;
-    *revision =
-        times_revision_in_response(revision_times_answer(&times, &request, clock_wall(), shell->arena));
+    const struct time_answer answer =
+        time_message_answer(revision_times_answer(&times, &request, clock_wall(), shell->arena), time);
     revision_times_deinit(&times);
-    return *revision != 0
-               ? NULL
-               : error_new(ERROR_NOT_FOUND, "%s has no record of the revision at that time: use --rev",
-                           opened->path);
+    return answer;
+}
+
+/* Finds the database to hash. If there is a time, backups are restored to it, and other files give its revision. */
+static struct error *find_state(struct stored_input *input, const struct invocation *line, int64_t time,
+                                int64_t *revision, const char **path)
+{
+    const char *name = word_string(&line->words, 0);
+    const struct archive_place names = {.directories = &name, .count = 1};
+    if (time != 0 && input->opened.kind != OPENED_BACKUPS) {
+        const struct time_answer answer = resolve_in_member(input->shell, &input->opened, time);
+        const struct archive_bounds bounds = {answer, .lower.position.revision = answer.lower.revision,
+                                              .upper.position.revision = answer.upper.revision};
+        if (answer.doubt == 0)
+            return error_new(ERROR_NOT_FOUND, "%s has no record of the revision at that time: use --rev",
+                             input->opened.path);
+        if (!time_answer_is_exact(&answer))
+            return stored_input_refuse_time(input->shell, line, &names, NULL, &bounds, NULL);
+        *revision = answer.lower.revision;
+    }
+    struct error *error = stored_input_as_file(input, (struct archive_target){.time = time}, path);
+    return stored_input_refuse_time(input->shell, line, &names, NULL, &input->bounds, error);
 }
 
 static struct error *hash_input(struct stored_input *input, const struct invocation *line, int64_t time,
                                 int64_t revision, struct mvcc_hash *hash)
 {
     struct shell *shell = input->shell;
-    const char *path;
+    const char *path = NULL;
     TRY(stored_input_open_word(input, line));
-    if (time != 0 && input->opened.kind != OPENED_BACKUPS)
-        TRY(find_revision(shell, &input->opened, time, &revision));
-    TRY(stored_input_as_file(input, (struct archive_target){.time = time}, &path));
+    TRY(find_state(input, line, time, &revision, &path));
 
     struct etcdutl_patience patience = etcdutl_patience_of(shell, line, path);
     const struct backend_options options = {.read_only = true, .logger = etcdutl_logger(shell)};

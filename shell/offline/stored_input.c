@@ -4,8 +4,10 @@
 #include "base/arena_text.h"
 #include "base/temporary.h"
 #include "member/snapshot_file.h"
+#include "shell/base/time_choice.h"
 #include "shell/offline/etcdutl.h"
 #include "tools/source/offline_member.h"
+#include "tools/source/source.h"
 
 #include <stdlib.h>
 
@@ -71,7 +73,9 @@ struct error *stored_input_as_file(struct stored_input *input, struct archive_ta
     if (opened->kind == OPENED_BACKUPS) {
         const struct archive_restore restore = {opened->place, target, *path, .purpose = ARCHIVE_FOR_TRIAL};
         struct archive_restored restored;
-        TRY(archive_restore_to_read(restore, shell->arena, &restored));
+        struct error *error = archive_restore_to_read(restore, shell->arena, &restored);
+        input->bounds = restored.bounds;
+        TRY(error);
         shell_print_error(shell, "%sUsing %s\n", restored.passed,
                           restored.series != NULL ? restored.series : restored.base);
         if (restored.series == NULL) *path = restored.base;
@@ -118,4 +122,58 @@ int stored_input_fail(const struct stored_input *input, struct error *error)
                           "`etcdutl doctor %s` shows what is in this file and what can be recovered.\n",
                           arena_shell_word(input->shell->arena, opened->path));
     return SHELL_FAILED;
+}
+
+/* ---- a time without an exact answer ---- */
+
+/* Returns the option that selects a bound: its revision, unless a restore of that would ask for a point. */
+static const char *option_of(struct shell *shell, const struct invocation *line,
+                             const struct archive_place *place, struct archive_point point)
+{
+    const struct archive_target target = {.revision = point.position.revision};
+    struct archive_restored found;
+    bool needs_point = target.revision != 0 && place != NULL && flag_find(&line->flags, "point") != NULL &&
+                       (!call_succeeds(archive_locate(place, target, shell->arena, &found)) ||
+                        archive_find_note(&found.notes, ARCHIVE_DOUBT_CHOICE) != NULL);
+    return needs_point ? arena_printf(shell->arena, "--point=%s", point_text(point).text)
+                       : arena_printf(shell->arena, "--rev=%lld", (long long)target.revision);
+}
+
+/* Opens the files as etcdctl does. Leaves *client alone if that fails, or if one of them is a pipe. */
+static void open_client(struct shell *shell, const struct archive_place *names, struct source **source,
+                        struct blocking_client **client)
+{
+    struct client_options options;
+    struct client_error *no_login = NULL;
+    for (size_t i = 0; i < names->count; i++)
+        if (!opener_takes(names->directories[i])) return;
+    const char *path = arena_join(shell->arena, names->directories, names->count, ",");
+    if (call_succeeds(shell_open_stored(shell, path, source, &options)))
+        error_free(blocking_new(&options, client, &no_login));
+}
+
+struct error *stored_input_refuse_time(struct shell *shell, const struct invocation *line,
+                                       const struct archive_place *names, const struct archive_place *place,
+                                       const struct archive_bounds *bounds, struct error *error)
+{
+    const struct time_answer *answer = &bounds->answer;
+    if (answer->doubt == 0) return error;
+    struct time_choice choice = {*answer, "etcdutl", "at", .timeout = HOUR};
+    struct source *source = NULL;
+    choice.options[0] = option_of(shell, line, place, bounds->lower);
+    choice.options[1] = option_of(shell, line, place, bounds->upper);
+    if (answer->lower.revision != 0 && answer->upper.revision != 0)
+        open_client(shell, names, &source, &choice.client);
+    struct error *refusal = time_choice_refuse(shell, line, &choice);
+    blocking_free(choice.client);
+    source_close(source);
+
+    /* For a time that the backups do not cover, their account lists what they have. */
+    if (error == NULL || answer->doubt == TIME_NOT_DATED || answer->doubt == TIME_WRONG_CLOCK) {
+        error_free(error);
+        return refusal;
+    }
+    error = error_wrap(error, "%s\nNote", refusal->text);
+    error_free(refusal);
+    return error;
 }

@@ -14,8 +14,9 @@
 struct stored_input {
     struct shell *shell;
     struct opened opened;
-    const char *scratch; /* a temporary folder, or NULL */
-    bool is_uncertain;   /* stored_input_as_file has printed a warning */
+    const char *scratch;          /* a temporary folder, or NULL */
+    struct archive_bounds bounds; /* of a time that stored_input_as_file has refused */
+    bool is_uncertain;            /* stored_input_as_file has printed a warning */
 };
 
 /* `output` is where the command will write, or NULL. Packed files are unpacked on its volume, or else in $TMPDIR. */
@@ -40,5 +41,12 @@ struct error *stored_input_to_database(const struct stored_input *input, const c
 
 /* Like etcdutl_fail, but points to the doctor if a snapshot is damaged. */
 int stored_input_fail(const struct stored_input *input, struct error *error);
+
+/* Words the refusal of --at (time_choice.h). `names` are the files as the user has named them, and `place` is NULL unless
+ * they are backups. Takes over `error`, the source's own account, which may be NULL. Returns it if there are no bounds. */
+struct error *stored_input_refuse_time(struct shell *shell, const struct invocation *line,
+                                       const struct archive_place *names, const struct archive_place *place,
+                                       const struct archive_bounds *bounds, struct error *error)
+    __attribute__((warn_unused_result));
 
 #endif

@@ -256,13 +256,23 @@ static void print_with_author(struct repl *repl, const char *text, const struct 
     buf_deinit(&visible);
 }
 
+static void write_time(struct buf *line, struct time_period made)
+{
+    int64_t now = clock_wall(), moment = time_period_moment(made);
+    if (moment != 0)
+        buf_printf(line, "%s  ", moment_brief(moment, now).text);
+    else if (made.earliest != 0) /* the end is rounded up */
+        buf_printf(line, "%s to %s  ", moment_brief(made.earliest, now).text,
+                   moment_brief(made.latest + SECOND - 1, now).text);
+}
+
 static void show_event(struct repl *repl, const Mvccpb__Event *event, const Mvccpb__Event *before,
-                       int64_t time, const struct broadcast *authors)
+                       struct time_period made, const struct broadcast *authors)
 {
     struct buf line = {0};
     const Mvccpb__KeyValue *kv = event->kv;
     bool follows = before != NULL && before->type == MVCCPB__EVENT__EVENT_TYPE__PUT;
-    if (time != 0) buf_printf(&line, "%s  ", moment_brief(time, clock_wall()).text);
+    write_time(&line, made);
     buf_append_string(&line, "rev ");
     repl_format_number(&line, kv->mod_revision);
     if (event->type == MVCCPB__EVENT__EVENT_TYPE__DELETE) {
@@ -275,13 +285,14 @@ static void show_event(struct repl *repl, const Mvccpb__Event *event, const Mvcc
     buf_deinit(&line);
 }
 
-/* Returns the time of each event, or 0 where it is unknown. */
-static const int64_t *ask_for_times(struct repl *repl, const struct history *history)
+/* Returns when each event was made. */
+static const struct time_period *ask_for_times(struct repl *repl, const struct history *history)
 {
     int64_t *revisions = arena_alloc(history->arena, (history->count + 1) * sizeof(*revisions));
-    int64_t *times = arena_alloc(history->arena, (history->count + 1) * sizeof(*times));
+    struct time_period *times = arena_alloc(history->arena, (history->count + 1) * sizeof(*times));
     for (size_t i = 0; i < history->count; i++) revisions[i] = history->events[i]->kv->mod_revision;
-    times_of_revisions(repl->shell->session, revisions, history->count, SECOND, times);
+    times_of_revisions(repl->shell->session, revisions, history->count,
+                       repl->shell->session_source != NULL ? HOUR : SECOND, times);
     return times;
 }
 
@@ -290,7 +301,7 @@ int repl_show_history(struct repl *repl, const struct words *words)
     struct history history = {.arena = arena_new()};
     struct client_error *error = collect(repl, words->items[1], &history);
     const struct broadcast authors = ask_for_authors(repl, &history);
-    const int64_t *times = ask_for_times(repl, &history);
+    const struct time_period *times = ask_for_times(repl, &history);
     for (size_t i = history.count; i-- > 0;)
         show_event(repl, history.events[i], i > 0 ? history.events[i - 1] : NULL, times[i], &authors);
     if (error != NULL)

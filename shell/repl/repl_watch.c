@@ -334,18 +334,19 @@ static void show_response(struct repl *repl, struct repl_watch *watch,
                           const Etcdserverpb__WatchResponse *response, struct arena *arena)
 {
     int64_t *revisions = arena_alloc(arena, (response->n_events + 1) * sizeof(*revisions));
-    int64_t *times = arena_zalloc(arena, (response->n_events + 1) * sizeof(*times));
+    struct time_period *times = arena_zalloc(arena, (response->n_events + 1) * sizeof(*times));
     for (size_t i = 0; i < response->n_events; i++)
         revisions[i] = response->events[i]->kv == NULL ? 0 : response->events[i]->kv->mod_revision;
     int64_t now = clock_wall();
     if (now - watch->asked_at > SECOND) {
         times_of_revisions(repl->shell->session, revisions, response->n_events, SECOND, times);
-        int64_t last = times[response->n_events - 1];
+        int64_t last = time_period_moment(times[response->n_events - 1]);
         watch->is_fresh = now - last < SECOND;
         watch->asked_at = last == 0 || watch->is_fresh ? clock_wall() : 0;
     }
     for (size_t i = 0; i < response->n_events; i++)
-        show_event(repl, watch, response->events[i], times[i] == 0 && watch->is_fresh ? now : times[i]);
+        show_event(repl, watch, response->events[i],
+                   times[i].latest == 0 && watch->is_fresh ? now : time_period_moment(times[i]));
 }
 
 static void show_end(struct repl *repl, struct repl_watch *watch, const struct client_error *error)

@@ -152,7 +152,10 @@ static struct error *auth_status(void *context, uint64_t *revision, bool *is_ena
 static void times_of(void *context, const int64_t *revisions, size_t count, int64_t *times)
 {
     const struct shell *shell = ((struct follower *)context)->shell;
-    times_of_revisions(shell->client, revisions, count, shell->command_timeout, times);
+    struct time_period *periods = mem_alloc((count + 1) * sizeof(*periods));
+    times_of_revisions(shell->client, revisions, count, shell->command_timeout, periods);
+    for (size_t i = 0; i < count; i++) times[i] = time_period_is_precise(periods[i]) ? periods[i].latest : 0;
+    free(periods);
 }
 
 /* ---- streams ---- */

@@ -150,7 +150,8 @@ int64_t revival_find_missed(const struct revival *revival, struct bulk_client so
     int64_t common = 0, all_created = 0;
     while (found.count > 0) {
         const struct record *deletion = &found.items[--found.count];
-        int64_t before = deletion->mod_revision - 1, times[2];
+        int64_t before = deletion->mod_revision - 1;
+        struct time_period made[2];
         struct revival_item item;
         if (before < all_created || !call_succeeds(read_item(revival, source, deletion->key, &before, &item)))
             break;
@@ -158,8 +159,8 @@ int64_t revival_find_missed(const struct revival *revival, struct bulk_client so
             item.object.owners.count > 0)
             continue;
 
-        times_of_revisions(source.client, (int64_t[]){before + 1, revision + 1}, 2, source.timeout, times);
-        if (times[0] != 0 && times[1] - times[0] > MISSED_TIME) break;
+        times_of_revisions(source.client, (int64_t[]){before + 1, revision + 1}, 2, source.timeout, made);
+        if (made[0].latest != 0 && made[1].earliest - made[0].latest > MISSED_TIME) break;
         words_add(keys, arena, deletion->key);
         all_created = max_int64(all_created, item.record.create_revision);
         common = before;

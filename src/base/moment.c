@@ -537,9 +537,3 @@ struct moment_text moment_brief(int64_t time, int64_t now)
     strftime(result.text, sizeof(result.text), is_today ? "%H:%M:%S" : "%Y-%m-%d %H:%M:%S", &parts);
     return result;
 }
-
-bool moment_is_precise(int64_t earliest, int64_t latest, int64_t now)
-{
-    return earliest > 0 && latest > 0 &&
-           (latest - earliest <= 2 * SECOND || latest - earliest <= (now - latest) / 1000);
-}

@@ -28,8 +28,4 @@ struct moment_text moment_text(int64_t time);
 /* For lists: "14:32:05" on the local day of `now`, otherwise "2026-01-02 14:32:05". */
 struct moment_text moment_brief(int64_t time, int64_t now);
 
-/* Whether an interval is short enough to count as one point in time: at most two seconds, or a thousandth of its
- * age. */
-bool moment_is_precise(int64_t earliest, int64_t latest, int64_t now);
-
 #endif

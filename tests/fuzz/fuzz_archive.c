@@ -43,8 +43,15 @@ static void check_times(struct bytes input)
     struct revision_times times = {0};
     revision_times_read(&times, 0, input);
     for (size_t i = 1; i < times.count; i++)
-        FUZZ_CHECK(times.periods[i].revision > times.periods[i - 1].revision &&
-                   times.periods[i].earliest >= times.periods[i - 1].latest);
+        FUZZ_CHECK(times.periods[i].link == TIME_FOLLOWS
+                       ? times.periods[i].revision > times.periods[i - 1].revision
+                       : times.periods[i].revision == times.periods[i - 1].revision);
+
+    struct arena *arena = arena_new();
+    const Cetcdpb__RevisionTimesRequest request = CETCDPB__REVISION_TIMES_REQUEST__INIT;
+    const Cetcdpb__RevisionTimesResponse *answer = revision_times_answer(&times, &request, NOW, arena);
+    FUZZ_CHECK(answer->revision_after_doubt == 0 || answer->revision <= answer->revision_after_doubt);
+    arena_free(arena);
     revision_times_deinit(&times);
 }
 

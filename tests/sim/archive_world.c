@@ -64,7 +64,7 @@ static struct revision_period period_of(void *context, int64_t revision)
     const struct archive_model *model = &writer->world->model;
     size_t i = model->first;
     while (model->states[i].content.revision < revision) i++;
-    return (struct revision_period){revision, writer->times[i][0], writer->times[i][1]};
+    return (struct revision_period){revision, writer->times[i][0], .latest = writer->times[i][1]};
 }
 
 static void remember(void *context, const struct archive_series *series, const struct series_memory *memory)
@@ -97,24 +97,44 @@ void archive_writer_apply(struct archive_writer *writer)
     const struct archive_model *model = &writer->world->model;
     int64_t now = writer->world->now + writer->skew;
     if (writer->archive == NULL) return;
+    revision_times_read_clock(&writer->map, now, writer->world->now);
     bool is_prompt =
         writer->applied + 1 == model->count && archive_model_last(model)->time == writer->world->now;
     for (; writer->applied < model->count; writer->applied++) {
         const struct model_state *state = &model->states[writer->applied];
         int64_t *times = writer->times[writer->applied];
         struct bytes rest = bytes_of(model->operations.data + state->operations, state->size);
-        bool is_dated = is_prompt || writer->current_until <= now; /* as in revision_clock.c */
-        int64_t since = is_dated ? writer->current_until : writer->times[writer->applied - 1][0];
-        times[0] = is_prompt || since > now ? now : since;
+        times[0] = is_prompt ? now : time_period_since(writer->current_until, now).earliest;
         times[1] = now;
+        revision_times_add(&writer->map,
+                           (struct revision_period){state->content.revision, times[0], .latest = now});
         for (struct changes_operation operation; changes_next_operation(&rest, &operation);)
             backlog_add_operation(&writer->fresh, &operation);
         backlog_end_entry(&writer->fresh,
                           &(const struct changes_entry){{state->content.revision, state->index},
-                                                        is_dated ? times[0] : 0,
+                                                        times[0],
                                                         .time = now});
     }
     writer->current_until = now;
+    revision_times_confirm(&writer->map, now);
+}
+
+/* The member's times go through their file, and get one period for a snapshot from the others. */
+static void reload_map(struct archive_writer *writer, int64_t revision)
+{
+    struct buf file = {0};
+    int64_t now = writer->world->now + writer->skew;
+    revision_times_write_header(&writer->map, 0, &file);
+    revision_times_write(&writer->map, 0, &file);
+    revision_times_deinit(&writer->map);
+    revision_times_read(&writer->map, 0, buf_bytes(&file));
+    buf_deinit(&file);
+
+    revision_times_read_clock(&writer->map, now, writer->world->now);
+    revision_times_add(&writer->map,
+                       (struct revision_period){revision,
+                                                time_period_since(writer->current_until, now).earliest,
+                                                .latest = now});
 }
 
 /* Its database has what it had applied, or a snapshot from the others. */
@@ -131,6 +151,7 @@ static void start_member(struct archive_writer *writer, const struct writer_conf
     if (mark.position.revision > model->content.compacted)
         archive_must(rows_read_digest(&writer->reader, mark.position.revision, &mark.digest));
     end_reading(writer);
+    reload_map(writer, mark.position.revision);
     backlog_begin_at(&writer->fresh, &mark);
     writer->archive = member_archive_new(&(const struct member_archive_config){
         .writer = *config,
@@ -213,6 +234,7 @@ struct archive_world *archive_world_new(uint64_t seed, const struct archive_setu
 void archive_world_free(struct archive_world *world)
 {
     for (size_t i = 0; i < world->setup.writers; i++) archive_writer_stop(&world->writers[i], false);
+    for (size_t i = 0; i < world->setup.writers; i++) revision_times_deinit(&world->writers[i].map);
     archive_model_deinit(&world->model);
     fs_sim_free(world->volume);
     free(world);

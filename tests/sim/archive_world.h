@@ -25,6 +25,7 @@ struct archive_writer {
     size_t applied;                     /* states of the model */
     int64_t current_until;              /* by its calendar */
     int64_t times[MODEL_STATES_MAX][2]; /* between which it knows that each state began */
+    struct revision_times map;          /* the same, as the member keeps it for --at */
     struct backlog fresh;
     struct backend_reader reader;
     /* A client. */

@@ -17,6 +17,8 @@
  *     when the faults end, the archive becomes healthy by itself, and has no gap that the cluster's history could fill
  *     a writer warns of a lost series only while its volume is away, and then it does
  *
+ * Every other seed also has a run that asks for times (archive_times.h).
+ *
  *     test_sim_archive [FIRST COUNT]      test_sim_archive tell SEED
  */
 #include "archive/retain/full_backup.h"
@@ -24,6 +26,7 @@
 #include "base/crc32c.h"
 #include "base/memory.h"
 #include "member/datadir.h"
+#include "tests/sim/archive_times.h"
 #include "tests/sim/archive_world.h"
 
 #include <inttypes.h>
@@ -318,8 +321,7 @@ static void check_any_target(struct run *run)
     if (!restore(run, directories, target, &result, NULL)) return;
     if (target.revision != 0 && result.content.revision != target.revision)
         archive_fail("a restore gives another revision");
-    if (target.time != 0 && !doubts(&result, ARCHIVE_DOUBT_MOMENT | ARCHIVE_DOUBT_CLOCK) &&
-        !was_shown(run, &result, target.time))
+    if (target.time != 0 && !doubts(&result, ARCHIVE_DOUBT_MOMENT) && !was_shown(run, &result, target.time))
         archive_fail("a restore gives the state of another time, revision %" PRId64 ", without a word",
                      result.content.revision);
     if (rng_chance(&run->rng, 1, 2)) return;
@@ -895,7 +897,12 @@ int main(int count, char **words)
     bool tells = count == 3 && strcmp(words[1], "tell") == 0;
     uint64_t first = count >= 3 ? strtoull(words[1 + tells], NULL, 10) : 1;
     uint64_t seeds = tells ? 1 : count >= 3 ? strtoull(words[2], NULL, 10) : SEEDS_IN_CHECK;
-    for (uint64_t seed = first; seed < first + seeds; seed++) run_seed(seed, tells);
+    struct archive_times_totals times = {0};
+    for (uint64_t seed = first; seed < first + seeds; seed++) {
+        run_seed(seed, tells);
+        if (seed % 2 == 0) archive_times_run(seed, tells, &times);
+    }
+    printf("%" PRIu64 " times exact, %" PRIu64 " with bounds\n", times.exact, times.bounded);
     printf("%" PRIu64 " seeds: %" PRIu64 " restores exact, %" PRIu64 " with notes, %" PRIu64
            " refused; %" PRIu64 " full backups, %" PRIu64
            " in place of lost files; the archive yielded %" PRIu64 " times, and was filled in %" PRIu64

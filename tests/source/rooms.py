@@ -24,7 +24,7 @@ src/cluster              base api raft backend
 src/node                 base api raft bolt backend mvcc watch lease auth cluster
 src/member               base api raft fs wal bolt backend mvcc cluster node
 src/archive/format       base api fs bolt backend mvcc member
-src/archive/restore      base fs bolt mvcc lease member archive/format
+src/archive/restore      base api fs bolt mvcc lease member archive/format
 src/archive/ship         base fs member archive/format
 src/archive/retain       base fs member archive/format archive/ship
 src/archive/write        base api fs bolt mvcc lease member archive/format archive/restore archive/retain
@@ -59,7 +59,7 @@ server/http              base api wal backend node net tls http grpc server/proc
                          server/peer server/maintenance server/accounting server/conditions server/rules
 server/forwarder         base net server/log
 server/proxy             base api net tls http grpc client server/process server/log server/http
-server                   base api fs wal backend cluster member rescue password net tls http grpc server/log server/options
+server                   base api raft fs wal backend cluster member rescue password net tls http grpc server/log server/options
                          server/engine server/login server/services server/peer server/maintenance server/http server/forwarder server/proxy
                          server/tracing server/process server/accounting server/conditions server/recorder flight server/rules accounting
                          bolt archive/ship server/settings

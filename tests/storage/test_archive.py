@@ -292,7 +292,7 @@ def test_a_member_whose_clock_was_set_back_while_it_was_down_does_not_date_what_
         absent.flags.append(archiving)
     wait_until_archived(absent.start())
     refusal = restore(spare, directory, f"--at={then}", status=1).stderr
-    assert "was not following the cluster" in refusal or "--point" in refusal  # a doubt of under 10 s offers a point
+    assert "was not following the cluster" in refusal and "--rev=3" in refusal
 
 
 def test_a_revision_that_is_the_base_of_a_second_history_is_not_chosen_silently(sandbox):

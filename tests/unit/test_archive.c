@@ -1,5 +1,4 @@
 /* Single situations of the archive, in the world of its simulation. tests/sim/test_sim_archive.c draws the others. */
-#include "archive/restore/timeline.h"
 #include "archive/restore/verify.h"
 #include "archive/retain/full_backup.h"
 #include "tests/sim/archive_world.h"
@@ -253,7 +252,15 @@ static void a_time_that_a_clock_showed_twice_is_refused_with_both_points(void **
     world->writers[0].skew = -10 * SECOND;
     archive_world_pass(world, 60, 1);
     must(restore_state(world, 10));
-    must_fail(restore_state(world, 40), ERROR_INVALID, "several points");
+
+    struct archive_result result;
+    const struct archive_target twice = {.time = world->model.states[40].time};
+    const struct time_answer *answer = &result.restored.bounds.answer;
+    must_fail(archive_world_restore(world, directory, twice, &result, NULL), ERROR_NOT_FOUND, "is not known");
+    assert_int_equal(answer->doubt, TIME_WRONG_CLOCK);
+    assert_int_equal(answer->lower.revision, world->model.states[40].content.revision);
+    assert_int_equal(answer->upper.revision,
+                     archive_model_at(&world->model, twice.time + 10 * SECOND)->content.revision);
     archive_world_free(world);
 }
 
@@ -363,16 +370,18 @@ static void no_backup_is_redundant_beside_a_damaged_base(void **unused)
 
 static void entries_from_just_before_the_first_mark_are_no_sign_of_a_wrong_clock(void **unused)
 {
-    struct timeline timeline = {.time = DAY};
+    struct time_record record = {.focus = DAY};
     (void)unused;
-    timeline_take_mark(&timeline, CHANGES_EMPTY, DAY + SECOND / 2);
-    timeline_take_mark(&timeline, CHANGES_EMPTY, DAY - SECOND / 2);
-    timeline_take_mark(&timeline, CHANGES_EMPTY, DAY + SECOND);
-    assert_false(timeline_is_ambiguous(&timeline));
+    time_record_add(&record, (struct time_reading){1, .at = {DAY + SECOND / 2, DAY + SECOND / 2}});
+    time_record_add(&record,
+                    (struct time_reading){2, .at = {DAY - SECOND / 2, DAY - SECOND / 2}, .is_change = true});
+    time_record_add(&record, (struct time_reading){3, .at = {DAY + SECOND, DAY + SECOND}, .is_change = true});
 
-    timeline_take_mark(&timeline, CHANGES_EMPTY, DAY);
-    timeline_take_mark(&timeline, CHANGES_EMPTY, DAY + SECOND);
-    assert_true(timeline_is_ambiguous(&timeline));
+    struct time_resolver *resolver = time_resolver_new(&record, NULL);
+    const struct time_answer answer = time_resolve(resolver, DAY);
+    assert_true(time_answer_is_exact(&answer));
+    assert_int_equal(answer.lower.revision, 2);
+    time_resolver_free(resolver);
 }
 
 int main(void)

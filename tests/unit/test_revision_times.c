@@ -1,4 +1,5 @@
 /* The times that people type, and a member's map from revisions to times. */
+#include "api/time_message.h"
 #include "archive/format/revision_times.h"
 #include "base/duration.h"
 #include "base/moment.h"
@@ -125,7 +126,7 @@ static void the_map_stays_small_and_true_and_survives_in_its_file(void **unused)
     rng_init(&rng, 1);
     for (int64_t revision = 1; revision <= REVISIONS; revision++) {
         made[revision] = now += 1 + (int64_t)rng_below(&rng, UINT64_C(1) << (10 + rng_below(&rng, 24)));
-        revision_times_add(&maps[0], (struct revision_period){revision, now, now});
+        revision_times_add(&maps[0], (struct revision_period){revision, now, .latest = now});
     }
     assert_true(maps[0].capacity <= REVISION_TIMES_MAX);
     revision_times_write_header(&maps[0], 7, &file);
@@ -138,9 +139,14 @@ static void the_map_stays_small_and_true_and_survives_in_its_file(void **unused)
         struct revision_period period = revision_times_find(&maps[i % 2], revision);
         const Cetcdpb__RevisionTimesResponse *answer = ask(&maps[i % 2], made[revision], now, arena);
         assert_in_range(made[revision], period.earliest, period.latest);
-        assert_true(moment_is_precise(period.earliest, period.latest, now));
-        assert_in_range(revision, answer->revision,
-                        answer->doubt == NULL ? answer->revision : answer->revision_after_doubt);
+        int64_t age = now - period.latest;
+        assert_true(period.latest - period.earliest <= (age < 7 * HOUR ? TIME_TOLERANCE : age / 1000));
+        assert_true(answer->revision <= revision);
+        if (answer->doubt != NULL)
+            assert_true(revision <= answer->revision_after_doubt);
+        else
+            assert_true(answer->revision == revision ||
+                        made[revision] - made[answer->revision + 1] <= TIME_TOLERANCE);
     }
     for (size_t i = 0; i < 2; i++) revision_times_deinit(&maps[i]);
     buf_deinit(&file);
@@ -153,17 +159,23 @@ static void what_a_member_has_not_seen_is_in_doubt(void **unused)
     struct revision_times times = {0};
     struct arena *arena = arena_new();
     (void)unused;
-    revision_times_add(&times, (struct revision_period){5, 0, NOW});
-    revision_times_add(&times, (struct revision_period){9, NOW + MINUTE, NOW + HOUR});
+    revision_times_add(&times, (struct revision_period){5, .latest = NOW});
+    revision_times_add(&times, (struct revision_period){9, NOW + MINUTE, .latest = NOW + HOUR});
     times.known_until = NOW + 2 * HOUR;
     assert_int_equal(ask(&times, NOW - 1, NOW + DAY, arena)->revision, 0);
     assert_null(ask(&times, NOW + SECOND, NOW + DAY, arena)->doubt);
     assert_int_equal(ask(&times, NOW + 2 * MINUTE, NOW + DAY, arena)->revision_after_doubt, 9);
     assert_null(ask(&times, NOW + 2 * HOUR, NOW + DAY, arena)->doubt);
     assert_non_null(ask(&times, NOW + 3 * HOUR, NOW + DAY, arena)->doubt);
-    revision_times_add(&times, (struct revision_period){10, NOW + 3 * MINUTE,
-                                                        NOW + 3 * MINUTE}); /* the clock is set back */
-    assert_int_equal(ask(&times, NOW + 4 * MINUTE, NOW + DAY, arena)->revision, 10);
+
+    /* The clock is set back, so it shows an hour twice. */
+    times.reading = times.known_until;
+    revision_times_read_clock(&times, NOW + HOUR, 1);
+    revision_times_add(&times, (struct revision_period){10, NOW + HOUR, .latest = NOW + HOUR});
+    revision_times_confirm(&times, NOW + 3 * HOUR);
+    assert_int_equal(ask(&times, NOW + HOUR + MINUTE, NOW + DAY, arena)->revision, 9);
+    assert_int_equal(ask(&times, NOW + HOUR + MINUTE, NOW + DAY, arena)->revision_after_doubt, 10);
+    assert_int_equal(ask(&times, NOW + 3 * HOUR, NOW + DAY, arena)->revision, 10);
     revision_times_deinit(&times);
     arena_free(arena);
 }
@@ -184,9 +196,10 @@ static void a_clock_that_was_wrong_gives_the_right_revision_or_a_doubt(void **un
                  pace = 1 + rng_below(&rng, 40);
         for (uint64_t i = 0; i < SECONDS; i++) {
             int64_t now = NOW + (int64_t)i * SECOND + (i >= from && i < until ? error : 0);
-            revision_times_read_clock(&times, times.known_until = now);
+            revision_times_read_clock(&times, now, (int64_t)(i + 1) * SECOND);
+            revision_times_confirm(&times, now);
             if (i == 0 || rng_chance(&rng, 1, pace))
-                revision_times_add(&times, (struct revision_period){++revision, now, now});
+                revision_times_add(&times, (struct revision_period){++revision, now, .latest = now});
             revisions[i] = revision;
         }
         for (uint64_t i = 0; i < SECONDS; i++) {
@@ -198,6 +211,51 @@ static void a_clock_that_was_wrong_gives_the_right_revision_or_a_doubt(void **un
         revision_times_deinit(&times);
     }
     arena_free(arena);
+}
+
+static struct time_answer resolve(const struct revision_times *times, int64_t time)
+{
+    struct arena *arena = arena_new();
+    const struct time_answer answer = time_message_answer(ask(times, time, NOW + DAY, arena), time);
+    arena_free(arena);
+    return answer;
+}
+
+/* A new cluster boots two hours behind, makes a revision each second, and has its clock corrected after a minute. */
+static void a_time_that_a_step_skipped_is_bounded_by_its_corrected_place(void **unused)
+{
+    struct revision_times times = {0};
+    (void)unused;
+    for (int64_t i = 1; i <= 120; i++) {
+        int64_t now = NOW + i * SECOND - (i <= 60 ? 2 * HOUR : 0);
+        revision_times_read_clock(&times, now, i * SECOND);
+        revision_times_add(&times, (struct revision_period){i, now, .latest = now});
+        revision_times_confirm(&times, now);
+    }
+
+    const struct time_answer answer = resolve(&times, NOW + 30 * SECOND);
+    assert_int_equal(answer.doubt, TIME_WRONG_CLOCK);
+    assert_in_range(30, answer.lower.revision, answer.upper.revision);
+    assert_int_equal(answer.upper.revision, 60);
+    assert_int_equal(resolve(&times, NOW + 90 * SECOND).doubt, TIME_EXACT);
+    revision_times_deinit(&times);
+}
+
+static void the_doubt_of_a_member_that_states_no_reason_is_judged_like_any_other(void **unused)
+{
+    Cetcdpb__RevisionTimesResponse response = CETCDPB__REVISION_TIMES_RESPONSE__INIT;
+    Cetcdpb__Period doubt = CETCDPB__PERIOD__INIT;
+    (void)unused;
+    response.revision = 5;
+    response.revision_after_doubt = 9;
+    response.doubt = &doubt;
+    doubt.earliest = NOW - SECOND;
+    doubt.latest = NOW + SECOND;
+    assert_int_equal(time_message_answer(&response, NOW).doubt, TIME_EXACT);
+
+    doubt.latest = NOW + MINUTE;
+    assert_int_equal(time_message_answer(&response, NOW).doubt, TIME_NOT_DATED);
+    assert_int_equal(time_message_answer(&response, NOW).upper.revision, 9);
 }
 
 static void a_local_time_that_occurred_twice_is_refused_with_both_choices(void **unused)
@@ -222,6 +280,8 @@ int main(void)
         cmocka_unit_test(times_are_read_as_people_type_them),
         cmocka_unit_test(a_local_time_that_occurred_twice_is_refused_with_both_choices),
         cmocka_unit_test(the_map_stays_small_and_true_and_survives_in_its_file),
+        cmocka_unit_test(a_time_that_a_step_skipped_is_bounded_by_its_corrected_place),
+        cmocka_unit_test(the_doubt_of_a_member_that_states_no_reason_is_judged_like_any_other),
         cmocka_unit_test(what_a_member_has_not_seen_is_in_doubt),
         cmocka_unit_test(a_clock_that_was_wrong_gives_the_right_revision_or_a_doubt),
     };

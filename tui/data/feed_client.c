@@ -1,9 +1,9 @@
 #include "tui/data/feed_client.h"
 
+#include "api/time_message.h"
 #include "base/container.h"
 #include "base/duration.h"
 #include "base/list.h"
-#include "client/times.h"
 
 #include <stdlib.h>
 
@@ -168,7 +168,8 @@ static void on_start_revision(void *context, struct client_reply *reply)
         return;
     }
 
-    int64_t revision = times_revision_in_response((const void *)reply->response);
+    const struct time_answer answer = time_message_answer((const void *)reply->response, feed->start_time);
+    int64_t revision = time_answer_is_exact(&answer) ? answer.lower.revision : 0;
     if (revision != 0) {
         feed->start_time = 0;
         feed->next.revision = revision + 1;

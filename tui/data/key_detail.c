@@ -1,7 +1,7 @@
 #include "tui/data/key_detail.h"
 
+#include "api/time_message.h"
 #include "base/memory.h"
-#include "client/times.h"
 
 #include <stdlib.h>
 
@@ -127,7 +127,7 @@ static bool next_times(struct key_detail *detail, struct key_request *request)
 static void take_times(struct key_detail *detail, const Cetcdpb__RevisionTimesResponse *response)
 {
     for (size_t i = 0; i <= detail->history_count; i++)
-        version_at(detail, i)->time = times_in_response(response, i);
+        version_at(detail, i)->time = time_period_moment(time_message_period(response, i));
     detail->timed_at = response->now;
 }
 

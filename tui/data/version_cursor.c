@@ -1,6 +1,6 @@
 #include "tui/data/version_cursor.h"
 
-#include "client/times.h"
+#include "api/time_message.h"
 #include "tools/triage/units.h"
 
 void version_cursor_deinit(struct version_cursor *cursor)
@@ -193,7 +193,8 @@ void version_cursor_answer(struct version_cursor *cursor, const struct key_answe
     if (answer->id != cursor->id || cursor->asks == ASKS_NOTHING) return;
     if (cursor->asks == ASKS_TIME) {
         cursor->wants_time = false;
-        if (answer->message != NULL) cursor->shown.time = times_in_response((const void *)answer->message, 0);
+        if (answer->message != NULL)
+            cursor->shown.time = time_period_moment(time_message_period((const void *)answer->message, 0));
     } else if (answer->error != NULL && !answer->is_compacted) {
         cursor->has_failed = true;
         cursor->failure = key_answer_failure(answer);

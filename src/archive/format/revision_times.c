@@ -1,10 +1,11 @@
 #include "archive/format/revision_times.h"
 
-#include "api/message.h"
+#include "api/time_message.h"
 #include "base/array.h"
 #include "base/crc32c.h"
 #include "base/duration.h"
 #include "base/memory.h"
+#include "base/number.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -15,10 +16,10 @@
 #define JOINED_IN_MEMORY (50 * MICROSECOND)
 #define JOINED_IN_FILE   (10 * MILLISECOND)
 
-/* If two successive clock readings differ by more than this, the clock has jumped or the process was
- * paused. */
-#define JUMP_MIN (2 * SECOND)
+/* Periods up to this age stay precise, however busy the cluster is. */
+#define PRECISE_AGE (8 * HOUR)
 
+enum { STORED_PAUSE = 0, STORED_STEP = -1 }; /* in place of a revision */
 enum { AGE_PER_LENGTH = 1000, CHECKED_SIZE = REVISION_TIMES_RECORD_SIZE - 4 };
 
 void revision_times_deinit(struct revision_times *times)
@@ -36,40 +37,61 @@ int64_t revision_times_newest(const struct revision_times *times)
 
 static bool join(struct revision_period *period, struct revision_period next, int64_t length_max)
 {
-    if (next.latest - period->earliest > length_max) return false;
+    if (period->link != TIME_FOLLOWS || next.link != TIME_FOLLOWS ||
+        next.latest - period->earliest > length_max)
+        return false;
     period->revision = next.revision;
     period->latest = next.latest;
     return true;
 }
 
+static int64_t joined_length_max(int64_t age, int64_t ratio)
+{
+    return age > PRECISE_AGE ? age / ratio : min_int64(age / ratio, TIME_TOLERANCE);
+}
+
 static void thin_out(struct revision_times *times, int64_t now)
 {
-    for (int64_t ratio = AGE_PER_LENGTH; times->count > REVISION_TIMES_MAX / 4 * 3; ratio /= 2) {
+    enum { KEPT = REVISION_TIMES_MAX / 4 * 3 };
+    for (int64_t ratio = AGE_PER_LENGTH; times->count > KEPT && ratio > 0; ratio /= 2) {
         size_t last = 0;
         for (size_t i = 1; i < times->count; i++) {
             struct revision_period next = times->periods[i];
-            if (!join(&times->periods[last], next, ratio == 0 ? INT64_MAX : (now - next.latest) / ratio))
+            if (!join(&times->periods[last], next, joined_length_max(llabs(now - next.latest), ratio)))
                 times->periods[++last] = next;
         }
         times->count = last + 1;
     }
+    if (times->count <= KEPT) return;
+
+    /* Breaks are never joined, so the oldest periods are forgotten. */
+    memmove(times->periods, times->periods + times->count - KEPT, KEPT * sizeof(*times->periods));
+    times->count = KEPT;
+    times->periods[0] =
+        (struct revision_period){times->periods[0].revision, .latest = times->periods[0].latest};
 }
 
-static void append(struct revision_times *times, struct revision_period period)
+static void push(struct revision_times *times, struct revision_period period)
 {
-    /* Merge overlapping periods into the new one. They occur after the clock was set back, and while the member catches
-     * up. If an old period is dated entirely after the new one, use the end of its predecessor as its start. */
-    while (times->count > 0 && times->periods[times->count - 1].latest > period.earliest) {
-        int64_t earliest = times->periods[--times->count].earliest;
-        if (earliest > period.latest)
-            earliest = times->count > 0 ? times->periods[times->count - 1].latest : 0;
-        if (earliest < period.earliest) period.earliest = earliest;
-    }
-    if (times->count > 0 && join(&times->periods[times->count - 1], period, JOINED_IN_MEMORY)) return;
     if (times->count == REVISION_TIMES_MAX) thin_out(times, period.latest);
     assert(times->count < REVISION_TIMES_MAX);
     ARRAY_RESERVE(times->periods, times->capacity, times->count + 1);
     times->periods[times->count++] = period;
+}
+
+/* Periods overlap while the member catches up. One with an unknown start says nothing about those before it. */
+static bool overlaps(struct revision_period last, struct revision_period next)
+{
+    return last.link == TIME_FOLLOWS && last.latest > next.earliest &&
+           (next.earliest != 0 || last.earliest == 0);
+}
+
+static void append(struct revision_times *times, struct revision_period period)
+{
+    while (times->count > 0 && overlaps(times->periods[times->count - 1], period))
+        period.earliest = min_int64(period.earliest, times->periods[--times->count].earliest);
+    if (times->count == 0 || !join(&times->periods[times->count - 1], period, JOINED_IN_MEMORY))
+        push(times, period);
 }
 
 void revision_times_add(struct revision_times *times, struct revision_period period)
@@ -77,36 +99,38 @@ void revision_times_add(struct revision_times *times, struct revision_period per
     if (period.revision > revision_times_newest(times)) append(times, period);
 }
 
-/* Merges all periods after `since` into one that ends now. Returns false if there are none. */
-static bool merge_since(struct revision_times *times, int64_t since, int64_t now)
+static void add_break(struct revision_times *times, enum time_link link, int64_t before, int64_t after)
 {
-    if (times->count == 0 || times->periods[times->count - 1].latest < since) return false;
-    append(times, (struct revision_period){revision_times_newest(times), since - 1, now});
-    return true;
+    if (times->count > 0)
+        push(times, (struct revision_period){revision_times_newest(times), before, after, link, true});
 }
 
-bool revision_times_read_clock(struct revision_times *times, int64_t now)
+bool revision_times_read_clock(struct revision_times *times, int64_t now, int64_t steady)
 {
-    int64_t before = times->reading;
+    bool is_break = times->reading != 0 && time_is_break(times->reading, now);
+    bool has_run_on = times->steady != 0 && steady - times->steady < TIME_BREAK;
+    if (is_break) add_break(times, has_run_on ? TIME_AFTER_STEP : TIME_AFTER_PAUSE, times->reading, now);
     times->reading = now;
-    if (before - now > JUMP_MIN) {
-        times->set_back_from = before;
-        times->set_back_to = now;
-        return merge_since(times, now, now);
-    }
-    bool jumps_past = now - before > JUMP_MIN && before < times->set_back_from && times->set_back_from <= now;
-    return jumps_past && merge_since(times, times->set_back_to, now);
+    times->steady = steady;
+    return is_break;
+}
+
+void revision_times_confirm(struct revision_times *times, int64_t now)
+{
+    times->known_until = now;
+    for (size_t i = times->count; i-- > 0 && times->periods[i].is_unconfirmed;)
+        times->periods[i].is_unconfirmed = false;
 }
 
 /* ---- lookups ---- */
 
-/* Returns the index of the first period whose revision (with `is_time`: whose end time) exceeds `value`. */
-static size_t first_after(const struct revision_times *times, bool is_time, int64_t value)
+/* Returns the index of the first period whose revision exceeds this one. */
+static size_t first_after(const struct revision_times *times, int64_t revision)
 {
     size_t low = 0, high = times->count;
     while (low < high) {
         size_t middle = low + (high - low) / 2;
-        if ((is_time ? times->periods[middle].latest : times->periods[middle].revision) > value)
+        if (times->periods[middle].revision > revision)
             high = middle;
         else
             low = middle + 1;
@@ -116,48 +140,64 @@ static size_t first_after(const struct revision_times *times, bool is_time, int6
 
 void revision_times_cut(struct revision_times *times, int64_t revision)
 {
-    size_t i = first_after(times, false, revision - 1);
-    if (i == times->count) return;
+    if (revision >= revision_times_newest(times)) return;
+    size_t i = first_after(times, revision - 1);
     times->periods[i].revision = revision;
     times->count = i + 1;
 }
 
 struct revision_period revision_times_find(const struct revision_times *times, int64_t revision)
 {
-    size_t i = revision > 0 ? first_after(times, false, revision - 1) : times->count;
+    size_t i = revision > 0 ? first_after(times, revision - 1) : times->count;
     return i < times->count ? times->periods[i] : (struct revision_period){0};
 }
 
-static Cetcdpb__Period *message_of(struct revision_period period, struct arena *arena)
+/* ---- evidence ---- */
+
+static void add_mark(struct time_record *record, int64_t revision, int64_t time, enum time_link link)
 {
-    Cetcdpb__Period *message = (Cetcdpb__Period *)message_new(&cetcdpb__period__descriptor, arena);
-    message->earliest = period.earliest;
-    message->latest = period.latest;
-    return message;
+    time_record_add(record, (struct time_reading){revision, .at = {time, time}, .link = link});
+}
+
+static void read_evidence(const struct revision_times *times, struct time_record *record)
+{
+    /* A member that has not caught up since a break cannot say that nothing has changed in it. */
+    size_t count = times->count;
+    while (count > 0 && times->periods[count - 1].is_unconfirmed) count--;
+
+    for (size_t i = 0; i < count; i++) {
+        const struct revision_period *period = &times->periods[i];
+        if (period->link == TIME_FOLLOWS) {
+            time_record_add(record,
+                            (struct time_reading){period->revision, .at = {period->earliest, period->latest},
+                                                  .is_change = true});
+        } else {
+            add_mark(record, period->revision, period->earliest, TIME_FOLLOWS);
+            add_mark(record, period->revision, period->latest, period->link);
+        }
+    }
+    if (count > 0 && times->known_until > times->periods[count - 1].latest)
+        add_mark(record, revision_times_newest(times), times->known_until, TIME_FOLLOWS);
 }
 
 Cetcdpb__RevisionTimesResponse *revision_times_answer(const struct revision_times *times,
                                                       const Cetcdpb__RevisionTimesRequest *request,
                                                       int64_t now, struct arena *arena)
 {
-    Cetcdpb__RevisionTimesResponse *response =
-        (Cetcdpb__RevisionTimesResponse *)message_new(&cetcdpb__revision_times_response__descriptor, arena);
-    int64_t time = request->time != 0 ? request->time : now - (request->ago > 0 ? request->ago : 0);
-    size_t next = first_after(times, true, time);
-    response->now = now;
-    response->revision = next == 0 ? 0 : times->periods[next - 1].revision;
-    if (next < times->count && (next == 0 || times->periods[next].earliest <= time)) {
-        response->doubt = message_of(times->periods[next], arena);
-        response->revision_after_doubt = times->periods[next].revision;
-    } else if (next == times->count && times->count > 0 && time > times->known_until) {
-        int64_t since = times->known_until > 0 ? times->known_until : times->periods[next - 1].latest;
-        response->doubt = message_of((struct revision_period){0, since, now}, arena);
+    int64_t time = time_message_wanted(request, now);
+    struct time_record record = {.focus = time};
+    read_evidence(times, &record);
+    struct time_resolver *resolver = time_resolver_new(&record, NULL);
+    const struct time_answer answer = time_resolve(resolver, time);
+
+    struct time_period *periods = arena_alloc(arena, (request->n_revisions + 1) * sizeof(*periods));
+    for (size_t i = 0; i < request->n_revisions; i++) {
+        const struct revision_period found = revision_times_find(times, request->revisions[i]);
+        periods[i] = time_resolver_date(resolver, request->revisions[i],
+                                        (struct time_period){found.earliest, found.latest});
     }
-    response->n_times = request->n_revisions;
-    response->times = arena_alloc(arena, (request->n_revisions + 1) * sizeof(Cetcdpb__Period *));
-    for (size_t i = 0; i < request->n_revisions; i++)
-        response->times[i] = message_of(revision_times_find(times, request->revisions[i]), arena);
-    return response;
+    time_resolver_free(resolver);
+    return time_message_new(&answer, periods, request->n_revisions, now, arena);
 }
 
 /* ---- the file ---- */
@@ -186,9 +226,11 @@ void revision_times_write_header(const struct revision_times *times, uint64_t cl
 
 void revision_times_write(const struct revision_times *times, int64_t revision, struct buf *out)
 {
-    for (size_t i = first_after(times, false, revision); i < times->count;) {
+    for (size_t i = first_after(times, revision); i < times->count;) {
         struct revision_period period = times->periods[i++];
         while (i < times->count && join(&period, times->periods[i], JOINED_IN_FILE)) i++;
+        if (period.link != TIME_FOLLOWS)
+            period.revision = period.link == TIME_AFTER_STEP ? STORED_STEP : STORED_PAUSE;
         write_record(out, (uint64_t)period.revision, (uint64_t)period.earliest, (uint64_t)period.latest);
     }
 }
@@ -202,14 +244,27 @@ void revision_times_read(struct revision_times *times, uint64_t cluster, struct 
     for (; is_intact(file, offset); offset += REVISION_TIMES_RECORD_SIZE) {
         const uint8_t *at = file.data + offset;
         struct revision_period period = {(int64_t)le64_get(at), (int64_t)le64_get(at + 8),
-                                         (int64_t)le64_get(at + 16)};
-        if (period.earliest < 0 || period.latest < period.earliest) break;
-        revision_times_add(times, period);
+                                         .latest = (int64_t)le64_get(at + 16)};
+        bool is_break = period.revision == STORED_PAUSE || period.revision == STORED_STEP;
+        if (period.earliest < 0 || period.latest < (is_break ? 0 : period.earliest)) break;
+        if (is_break)
+            add_break(times, period.revision == STORED_STEP ? TIME_AFTER_STEP : TIME_AFTER_PAUSE,
+                      period.earliest, period.latest);
+        else
+            revision_times_add(times, period);
     }
-    int64_t until = (int64_t)le64_get(file.data + 16);
-    if (times->count > 0) times->known_until = times->periods[times->count - 1].latest;
-    if (times->count > 0 && offset == file.size && until > times->known_until) times->known_until = until;
-    times->reading = times->known_until;
+    if (times->count == 0) return;
+
+    /* The header counts only with all periods. It may be older than the last, if a write was interrupted. */
+    const struct revision_period *last = &times->periods[times->count - 1];
+    int64_t until = offset == file.size ? (int64_t)le64_get(file.data + 16) : 0;
+    bool is_current = until >= last->latest && (last->link == TIME_FOLLOWS || until != last->earliest);
+    int64_t changed = revision_times_find(times, last->revision).latest;
+    times->reading = is_current ? until : last->latest;
+    if (is_current)
+        revision_times_confirm(times, until);
+    else
+        times->known_until = last->link != TIME_FOLLOWS && until > 0 ? until : changed;
 }
 
 void revision_times_load(struct revision_times *times, uint64_t cluster, struct fs *fs, const char *path)

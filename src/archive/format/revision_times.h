@@ -2,18 +2,21 @@
  *
  * Each period says that the revisions after the one before, up to its own, were made between two times. A member
  * that follows its cluster adds periods of no length. One that was down or cut off adds a long one. To stay
- * small, the map joins old periods, but only up to a thousandth of their age.
- *
- * A clock that is set back is believed, as it has probably been corrected. If it later jumps past where it was, it was
- * wrong in between, and all of that time becomes one long period.
+ * small, the map joins old periods: up to a thousandth of their age, and for the first hours only as far as they stay
+ * precise. A *break* holds two successive readings of the clock that lie far apart. The map does not judge them: it is
+ * evidence for api/time_resolver.h.
  *
  *     member/times    "times 1\n"  cluster:8  known_until:8  crc:4    then    revision:8  earliest:8  latest:8  crc:4
+ *
+ * A break is stored with the revision 0 for a pause, or -1 for a step. A reader that knows no breaks skips those that go
+ * forwards, and stops at the first that goes back, so it never sees times out of order.
  *
  * etcd ignores the file, and it may be missing. It is never synced: what is lost of it becomes a long period.
  */
 #ifndef ARCHIVE_FORMAT_REVISION_TIMES_H
 #define ARCHIVE_FORMAT_REVISION_TIMES_H
 
+#include "api/time_record.h"
 #include "base/arena.h"
 #include "base/buf.h"
 #include "fs/fs.h"
@@ -34,23 +37,28 @@ struct revision_period {
     int64_t revision;
     int64_t earliest; /* 0: unknown */
     int64_t latest;
+    /* Anything but TIME_FOLLOWS makes this a break after `revision`: the clock went from `earliest` to `latest`. */
+    enum time_link link;
+    bool is_unconfirmed; /* a break after which the member has not been current yet */
 };
 
 /* Zero-initialised means empty. */
 struct revision_times {
     struct revision_period *periods;
     size_t count, capacity;
-    int64_t known_until;                /* the cluster has made no further revision before this time */
-    int64_t reading;                    /* the last reading of the wall clock */
-    int64_t set_back_from, set_back_to; /* the clock's last step backwards */
+    int64_t known_until; /* the cluster has made no further revision before this time */
+    int64_t reading;     /* the last reading of the wall clock */
+    int64_t steady;      /* the monotonic clock at that reading; 0: an earlier process took it */
 };
 
 void revision_times_deinit(struct revision_times *times);
 /* Returns the newest revision in the map, or 0 if it is empty. */
 int64_t revision_times_newest(const struct revision_times *times);
-/* Detects jumps of the wall clock, and merges the periods that they affect. Call it with each reading of the
- * clock, at least once a second. Returns whether any period changed. */
-bool revision_times_read_clock(struct revision_times *times, int64_t now);
+/* Call this with each reading of the wall clock and the monotonic clock, at least once a second. Returns whether it has
+ * added a break, after which the whole file must be written. */
+bool revision_times_read_clock(struct revision_times *times, int64_t now, int64_t steady);
+/* Notes that the cluster has made no further revision until now. */
+void revision_times_confirm(struct revision_times *times, int64_t now);
 /* Appends a period, unless its revision is already in the map. */
 void revision_times_add(struct revision_times *times, struct revision_period period);
 /* Forgets the revisions after this one. */

@@ -87,6 +87,7 @@ static struct error *read_file(struct series_replay *replay, const struct series
 {
     struct reading reading = {.replay = replay, .file = file};
     struct changes_file at = {0};
+    replay->file = file;
     struct error *error = series_read_file(replay->fs, replay->series, file, &at, take_block, &reading);
     if (reading.flaw == NULL && !replay->is_stopped) return error;
     error_free(error);

@@ -19,10 +19,11 @@ struct series_replay {
     void *context;
     /* The result so far: the state before the entry that is being visited, with the last time that was read. */
     struct changes_mark at;
-    struct changes_position whole; /* the last position that was not partial (changes.h) */
-    uint64_t bytes;                /* the size of the entries so far */
-    bool is_stopped;               /* `visit` has returned false */
-    const char *foreign_file;      /* a file of another history, or NULL */
+    struct changes_position whole;  /* the last position that was not partial (changes.h) */
+    const struct series_file *file; /* the one that is being read */
+    uint64_t bytes;                 /* the size of the entries so far */
+    bool is_stopped;                /* `visit` has returned false */
+    const char *foreign_file;       /* a file of another history, or NULL */
 };
 
 /* Replays the entries after `base`. Returns ERROR_CORRUPT if a damaged or missing file keeps it from reaching

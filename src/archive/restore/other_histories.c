@@ -121,7 +121,7 @@ static bool may_be_newer(const struct inventory *inventory, const struct copy *c
         if (inventory_succeeds(inventory, chosen->series, other->series)) return false;
         if (series_link_to(other->series, chosen->series) != NULL) return true;
     }
-    return other->end.time > chosen->end.time + RESTORE_PLAN_LAG;
+    return other->end.time > chosen->end.time + TIME_TOLERANCE;
 }
 
 /* Returns the first copy that began after `earlier` ended. Its path is NULL if there is none. */

@@ -3,6 +3,7 @@
 #include "archive/format/rows.h"
 #include "archive/format/series_replay.h"
 #include "archive/restore/restore_plan.h"
+#include "archive/restore/time_evidence.h"
 #include "base/error_combine.h"
 #include "base/escape.h"
 #include "base/number.h"
@@ -359,6 +360,7 @@ static struct error *run(const struct archive_restore *restore, struct inventory
         const char *flaw = NULL;
         struct error *error = restore_plan_choose(inventory, restore->target, &restoring.plan);
         restored->rivals = restoring.plan.rivals;
+        restored->bounds = restoring.plan.bounds;
         if (damage == NULL) wanted = restoring.plan.at.position;
         if (error != NULL && has_differed) {
             error_free(error);
@@ -493,10 +495,22 @@ struct error *archive_locate(const struct archive_place *place, struct archive_t
     struct error *error = restore_plan_choose(&inventory, target, &plan);
     if (target.revision == 0 && widen_after(error, &wider))
         return archive_locate(&wider, target, arena, restored);
+    restored->bounds = plan.bounds;
     TRY(error);
     describe(&plan, restored);
     restored->entries = plan.entries;
     return NULL;
+}
+
+void archive_date(const struct archive_place *place, const int64_t *revisions, const uint32_t *digests,
+                  size_t count, struct time_period *periods)
+{
+    struct arena *arena = arena_new();
+    struct inventory inventory;
+    if (!call_succeeds(inventory_read(place, arena, &inventory)))
+        inventory = (struct inventory){.arena = arena};
+    time_evidence_date(&inventory, revisions, digests, count, periods);
+    arena_free(arena);
 }
 
 /* ---- directories ---- */

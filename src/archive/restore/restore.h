@@ -7,6 +7,7 @@
 #ifndef ARCHIVE_RESTORE_RESTORE_H
 #define ARCHIVE_RESTORE_RESTORE_H
 
+#include "api/time_resolver.h"
 #include "archive/format/point.h"
 #include "base/arena.h"
 #include "fs/fs.h"
@@ -78,10 +79,8 @@ enum { ARCHIVE_NOTES_MAX = 16, ARCHIVE_RIVALS_MAX = 6 };
 
 /* The kinds of notes, as bits. A note tells the operator why a restore may not be exact. */
 enum archive_doubt {
-    ARCHIVE_DOUBT_REST = 1, /* the keys are exact, but leases, users and the compaction may not be */
-    ARCHIVE_DOUBT_MOMENT =
-        2, /* changes may lie on the wrong side of the time, or there may be a newer point */
-    ARCHIVE_DOUBT_CLOCK = 4,  /* the time fits another point, too */
+    ARCHIVE_DOUBT_REST = 1,   /* the keys are exact, but leases, users and the compaction may not be */
+    ARCHIVE_DOUBT_MOMENT = 2, /* the time is not covered by readings, or there may be a newer point */
     ARCHIVE_DOUBT_DAMAGE = 8, /* a file is damaged, or the hash is wrong */
     /* These two are added to a kind above, and make archive_restore_checked refuse. */
     ARCHIVE_DOUBT_CHOICE = 16, /* the operator may have meant another state */
@@ -117,6 +116,12 @@ struct archive_extent {
     int64_t origin;
 };
 
+/* The bounds of a time that has no exact answer. */
+struct archive_bounds {
+    struct time_answer answer; /* its doubt is 0 if no time was refused, or nothing bounds it */
+    struct archive_point lower, upper;
+};
+
 struct archive_restored {
     struct archive_point point;
     int64_t revision;
@@ -131,6 +136,7 @@ struct archive_restored {
     int64_t agreed; /* the revision at which the hash matched the cluster's; 0: not compared */
     struct archive_notes notes;
     struct archive_rivals rivals; /* also set after an error, if there are points to choose from */
+    struct archive_bounds bounds; /* set only after an error */
     struct archive_extent extent;
     const char *passed; /* a line for each loose snapshot that was not used; may be NULL */
 };
@@ -152,8 +158,12 @@ struct error *archive_locate(const struct archive_place *place, struct archive_t
                              struct arena *arena, struct archive_restored *restored)
     __attribute__((warn_unused_result));
 
-/* Builds the database. Strings are allocated in `arena`. ERROR_NOT_FOUND: the archive lacks the point; the message
- * lists what it has. ERROR_CORRUPT: a needed file is damaged. ERROR_INVALID: the target matches several points. */
+/* Finds when revisions were made, as time_evidence_date does. A period is zero if the archive lacks its revision. */
+void archive_date(const struct archive_place *place, const int64_t *revisions, const uint32_t *digests,
+                  size_t count, struct time_period *periods);
+
+/* Builds the database. Strings are allocated in `arena`. ERROR_NOT_FOUND: the archive lacks the point, and the message
+ * lists what it has; or the time has only bounds. ERROR_CORRUPT: a needed file is damaged. ERROR_INVALID: the target matches several points. */
 struct error *archive_restore(const struct archive_restore *restore, struct arena *arena,
                               struct archive_restored *restored) __attribute__((warn_unused_result));
 

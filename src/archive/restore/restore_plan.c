@@ -3,7 +3,7 @@
 #include "archive/format/series_replay.h"
 #include "archive/restore/loose_snapshots.h"
 #include "archive/restore/other_histories.h"
-#include "archive/restore/timeline.h"
+#include "archive/restore/time_evidence.h"
 #include "base/duration.h"
 #include "base/moment.h"
 #include "member/backup.h"
@@ -11,10 +11,6 @@
 #include <assert.h>
 #include <inttypes.h>
 #include <stdlib.h>
-
-/* A member that misses an election learns of changes a few seconds late, so their times are uncertain. Up to
- * this much uncertainty the operator is asked; beyond it, the restore is refused. */
-#define DOUBT_MAX (10 * SECOND)
 
 enum { SERIES_SHOWN = 8 };
 
@@ -74,6 +70,7 @@ struct search {
     struct series_replay replay;
     struct archive_target target; /* a revision or a point, never a time */
     uint64_t entries, made_by;
+    int64_t made_at;
 };
 
 static bool is_included(struct archive_target target, struct changes_position before,
@@ -89,8 +86,10 @@ static bool try_entry(void *context, const struct changes_entry *entry)
     struct search *search = context;
     bool is_wanted = is_included(search->target, search->replay.at.position, entry->position);
     search->entries += is_wanted;
-    if (is_wanted && entry->position.revision > search->replay.at.position.revision)
+    if (is_wanted && entry->position.revision > search->replay.at.position.revision) {
         search->made_by = entry->position.index;
+        search->made_at = entry->time;
+    }
     return is_wanted;
 }
 
@@ -136,6 +135,7 @@ static struct error *try_base(const struct inventory *inventory, const struct ar
     plan->series = series;
     plan->base = base;
     plan->at = *at;
+    if (target.revision != 0) plan->at.time = search.made_at != 0 ? search.made_at : base->time;
     if (has_point(target) && !changes_is_partial(at->position)) plan->at.position = target.point.position;
     plan->bytes = search.replay.bytes;
     plan->entries = search.entries;
@@ -190,141 +190,49 @@ static struct error *try_revision(const struct inventory *inventory, const struc
 
 /* ---- a time in one series ---- */
 
-struct scan {
-    struct series_replay replay;
-    struct timeline timeline;
-    struct error *damage;             /* the last damage that begins before the wanted time */
-    struct changes_position readable; /* the position just before that damage */
-    /* The last entry before the wanted time that was rebuilt from the database. Only revisions have known times
-     * there, so it has the leases and users of the end of the writer's interruption. */
-    struct changes_position filled_in;
-};
-
-static bool scan_entry(void *context, const struct changes_entry *entry)
+static void note_time(const struct inventory *inventory, const struct archive_series *series,
+                      struct changes_position filled_in, struct restore_plan *plan)
 {
-    struct scan *scan = context;
-    if (changes_compare(entry->position, scan->replay.at.position) > 0)
-        timeline_take_entry(&scan->timeline, scan->replay.at.position, entry);
-    if (changes_fills_in(entry) && entry->time <= scan->timeline.time) scan->filled_in = entry->position;
-    return true;
-}
-
-static void scan_mark(void *context, const struct changes_mark *mark)
-{
-    timeline_take_mark(&((struct scan *)context)->timeline, mark->position, mark->time);
-}
-
-/* Feeds the whole series to the timeline. Clocks may have been wrong, so no file can be skipped by its time. */
-static void scan_series(struct scan *scan)
-{
-    struct series_replay *replay = &scan->replay;
-    for (size_t i = 0; i < replay->series->base_count; i = series_replay_next_base(replay, i)) {
-        timeline_begin(&scan->timeline, replay->series->bases[i].time, replay->at.position);
-        struct error *error = series_replay_run(replay, &replay->series->bases[i]);
-        bool matters = error != NULL && replay->at.time < scan->timeline.time;
-        error_free(matters ? scan->damage : error);
-        if (matters) scan->damage = limit_by_damage(error, &replay->at);
-        if (matters) scan->readable = replay->at.position;
-    }
-    timeline_end(&scan->timeline, replay->at.position);
-}
-
-static void list_crossings(struct buf *text, const struct scan *scan, const struct timeline_crossing *chosen,
-                           const char *separator)
-{
-    const struct timeline *timeline = &scan->timeline;
-    for (size_t i = 0; i < timeline->count && i < TIMELINE_CROSSINGS_MAX; i++) {
-        const struct timeline_crossing *crossing = &timeline->crossings[i];
-        if (crossing == chosen) continue;
-        buf_printf(text, "%s--point %s has revision %" PRId64 ", %s %s", separator,
-                   point_text(series_point(scan->replay.series, crossing->position)).text,
-                   crossing->position.revision, crossing->after == 0 ? "the last, at" : "between",
-                   moment_text(crossing->before).text);
-        if (crossing->after != 0) buf_printf(text, " and %s", moment_text(crossing->after).text);
-    }
-}
-
-static struct error *refuse_crossings(const struct scan *scan, struct arena *arena)
-{
-    struct buf text = {0};
-    list_crossings(&text, scan, NULL, "\n  ");
-    return error_new(ERROR_INVALID, "a clock was wrong, so %s matches several points in %s. In log order:%s",
-                     moment_text(scan->timeline.time).text, scan->replay.series->path,
-                     arena_take_text(arena, &text));
-}
-
-/* Whether `time` is after the series' end only because the writer lags. If another series reaches that time,
- * the cause is a gap instead. */
-static bool is_within_lag(const struct inventory *inventory, const struct archive_series *series, int64_t end,
-                          int64_t time)
-{
-    for (size_t i = 0; i < inventory->count; i++)
-        if (&inventory->series[i] != series && inventory->ends[i].time >= time) return false;
-    return time <= end + RESTORE_PLAN_LAG;
-}
-
-static void note_clocks(const struct inventory *inventory, const struct scan *scan,
-                        const struct timeline_crossing *crossing, struct restore_plan *plan)
-{
-    struct buf others = {0};
-    list_crossings(&others, scan, crossing, "; ");
-    if (timeline_is_ambiguous(&scan->timeline))
-        DOUBT(inventory, plan, CLOCK,
-              "a clock was set back past that time, so it may refer to another point%s", buf_string(&others));
-    buf_deinit(&others);
-    if (changes_compare(crossing->position, scan->filled_in) == 0 && !changes_is_partial(scan->filled_in) &&
-        !scan->replay.series->is_from_api)
+    const struct time_answer *answer = &plan->answer;
+    const struct changes_position position = {answer->lower.revision, answer->lower.index};
+    if (changes_compare(position, filled_in) == 0 && !changes_is_partial(filled_in) && !series->is_from_api)
         NOTE(inventory, plan, REST,
              "the keys are exact, but leases, users and the compaction may be from a later time: the archive "
              "writer was interrupted at that point");
-    if (plan->is_beyond_end)
-        NOTE(inventory, plan, MOMENT, "the archive ends just before that time, at %s",
-             moment_text(crossing->before).text);
-    if (plan->is_in_doubt)
-        DOUBT(
-            inventory, plan, MOMENT,
-            "the archive writer was disconnected until %s, so changes from the last few seconds before that "
-            "time may be missing",
-            moment_text(crossing->latest).text);
-    else if (crossing->after != 0 && !timeline_is_close(crossing))
+    if (answer->upper.index > answer->lower.index)
+        NOTE(inventory, plan, REST,
+             "the keys are exact, but leases, users and the compaction may be from an earlier time: the "
+             "archive "
+             "writer learned of a change to them only at %s",
+             moment_text(answer->upper.time).text);
+    if (answer->pause.latest != 0)
         NOTE(inventory, plan, MOMENT,
              "the archive has nothing between %s and %s: its writer was stopped, or its clock jumped",
-             moment_text(crossing->before).text, moment_text(crossing->after).text);
+             moment_text(answer->pause.earliest).text, moment_text(answer->pause.latest).text);
+    if (answer->doubt == TIME_AFTER_END)
+        NOTE(inventory, plan, MOMENT, "the archive ends just before that time, at %s",
+             moment_text(answer->lower.time).text);
 }
 
-static struct error *try_crossing(const struct inventory *inventory, struct scan *scan,
-                                  struct restore_plan *plan)
+/* Sets plan->answer, and plans a replay if that is exact. Returns the damage that keeps it from being so. */
+static struct error *try_time(const struct inventory *inventory, const struct archive_series *series,
+                              int64_t time, struct restore_plan *plan)
 {
-    const struct archive_series *series = scan->replay.series;
-    const struct timeline_crossing *crossing = timeline_choose(&scan->timeline);
-    int64_t time = scan->timeline.time;
-    if (crossing == NULL) return scan->timeline.count == 0 ? NULL : refuse_crossings(scan, inventory->arena);
-
-    plan->is_beyond_end = crossing->after == 0 && crossing->before < time;
-    if (crossing->is_lost ||
-        (plan->is_beyond_end &&
-         (scan->damage != NULL || !is_within_lag(inventory, series, crossing->before, time)))) {
-        struct error *damage = scan->damage;
-        if (damage != NULL) add_rival(plan, series, scan->readable);
-        scan->damage = NULL;
-        return damage;
+    struct series_evidence evidence = time_evidence_of_series(inventory->fs, series, time);
+    const struct time_answer answer = plan->answer = time_resolve(evidence.resolver, time);
+    time_resolver_free(evidence.resolver);
+    if (evidence.damage != NULL && (answer.doubt == TIME_AFTER_END || answer.doubt == TIME_NOT_RECORDED)) {
+        add_rival(plan, series, evidence.readable.position);
+        return limit_by_damage(evidence.damage, &evidence.readable);
     }
+    error_free(evidence.damage);
+    if (!time_answer_is_exact(&answer)) return NULL;
 
-    /* A restore tolerates no more doubt about an old time than about a recent one. */
-    plan->is_in_doubt = crossing->latest != 0 && crossing->earliest < time &&
-                        !moment_is_precise(crossing->earliest, crossing->latest, crossing->latest);
-    if (plan->is_in_doubt && crossing->latest - crossing->earliest > DOUBT_MAX)
-        return error_new(
-            ERROR_NOT_FOUND,
-            "the writer of %s was not following the cluster at %s, and got the changes after revision "
-            "%" PRId64 " only at %s: add the directory of another member, or use --rev",
-            series->path, moment_text(time).text, crossing->position.revision,
-            moment_text(crossing->latest).text);
-
-    note_clocks(inventory, scan, crossing, plan);
-    TRY(try_position(inventory, series,
-                     (struct archive_target){.time = time, .point.position = crossing->position}, plan));
-    plan->at.time = plan->is_beyond_end ? crossing->before : time;
+    note_time(inventory, series, evidence.filled_in, plan);
+    const struct archive_target target = {.time = time,
+                                          .point.position = {answer.lower.revision, answer.lower.index}};
+    TRY(try_position(inventory, series, target, plan));
+    plan->at.time = answer.doubt == TIME_AFTER_END ? answer.lower.time : time;
     return NULL;
 }
 
@@ -347,13 +255,8 @@ static struct error *try_series(const struct inventory *inventory, const struct 
     if (has_point(target))
         return may_have_point(inventory, series, target.point) ? try_position(inventory, series, target, plan)
                                                                : NULL;
-    if (target.time == 0) return try_revision(inventory, series, target, plan);
-    struct scan scan = {{inventory->fs, series, scan_entry, scan_mark, .context = &scan},
-                        .timeline.time = target.time};
-    scan_series(&scan);
-    struct error *error = try_crossing(inventory, &scan, plan);
-    error_free(scan.damage);
-    return error;
+    return target.time != 0 ? try_time(inventory, series, target.time, plan)
+                            : try_revision(inventory, series, target, plan);
 }
 
 uint32_t restore_plan_digest_at(const struct inventory *inventory, const struct archive_series *series,
@@ -387,20 +290,19 @@ static bool is_later(const struct inventory *inventory, const struct archive_ser
     return inventory_end(inventory, a)->time > inventory_end(inventory, b)->time;
 }
 
-/* Whether plan `a` beats plan `b`. A change is never recorded with too early a time, so of two series that cover the
- * target time, the one with the higher revision is right. */
+/* Whether plan `a` beats plan `b`. */
 static bool is_better(const struct inventory *inventory, struct archive_target target,
                       const struct restore_plan *a, const struct restore_plan *b)
 {
     assert(a->series != NULL && b->series != NULL);
-    if (a->is_beyond_end != b->is_beyond_end) return b->is_beyond_end;
-    if (target.revision == 0 && !overlap(inventory, a->series, b->series))
+    if (a->answer.doubt != b->answer.doubt) return a->answer.doubt == TIME_EXACT;
+    bool is_same_answer = target.time == 0 || a->at.position.revision == b->at.position.revision;
+    if (target.revision == 0 && is_same_answer && !overlap(inventory, a->series, b->series))
         return is_later(inventory, a->series, b->series);
     if (a->at.position.revision != b->at.position.revision)
         return a->at.position.revision > b->at.position.revision;
     if (changes_is_partial(a->at.position) != changes_is_partial(b->at.position))
         return changes_is_partial(b->at.position);
-    if (a->is_in_doubt != b->is_in_doubt) return b->is_in_doubt;
     if (a->series->is_from_api != b->series->is_from_api) return b->series->is_from_api;
     int order = changes_compare(a->at.position, b->at.position);
     return target.revision != 0 ? order < 0 : order > 0;
@@ -434,23 +336,6 @@ static struct error *refuse_rivals(const struct restore_plan *a, const struct re
         arena_take_text(arena, &text));
 }
 
-/* Whether the clocks of two series agree: `other` must have the revision of `best` at about the same time. */
-static bool confirms(const struct inventory *inventory, int64_t time, const struct restore_plan *best,
-                     const struct restore_plan *other)
-{
-    struct restore_plan same;
-    if (other->is_beyond_end || other->is_in_doubt ||
-        other->at.position.revision == best->at.position.revision)
-        return true;
-    error_free(try_series(inventory, other->series,
-                          (struct archive_target){.revision = best->at.position.revision}, &same));
-    if (same.base == NULL)
-        return overlap(inventory, best->series, other->series) &&
-               inventory_end(inventory, other->series)->time <= time + RESTORE_PLAN_LAG;
-    return !changes_digests_differ(same.at.digest, best->at.digest) &&
-           llabs(same.at.time - time) <= RESTORE_PLAN_LAG;
-}
-
 /* Whether the damaged series `failed` is newer than the plan. The plan must then not be offered as the newest
  * state. */
 static bool hides_failure(const struct inventory *inventory, const struct restore_plan *plan,
@@ -469,9 +354,11 @@ static struct error *choose_series(const struct inventory *inventory, struct arc
                         *best = NULL;
     const struct archive_series *failed = NULL;
     struct error *failure = NULL;
+    struct time_answer answer = {.time = target.time};
 
     for (size_t i = 0; i < inventory->count; i++) {
         struct error *error = try_series(inventory, &inventory->series[i], target, &plans[i]);
+        answer = time_answer_join(answer, plans[i].answer);
         bool is_kept =
             error != NULL && (failed == NULL || is_later(inventory, &inventory->series[i], failed));
         error_free(is_kept ? failure : error);
@@ -481,13 +368,13 @@ static struct error *choose_series(const struct inventory *inventory, struct arc
             best = &plans[i];
     }
 
-    if (failure != NULL && (best == NULL || (is_newest(target) && hides_failure(inventory, best, failed)))) {
+    bool is_undated = answer.doubt == TIME_NOT_DATED || answer.doubt == TIME_WRONG_CLOCK;
+    if (failure != NULL && !is_undated &&
+        (best == NULL || (is_newest(target) && hides_failure(inventory, best, failed)))) {
         plan->rivals = plans[failed - inventory->series].rivals;
         if (best != NULL) add_rival(plan, best->series, best->at.position);
         return failure;
     }
-    if (error_is(failure, ERROR_INVALID))
-        DOUBT(inventory, best, MOMENT, "the clock of %s was wrong about that time", failed->path);
     error_free(failure);
 
     for (const struct restore_plan *other = plans; best != NULL && other < plans + inventory->count;
@@ -498,14 +385,10 @@ static struct error *choose_series(const struct inventory *inventory, struct arc
             add_rival(plan, other->series, other->at.position);
             return refuse_rivals(best, other, inventory->arena);
         }
-        if (target.time != 0 && !confirms(inventory, target.time, best, other))
-            DOUBT(inventory, best, CLOCK,
-                  "clocks disagree: by the clock of %s, it is --point %s, with revision %" PRId64,
-                  other->series->path, point_text(series_point(other->series, other->at.position)).text,
-                  other->at.position.revision);
     }
 
-    if (best == NULL) return NULL;
+    plan->answer = answer;
+    if (best == NULL || (target.time != 0 && !time_answer_is_exact(&answer))) return NULL;
     *plan = *best;
     plan->rivals.count = 0; /* a later base has bypassed any damage */
     const char *fork = inventory->forks[best->series - inventory->series];
@@ -572,7 +455,7 @@ static void weigh_backups(const struct inventory *inventory, struct archive_targ
     assert(inventory->backup_count > 0 && is_newest(target));
     const struct series_file *last = &inventory->backups[inventory->backup_count - 1];
     bool is_later =
-        last->time > plan->at.time + RESTORE_PLAN_LAG ||
+        last->time > plan->at.time + TIME_TOLERANCE ||
         (last->position.revision > plan->at.position.revision && last->time + SECOND > plan->at.time);
     if (plan->base == NULL) {
         use_snapshot(last, plan);
@@ -642,6 +525,25 @@ static struct error *refuse_target(const struct inventory *inventory, struct arc
     return error_new(ERROR_NOT_FOUND, "%s", arena_take_text(inventory->arena, &text));
 }
 
+static struct archive_point point_of(struct time_bound bound)
+{
+    return series_point(bound.source, (struct changes_position){bound.revision, bound.index});
+}
+
+/* Refuses a time to which the series give no exact answer, and sets its bounds. */
+static struct error *refuse_time(const struct inventory *inventory, struct archive_target target,
+                                 struct restore_plan *plan)
+{
+    struct time_answer answer = plan->answer;
+    bool is_covered = answer.doubt == TIME_NOT_DATED || answer.doubt == TIME_WRONG_CLOCK;
+    if (!is_covered) answer = time_answer_join(answer, time_evidence_of_snapshots(inventory, target.time));
+    /* An exact answer is left if its base snapshot is missing. */
+    if (!time_answer_is_exact(&answer))
+        plan->bounds = (struct archive_bounds){answer, point_of(answer.lower), point_of(answer.upper)};
+    if (!is_covered) return refuse_target(inventory, target);
+    return error_new(ERROR_NOT_FOUND, "the revision at %s is not known", moment_text(target.time).text);
+}
+
 struct error *restore_plan_choose(const struct inventory *inventory, struct archive_target target,
                                   struct restore_plan *plan)
 {
@@ -655,7 +557,8 @@ struct error *restore_plan_choose(const struct inventory *inventory, struct arch
     find_snapshot(inventory->backups, inventory->backup_count, target, plan);
     if (has_point(target)) find_snapshot(inventory->named_files, inventory->named_count, target, plan);
     if (is_newest(target) && inventory->backup_count > 0) weigh_backups(inventory, target, plan);
-    if (plan->base == NULL && target.time == 0) loose_snapshots_find(inventory, target, plan);
+    if (plan->base == NULL && target.time != 0) return refuse_time(inventory, target, plan);
+    if (plan->base == NULL) loose_snapshots_find(inventory, target, plan);
     if (plan->base == NULL) return refuse_target(inventory, target);
     if (target.revision != 0 && plan->series == NULL) TRY(check_rival_backups(inventory, plan->base));
     if (is_newest(target) || (target.doubts_history && !has_point(target)))

@@ -2,7 +2,7 @@
  *
  * Each series of the archive is replayed without writing anything, and yields a candidate. Of two candidates, the one
  * whose series is linked as the other's successor wins; without a link, the wall clocks decide. Evidence for the loser
- * becomes a note for the operator, or an error.
+ * becomes a note for the operator, or an error. Which revision a time stands for is up to api/time_resolver.h.
  */
 #ifndef ARCHIVE_RESTORE_RESTORE_PLAN_H
 #define ARCHIVE_RESTORE_RESTORE_PLAN_H
@@ -10,9 +10,6 @@
 #include "archive/restore/inventory.h"
 #include "base/duration.h"
 
-/* How far past the end of a series a target time may lie. A live series lags by about a second, and "now"
- * should still be found in it. */
-#define RESTORE_PLAN_LAG (2 * SECOND)
 /* How far the clocks of two hosts are assumed to differ at most. */
 #define RESTORE_PLAN_CLOCK_TOLERANCE MINUTE
 
@@ -22,13 +19,13 @@ struct restore_plan {
     const struct series_file *base; /* NULL: there is no plan */
     struct changes_mark at;         /* where the replay ends */
     uint64_t bytes, entries;
-    uint64_t made_by;   /* the raft index that made the last revision; 0: unknown */
-    bool is_beyond_end; /* the time lies just after the end of the series */
-    bool is_in_doubt;   /* the next change was recorded late, and may predate the target time */
-    bool is_loose;      /* the base is a loose snapshot */
-    const char *passed; /* see archive_restored */
+    uint64_t made_by;          /* the raft index that made the last revision; 0: unknown */
+    struct time_answer answer; /* of this series alone, if the target is a time */
+    bool is_loose;             /* the base is a loose snapshot */
+    const char *passed;        /* see archive_restored */
     struct archive_notes notes;
     struct archive_rivals rivals;
+    struct archive_bounds bounds;
 };
 
 void restore_plan_note(struct archive_notes *notes, struct arena *arena, unsigned kinds, const char *format,

@@ -3,6 +3,7 @@
 #include "archive/format/rows.h"
 #include "archive/format/series_replay.h"
 #include "archive/restore/inventory.h"
+#include "archive/restore/time_evidence.h"
 #include "base/array.h"
 #include "bolt/bolt.h"
 #include "fs/files.h"
@@ -197,6 +198,54 @@ static struct error *check_series(struct verification *verification, struct arch
     return NULL;
 }
 
+/* ---- times ---- */
+
+struct dating {
+    struct verification *verification;
+    struct time_resolver **resolvers; /* for each series */
+    size_t current;
+};
+
+static bool is_dated_elsewhere(const struct dating *dating, int64_t time)
+{
+    const struct inventory *inventory = &dating->verification->inventory;
+    for (size_t i = 0; i < inventory->count; i++)
+        if (i != dating->current &&
+            inventory->series[i].cluster == inventory->series[dating->current].cluster &&
+            time_resolve(dating->resolvers[i], time).doubt == TIME_EXACT)
+            return true;
+    return false;
+}
+
+static void add_undated(void *context, const struct time_answer *bounds)
+{
+    const struct dating *dating = context;
+    const struct inventory *inventory = &dating->verification->inventory;
+    struct archive_report *report = dating->verification->report;
+    int64_t from = bounds->lower.time, until = bounds->upper.time;
+    if (is_dated_elsewhere(dating, from + 1) && is_dated_elsewhere(dating, from + (until - from) / 2) &&
+        is_dated_elsewhere(dating, until - 1))
+        return;
+    const struct archive_undated undated = {inventory->series[dating->current].path, *bounds};
+    ARRAY_ADD_IN(inventory->arena, report->undated, report->undated_count, undated);
+}
+
+static void find_undated(struct verification *verification)
+{
+    const struct inventory *inventory = &verification->inventory;
+    struct dating dating = {verification, .resolvers = arena_alloc(inventory->arena,
+                                                                   (inventory->count + 1) * sizeof(void *))};
+    for (size_t i = 0; i < inventory->count; i++) {
+        const struct series_evidence evidence =
+            time_evidence_of_series(inventory->fs, &inventory->series[i], 0);
+        dating.resolvers[i] = evidence.resolver;
+        error_free(evidence.damage);
+    }
+    for (; dating.current < inventory->count; dating.current++)
+        time_resolver_visit_doubts(dating.resolvers[dating.current], add_undated, &dating);
+    for (size_t i = 0; i < inventory->count; i++) time_resolver_free(dating.resolvers[i]);
+}
+
 /* ---- the whole archive ---- */
 
 static int compare_spans(const void *first, const void *second)
@@ -247,5 +296,6 @@ struct error *archive_verify(const struct archive_place *place, const struct arc
         check(&verification, read_snapshot(inventory->fs, inventory->named[i].path, &mark));
     for (size_t i = 0; i < inventory->count; i++) TRY(check_series(&verification, &inventory->series[i]));
     find_gaps(report);
+    find_undated(&verification);
     return NULL;
 }

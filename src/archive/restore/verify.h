@@ -5,7 +5,13 @@
 #include "archive/format/named_point.h"
 #include "archive/restore/inventory.h"
 
-/* A period in which every moment can be restored. */
+/* A period whose times no series turns into one revision. */
+struct archive_undated {
+    const char *folder;
+    struct time_answer bounds;
+};
+
+/* A period in which every revision can be restored. */
 struct archive_span {
     const char *folder;
     uint64_t cluster;
@@ -17,6 +23,8 @@ struct archive_span {
 struct archive_report {
     struct archive_span *spans; /* by cluster, then oldest first */
     size_t span_count;
+    struct archive_undated *undated;
+    size_t undated_count;
     const struct named_point *named;
     size_t named_count;
     const struct inventory_loose *loose; /* the intact ones, the highest revision first */

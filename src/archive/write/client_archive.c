@@ -1,6 +1,7 @@
 #include "archive/write/client_archive.h"
 
 #include "api/message.h"
+#include "api/time_record.h"
 #include "archive/format/rows.h"
 #include "archive/write/live_keys.h"
 #include "archive/write/series_trail.h"
@@ -234,7 +235,8 @@ static void end_entry(struct session *session, int64_t earliest, int64_t time)
     session->mark.position.index++;
     session->mark.time = time;
     changes_end_entry(&session->entries,
-                      &(const struct changes_entry){session->mark.position, earliest < time ? earliest : time,
+                      &(const struct changes_entry){session->mark.position,
+                                                    time_period_since(earliest, time).earliest,
                                                     .time = time});
 }
 
@@ -392,7 +394,7 @@ static struct error *take_events(struct client_archive *archive, const Etcdserve
         if (response->events[i]->kv == NULL) return error_new(ERROR_INVALID, "an event has no key");
         revisions[i] = response->events[i]->kv->mod_revision;
     }
-    if (!moment_is_precise(session->complete.time, archive->view.time, 0))
+    if (!time_period_is_precise((struct time_period){session->complete.time, archive->view.time}))
         archive->cluster.times_of(archive->cluster.context, revisions, count, times);
     for (size_t first = 0, end; first < count; first = end) {
         for (end = first + 1; end < count && revisions[end] == revisions[first];) end++;

@@ -301,7 +301,7 @@ static struct error *read_block(const struct backend_reader *reader, void *job)
     buf_clear(&catching->entries);
     while (catching->entries.size < writer_block_size(catching->archive->writer) &&
            changes_compare(mark->position, catching->goal.position) < 0) {
-        struct revision_period period = {0, mark->time, mark->time};
+        struct revision_period period = {.earliest = mark->time, .latest = mark->time};
         if (mark->position.revision < catching->goal.position.revision) {
             TRY(rows_add_revision(reader, &catching->entries, mark));
             period = member->period_of(member->context, mark->position.revision);

@@ -1,6 +1,6 @@
 #include "tools/source/state_cache.h"
 
-#include "api/message.h"
+#include "api/time_message.h"
 #include "archive/format/rows.h"
 #include "archive/restore/restore_checked.h"
 #include "base/arena_text.h"
@@ -11,7 +11,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-enum { TIMES_FILE_MAX = 64 << 20, LOCATED_MAX = 32 /* locating a revision takes a replay */ };
+enum { TIMES_FILE_MAX = 64 << 20 };
 
 /* ---- states ---- */
 
@@ -150,25 +150,48 @@ static struct error *check_history(struct state_cache *cache, const struct archi
                      moment_text(moment->time).text, arena_shell_word(arena, moment->series));
 }
 
-static struct error *times_of_archive(struct state_cache *cache, const Cetcdpb__RevisionTimesRequest *request,
-                                      struct arena *arena, Cetcdpb__RevisionTimesResponse *response)
+/* Dates the revisions as the latest state has them, since other histories may have the same numbers. */
+static struct error *date_in_archive(struct state_cache *cache, const Cetcdpb__RevisionTimesRequest *request,
+                                     struct arena *arena, struct time_period *periods)
+{
+    uint32_t *digests = arena_zalloc(arena, request->n_revisions * sizeof(*digests));
+    struct backend_reader reader;
+    TRY(backend_read_begin(cache->states[0].stored.backend, &reader));
+    for (size_t i = 0; i < request->n_revisions; i++)
+        if (request->revisions[i] > cache->states[0].oldest)
+            error_free(rows_read_digest(&reader, request->revisions[i], &digests[i]));
+    backend_read_end(&reader);
+    archive_date(&cache->opened.place, request->revisions, digests, request->n_revisions, periods);
+    return NULL;
+}
+
+static struct error *resolve_in_archive(struct state_cache *cache, int64_t now, struct arena *arena,
+                                        struct time_answer *answer)
 {
     struct archive_restored found;
-    for (size_t i = 0; i < request->n_revisions && i < LOCATED_MAX; i++) {
-        const struct archive_target target = {.revision = request->revisions[i]};
-        if (call_succeeds(archive_locate(&cache->opened.place, target, arena, &found)))
-            response->times[i]->earliest = response->times[i]->latest = found.time;
+    struct error *error =
+        archive_locate(&cache->opened.place, (struct archive_target){.time = answer->time}, arena, &found);
+    if (error == NULL) {
+        *answer = (struct time_answer){answer->time, TIME_EXACT, .lower.revision = found.revision};
+        return check_history(cache, &found, arena);
     }
-    if (request->n_revisions > 0) return NULL;
+    enum time_doubt doubt = found.bounds.answer.doubt;
+    if (doubt == 0 || (doubt == TIME_AFTER_END && answer->time > now)) return error;
+    error_free(error);
+    *answer = found.bounds.answer;
+    return NULL;
+}
 
-    int64_t time = request->time != 0 ? request->time : response->now - request->ago;
-    TRY(archive_locate(&cache->opened.place, (struct archive_target){.time = time}, arena, &found));
-    const char *doubt = archive_find_note(&found.notes, ARCHIVE_DOUBT_CLOCK);
-    if (doubt != NULL)
-        return error_new(ERROR_INVALID, "that time is most likely revision %" PRId64 ", but %s. Use --rev",
-                         found.revision, doubt);
-    response->revision = found.revision;
-    return check_history(cache, &found, arena);
+static struct error *times_of_archive(struct state_cache *cache, const Cetcdpb__RevisionTimesRequest *request,
+                                      struct arena *arena, Cetcdpb__RevisionTimesResponse **response)
+{
+    int64_t now = clock_wall();
+    struct time_answer answer = {.time = time_message_wanted(request, now)};
+    struct time_period *periods = arena_zalloc(arena, (request->n_revisions + 1) * sizeof(*periods));
+    TRY(request->n_revisions > 0 ? date_in_archive(cache, request, arena, periods)
+                                 : resolve_in_archive(cache, now, arena, &answer));
+    *response = time_message_new(&answer, periods, request->n_revisions, now, arena);
+    return NULL;
 }
 
 static struct error *read_times(const struct state_cache *cache, struct arena *arena,
@@ -192,8 +215,9 @@ struct error *state_cache_times(struct state_cache *cache, const Cetcdpb__Revisi
                                 struct arena *arena, Cetcdpb__RevisionTimesResponse **response)
 {
     struct revision_times times = {0};
-    if (!cache->is_archive) TRY(read_times(cache, arena, &times));
+    if (cache->is_archive) return times_of_archive(cache, request, arena, response);
+    TRY(read_times(cache, arena, &times));
     *response = revision_times_answer(&times, request, clock_wall(), arena);
     revision_times_deinit(&times);
-    return cache->is_archive ? times_of_archive(cache, request, arena, *response) : NULL;
+    return NULL;
 }

@@ -1,0 +1,46 @@
+#include "api/time_record.h"
+
+#include "base/array.h"
+
+#include <stdlib.h>
+
+#define KEPT_INTERVAL MINUTE
+
+static bool is_unclear(const struct time_reading *reading)
+{
+    return reading->is_change && !time_period_is_precise(reading->at);
+}
+
+static bool is_break(const struct time_reading *before, const struct time_reading *after)
+{
+    return after->link != TIME_FOLLOWS || time_goes_back(before, after);
+}
+
+/* Whether an answer may depend on the record's last reading, given the one that follows it. */
+static bool needs_last(const struct time_record *record, const struct time_reading *next)
+{
+    if (record->count < 2) return true;
+    const struct time_reading *last = &record->readings[record->count - 1], *before = last - 1;
+    if (is_break(before, last) || is_break(last, next)) return true;
+    if (next->at.latest > record->focus && before->at.latest - TIME_TOLERANCE <= record->focus) return true;
+
+    /* A recorder that catches up gives all that it has missed the same start. */
+    if (is_unclear(last)) return !is_unclear(next) || next->at.earliest != last->at.earliest;
+    return is_unclear(next) || last->at.latest - before->at.latest >= KEPT_INTERVAL;
+}
+
+void time_record_add(struct time_record *record, struct time_reading reading)
+{
+    if (!needs_last(record, &reading)) {
+        const struct time_reading *last = &record->readings[--record->count];
+        reading.skips_changes = last->skips_changes || (last->is_change && !is_unclear(last));
+    }
+    ARRAY_RESERVE(record->readings, record->capacity, record->count + 1);
+    record->readings[record->count++] = reading;
+}
+
+void time_record_deinit(struct time_record *record)
+{
+    free(record->readings);
+    *record = (struct time_record){0};
+}

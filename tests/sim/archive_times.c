@@ -1,0 +1,300 @@
+#include "tests/sim/archive_times.h"
+
+#include "api/time_message.h"
+#include "archive/restore/verify.h"
+#include "base/array.h"
+#include "tests/sim/archive_world.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+enum { PHASES = 7, QUESTIONS = 12, CALM_STEPS = 24, STEPS_IN_SECOND = SECOND / MEMBER_ARCHIVE_INTERVAL };
+
+/* A period of true time. */
+struct phase {
+    int64_t from, until;
+    bool must_be_exact;
+};
+
+struct run {
+    struct archive_world *world;
+    struct rng rng;
+    struct arena *arena;
+    struct phase *phases;
+    size_t phase_count;
+    int64_t set_at[2]; /* when the last right reading was taken, and the first one after the correction */
+    const char *directories;
+    struct archive_place place;
+    struct archive_report report;
+    struct archive_times_totals *totals;
+};
+
+/* ---- what happens ---- */
+
+static void add_phase(struct run *run, int64_t from, bool must_be_exact)
+{
+    ARRAY_ADD_IN(run->arena, run->phases, run->phase_count,
+                 (struct phase){from, run->world->now, must_be_exact});
+}
+
+static void pass(struct run *run, uint64_t steps, bool is_calm)
+{
+    int64_t from = run->world->now;
+    uint64_t load = 1 + rng_below(&run->rng, 3);
+    for (; steps > 0; steps--) archive_world_pass(run->world, 1, rng_below(&run->rng, load));
+    add_phase(run, from, is_calm);
+}
+
+static void pass_some(struct run *run, bool is_calm)
+{
+    pass(run, (3 + rng_below(&run->rng, 10)) * STEPS_IN_SECOND, is_calm);
+}
+
+/* The clock is set for one writer, or for all. */
+static void set_clocks(struct run *run, size_t first, int64_t skew)
+{
+    archive_world_tell(run->world, "the clocks from m%zu on are off by %" PRId64 " s", first + 1,
+                       skew / SECOND);
+    for (size_t i = first; i < run->world->setup.writers; i++) run->world->writers[i].skew = skew;
+}
+
+/* All hosts lose their power under load, and boot with these clocks. */
+static void cut_power(struct run *run, size_t first, int64_t skew, bool must_be_exact)
+{
+    struct archive_world *world = run->world;
+    archive_world_commit(world, rng_below(&run->rng, 8));
+    for (size_t i = 0; i < world->setup.writers; i++) archive_writer_stop(&world->writers[i], false);
+    int64_t from = world->now;
+    world->now +=
+        6 * SECOND + (int64_t)rng_below(&run->rng, rng_chance(&run->rng, 1, 2) ? MINUTE : 20 * MINUTE);
+    add_phase(run, from, must_be_exact && !world->setup.follows);
+    set_clocks(run, first, skew);
+    for (size_t i = 0; i < world->setup.writers; i++) archive_writer_start(&world->writers[i]);
+    archive_world_pass(world, 1, 0);
+}
+
+/* The cluster goes on without one writer. */
+static void crash_writer(struct run *run)
+{
+    struct archive_world *world = run->world;
+    struct archive_writer *writer = &world->writers[rng_below(&run->rng, world->setup.writers)];
+    archive_writer_stop(writer, false);
+    pass_some(run, false);
+    archive_writer_start(writer);
+}
+
+static void remount(struct run *run)
+{
+    struct archive_writer *writer = &run->world->writers[rng_below(&run->rng, run->world->setup.writers)];
+    archive_writer_toggle_mount(writer);
+    pass_some(run, true);
+    archive_writer_toggle_mount(writer);
+}
+
+static void have_wrong_clock(struct run *run)
+{
+    static const int64_t skews[] = {2 * HOUR, -2 * HOUR, 400 * DAY, -400 * DAY};
+    size_t first = rng_below(&run->rng, run->world->setup.writers);
+    int64_t skew = skews[rng_below(&run->rng, ARRAY_COUNT(skews))];
+    for (int is_corrected = 0; is_corrected < 2; is_corrected++, skew = 0) {
+        if (!is_corrected) run->set_at[0] = run->world->now;
+        if (rng_chance(&run->rng, 1, 2))
+            cut_power(run, first, skew, false);
+        else
+            set_clocks(run, first, skew);
+        if (!is_corrected) pass_some(run, false);
+    }
+    run->set_at[1] = run->world->now;
+}
+
+static void live(struct run *run)
+{
+    const struct archive_setup *setup = &run->world->setup;
+    uint64_t wrong_in = rng_below(&run->rng, PHASES + 2);
+    pass(run, CALM_STEPS, false);
+    for (uint64_t i = 0; i < PHASES; i++) {
+        if (i == wrong_in)
+            have_wrong_clock(run);
+        else if (rng_chance(&run->rng, 1, 3))
+            cut_power(run, 0, 0, true);
+        else if ((setup->writers > 1 || setup->follows) && rng_chance(&run->rng, 1, 2))
+            crash_writer(run);
+        else if (!setup->follows && rng_chance(&run->rng, 1, 2))
+            remount(run);
+        pass(run, CALM_STEPS, false);
+        pass(run, STEPS_IN_SECOND * 2, true);
+        pass(run, STEPS_IN_SECOND * 2, false);
+    }
+}
+
+/* ---- the sources ---- */
+
+static Cetcdpb__RevisionTimesResponse *ask_member(struct run *run, size_t i, int64_t time, int64_t revision)
+{
+    Cetcdpb__RevisionTimesRequest request = CETCDPB__REVISION_TIMES_REQUEST__INIT;
+    request.time = time;
+    request.revisions = &revision;
+    request.n_revisions = 1;
+    return revision_times_answer(&run->world->writers[i].map, &request, run->world->now, run->arena);
+}
+
+/* As `get --at` does. */
+static struct time_answer ask_members(struct run *run, int64_t time)
+{
+    struct time_answer answer = {0};
+    for (size_t i = 0; i < run->world->setup.writers && answer.doubt != TIME_EXACT; i++)
+        answer = time_answer_join(answer, time_message_answer(ask_member(run, i, time, 0), time));
+    return answer;
+}
+
+static struct time_answer answer_of(struct error *error, const struct archive_restored *restored,
+                                    int64_t time)
+{
+    if (error == NULL) return (struct time_answer){time, TIME_EXACT, .lower.revision = restored->revision};
+    if (restored->bounds.answer.doubt == 0) archive_fail("a refusal has no bounds: %s", error->text);
+    error_free(error);
+    return restored->bounds.answer;
+}
+
+/* As `get --from --at` does. */
+static struct time_answer ask_archive(struct run *run, int64_t time)
+{
+    struct archive_restored found;
+    struct error *error =
+        archive_locate(&run->place, (struct archive_target){.time = time}, run->arena, &found);
+    return answer_of(error, &found, time);
+}
+
+static struct time_answer restore(struct run *run, int64_t time)
+{
+    const struct archive_model *model = &run->world->model;
+    struct archive_result result;
+    struct error *error = archive_world_restore(run->world, run->directories,
+                                                (struct archive_target){.time = time}, &result, NULL);
+    const struct model_state *state = archive_model_at(model, time);
+    while (error == NULL && state > model->states && state->content.revision > result.restored.revision)
+        state--;
+    if (error == NULL && !model_has_same_keys(&result.content, &state->content))
+        archive_fail("a restore gives keys that the cluster did not have by then");
+    return answer_of(error, &result.restored, time);
+}
+
+/* ---- the checks ---- */
+
+static int64_t revision_at(const struct run *run, int64_t time)
+{
+    return archive_model_at(&run->world->model, time)->content.revision;
+}
+
+static void check_answer(const struct run *run, const char *source, struct time_answer answer,
+                         bool must_be_exact)
+{
+    int64_t truth = revision_at(run, answer.time), before = revision_at(run, answer.time - TIME_TOLERANCE);
+    bool is_exact = time_answer_is_exact(&answer);
+    int64_t upper = is_exact ? answer.lower.revision : answer.upper.revision;
+    archive_world_tell(run->world, "%s: doubt %d, %" PRId64 " to %" PRId64, source, (int)answer.doubt,
+                       answer.lower.revision, upper);
+
+    if (answer.lower.revision > truth || (upper != 0 && upper < before))
+        archive_fail("%s gives %" PRId64 " to %" PRId64 ", but clients saw %" PRId64, source,
+                     answer.lower.revision, upper, truth);
+    /* Only a client learns of changes late when nothing is wrong. */
+    if (must_be_exact && (!is_exact || (upper != truth && !run->world->setup.follows)))
+        archive_fail("%s does not give revision %" PRId64 ", although it has the evidence", source, truth);
+}
+
+static bool are_same(struct time_answer a, struct time_answer b)
+{
+    return time_answer_is_exact(&a) == time_answer_is_exact(&b) && a.lower.revision == b.lower.revision &&
+           (time_answer_is_exact(&a) || a.upper.revision == b.upper.revision);
+}
+
+static void check_is_listed(const struct run *run, int64_t time)
+{
+    for (size_t i = 0; i < run->report.undated_count; i++)
+        if (run->report.undated[i].bounds.lower.time <= time &&
+            time <= run->report.undated[i].bounds.upper.time)
+            return;
+    archive_fail("a time has only bounds, but the verification does not list it");
+}
+
+static void check_time(struct run *run)
+{
+    const struct archive_setup *setup = &run->world->setup;
+    const struct phase *phase = &run->phases[1 + rng_below(&run->rng, run->phase_count - 1)];
+    int64_t time = phase->from + (int64_t)rng_below(&run->rng, (uint64_t)(phase->until - phase->from));
+    /* A member's file joins changes that are a few milliseconds apart. */
+    if (revision_at(run, time - 10 * MILLISECOND) != revision_at(run, time + 10 * MILLISECOND)) return;
+    archive_world_tell(run->world, "asking for %.3f s ago", (double)(run->world->now - time) / SECOND);
+
+    const struct time_answer read = ask_archive(run, time);
+    check_answer(run, "the archive", read, phase->must_be_exact);
+    *(time_answer_is_exact(&read) ? &run->totals->exact : &run->totals->bounded) += 1;
+    if (read.doubt == TIME_NOT_DATED || read.doubt == TIME_WRONG_CLOCK) check_is_listed(run, time);
+    if (rng_chance(&run->rng, 1, 4) && !are_same(read, restore(run, time)))
+        archive_fail("a restore and a read give different answers");
+    if (setup->follows) return;
+
+    const struct time_answer live = ask_members(run, time);
+    check_answer(run, "the cluster", live, phase->must_be_exact);
+    /* A member reads its clock more often than it marks its archive. */
+    bool is_near_step =
+        llabs(time - run->set_at[0]) < TIME_TOLERANCE || llabs(time - run->set_at[1]) < TIME_TOLERANCE;
+    if (setup->writers == 1 && !is_near_step && !are_same(read, live))
+        archive_fail("a member and its archive give different answers");
+}
+
+static void check_period(struct run *run, const struct model_state *made, struct time_period period,
+                         struct time_answer (*ask)(struct run *, int64_t))
+{
+    archive_world_tell(run->world, "revision %" PRId64 " is dated %.3f to %.3f s from its true time",
+                       made->content.revision, (double)(period.earliest - made->time) / SECOND,
+                       (double)(period.latest - made->time) / SECOND);
+    if (made->time < period.earliest || made->time > period.latest)
+        archive_fail("revision %" PRId64 " was not made within its period", made->content.revision);
+    if (period.earliest == 0) return;
+
+    int64_t shown = time_period_moment(period) != 0 ? time_period_moment(period) : period.earliest;
+    if (ask(run, shown - SECOND).lower.revision >= made->content.revision)
+        archive_fail("a second before its shown time, revision %" PRId64 " is there", made->content.revision);
+}
+
+static void check_revision(struct run *run)
+{
+    const struct archive_model *model = &run->world->model;
+    const struct phase *phase = &run->phases[1 + rng_below(&run->rng, run->phase_count - 2)];
+    const struct model_state *made = archive_model_at(model, phase->until);
+    int64_t revision = made->content.revision;
+    while (made > model->states && made[-1].content.revision == revision) made--;
+    if (made->time < run->phases[1].from) return;
+
+    struct time_period period;
+    archive_date(&run->place, &revision, &(uint32_t){0}, 1, &period);
+    check_period(run, made, period, ask_archive);
+    if (!run->world->setup.follows)
+        check_period(run, made, time_message_period(ask_member(run, 0, 0, revision), 0), ask_members);
+}
+
+void archive_times_run(uint64_t seed, bool tells, struct archive_times_totals *totals)
+{
+    struct run run = {.arena = arena_new(), .totals = totals};
+    struct archive_setup setup = {.policy = {DAY, .bytes_max = UINT64_MAX}};
+    rng_init(&run.rng, seed * 5);
+    setup.follows = rng_chance(&run.rng, 1, 5);
+    setup.writers = setup.follows || rng_chance(&run.rng, 1, 2) ? 1 : WORLD_WRITERS_MAX;
+    setup.shares_directory = setup.writers == 1 || rng_chance(&run.rng, 1, 2);
+    run.world = archive_world_new(seed, &setup);
+    run.world->tells = tells;
+    run.world->model.compacts = false;
+    archive_world_tell(run.world, "times: %zu %s", setup.writers, setup.follows ? "client" : "members");
+    live(&run);
+
+    run.directories = setup.shares_directory ? "/dir0" : "/dir0,/dir1,/dir2";
+    run.place = archive_place_of(run.world->fs, run.directories, run.arena);
+    archive_must(
+        archive_verify(&run.place, &(const struct archive_progress){NULL, NULL}, run.arena, &run.report));
+    for (int i = 0; i < QUESTIONS; i++) check_time(&run);
+    for (int i = 0; i < QUESTIONS / 3; i++) check_revision(&run);
+    archive_world_free(run.world);
+    arena_free(run.arena);
+}

@@ -1,0 +1,163 @@
+"""All commands turn a time into the same revision, or refuse it with the same choice."""
+import json
+import os
+import re
+import shlex
+import struct
+import time
+from datetime import datetime
+
+import pytest
+from harness.programs import OURS, installed, run
+from harness.waiting import wait_for
+from history import crc32c
+from test_archive import ALONE, now, wait_until_archived
+
+# Moves the wall clock by the size of the file SHIFT_FILE, in seconds, less a day.
+MOVABLE_CLOCK = """
+#define _GNU_SOURCE
+#include <sys/stat.h>
+#include <sys/syscall.h>
+#include <time.h>
+#include <unistd.h>
+int clock_gettime(clockid_t id, struct timespec *now)
+{
+    struct stat file;
+    int status = (int)syscall(SYS_clock_gettime, id, now);
+    if (id == CLOCK_REALTIME && stat(SHIFT_FILE, &file) == 0) now->tv_sec += file.st_size - 86400;
+    return status;
+}
+"""
+
+
+def commands(member, backups):
+    """Each command that takes a time, as words without it."""
+    stored = [str(OURS.etcdctl), "--from", str(backups)]
+    live = [str(word) for word in member.ctl_command()]
+    return [
+        [*live, "get", "/k"],
+        [*live, "export", "/"],
+        [*live, "diff", "/"],
+        [*live, "revert", "/k", "--overwrite", "--dry-run"],
+        [*live, "revert", "/k", "--overwrite", "--dry-run", "--from", str(backups)],
+        [*stored, "get", "/k"],
+        [*stored, "export", "/"],
+        [str(OURS.etcdutl), "snapshot", "restore", "--from", str(backups), "--dry-run"],
+        [str(OURS.etcdutl), "restore", str(backups), "--dry-run"],
+    ]
+
+
+def result_of(sandbox, words):
+    """What a command prints, or the revision that a restore takes."""
+    printed = run(*words, status=1 if "diff" in words else 0, env={"HOST_ROOT": str(sandbox.folder)}).stdout
+    return re.search(r"revision (\d+)", printed)[1] if "restore" in words else printed
+
+
+def check_exact(sandbox, member, backups, moment, revision):
+    for words in commands(member, backups):
+        assert result_of(sandbox, [*words, "--at", moment]) == result_of(sandbox, [*words, f"--rev={revision}"]), words
+
+
+def check_choice(sandbox, member, backups, moment, bounds, differing):
+    for words in commands(member, backups):
+        refusal = run(*words, "--at", moment, status=2 if "diff" in words else 1).stderr
+        offers = re.findall(r"revision (\d+), as of \S+\n +(.*)", refusal)
+        assert [int(revision) for revision, _ in offers] == bounds, refusal
+        assert f"{differing} keys differ" in refusal and "another member" not in refusal
+        for revision, offer in offers:
+            offered = [words[0], *shlex.split(offer)[1:]]
+            assert offered == [*words, f"--rev={revision}"]
+            result_of(sandbox, offered)
+
+
+def shown_times(source, key):
+    """The times in the newest line of the key's history."""
+    line = run(OURS.etcdctl, *source, input=f"\\history {key}\n", env={"TZ": "UTC"}).stdout.partition("rev ")[0]
+    day = time.strftime("%Y-%m-%d", time.gmtime())
+    found = re.findall(r"(?:(\d{4}-\d\d-\d\d) )?(\d\d:\d\d:\d\d)", line)
+    return [datetime.fromisoformat(f"{date or day}T{clock}+00:00").timestamp() for date, clock in found]
+
+
+def forget_last_times(member):
+    """Leaves only the first period in the member's file, as if it was killed before its next save."""
+    path = member.data / "member/times"
+    content = path.read_bytes()
+    header = content[:16] + content[44:52]
+    path.write_bytes(header + struct.pack("<I", crc32c(header)) + content[28:56])
+
+
+def test_a_change_is_shown_with_its_own_time_however_long_it_was_the_last(sandbox):
+    backups = sandbox.path("backups")
+    member = sandbox.member(*ALONE, f"--backup-dir={backups}").start()
+    wait_until_archived(member)
+    kept = member.client.put(b"/k", b"kept").header.revision
+    time.sleep(2.1)
+    before = time.time()
+    member.client.delete(b"/k")
+    after = time.time()
+    time.sleep(2.5)
+    member.client.put(b"/other")
+    wait_until_archived(member)
+
+    for source in ["--from", backups], ["--endpoints", member.endpoint]:
+        (shown,) = shown_times(source, "/k")
+        assert int(before) <= shown <= after
+    check_exact(sandbox, member, backups, f"@{shown - 1}", kept)
+
+
+def test_a_time_in_an_outage_has_the_last_write_before_it(sandbox):
+    backups = sandbox.path("backups")
+    member = sandbox.member(*ALONE, f"--backup-dir={backups}").start()
+    wait_until_archived(member)
+    member.kill()
+    member.start("--archive-retention=0")
+    acknowledged = [member.client.put(b"/k", b"%d" % number) for number in range(50)][-1].header.revision
+    member.kill()
+    forget_last_times(member)
+    time.sleep(3)
+    moment = now()
+    time.sleep(3)
+    wait_until_archived(member.start())
+    member.client.put(b"/k", b"later")
+    wait_until_archived(member)
+    check_exact(sandbox, member, backups, moment, acknowledged)
+
+
+@pytest.mark.parametrize("error", [-7200, 7200])
+def test_a_boot_with_a_wrong_clock_gives_every_command_the_same_choice(sandbox, error):
+    backups, shift, library = sandbox.path("backups"), sandbox.path("shift"), sandbox.path("clock.so")
+    run(installed("cc"), "-shared", "-fPIC", f'-DSHIFT_FILE="{shift}"', "-x", "c", "-", "-o", library, input=MOVABLE_CLOCK)
+    member = sandbox.member(*ALONE, f"--backup-dir={backups}",
+                            env={"LD_PRELOAD": str(library), "ASAN_OPTIONS": "verify_asan_link_order=0"}).start()
+
+    def write(key, value):
+        revision = member.client.put(key, value).header.revision
+        wait_for("it is archived", lambda: member.metric("etcd_server_archive_last_revision") >= revision)
+        return revision, now()
+
+    wait_until_archived(member)
+    first, before = write(b"/k", b"before")
+    member.stop()
+    with open(shift, "wb") as file:
+        file.truncate(86400 + error)
+    member.start()
+    _, during = write(b"/k", b"during")
+    last, _ = write(b"/gone", b"during")
+    time.sleep(2.5)  # shorter periods count as precise
+    os.remove(shift)
+    time.sleep(1.5)
+    corrected, after = write(b"/k", b"after")
+    write(b"/k", b"newest")
+
+    check_exact(sandbox, member, backups, before, first)
+    check_choice(sandbox, member, backups, during, [first, last], differing=2)
+    check_exact(sandbox, member, backups, after, corrected)
+    for source in ["--from", backups], ["--endpoints", member.endpoint]:
+        earliest, latest = shown_times(source, "/gone")
+        assert float(before[1:]) - 1 <= earliest <= float(during[1:]) <= latest <= float(after[1:]) + 1
+
+    (listed,) = json.loads(run(OURS.etcdutl, "snapshot", "verify", backups, "-w", "json").stdout)["byRevisionOnly"]
+    assert (listed["firstRevision"], listed["lastRevision"], listed["wrongClock"]) == (first, last, True)
+    member.stop()
+    for words in (OURS.etcdctl, "--from", member.data, "get", "/k"), (OURS.etcdutl, "hashkv", member.db):
+        assert re.findall(r"--rev=(\d+)", run(*words, "--at", during, status=1).stderr) == [str(first), str(last)]
