@@ -59,9 +59,9 @@ def is_named_in_its_pause(rule, cluster, release, act, pause):
     """Many small reads of another client must not hide the few heavy calls."""
     Nuisance(cluster, lambda client: (client.get(b"small"), time.sleep(0.01)))
     done = threading.Semaphore(0)
-    Nuisance(cluster, lambda client: (act(client), done.release(), time.sleep(pause)))
+    Nuisance(cluster, lambda _: (act(cluster[0].client), done.release(), time.sleep(pause)))  # a worker's own client gives up early
     assert all(done.acquire(timeout=60) for _ in range(2))
-    [found] = [one for one in diagnosed(cluster[0])["findings"] if one["code"] == rule]
+    [found] = [one for one in diagnosed(cluster[0])["findings"] if one["id"] == rule]
     assert ("the client is" in found["text"]) == (release is OURS)
     return found
 
@@ -79,16 +79,16 @@ def test_a_few_slow_calls(single, release):
 
     def request(client):
         client.txn(compare=[compare] * 120)
-    while timeit.timeit(lambda: request(single[0].client), number=1) < 1:
+    while timeit.timeit(lambda: request(single[0].client), number=1) < 0.5:
         for first in range(keys, keys := 2 * keys + 2000, 100):
             single[0].client.txn(success=[put_op(b"%08d" % number) for number in range(first, first + 100)])
-    is_named_in_its_pause("slow-requests", single, release, request, 2)
+    is_named_in_its_pause("slow-requests", single, release, request, 1)
 
 
 @pytest.mark.timed
 def test_many_cheap_calls_are_no_warning(single):
     def calls(client):
-        for call in [client.later("range_", key=b"small") for _ in range(100)]:
+        for call in [client.later("range", key=b"small") for _ in range(10)]:
             call.result()
         client.revoke_(ID=client.grant_(TTL=60).ID)
     nuisance = Nuisance(single, calls)

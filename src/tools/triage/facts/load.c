@@ -8,7 +8,8 @@
 
 #define BUSY_SHARE       0.2   /* the share of a member's time that makes it busy */
 #define CALL_EXPENSIVE   1e-3  /* seconds of the node's time */
-#define CALL_CPU_MOST    2e-3  /* seconds of the process's CPU for an ordinary call */
+#define READ_CPU         5e-4  /* seconds of etcd's CPU that an ordinary read takes at most */
+#define CALL_CPU         3e-3  /* and any other ordinary call, with its events */
 #define READ_HIGH        5e6   /* bytes to one client */
 #define READ_LARGE       200e3 /* bytes of an answer */
 #define EVENT_LARGE      20e3  /* bytes */
@@ -231,9 +232,10 @@ static void gather_watchers(const struct gathering *on)
  * slow reads that etcd 3.5 has. */
 static double excess_cpu(const struct gathering *on)
 {
-    double calls = 0;
-    for (enum api_class id = 0; id < API_CLASSES; id++) calls += RATE(on, calls.of[id].ended);
-    return RATE(on, cpu) - calls * CALL_CPU_MOST;
+    double cpu = RATE(on, cpu);
+    for (enum api_class id = 0; id < API_CLASSES; id++)
+        cpu -= RATE(on, calls.of[id].ended) * (id == API_CLASS_READ ? READ_CPU : CALL_CPU);
+    return cpu;
 }
 
 /* Returns the share of the member's time that expensive requests take, by the highest of the measures that it has. */
@@ -249,7 +251,6 @@ static double time_of_heavy_requests(const struct gathering *on)
 
     if (slow != NULL) share = fmax(share, gather_tally(slow->recent, slow->n_recent, 5, 0).share);
     if (HAS(on, ORIGINAL)) share = fmax(share, RATE(on, apply_seconds));
-    if (RATE(on, slow_applies) > 0) share = fmax(share, excess_cpu(on));
     return share;
 }
 
@@ -263,10 +264,16 @@ static void gather_heavy_requests(const struct gathering *on, bool hurts)
         return;
     }
 
+    bool is_working = excess_cpu(on) >= BUSY_SHARE / 2;
+    if (HAS(on, ORIGINAL) && is_working && RATE(on, slow_applies) > 0) {
+        ADD_FACT(on, EXCESS_CPU, .value = excess_cpu(on), .degree = hurts ? 0 : -1);
+        return;
+    }
+
     /* A call is counted only when it ends, so a short look can fall into one, or between two. */
     double open = call_count_open(call_counts_with(&on->now->calls, API_READS_KEYS | API_WRITES_KEYS)),
            uptime = model_uptime(on->model, on->member);
-    bool is_in_one = open > 0 && excess_cpu(on) >= BUSY_SHARE / 2;
+    bool is_in_one = open > 0 && is_working;
     bool are_usual =
         on->now->slow_applies > uptime / (2 * PAUSE_LONGEST) && on->now->cpu >= uptime * BUSY_SHARE / 2;
     if (is_in_one || are_usual) ADD_FACT(on, AWAIT_LOAD, .value = PATIENCE_MOST);
@@ -411,9 +418,12 @@ static void gather_large_reads(const struct gathering *on, const Cetcdpb__Client
 }
 
 /* Leases that are soon revoked again are only cheap calls. Those that stay pile up. */
-static int degree_of_grants(double grants, double leases)
+static int degree_of_grants(const struct gathering *on)
 {
-    return leases < grants ? -1 : 0;
+    EACH_MEMBER (each, on)
+        if (RATE(each, leases_revoked) - RATE(each, leases_expired) > 0.9 * RATE(each, leases_granted))
+            return -1;
+    return 0;
 }
 
 static void gather_client(const struct gathering *on, const Cetcdpb__Client *client)
@@ -427,8 +437,7 @@ static void gather_client(const struct gathering *on, const Cetcdpb__Client *cli
         blame(on, client, MEASURE_GRANTS,
               (struct fact){.kind = F_LEASE_GRANTS,
                             .value = measure_of(load, MEASURE_GRANTS),
-                            .degree =
-                                degree_of_grants(measure_of(load, MEASURE_GRANTS), (double)load->leases),
+                            .degree = degree_of_grants(on),
                             .text = units_count((double)load->leases).text});
 
     if (keeps_lagging(clients, client))
@@ -537,8 +546,7 @@ static void gather_leases(const struct gathering *on)
 
     if (grants > GRANTS_MANY && MEMBERS_WITH(on, LEASE_GRANTS) == 0 && !HAS(on, LEASE_GRANTS))
         ADD_FACT(on, LEASE_GRANTS, .value = grants, .client = gather_cause(on, MEASURE_GRANTS, grants),
-                 .degree = degree_of_grants(grants, on->model->leases),
-                 .text = units_count(on->model->leases).text);
+                 .degree = degree_of_grants(on), .text = units_count(on->model->leases).text);
     else if (expiries > EXPIRIES_MANY && grants < expiries / 2)
         ADD_FACT(on, LEASES_EXPIRE, .value = expiries);
 }
