@@ -246,6 +246,19 @@ static void each_source_tells_a_story_alike(void **state)
     assert_true(unfinished > SEEDS / 10);
 }
 
+static void a_peer_that_etcd_keeps_losing_is_named(void **state)
+{
+    (void)state;
+    static const struct trouble outage = {WARNS, "peer became inactive (message send to peer failed)",
+                                          "read tcp: i/o timeout\",\"peer-id\":\"000000000003",
+                                          CETCDPB__RESOURCE__LINK, "link-lossy"};
+    struct model *model =
+        told_by_log(&(struct story){.trouble = &outage, .count = 3, .period = 40, .last = 30});
+    assert_first(model, "link-lossy.recurring");
+    assert_non_null(strstr(model->findings[0].text, "to m3"));
+    model_free(model);
+}
+
 static void a_few_writes_that_etcd_keeps_refusing_are_found(void **state)
 {
     (void)state;
@@ -264,6 +277,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_source_tells_a_story_alike),
+        cmocka_unit_test(a_peer_that_etcd_keeps_losing_is_named),
         cmocka_unit_test(a_few_writes_that_etcd_keeps_refusing_are_found),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,6 +1,5 @@
 #include "tools/host/log_report.h"
 
-#include "api/message.h"
 #include "base/array.h"
 #include "base/duration.h"
 #include "base/number.h"
@@ -15,8 +14,6 @@
 enum { RUNS_MAX = 16 };
 
 enum { OCCURRENCES_MAX = 64 };
-
-#define NEW(type, name) ((type *)message_new(&cetcdpb__##name##__descriptor, arena))
 
 /* ---- Warnings ---- */
 
@@ -83,7 +80,8 @@ static void occur(Cetcdpb__Occurrence ***list, size_t *count, const struct membe
     if (*count >= 3 && age < (*list)[*count - 3]->age + 1000) {
         if (took > (*list)[*count - 1]->took) (*list)[*count - 1]->took = took;
     } else if (*count < OCCURRENCES_MAX) {
-        Cetcdpb__Occurrence *occurrence = NEW(Cetcdpb__Occurrence, occurrence);
+        Cetcdpb__Occurrence *occurrence = arena_alloc(arena, sizeof(*occurrence));
+        cetcdpb__occurrence__init(occurrence);
         occurrence->age = age;
         occurrence->took = took;
         ARRAY_ADD_IN(arena, *list, *count, occurrence);
@@ -94,7 +92,8 @@ static Cetcdpb__Condition *new_condition(const struct member_log_line *line, str
                                          struct arena *arena)
 {
     static const char label[] = "remote-addr=";
-    Cetcdpb__Condition *condition = NEW(Cetcdpb__Condition, condition);
+    Cetcdpb__Condition *condition = arena_alloc(arena, sizeof(*condition));
+    cetcdpb__condition__init(condition);
     const char *address = strstr(line->details, label), *error = line->error;
     char *message = arena_strdup(arena, line->message), *colon = strstr(message, ": ");
     if (error[0] == 0 && colon != NULL) { /* etcd 3.4 has the error in the message */
@@ -153,7 +152,8 @@ static void add_warnings(Cetcdpb__Report *report, const struct member_log *log, 
 static Cetcdpb__Run *run_before(const struct member_log *log, size_t next, struct arena *arena)
 {
     const struct run_end end = run_end_before(log, next, arena);
-    Cetcdpb__Run *run = NEW(Cetcdpb__Run, run);
+    Cetcdpb__Run *run = arena_alloc(arena, sizeof(*run));
+    cetcdpb__run__init(run);
     run->end = end.kind == RUN_END_STOP     ? CETCDPB__RUN__END__STOPPED
                : end.sign == SIGN_NO_MEMORY ? CETCDPB__RUN__END__OUT_OF_MEMORY
                : end.kind == RUN_END_ERROR  ? CETCDPB__RUN__END__FAILED
@@ -189,7 +189,8 @@ static void add_runs(Cetcdpb__Report *report, const struct member_log *log, int6
 Cetcdpb__Report *log_report_of(const struct member_log *log, bool is_serving, int64_t now,
                                struct arena *arena)
 {
-    Cetcdpb__Report *report = NEW(Cetcdpb__Report, report);
+    Cetcdpb__Report *report = arena_alloc(arena, sizeof(*report));
+    cetcdpb__report__init(report);
     report->is_serving = is_serving;
     add_warnings(report, log, now, arena);
     add_runs(report, log, now, arena);

@@ -87,8 +87,10 @@ static enum fact_kind kind_of(const Cetcdpb__Condition *condition, enum sign sig
     bool may_be_stranger =
         resource == CETCDPB__RESOURCE__CLIENTS && (sign == SIGN_REJECTS_CLIENT || sign == SIGN_REJECTS_PEER);
     if (goes_on && (sign_entry(sign)->places & AT_CALLER) != 0) return F_HOST_REJECTS;
+    if (goes_on && resource == CETCDPB__RESOURCE__LINK && condition->peer != 0) return F_LOSES_PEER;
     if (goes_on) return may_be_stranger ? F_LOGS_NOTE : F_LOGS_ERROR;
-    /* A typo causes a single refusal, so only repeated ones count. */
+    /* A typo causes a single refusal, so only repeated ones count. An expired certificate is no typo. */
+    if (sign == SIGN_CALLER_EXPIRED && is_news) return F_LOGS_NOTE;
     if (resource == CETCDPB__RESOURCE__CLIENTS || resource == CETCDPB__RESOURCE__CERTIFICATES)
         return times_within(condition, REPEATED_WINDOW) >= RECURRENCE_TIMES ? F_LOGS_NOTE : F_LOGGED;
     return is_news ? F_LOGS_NOTE : F_LOGGED;
@@ -148,13 +150,17 @@ static void add_warning(const struct gathering *on, enum fact_kind kind, enum si
                         const Cetcdpb__Condition *condition, double age)
 {
     const struct fact *known = facts_own(on->facts, on->subject, kind);
-    if (known != NULL && (is_of_storage(known->sign) == is_of_storage(sign) ? known->value <= age
-                                                                            : is_of_storage(known->sign)))
+    uint64_t peers = facts_bit(gather_by_id(on, condition->peer)->subject);
+    if (known != NULL && kind == F_LOSES_PEER)
+        peers |= known->others;
+    else if (known != NULL &&
+             (is_of_storage(known->sign) == is_of_storage(sign) ? known->value <= age
+                                                                : is_of_storage(known->sign)))
         return;
     double lasts = lasts_of(condition);
     if (kind == F_LOGS_DAMAGE && is_of_storage(sign)) lasts = fmax(lasts, REPORTED_WINDOW - age);
     ADD_FACT_OF_KIND(on, kind, .value = age, .sign = sign, .text = words_of(on, condition), .lasts = lasts,
-                     .others = facts_bit(gather_by_id(on, condition->peer)->subject));
+                     .others = peers);
 }
 
 static void gather_warning(const struct gathering *on, const Cetcdpb__Condition *condition)

@@ -72,7 +72,8 @@ static bool goes_before(const struct model_finding *cause, const struct model_fi
 }
 
 /* Returns the finding for an episode, which is inserted if it is absent at the moment. Returns NULL instead if another
- * warning has the same member and resource, since one fault can show in several ways: a lossy link looks cut at times. */
+ * warning at that member explains it or has its resource, since one fault can show in several ways: a lossy link looks
+ * cut at times. */
 static struct model_finding *finding_of(struct model *model, const struct model_episode *episode,
                                         double lasts)
 {
@@ -80,7 +81,9 @@ static struct model_finding *finding_of(struct model *model, const struct model_
     for (struct model_finding *present = finding; present < end; present++)
         if (is_same(present, &episode->finding)) return present;
     for (; finding < end && !goes_before(&episode->finding, finding); finding++)
-        if (finding->member == episode->finding.member && finding->resource == episode->finding.resource)
+        if (finding->member == episode->finding.member &&
+            (finding->resource == episode->finding.resource ||
+             catalogue_explains(catalogue_find(finding->code), layer_of(&episode->finding))))
             return NULL;
     if (model->finding_count == MODEL_FINDINGS_MAX) return NULL;
 
