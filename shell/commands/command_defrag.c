@@ -11,9 +11,10 @@
 #include "shell/base/long_call.h"
 #include "shell/base/progress.h"
 #include "shell/commands/commands.h"
+#include "shell/commands/load.h"
 
 #define PROBE_TIMEOUT (2 * SECOND)
-#define PROBE_PAUSE   (100 * MILLISECOND)
+#define PROBE_PAUSE   (250 * MILLISECOND)
 #define LOST_PATIENCE (20 * SECOND)
 enum { SLOW_BYTES_PER_SECOND = 20 * 1000 * 1000, SLOW_SECONDS_MAX = 400 };
 
@@ -80,6 +81,17 @@ static bool is_running(struct shell *shell, const char *endpoint)
            (string_is_set(shell->options.user) && answers(shell, endpoint, "", CLIENT_MEMBER_LIST, NULL));
 }
 
+/* Our members serve while they defragment, but slowly if their disks are. Only the metrics tell, if they can be read. */
+static bool is_defragmenting(const struct shell *shell, const char *endpoint)
+{
+    struct client_options options = shell->options;
+    double running = 0;
+    options.endpoints = &endpoint;
+    if (shell->source == NULL)
+        error_free(load_read_metric(&options, "etcd_disk_defrag_inflight", PROBE_TIMEOUT, &running));
+    return running > 0;
+}
+
 /* Takes the member for blocked until its status shows otherwise. If it can no longer be reached, it may be down, or at
  * work behind a proxy that has given it up. So it keeps this state for as long as a slow disk would need. */
 static void presume_blocked(struct target *target)
@@ -94,8 +106,11 @@ static void probe(struct shell *shell, struct target *target)
 {
     target->status = NULL;
     bool is_up = is_running(shell, target->endpoint);
-    if (is_up && !answers(shell, target->endpoint, NULL, CLIENT_STATUS, &target->status))
+    if (is_up && (!answers(shell, target->endpoint, NULL, CLIENT_STATUS, &target->status) ||
+                  is_defragmenting(shell, target->endpoint))) {
         presume_blocked(target);
+        return;
+    }
 
     const Etcdserverpb__StatusResponse *status = target->status;
     if (target->state == TARGET_BLOCKED && status != NULL &&
@@ -138,7 +153,7 @@ static const char *wait_for_all(struct defrag *defrag)
     const struct target *blocked = find_blocked(defrag);
     while (blocked != NULL && client_now() < end && !shell->interrupted) {
         const struct target *awaited = blocked;
-        const char *detail = arena_printf(shell->arena, "waiting until %s serves again", awaited->endpoint);
+        const char *detail = arena_printf(shell->arena, "waiting until %s has finished", awaited->endpoint);
         struct progress progress;
         show_steps(defrag, detail);
         progress_begin(&progress, shell, defrag->line, detail, PROGRESS_BYTES);

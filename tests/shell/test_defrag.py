@@ -69,6 +69,13 @@ def test_a_given_timeout_ends_the_call_but_the_next_member_waits(etcd):
     assert len(turns(etcd)) == 3
 
 
+def test_one_of_ours_is_waited_for_although_it_serves_meanwhile(cluster):
+    slow, other = cluster.followers()
+    slow_down(slow, 3)
+    assert finished(defrag([slow.address, other.address], "--command-timeout=1s", status=1)) == [other.address]
+    assert slow.metric("etcd_disk_defrag_inflight") == 0
+
+
 @pytest.mark.parametrize("stays_away", [False, True], ids=["cuts_the_call", "gives_the_member_up"])
 def test_the_next_member_waits_if_a_proxy(sandbox, etcd, stays_away):
     slow, other = etcd.followers()
@@ -126,5 +133,5 @@ def test_a_terminal_shows_the_progress(sandbox, etcd):
     slow_down(slow, 4)
     screen = sandbox.terminal(OURS.etcdctl, f"--endpoints={slow.address},{etcd.leader().address}", "defrag", "--command-timeout=1500ms")
     screen.expect(rf"defragmenting {slow.address} \(1 of 2\)")
-    screen.expect(f"waiting until {slow.address} serves again")
+    screen.expect(f"waiting until {slow.address} has finished")
     screen.expect("Finished defragmenting")

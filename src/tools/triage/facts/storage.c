@@ -341,7 +341,7 @@ static void gather_quota(const struct gathering *on, bool is_refusing)
     } else if (is_refusing) {
         const struct filler filler = gather_filler(on, false);
         ADD_FACT(on, QUOTA_FULL, .value = used, .text = sizes, .client = filler.client);
-        gather_remedies(on, with_room, filler.held);
+        gather_remedies(on, fmin(with_room, MODEL_QUOTA_HIGH), filler.held);
     } else if (used >= MODEL_QUOTA_HIGH || is_soon) {
         const struct filler filler = gather_filler(on, is_soon);
         /* A flood begins like a bulk load, so it is only a note until it has lasted, or room is short. */
