@@ -1,7 +1,11 @@
 """Where the tool runs, and how it reaches the cluster. test_triage_generator.py draws from these.
 
 A position is made before the cluster's first start, since it may change what the members advertise."""
+import concurrent.futures
+import itertools
+
 from faults import firewall
+from harness.client import grpc
 from harness.network import Outpost
 from harness.programs import OURS, run
 from hosts import Host
@@ -40,7 +44,8 @@ class OnHost(Desk):
 
     def __init__(self, cluster, rng):
         super().__init__(cluster, rng)
-        self.machine = Machine(rng.choice(cluster.members))
+        self.in_sight = [rng.choice(cluster.members)]  # a fault may cut this host off
+        self.machine = Machine(self.in_sight[0])
 
     def ctl(self, *words):
         self.machine.refresh()
@@ -75,6 +80,35 @@ class BehindBalancer(Desk):
                       f"--listen-addr={address}", "--retry-delay=1s")
 
 
+class BehindCallBalancer(Desk, grpc.GenericRpcHandler):
+    """Each call goes to another member, and no metrics get through. The members' own addresses may be hidden."""
+
+    def __init__(self, cluster, rng):
+        super().__init__(cluster, rng)
+        address = f"{cluster.network.prefix}.1:{cluster.sandbox.port()}"
+        self.endpoints, self.in_sight, self.turns = f"http://{address}", [], itertools.count()
+        self.channels = [grpc.insecure_channel(member.address, [("grpc.max_reconnect_backoff_ms", 1000)]) for member in cluster]
+        self.shut_out(cluster if rng.random() < 0.5 else ())
+        server = grpc.server(concurrent.futures.ThreadPoolExecutor(20), [self])
+        server.add_insecure_port(address)
+        server.start()
+        for close in *(channel.close for channel in self.channels), lambda: server.stop(0).wait():
+            cluster.sandbox.defer(close)
+
+    def service(self, handler_call_details):
+        def forward(request, context):
+            for _ in self.channels:
+                try:
+                    channel = self.channels[next(self.turns) % len(self.channels)]
+                    return channel.unary_unary(handler_call_details.method)(request, timeout=3)
+                except grpc.RpcError as error:
+                    failure = error
+                    if error.code() != grpc.StatusCode.UNAVAILABLE:
+                        break
+            return context.abort(failure.code(), failure.details())
+        return None if handler_call_details.method.endswith("/Watch") else grpc.unary_unary_rpc_method_handler(forward)
+
+
 class OneEndpoint(Desk):
     """The other members' addresses are blocked, or all advertise names that do not resolve here."""
 
@@ -87,4 +121,4 @@ class OneEndpoint(Desk):
             member.flags.append(f"--advertise-client-urls=http://{member.name}.invalid:{member.port}")
 
 
-POSITIONS = Desk, OnHost, FarAway, LossyTunnel, BehindBalancer, OneEndpoint
+POSITIONS = Desk, OnHost, FarAway, LossyTunnel, BehindBalancer, BehindCallBalancer, OneEndpoint

@@ -143,7 +143,7 @@ def judge(report, shares, blamed, resources, is_overloaded):
     is_right = any(first["member"] in names if names else first["resource"] == "clients" for names in blamed)
     return {"said": first["code"], "health": report["health"], "suffering": max(shares.values()) >= 0.3, "member": is_right,
             "resource": first["resource"] in resources, "harmless": not is_harmful, "may_fail": report["may_fail"],
-            "fair": not alarms or (bool(blamed) and (is_right or alarms[0]["member"] is None or alarms[0]["is_guess"])),
+            "fair": not alarms or report["health"] == "UNKNOWN" or (bool(blamed) and (is_right or alarms[0]["member"] is None or alarms[0]["is_guess"])),
             "passed_over": found[:1] != report["findings"][:1]}
 
 
@@ -203,8 +203,9 @@ def play(sandbox, seed, setup=None, faults=None, starved=False):
     hidden = {member.name for member in cluster.others(*position.in_sight)}
     is_unseen = all(share < 0.3 or name in hidden for name, share in shares.items()) and "do not answer here" in str(report["not_known"])
     result["honest"] = not (result["suffering"] and result["health"] == "HEALTHY") or is_unseen
-    result["quiet"] = bool(faults) or result["fair"]
-    if not faults or hidden:
+    result["quiet"] = bool(faults) or (result["fair"] and result["health"] != "UNKNOWN")
+    result["named"] = result["member"] if faults else None
+    if not faults or hidden or not release.ours:  # etcd does not tell why it has ended or lost a link
         del result["member"], result["resource"]
     print("\ndraw", json.dumps({"seed": seed, "release": release.name, "position": where.__name__, "apart": apart,
                                 "faults": [fault.harm.__name__ for fault in faults], "blamed": blamed,

@@ -1036,16 +1036,20 @@ static void on_metrics_timer(struct loop *loop, struct loop_timer *timer)
 }
 
 /* Behind a load balancer, a connection may lead to another member, whose pages the model ignores. */
+static bool is_astray(const struct model_member *member, const struct scraper *scraper)
+{
+    return member->is_up && member->metrics.failures == 0 && member->metrics.answered < scraper->begun;
+}
+
 static bool waits_for_renewal(const struct collector *collector, const struct scraper *scraper)
 {
     const struct model_member *member = model_member_by_serial(collector->model, scraper->serial);
-    bool is_astray =
-        member->is_up && member->metrics.failures == 0 && member->metrics.answered < scraper->begun;
     bool wants_samples =
         member->late_pages != 0 ||
         (collector->model->is_glance && model_same_endpoint(member->endpoint, member->client_url));
     bool is_hasty = !member->metrics.good && scraper->connect_timeout < connect_timeout(collector) * 7 / 8;
-    return (is_astray || is_hasty || wants_samples || clock_monotonic() - scraper->begun >= RENEWAL_PERIOD) &&
+    return (is_astray(member, scraper) || is_hasty || wants_samples ||
+            clock_monotonic() - scraper->begun >= RENEWAL_PERIOD) &&
            find_question(collector, ANSWER_METRICS, scraper->serial) == NULL;
 }
 
@@ -1122,6 +1126,14 @@ void collector_round(struct collector *collector)
 
 void collector_read(struct collector *collector)
 {
-    for (size_t i = 0; i < collector->model->member_count; i++)
-        ask_read(collector, collector->model->members[i]);
+    for (size_t i = 0; i < collector->model->member_count; i++) {
+        const struct model_member *member = collector->model->members[i];
+        struct scraper *scraper = find_scraper(collector, member->serial);
+        ask_read(collector, member);
+        if (scraper == NULL || member->has_metrics || !is_astray(member, scraper) ||
+            !waits_for_renewal(collector, scraper))
+            continue;
+        scraper_free(scraper);
+        ask_metrics(collector, member);
+    }
 }

@@ -47,7 +47,7 @@ void collector_free(struct collector *collector);
 void collector_close(struct collector *collector);
 
 void collector_round(struct collector *collector);
-/* Only makes the reads, for more samples between two rounds. */
+/* For more samples between two rounds: makes the reads, and asks again for pages that a load balancer has misled. */
 void collector_read(struct collector *collector);
 /* Asks for the members, the leases and the user's access now, and lets refused calls try again. For after a command,
  * which may have changed them, and for a reload. */

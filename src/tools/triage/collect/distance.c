@@ -60,16 +60,25 @@ static double reported_inside(const struct model *model, const struct model_memb
            (distance_is_excessive(model, leader, leader, trips[1]) ? 0 : fmax(0, trips[1]));
 }
 
-/* The original etcd's own measure is too rough. So our quickest read counts, as far as that measure bears it out. */
-static double probed_inside(const struct model *model, const struct model_member *member)
+static double quickest_inside(const struct model_member *member)
+{
+    return experience_quickest(&member->experience) - member->experience.distance.path;
+}
+
+/* The original etcd's own measure is too rough. So our quickest read counts, as far as that measure bears it out.
+ * Its timers are unknown, so only a round trip that no distance explains is excessive. */
+static double probed_inside(const struct model *model, const struct model_member *member,
+                            const struct model_member *leader)
 {
     const struct scrape *scrape = model_scrape(member, 0);
-    double quickest = fmax(0, experience_quickest(&member->experience) - member->experience.distance.path),
-           probed = 0;
+    double quickest = fmax(0, quickest_inside(member)), to_quorum = quickest_inside(leader), probed = 0;
     if (distance_is_intended(model, member, quickest)) return quickest;
+    if (isnan(to_quorum)) to_quorum = quickest / 2;
+    if (fmax(to_quorum, quickest - to_quorum) >= TRIP_LONGEST) return 0;
+
     for (size_t i = 0; i < scrape->peer_count; i++)
         probed = fmax(probed, scrape->peers[i].probe_seconds / fmax(1, scrape->peers[i].probes));
-    return fmin(quickest, fmin(PROBES_UNDERSTATE * probed, 2 * TRIP_LONGEST));
+    return member->metrics.answered == 0 ? quickest : fmin(quickest, PROBES_UNDERSTATE * probed);
 }
 
 /* ---- From here ---- */
@@ -129,8 +138,10 @@ void distance_derive(struct model *model)
         struct distance *distance = &member->experience.distance;
         distance->path = fmax(0, fmin(quickest_answer(member), nearest + 2 * TRIP_LONGEST));
         distance->jitter = is_strained(member) ? 0 : jitter;
-        if (leader == NULL) continue;
-        distance->inside =
-            member->report != NULL ? reported_inside(model, member, leader) : probed_inside(model, member);
+    }
+    for (size_t i = 0; leader != NULL && i < model->member_count; i++) {
+        struct model_member *member = model->members[i];
+        member->experience.distance.inside = member->report != NULL ? reported_inside(model, member, leader)
+                                                                    : probed_inside(model, member, leader);
     }
 }

@@ -310,6 +310,9 @@ bool model_is_successor(const struct model *model)
  * came from the command line, else this one does. Returns the row that remains. */
 static struct model_member *identify(struct model *model, struct model_member *member, uint64_t id)
 {
+    /* Within one look, only a load balancer leads to one member and then to another. */
+    bool is_balanced = model->is_glance && member->listed && member->status.good && member->id != id;
+    if (is_balanced) member->status.asked = false;
     if (member->has_id && member->id != id) member = release_endpoint(model, member);
     struct model_member *other = model_member_by_id(model, id);
     if (other == member) return member;
@@ -317,7 +320,7 @@ static struct model_member *identify(struct model *model, struct model_member *m
         release_endpoint(model, other);
         other = model_member_by_id(model, id);
     }
-    if (other != NULL && other->from_user) {
+    if (other != NULL && (other->from_user || (is_balanced && other->status.good))) {
         if (member->from_user && model->alias_count < MODEL_ALIASES_MAX) {
             struct model_alias *alias = &model->aliases[model->alias_count++];
             *alias = (struct model_alias){.serial = member->serial, .id = id};

@@ -397,17 +397,26 @@ static void gather_strays(const struct gathering *on)
 }
 
 /* If at most one member can be reached at its address, the reason is where this program runs, as behind a tunnel.
- * A member is still at fault if its own flags show it. */
+ * A member is still at fault if its own flags show it, or its peers have lost it. Where nobody tells of the peers,
+ * reads that succeed prove that a majority runs. */
 static void gather_position(const struct gathering *on)
 {
-    uint64_t listed = MEMBERS_WITH(on, LISTED),
-             astray = MEMBERS_WITH(on, URL_ASTRAY) | MEMBERS_WITH(on, NOT_FOR_US);
-    if (mask_count(listed & MEMBERS_WITH(on, ANSWERS) & ~astray) > (mask_count(listed) > 2)) return;
+    uint64_t listed = MEMBERS_WITH(on, LISTED), answering = listed & MEMBERS_WITH(on, ANSWERS);
+    if (mask_count(answering & ~MEMBERS_WITH(on, URL_ASTRAY)) > (mask_count(listed) > 2)) return;
+    bool has_hidden_majority = (answering & MEMBERS_WITH(on, READS_QUICK)) != 0 &&
+                               2 * (size_t)mask_count(answering) <= on->model->voters;
+
     EACH_MEMBER (each, on) {
+        bool is_untold = has_hidden_majority && (HAS(each, DOWN) || HAS(each, SILENT)) && !HAS(each, DEAD) &&
+                         !HAS(each, SERVES_METRICS) && !each->member->from_user;
         const struct fact *error =
-            HAS(each, NOT_FOR_US) ? FACT_OF(each, NOT_FOR_US) : FACT_OF(each, URL_ERROR);
-        if (error != NULL && !HAS(each, LISTENS_NOT) && !HAS(each, URL_OF_COPY))
-            ADD_FACT(each, OUT_OF_REACH, .text = TEXT("%s: %s", each->member->client_url, error->text));
+            is_untold || HAS(each, NOT_FOR_US) ? FACT_OF(each, ERROR) : FACT_OF(each, URL_ERROR);
+        if (error == NULL || HAS(each, LISTENS_NOT) || HAS(each, URL_OF_COPY)) continue;
+        ADD_FACT(each, OUT_OF_REACH, .text = TEXT("%s: %s", each->member->client_url, error->text));
+        ADD_FACT(on, OUTSIDE);
+        if (!is_untold) continue;
+        ADD_FACT(each, RUNS);
+        ADD_FACT(each, CONNECTED);
     }
 }
 

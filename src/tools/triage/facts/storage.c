@@ -56,6 +56,7 @@ static double seconds_without_sync(const struct gathering *on)
     /* A follower with a hanging disk sends only keepalives; one on a bad link answers all that gets through. */
     bool receives = leader == on ? on->model->voters == 1
                                  : first != NULL && link_has_traffic(leader->member, member) &&
+                                       link_may_be_stalled(on->model, member) &&
                                        !(last->sent - first->sent >= last->received - first->received);
     return is_behind && receives ? (double)(on->now->at - since->at) / 1e9 : 0;
 }
