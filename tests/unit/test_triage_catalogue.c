@@ -154,22 +154,8 @@ static size_t count_words(const char *line)
     return count;
 }
 
-/* The findings whose advice is not one short step yet. */
-static bool is_pending(const char *code)
-{
-    static const char *const codes[] = {
-        "client-url-wrong",   "client-url-wrong.copy",  "link-lossy.untold", "no-compaction",
-        "no-space",           "no-space.growing",       "no-space.history",  "no-space.leases",
-        "partition.or-disk",  "peer-url-wrong.or-disk", "quota-high",        "quota-high.growing",
-        "quota-high.history", "quota-high.leases",      "timers-short"};
-    for (size_t i = 0; i < sizeof(codes) / sizeof(codes[0]); i++)
-        if (strcmp(codes[i], code) == 0) return true;
-    return false;
-}
-
 static void check_length(const char *code, const char *step)
 {
-    if (is_pending(code)) return;
     if (count_words(step) > PHRASE_STEP_WORDS)
         fail_msg("%s advises in %zu words: %s", code, count_words(step), step);
 }
@@ -179,7 +165,6 @@ static void check_step(const struct model_finding *finding)
 {
     const char *named = strstr(finding->advice, "etcdctl ");
     char words[sizeof(finding->advice)];
-    if (is_pending(finding->code)) return;
     check_length(finding->code, finding->advice);
     assert_null(strpbrk(finding->advice, "\t\n"));
     if (named == NULL || strstr(named, " host") != NULL || strstr(named, "etcdctl diagnose") == named) return;
@@ -461,7 +446,7 @@ static void each_step_has_words_and_none_starts_a_member_without_data(void **sta
     }
 }
 
-/* What a member's host adds to the advice, with the longest commands that installer.c has. */
+/* What a member's host adds to the advice, with the longest commands that tools/host/ has. */
 static void describe_host(struct scene *scene, size_t member)
 {
     static const struct {
@@ -478,11 +463,16 @@ static void describe_host(struct scene *scene, size_t member)
          "the files that `systemctl cat etcd.service` shows (then run `systemctl daemon-reload`)"},
         {F_HOST_REPLACE, "etcdctl --local member replace m3"},
         {F_REPLACE_AT, "m1"},
+        {F_HOST_RENEW,
+         "run `systemctl stop k3s && k3s certificate rotate --data-dir=d && systemctl start --no-block k3s`"},
     };
     for (size_t i = 0; i < sizeof(facts) / sizeof(facts[0]); i++) {
         note(scene, member, facts[i].kind);
         scene->notes[scene->note_count - 1].text = facts[i].text;
     }
+    for (struct fact *fact = scene->notes; fact < scene->notes + scene->note_count; fact++)
+        if (fact->kind == F_HOST_RENEW_CA)
+            fact->text = "run `cd d && cp a b && openssl x509 -in b -signkey k -days 3650 -out a`";
 }
 
 /* judge_scene checks the steps. Each row gets each remedy, at a desk and on the host, with two, three and five voters. */

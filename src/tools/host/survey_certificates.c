@@ -250,9 +250,8 @@ static const char *authority_advice(const struct survey *survey, const struct fi
         return TEXT("replace the CA as the manual of %s describes under \"%s\"", STEP(NAME), STEP(ROTATE_CA));
 
     const char *command = count == 1 ? extend_authority(survey, last) : "";
-    if (command[0] != 0) return TEXT("extend the CA with `%s`", command);
-    return "have each of these CAs signed again with the same key, and replace it "
-           "in the files of all members and clients";
+    if (command[0] != 0) return TEXT("run `%s`", command);
+    return "have each of these CAs signed again with the same key";
 }
 
 /* Advises how to renew the leaf certificates. An installer derives the new certificate from the old one, so the old

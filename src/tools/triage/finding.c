@@ -11,10 +11,10 @@ struct bytes finding_take_step(const char **steps)
     return step;
 }
 
-void finding_join_steps(struct buf *out, const char *steps)
+void finding_join_steps(struct buf *out, const char *before, const char *steps)
 {
-    while (*steps != 0) {
-        if (out->size > 0) buf_append_string(out, "; ");
+    for (; *steps != 0; before = "; ") {
+        buf_append_string(out, before);
         buf_append_bytes(out, finding_take_step(&steps));
     }
 }

@@ -66,8 +66,8 @@ struct model_finding {
 
 /* Returns the first of some steps, which have one line each, and moves *steps to the next. */
 struct bytes finding_take_step(const char **steps);
-/* Appends the steps as one line, each after a semicolon unless `out` is empty. */
-void finding_join_steps(struct buf *out, const char *steps);
+/* Appends `before` and the steps, separated by semicolons. Without steps, it appends nothing. */
+void finding_join_steps(struct buf *out, const char *before, const char *steps);
 
 /* "HEALTHY" and so on. */
 const char *model_health_name(enum model_health health);

@@ -22,12 +22,6 @@
     (BROKEN_LINKS | LAYER(HOST) | LAYER(PEERS) | LAYER(STORAGE) | LAYER(DISK) | LAYER(PROCESSOR) |           \
      LAYER(RUNS))
 
-/* For `more`. No finding proposes a rule, since nobody can see who else is behind a client's address or name. */
-#define RULE_HELP                                                                                            \
-    "[`etcdctl client get {$client}` shows what the client does]\n"                                          \
-    "`etcdctl rule --help` shows how cetcd can hold a client back. A rule for a proxy hits everybody "       \
-    "behind it"
-
 static const struct row rows[] = {
 #include "tools/triage/catalogue/access.def"
 #include "tools/triage/catalogue/backups.def"

@@ -58,7 +58,7 @@ enum next {
 };
 
 struct next_entry {
-    enum next_target { TO_CLUSTER, TO_ONE, TO_SUBJECT, TO_EACH, TO_OWN } target;
+    enum next_target { TO_CLUSTER, TO_ONE, TO_SUBJECT, TO_OWN } target;
     unsigned effects;
     const char *words;
 };

@@ -170,15 +170,6 @@ static enum next write_steps(const struct phrase *phrase, const struct model_ver
 
 /* ---- The command ---- */
 
-static void append_endpoints(struct buf *out, const struct facts *facts, uint64_t members)
-{
-    for (; members != 0; members &= members - 1) {
-        const struct fact *endpoint = facts_own(facts, mask_first(members), F_ENDPOINT);
-        if (endpoint != NULL && phrase_is_word(endpoint->text))
-            buf_printf(out, "%s%s", out->size == 0 ? "--endpoints=" : ",", endpoint->text);
-    }
-}
-
 /* Adds --endpoints where needed: a client skips an endpoint that is down, but not one that accepts the call and
  * cannot serve it. Returns false if no endpoint can take the command. */
 static bool write_target(struct buf *out, const struct facts *facts, enum next_target target, size_t subject)
@@ -188,12 +179,11 @@ static bool write_target(struct buf *out, const struct facts *facts, enum next_t
     if (target == TO_OWN ||
         (target == TO_CLUSTER && !HOLDS(MISLEADS) && (HAVING(GIVEN) & HAVING(ANSWERS)) != 0))
         return true;
-    append_endpoints(out, facts,
-                     target == TO_EACH      ? HAVING(NAME) & ~HAVING(FOREIGN)
-                     : target == TO_SUBJECT ? facts_bit(subject)
-                                            : sound & -sound);
-    if (out->size == 0) return false;
-    buf_append_byte(out, ' ');
+
+    size_t member = target == TO_SUBJECT ? subject : sound != 0 ? mask_first(sound) : FACTS_CLUSTER;
+    const struct fact *endpoint = facts_own(facts, member, F_ENDPOINT);
+    if (endpoint == NULL || !phrase_is_word(endpoint->text)) return false;
+    buf_printf(out, "--endpoints=%s ", endpoint->text);
     return true;
 }
 

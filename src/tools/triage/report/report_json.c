@@ -144,8 +144,8 @@ static json_t *finding_json(const struct model *model, const struct model_findin
     const struct model_member *member = model_member_by_serial(model, finding->member);
     json_t *out = json_object(), *evidence = json_array();
     struct buf advice = {0};
-    finding_join_steps(&advice, finding->advice);
-    finding_join_steps(&advice, finding->more);
+    finding_join_steps(&advice, "", finding->advice);
+    finding_join_steps(&advice, "; ", finding->more);
     for (size_t i = 0; i < finding->evidence_count; i++)
         json_array_append_new(evidence, text_json(finding->evidence[i]));
 

@@ -55,7 +55,8 @@ static json_t *step_json(const struct episode_step *step)
 static json_t *episode_json(const struct timeline *timeline, const struct episode *episode)
 {
     json_t *out = object_for(episode->span), *steps = json_array();
-    struct buf harm = {0};
+    struct buf harm = {0}, advice = {0};
+    finding_join_steps(&advice, episode->is_advice_for_later ? "if it happens again: " : "", episode->advice);
     timeline_say_harm(timeline, episode, &harm);
     for (size_t i = 0; i < episode->step_count; i++)
         json_array_append_new(steps, step_json(&episode->steps[i]));
@@ -70,13 +71,7 @@ static json_t *episode_json(const struct timeline *timeline, const struct episod
     json_object_set_new(out, "is_guess", json_boolean(episode->is_guess));
     json_object_set_new(out, "text", text_of(episode->title));
     json_object_set_new(out, "cause", text_of(episode->cause));
-    struct buf advice = {0}, sentence = {0};
-    finding_join_steps(&advice, episode->advice);
-    buf_printf(&sentence, "%s%s", episode->is_advice_for_later ? "if it happens again: " : "",
-               buf_string(&advice));
-    json_object_set_new(out, "advice", text_of(buf_string(&sentence)));
-    buf_deinit(&advice);
-    buf_deinit(&sentence);
+    json_object_set_new(out, "advice", take(&advice));
     json_object_set_new(out, "clients", take(&harm));
     json_object_set_new(out, "failed_seconds", json_real((double)episode->failed_for / 1e9));
     json_object_set_new(out, "steps", steps);
