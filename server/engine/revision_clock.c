@@ -96,10 +96,14 @@ static bool update_state(struct revision_clock *clock, int64_t now)
     return clock->state == CURRENT;
 }
 
-/* Whether the entry that is being applied was in the log at the start. */
-static bool is_replayed(const struct revision_clock *clock)
+/* Whether the entry that is being applied was in the log at the start, so that the log's date bounds its time. */
+static bool is_replayed(struct revision_clock *clock, int64_t revision)
 {
-    const struct revision_clock_log *log = &clock->config.log;
+    struct revision_clock_log *log = &clock->config.log;
+    /* A date before the recorded times cannot be that of a new revision: it is stale, or from another clock. */
+    if (revision > revision_times_newest(&clock->times) &&
+        log->written_by < clock->times.known_until - TIME_TOLERANCE)
+        log->written_by = 0;
     return clock->state == STARTING && log->written_by != 0 &&
            backend_consistent_index(clock->config.backend) <= log->index &&
            backend_consistent_term(clock->config.backend) <= log->term;
@@ -110,23 +114,18 @@ static bool is_replayed(const struct revision_clock *clock)
 static struct revision_period stamp(struct revision_clock *clock, int64_t revision)
 {
     struct revision_times *times = &clock->times;
-    int64_t latest = clock_wall(), written_by = clock->config.log.written_by;
-    clock->is_replaying = is_replayed(clock);
+    int64_t latest = clock_wall();
+    clock->is_replaying = is_replayed(clock, revision);
     update_state(clock, latest);
     clock->stamped = revision;
     if (revision < revision_times_newest(times)) return revision_times_find(times, revision);
 
-    /* A date that precedes the recorded times cannot be that of a new revision: it was taken from another clock. */
-    bool is_new = revision > revision_times_newest(times);
-    if (clock->is_replaying && (!is_new || written_by >= times->known_until - TIME_TOLERANCE)) {
-        latest = latest < times->known_until ? written_by : min_int64(written_by, latest);
-        latest = max_int64(latest, times->known_until);
-        if (is_new) times->reading = latest;
-    } else if (clock->is_replaying) {
-        clock->config.log.written_by = 0;
-        return stamp(clock, revision);
+    if (clock->is_replaying) {
+        int64_t written_by = max_int64(clock->config.log.written_by, times->known_until);
+        bool was_set_back = latest < times->known_until;
+        latest = was_set_back ? written_by : min_int64(written_by, latest);
+        if (revision > revision_times_newest(times)) times->reading = latest;
     }
-
     const struct revision_period period = {revision, time_period_since(times->known_until, latest).earliest,
                                            .latest = latest};
     revision_times_add(times, period);
@@ -384,7 +383,13 @@ Cetcdpb__RevisionTimesResponse *revision_clock_answer(struct revision_clock *clo
     pthread_mutex_lock(&clock->mutex);
     int64_t now = clock_wall();
     update_state(clock, now);
-    Cetcdpb__RevisionTimesResponse *response = revision_times_answer(&clock->times, request, now, arena);
+    /* An answer reads the whole map, for which the node's thread must not wait. */
+    struct revision_times copy = clock->times;
+    copy.periods = mem_alloc((copy.count + 1) * sizeof(*copy.periods));
+    if (copy.count > 0) memcpy(copy.periods, clock->times.periods, copy.count * sizeof(*copy.periods));
     pthread_mutex_unlock(&clock->mutex);
+
+    Cetcdpb__RevisionTimesResponse *response = revision_times_answer(&copy, request, now, arena);
+    revision_times_deinit(&copy);
     return response;
 }

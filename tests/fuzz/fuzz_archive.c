@@ -97,7 +97,7 @@ bool fuzz_seed(size_t number, struct buf *out)
     static const char *const texts[] = {"1h30.5m ago",           "yesterday 14:32:05.5+01:00",
                                         "2026-01-02T14:32:05Z",  "@1767364325.5",
                                         "I0102 14:32:05.123456", "5c1d90e3-12-13-8f02ab11"};
-    struct revision_period periods[] = {{5, 0, NOW}, {9, NOW + MINUTE, NOW + HOUR}};
+    struct revision_period periods[] = {{5, .latest = NOW}, {9, NOW + MINUTE, .latest = NOW + HOUR}};
     const struct revision_times times = {.periods = periods,
                                          .count = 2,
                                          .capacity = 2,

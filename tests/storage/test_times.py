@@ -11,7 +11,7 @@ import pytest
 from harness.programs import OURS, installed, run
 from harness.waiting import wait_for
 from history import crc32c
-from test_archive import ALONE, now, wait_until_archived
+from test_archive import ALONE, FAST, now, wait_until_archived
 
 # Moves the wall clock by the size of the file SHIFT_FILE, in seconds, less a day.
 MOVABLE_CLOCK = """
@@ -121,6 +121,26 @@ def test_a_time_in_an_outage_has_the_last_write_before_it(sandbox):
     member.client.put(b"/k", b"later")
     wait_until_archived(member)
     check_exact(sandbox, member, backups, moment, acknowledged)
+
+
+def test_an_outage_of_three_members_under_load_has_every_acknowledged_write(sandbox):
+    backups = sandbox.path("backups")
+    cluster = sandbox.cluster(3, *FAST, f"--backup-dir={backups}").start()
+    leader = cluster.leader()
+    wait_until_archived(leader)
+    acknowledged = [leader.client.put(b"/k", b"%d" % number) for number in range(200)][-1].header.revision
+    for member in cluster.running():
+        member.kill()
+    time.sleep(3)
+    moment = now()
+    time.sleep(3)
+    cluster.start().change(lambda client: client.put(b"/k", b"later"))
+    wait_until_archived(cluster.leader())
+
+    for source in ["--from", backups], ["--endpoints", cluster.leader().endpoint]:
+        assert run(OURS.etcdctl, *source, "get", "/k", "--at", moment).stdout == "/k\n199\n"
+    restore = run(OURS.etcdutl, "snapshot", "restore", "--from", backups, "--at", moment, "--dry-run")
+    assert f"Would restore revision {acknowledged}," in restore.stdout
 
 
 @pytest.mark.parametrize("error", [-7200, 7200])

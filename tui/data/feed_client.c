@@ -158,6 +158,18 @@ static void on_silence(struct loop *loop, struct loop_timer *timer)
     subscription->feeds->on_change(subscription->feeds->context);
 }
 
+/* A feed has one line for its reason, so it names only the revisions to start from. */
+static void end_without_start(struct feed *feed, const struct time_answer *answer)
+{
+    struct buf why = {0};
+    buf_append_string(&why, "no revision is known for that time: use --rev");
+    if (answer->lower.revision != 0 && answer->upper.revision != 0)
+        buf_printf(&why, "=%lld or --rev=%lld", (long long)answer->lower.revision + 1,
+                   (long long)answer->upper.revision + 1);
+    watch_feed_end(feed, FEED_ENDED, buf_string(&why));
+    buf_deinit(&why);
+}
+
 static void on_start_revision(void *context, struct client_reply *reply)
 {
     struct subscription *subscription = context;
@@ -177,7 +189,7 @@ static void on_start_revision(void *context, struct client_reply *reply)
     if (revision != 0 || subscription->feeds->is_reconnecting)
         start_after(subscription, 0);
     else
-        watch_feed_end(feed, FEED_ENDED, "no revision is known for that time: use --rev");
+        end_without_start(feed, &answer);
     subscription->feeds->on_change(subscription->feeds->context);
 }
 
