@@ -5,6 +5,7 @@
 #include "base/rng.h"
 #include "client/usage_sample.h"
 #include "tests/unit/triage_cluster.h"
+#include "tools/triage/facts/facts.h"
 
 enum { SEEDS = 150, KEYS_MAX = 40000, MIB = 1 << 20, FILE_MIB = 101, VALUE_MAX = MIB };
 
@@ -180,10 +181,25 @@ static void the_cause_of_a_full_quota_is_measured_or_left_open(void **state)
     }
 }
 
+static void hashes_are_compared_at_one_revision_while_clients_write(void **state)
+{
+    (void)state;
+    struct model *model = new_cluster();
+    refresh(model);
+    told[1].lost_writes = 3;
+    told[1].applied -= 3;
+    refresh(model);
+    assert_string_equal(facts_own(model->facts, FACTS_CLUSTER, F_HASH_REVISION)->text, "997");
+    refresh(model);
+    assert_string_equal(facts_own(model->facts, FACTS_CLUSTER, F_HASH_REVISION)->text, "0");
+    model_free(model);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_cause_of_a_full_quota_is_measured_or_left_open),
+        cmocka_unit_test(hashes_are_compared_at_one_revision_while_clients_write),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
