@@ -89,7 +89,7 @@ def test_the_advice_retires_a_stolen_ca_on_all_ports_and_closes_its_connections(
     said = wait_for("the warning", lambda: "thief at 127.0.0.1" in (said := diagnosis(member)) and said)
     assert re.search(r"depend on it: .*nightly at 127.0.0.1", said)
     assert "renewed at" not in said
-    assert "Give certificates of the new CA" in said
+    assert "give certificates of the new CA" in said
 
     files.client = new.issue("root")
     files.server.replace(new.issue("member", names=HERE))

@@ -69,7 +69,8 @@ src/tools/source         base api raft fs wal backend watch cluster node member 
 src/tools/triage         base api accounting rules
 src/tools/triage/collect base api net tls http client accounting triage
 src/tools/triage/facts   base api accounting rules triage triage/collect
-src/tools/triage/judge   base http triage triage/collect triage/facts
+src/tools/triage/catalogue
+src/tools/triage/judge   base http triage triage/collect triage/facts triage/catalogue
 src/tools/triage/past    base api logs triage triage/collect triage/facts triage/judge
 src/tools/triage/report  base triage triage/collect triage/facts triage/judge triage/past
 src/tools/host           base fs raft wal cluster logs net tls http client triage triage/collect triage/facts triage/past
