@@ -843,6 +843,18 @@ static void one_member_in_reach_shows_where_this_program_runs(void **state)
     model_free(model);
 }
 
+static void a_follower_that_gets_only_heartbeats_points_to_the_mtu(void **state)
+{
+    (void)state;
+    struct model *model = new_cluster();
+    for (size_t i = 0; i < MEMBERS; i++) {
+        for (size_t k = 0; k < MEMBERS; k++) told[i].received[k] = 500;
+        told[i].committed = i == 2 ? 900 : 1000;
+    }
+    refresh(model);
+    finds(model, "link-lossy.large", 3);
+}
+
 static void different_faults_on_a_members_links_are_one_finding(void **state)
 {
     (void)state;
@@ -1040,6 +1052,7 @@ int main(void)
         cmocka_unit_test(limits_on_time_start_from_the_round_trips),
         cmocka_unit_test(late_answers_from_all_members_are_the_paths),
         cmocka_unit_test(one_member_in_reach_shows_where_this_program_runs),
+        cmocka_unit_test(a_follower_that_gets_only_heartbeats_points_to_the_mtu),
         cmocka_unit_test(different_faults_on_a_members_links_are_one_finding),
         cmocka_unit_test(warnings_are_read_by_their_kinds),
         cmocka_unit_test(lost_writes_show_although_the_hashes_agree),

@@ -44,7 +44,8 @@ static struct told {
     const char *name, *url; /* in the member list; NULL: the usual ones; "": none */
     bool is_closed;         /* its certificate has expired, and only old connections still work */
     double clock_ahead, certificate_days, started, leader_changes, sent, ranges, slow_watchers, disk_space,
-        log_wait, leader_moves, keys, defragmenting, puts, logins, locked, compactions, grants, snapshots;
+        log_wait, leader_moves, keys, defragmenting, puts, logins, locked, compactions, grants, snapshots,
+        committed;
 } told[MEMBERS];
 
 static struct histogram syncs[MEMBERS]; /* counted since the start, as in a member's metrics */
@@ -157,6 +158,7 @@ static inline void tell_metrics(struct model *model, size_t i)
     scrape.puts = told[i].puts > 0 ? told[i].puts * rounds : NAN;
     scrape.leases_granted = told[i].grants > 0 ? told[i].grants * rounds : NAN;
     scrape.keys = told[i].keys;
+    if (told[i].committed > 0) scrape.proposals_committed = told[i].committed;
     scrape.calls.of[API_CLASS_LOGIN] =
         (struct call_count){told[i].logins * (rounds + 1), told[i].logins * rounds, told[i].logins * rounds};
     scrape.calls.of[API_CLASS_LOCK].begun = told[i].locked;

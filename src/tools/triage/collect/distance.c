@@ -92,6 +92,17 @@ static double quickest_answer(const struct model_member *member)
     return quickest;
 }
 
+/* A distance delays all answers alike. */
+static bool is_steady(const struct model_member *member, double quickest)
+{
+    int surplus = 0;
+    for (size_t age = 0; age < MODEL_WINDOW; age++) {
+        double excess = ring_at(&member->round_trip_history, age) - quickest;
+        surplus += (excess < EXPERIENCE_SLOW / 4) - (excess >= EXPERIENCE_SLOW / 4);
+    }
+    return surplus >= 0;
+}
+
 /* Whether the member's own numbers show a reason for late answers. */
 static bool is_strained(const struct model_member *member)
 {
@@ -136,7 +147,9 @@ void distance_derive(struct model *model)
     for (size_t i = 0; i < model->member_count; i++) {
         struct model_member *member = model->members[i];
         struct distance *distance = &member->experience.distance;
-        distance->path = fmax(0, fmin(quickest_answer(member), nearest + 2 * TRIP_LONGEST));
+        double quickest = quickest_answer(member);
+        distance->path =
+            fmax(0, is_steady(member, quickest) ? fmin(quickest, nearest + 2 * TRIP_LONGEST) : nearest);
         distance->jitter = is_strained(member) ? 0 : jitter;
     }
     for (size_t i = 0; leader != NULL && i < model->member_count; i++) {

@@ -40,9 +40,9 @@ void experience_forget(struct experience *experience)
 double experience_limit(const struct experience *experience, enum experience_span span)
 {
     const struct distance *distance = &experience->distance;
-    /* Members work in batches, so a call may first wait for the round trips of the one before it. */
+    /* Members work in batches, so a call first waits for half of the one before it, on average. */
     return EXPERIENCE_SLOW + ((span & EXPERIENCE_STATUS) != 0 ? distance->path + distance->jitter : 0) +
-           ((span & EXPERIENCE_CALL) != 0 ? 2 * distance->inside : 0);
+           ((span & EXPERIENCE_CALL) != 0 ? 1.5 * distance->inside : 0);
 }
 
 /* ---- Reads ---- */

@@ -5,6 +5,7 @@
 
 #include <math.h>
 #include <string.h>
+#include <sys/param.h>
 
 #define SILENCE         (3 * SECOND) /* members exchange something every two seconds, even if idle */
 #define UNACKNOWLEDGED  1000         /* ms */
@@ -165,20 +166,22 @@ bool link_has_traffic(const struct model_member *from, const struct model_member
 bool link_withholds_entries(const struct model *model, const struct model_member *follower)
 {
     const struct model_member *leader = model_member_by_id(model, model->leader);
-    if (leader == NULL || !follower->has_metrics || !leader->has_metrics ||
-        hears(leader, follower->id, SILENCE / 2) != MODEL_YES ||
-        hears(follower, leader->id, SILENCE / 2) != MODEL_YES || model_log_wait(follower) > 0.5)
+    if (leader == NULL || !follower->has_metrics || !leader->has_metrics || model_log_wait(follower) > 0.5)
         return false;
 
     const struct scrape *now = model_scrape(follower, 0);
-    const struct scrape_peer *sending = scrape_peer(model_scrape(leader, 0), follower->id);
-    for (size_t age = 1; age < follower->scrape_count && age < leader->scrape_count; age++) {
-        const struct scrape *then = model_scrape(follower, age);
-        if (now->at - then->at >= SILENCE / 2)
-            return sending->snapshots == 0 && then->proposals_committed == now->proposals_committed &&
-                   now->proposals_committed < model_scrape(leader, age)->proposals_committed;
-    }
-    return false;
+    int64_t stuck = 0;
+    for (size_t age = 1; age < MIN(follower->scrape_count, leader->scrape_count) &&
+                         model_scrape(follower, age)->proposals_committed == now->proposals_committed &&
+                         now->proposals_committed < model_scrape(leader, age)->proposals_committed;
+         age++)
+        stuck = now->at - model_scrape(follower, age)->at;
+
+    /* Messages count only if they passed well after it got stuck. Otherwise its disk may have stalled just then. */
+    int64_t span = stuck - 3 * model->interval / 2;
+    return stuck >= SILENCE / 2 && hears(leader, follower->id, span) == MODEL_YES &&
+           hears(follower, leader->id, stuck) == MODEL_YES &&
+           scrape_peer(model_scrape(leader, 0), follower->id)->snapshots == 0;
 }
 
 bool link_may_be_stalled(const struct model *model, const struct model_member *member)

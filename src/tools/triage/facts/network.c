@@ -275,7 +275,7 @@ static int suspicion(const struct mesh *mesh, const struct gathering *on, uint64
                           culprit_of(&back->said, &there->said) == on);
     }
     bool suffers = on->member->experience.is_bad || on->member->experience.reads_failed > 0 ||
-                   on->member->late_pages != 0 || !on->member->is_up;
+                   on->member->late_pages != 0 || !on->member->is_up || HAS(on, ENTRIES_WITHHELD);
     return 4 * links + 2 * suffers + !HAS(on, LEADER);
 }
 

@@ -186,7 +186,7 @@ static void gather_listed(const struct gathering *on, const struct peer_view *sa
     } else if (runs && trouble != MODEL_OTHER_TROUBLE && !member->metrics.good) {
         ADD_FACT(on, NOT_FOR_US, .text = words);
         gather_listeners(on, member->endpoint, trouble);
-    } else if (is_refused || is_hidden || is_replaced) {
+    } else if (is_hidden ? on->model->leader != 0 && !member->has_metrics : is_refused || is_replaced) {
         ADD_FACT(on, DOWN, .text = words, .age = age);
     } else if (model_has_informant(on->model)) {
         ADD_FACT(on, SILENT, .text = words, .age = age);
