@@ -32,6 +32,14 @@ const char *link_state_name(enum link_state state)
 
 /* ---- From a report ---- */
 
+/* Returns NULL if the member has no current report of that link. */
+static const Cetcdpb__Link *told_link(const struct model_member *from, const struct model_member *to)
+{
+    for (size_t i = 0; from->report != NULL && i < from->report->n_links; i++)
+        if (from->report->links[i]->peer == to->id) return from->report->links[i];
+    return NULL;
+}
+
 /* Counts the recent connection breaks to a peer, except those that its own restart caused. */
 static size_t count_breaks(const Cetcdpb__Report *report, uint64_t peer, double peer_uptime)
 {
@@ -177,10 +185,14 @@ bool link_withholds_entries(const struct model *model, const struct model_member
          age++)
         stuck = now->at - model_scrape(follower, age)->at;
 
+    /* Heartbeats may wait behind a large packet, but TCP's acknowledgements do not. */
+    const Cetcdpb__Link *back = told_link(follower, leader);
+    bool gets_small_packets = hears(follower, leader->id, stuck) == MODEL_YES ||
+                              (back != NULL && back->unacknowledged == 0 && back->dial_error[0] == 0);
+
     /* Messages count only if they passed well after it got stuck. Otherwise its disk may have stalled just then. */
     int64_t span = stuck - 3 * model->interval / 2;
-    return stuck >= SILENCE / 2 && hears(leader, follower->id, span) == MODEL_YES &&
-           hears(follower, leader->id, stuck) == MODEL_YES &&
+    return stuck >= SILENCE / 2 && hears(leader, follower->id, span) == MODEL_YES && gets_small_packets &&
            scrape_peer(model_scrape(leader, 0), follower->id)->snapshots == 0;
 }
 
@@ -244,10 +256,8 @@ static enum link_state scraped_state(const struct model *model, const struct mod
 struct link link_of(const struct model *model, const struct model_member *from, const struct model_member *to)
 {
     struct link link = {.state = LINK_UNKNOWN, .round_trip = NAN, .loss = NAN, .error = "", .proxy = ""};
-    const Cetcdpb__Link *told = NULL;
+    const Cetcdpb__Link *told = told_link(from, to);
     if (from == to || !to->has_id || from->is_foreign) return link;
-    for (size_t i = 0; from->report != NULL && i < from->report->n_links; i++)
-        if (from->report->links[i]->peer == to->id) told = from->report->links[i];
     if (told != NULL)
         link = reported_link(model, from, told, to);
     else if (from->has_metrics)

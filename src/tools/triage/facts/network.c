@@ -388,8 +388,8 @@ static void blame(const struct mesh *mesh, const struct gathering *on, enum fact
         uint64_t links = faulty_links(mesh, worst, first, last, among),
                  all_links = among & ~facts_bit(worst->subject);
         if (links != all_links && first == F_LINK_CUT) {
-            /* Links recover one by one from an outage, so watch for the next one. */
-            ADD_FACT(worst, AWAIT_PEERS, .value = PATIENCE_LOAD);
+            /* Watch on: links recover one by one from an outage, and a stuck follower takes seconds to show. */
+            ADD_FACT(worst, AWAIT_ANSWER, .value = PATIENCE_LOAD);
             if (has_dropped_out(worst->member)) {
                 fault = F_LINK_LOSSY;
                 links = all_links;
