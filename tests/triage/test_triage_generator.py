@@ -319,7 +319,7 @@ def end_incident(person, fault, victim, overload, innocents):
     while len(result["steps"]) <= STEPS_MAX and time.monotonic() < last + AFTERMATH:
         failed = failing(innocents)
         report = person.diagnose(at)
-        in_sight = {innocents[scene.cluster.members.index(member)] for member in (scene.cluster if at else person.desk.in_sight)}
+        in_sight = {innocents[scene.cluster.members.index(member)] for member in [*person.desk.in_sight, at] if member}
         if report["health"] == "HEALTHY" and failed & failing(innocents, 1) & in_sight:
             result["truthful"] = False
         is_busy = overload.since(time.monotonic() - 60)

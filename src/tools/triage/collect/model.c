@@ -306,12 +306,18 @@ bool model_is_successor(const struct model *model)
     return model->first_cluster_id != 0 && model->first_cluster_id != model->cluster_id;
 }
 
+/* Within one look, only a load balancer leads to one member and then to another. */
+static bool leads_to_several(const struct model *model, const struct model_member *member, uint64_t id)
+{
+    const struct model_member *other = model_member_by_id(model, id);
+    return model->is_glance && member->status.good && other != NULL && other != member && other->listed;
+}
+
 /* `member` has reported its id. If another row already has that id, merges the two: the other row stays if it
  * came from the command line, else this one does. Returns the row that remains. */
 static struct model_member *identify(struct model *model, struct model_member *member, uint64_t id)
 {
-    /* Within one look, only a load balancer leads to one member and then to another. */
-    bool is_balanced = model->is_glance && member->listed && member->status.good && member->id != id;
+    bool is_balanced = leads_to_several(model, member, id);
     if (is_balanced) member->status.asked = false;
     if (member->has_id && member->id != id) member = release_endpoint(model, member);
     struct model_member *other = model_member_by_id(model, id);
@@ -320,7 +326,7 @@ static struct model_member *identify(struct model *model, struct model_member *m
         release_endpoint(model, other);
         other = model_member_by_id(model, id);
     }
-    if (other != NULL && (other->from_user || (is_balanced && other->status.good))) {
+    if (other != NULL && (other->from_user || is_balanced)) {
         if (member->from_user && model->alias_count < MODEL_ALIASES_MAX) {
             struct model_alias *alias = &model->aliases[model->alias_count++];
             *alias = (struct model_alias){.serial = member->serial, .id = id};
@@ -410,6 +416,12 @@ void model_apply_status(struct model *model, uint64_t serial, const Etcdserverpb
         model_fail(&member->status,
                    (struct model_failure){MODEL_OTHER_TROUBLE, "another member answers there"});
         model_apply_advertised(model, serial, status, now);
+        return;
+    }
+    /* If the members cannot be asked directly either, the balancer's row stays with the first one. */
+    if (leads_to_several(model, member, status->header->member_id) &&
+        !model_member_by_id(model, status->header->member_id)->status.good) {
+        answered(&member->status, now);
         return;
     }
     member->was_ours |= member->listed;
