@@ -108,7 +108,9 @@ const char *report_limit(const struct model *model, size_t index)
                        "space, its timers, whether it gets the CPU, or whether it refuses watches"
                      : NULL,
         is_idle ? "nothing was written just now, so a slow or hanging disk would not show" : NULL,
-        has_hidden ? "what clients experience at members that do not answer here" : NULL,
+        has_hidden || text_of_any(model, F_OUT_OF_REACH) != NULL
+            ? "what clients experience at members that do not answer here"
+            : NULL,
         text_of_any(model, F_HOST_UNVERIFIED),
         text_of_any(model, F_HOST_LOG_CUT),
         report_withheld(model),
