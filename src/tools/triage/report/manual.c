@@ -3,6 +3,7 @@
 #include "base/array.h"
 #include "tools/triage/judge/catalogue.h"
 #include "tools/triage/judge/phrase.h"
+#include "tools/triage/report/lines.h"
 
 #include <string.h>
 
@@ -19,10 +20,7 @@ static unsigned say_part(struct buf *out, const char *label, const char *sentenc
     char text[MODEL_TEXT * 10];
     unsigned effects = phrase_write(text, sizeof(text), &(struct phrase){.key = NULL}, sentence);
     phrase_fold(text);
-    for (const char *rest = text; rest[0] != 0; label = "") {
-        struct bytes line = finding_take_step(&rest);
-        buf_printf(out, "    %-10s%.*s\n", label, (int)line.size, (const char *)line.data);
-    }
+    lines_add_part(out, label, text);
     return effects;
 }
 
@@ -30,7 +28,7 @@ static void say_facts(struct buf *out, const char *label, const enum fact_kind *
 {
     for (size_t i = 0; i < count && kinds[i] != F_NONE; i++) {
         const struct fact_type *type = fact_type(kinds[i]);
-        buf_printf(out, "    %-10s%s (%s)%s", i == 0 ? label : "", type->name, type->source,
+        buf_printf(out, LINES_LABEL "%s (%s)%s", i == 0 ? label : "", type->name, type->source,
                    type->sentence[0] != 0 ? ": " : "");
         say(out, type->sentence);
         buf_append_byte(out, '\n');

@@ -8,6 +8,7 @@
 #include "tools/triage/collect/host_report.h"
 #include "tools/triage/collect/links.h"
 #include "tools/triage/facts/facts.h"
+#include "tools/triage/report/lines.h"
 #include "tools/triage/units.h"
 
 #include <ctype.h>
@@ -21,15 +22,6 @@ enum { REPORT_EVENTS = 30 };
 static void say_text(struct buf *out, const char *text)
 {
     escape_line(out, bytes_from_string(text));
-}
-
-static void say_part(struct buf *out, const char *label, const char *lines)
-{
-    for (; lines[0] != 0; label = "") {
-        buf_printf(out, "    %-10s", label);
-        escape_line(out, finding_take_step(&lines));
-        buf_append_byte(out, '\n');
-    }
 }
 
 /* Appends "env -u NAME " for the flags in `line` whose ETCDCTL_ variables are set. */
@@ -126,7 +118,7 @@ static void say_command(const struct model_finding *finding, const struct report
                         struct buf *out)
 {
     if (finding->command[0] == 0) return;
-    buf_printf(out, "    %-10s", "next");
+    buf_printf(out, LINES_LABEL, "next");
     report_command(finding->command, program, out);
     buf_append_byte(out, '\n');
 }
@@ -134,17 +126,16 @@ static void say_command(const struct model_finding *finding, const struct report
 static void say_finding(const struct model_finding *finding, const struct report_program *program,
                         struct buf *out)
 {
-    buf_printf(out, "%s  ", finding_severity_name(finding->severity));
-    say_text(out, finding->text);
-    buf_printf(out, "  [%s, since %s]\n", finding->id, iso_time(finding->since, ISO_UTC).text);
+    lines_add(out, "%s  %s  [%s, since %s]", finding_severity_name(finding->severity), finding->text,
+              finding->id, iso_time(finding->since, ISO_UTC).text);
     for (size_t i = 0; i < finding->evidence_count; i++)
-        say_part(out, i == 0 ? "evidence" : "", finding->evidence[i]);
-    say_part(out, finding->is_guess ? "maybe" : "likely", finding->cause);
-    say_part(out, "do", finding->advice);
+        lines_add_part(out, i == 0 ? "evidence" : "", finding->evidence[i]);
+    lines_add_part(out, finding->is_guess ? "maybe" : "likely", finding->cause);
+    lines_add_part(out, "do", finding->advice);
     say_command(finding, program, out);
-    say_part(out, "more", finding->more);
-    say_part(out, "done when", finding->check);
-    buf_printf(out, "    %-10setcdctl diagnose --explain %s\n", "manual", finding->code);
+    lines_add_part(out, "more", finding->more);
+    lines_add_part(out, "done when", finding->check);
+    lines_add(out, LINES_LABEL "etcdctl diagnose --explain %s", "manual", finding->code);
 }
 
 void report_own_delay(const struct model *model, struct buf *out)
@@ -210,41 +201,38 @@ static void say_logged(const struct model *model, struct buf *out)
             if (count == 0) continue;
             buf_append_string(out, heading);
             heading = "";
-            say_text(out, model_member_label(member).text);
-            buf_printf(
-                out, "  %" PRIu64 "x, last %s ago  ", count,
-                units_age(model->now - member->reported + condition->recent[0]->age * MILLISECOND).text);
-            say_text(out, condition->message);
-            buf_append_string(out, condition->detail[0] != 0 ? ": " : "");
-            say_text(out, condition->detail);
-            buf_append_byte(out, '\n');
+            int64_t age = model->now - member->reported + condition->recent[0]->age * MILLISECOND;
+            lines_add(out, "%s  %" PRIu64 "x, last %s ago  %s%s%s", model_member_label(member).text, count,
+                      units_age(age).text, condition->message, condition->detail[0] != 0 ? ": " : "",
+                      condition->detail);
         }
     }
 }
 
 static void say_member(const struct model *model, const struct model_member *member, struct buf *out)
 {
-    say_text(out, member->name[0] != 0 || member->has_id ? model_member_label(member).text : "?");
-    buf_append_string(out, "  ");
-    say_text(out, member->endpoint[0] == 0 ? "no client URL" : member->endpoint);
+    struct buf line = {0};
+    buf_printf(&line, "%s  %s",
+               member->name[0] != 0 || member->has_id ? model_member_label(member).text : "?",
+               member->endpoint[0] == 0 ? "no client URL" : member->endpoint);
 
     if (member->is_foreign)
-        buf_printf(out, "  member of cluster %" PRIx64, member->cluster_id);
+        buf_printf(&line, "  member of cluster %" PRIx64, member->cluster_id);
     else if (!member->is_up)
-        buf_printf(out, "  %s", model_member_state(model, member));
+        buf_printf(&line, "  %s", model_member_state(model, member));
     else
-        buf_printf(out, "  %s  %s  term %" PRIu64 "  index %" PRIu64 "  lag %s  fsync %s  db %s  quota %s",
+        buf_printf(&line, "  %s  %s  term %" PRIu64 "  index %" PRIu64 "  lag %s  fsync %s  db %s  quota %s",
                    model_member_state(model, member), member->version, member->term, member->index,
                    units_count(member->lag).text, units_seconds(member->fsync_typical).text,
                    units_bytes((double)member->db_size).text, units_percent(member->quota_used).text);
 
     if (member->is_up && member->experience.reads > 0)
-        buf_printf(out, "  read %s",
+        buf_printf(&line, "  read %s",
                    member->experience.cannot_read ? "fails"
                                                   : units_seconds(member->experience.read_typical).text);
     /* One or two failed calls may be our own logins. */
     if (member->is_up && member->experience.failed_share * member->experience.calls > 2.5)
-        buf_printf(out, "  %s of calls fail (%s)", units_percent(member->experience.failed_share).text,
+        buf_printf(&line, "  %s of calls fail (%s)", units_percent(member->experience.failed_share).text,
                    grpc_code_name(member->experience.failed_code));
 
     for (size_t i = 0; i < model->member_count; i++) {
@@ -253,12 +241,12 @@ static void say_member(const struct model *model, const struct model_member *mem
         if (!model->members[i]->is_up && !model->members[i]->is_connected &&
             !model_member_waits(model->members[i]))
             continue;
-        if (state <= LINK_WHOLE) continue;
-        buf_append_string(out, "  link to ");
-        say_text(out, model_member_label(model->members[i]).text);
-        buf_printf(out, " %s", link_state_name(state));
+        if (state > LINK_WHOLE)
+            buf_printf(&line, "  link to %s %s", model_member_label(model->members[i]).text,
+                       link_state_name(state));
     }
-    buf_append_byte(out, '\n');
+    lines_add(out, "%s", buf_string(&line));
+    buf_deinit(&line);
 }
 
 size_t report_certificate(const struct model_certificate *certificate, struct buf *out)
@@ -305,9 +293,7 @@ static void say_all(const struct model *model, const struct report_program *prog
     if (model->event_count > 0) buf_append_string(out, "\nevents, newest first\n");
     for (size_t i = 0; i < model->event_count && i < REPORT_EVENTS; i++) {
         const struct model_event *event = model_event_at(model, i);
-        buf_printf(out, "%s  ", iso_time(event->wall, ISO_UTC).text);
-        say_text(out, event->text);
-        buf_append_byte(out, '\n');
+        lines_add(out, "%s  %s", iso_time(event->wall, ISO_UTC).text, event->text);
     }
 }
 
@@ -335,15 +321,14 @@ static void say_rest(const struct model *model, struct buf *out)
 static void say_briefly(const struct model_finding *finding, const struct report_program *program,
                         struct buf *out)
 {
-    buf_printf(out, "\n%s  ", finding_severity_name(finding->severity));
-    say_text(out, finding->text);
-    buf_printf(out, "  [%s]\n", finding->code);
+    buf_append_byte(out, '\n');
+    lines_add(out, "%s  %s  [%s]", finding_severity_name(finding->severity), finding->text, finding->code);
     if (strstr(finding->text, finding->cause) == NULL)
-        say_part(out, finding->is_guess ? "maybe" : "likely", finding->cause);
+        lines_add_part(out, finding->is_guess ? "maybe" : "likely", finding->cause);
     for (size_t i = 0, shown = 0; i < finding->evidence_count && shown < REPORT_BRIEF_FACTS; i++)
         if (strstr(finding->evidence[i], finding->cause) == NULL)
-            say_part(out, shown++ == 0 ? "evidence" : "", finding->evidence[i]);
-    say_part(out, "do", finding->advice);
+            lines_add_part(out, shown++ == 0 ? "evidence" : "", finding->evidence[i]);
+    lines_add_part(out, "do", finding->advice);
     say_command(finding, program, out);
 }
 

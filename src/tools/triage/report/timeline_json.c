@@ -3,6 +3,7 @@
 #include "base/escape.h"
 #include "base/iso_time.h"
 #include "tools/triage/judge/catalogue.h"
+#include "tools/triage/report/json_fields.h"
 
 #include <inttypes.h>
 #include <jansson.h>
@@ -42,46 +43,49 @@ static json_t *names_of(const struct timeline *timeline, uint64_t members)
 
 static json_t *step_json(const struct episode_step *step)
 {
-    json_t *out = object_for(step->span);
-    json_object_set_new(out, "text", text_of(step->text));
-    json_object_set_new(out, "is_cause", json_boolean(step->is_cause));
-    json_object_set_new(out, "count", json_integer((json_int_t)step->count));
-    json_object_set_new(out, "file", text_of(step->file));
-    json_object_set_new(out, "line", step->line != 0 ? json_integer((json_int_t)step->line) : json_null());
-    json_object_set_new(out, "quote", text_of(step->quote));
-    return out;
+
+    const struct json_field fields[] = {
+        {"text", text_of(step->text)},
+        {"is_cause", json_boolean(step->is_cause)},
+        {"count", json_integer((json_int_t)step->count)},
+        {"file", text_of(step->file)},
+        {"line", step->line != 0 ? json_integer((json_int_t)step->line) : json_null()},
+        {"quote", text_of(step->quote)},
+    };
+    return JSON_WITH_FIELDS(object_for(step->span), fields);
 }
 
 static json_t *episode_json(const struct timeline *timeline, const struct episode *episode)
 {
-    json_t *out = object_for(episode->span), *steps = json_array();
+    json_t *steps = json_array();
     struct buf harm = {0}, advice = {0};
     finding_join_steps(&advice, episode->is_advice_for_later ? "if it happens again: " : "", episode->advice);
     timeline_say_harm(timeline, episode, &harm);
     for (size_t i = 0; i < episode->step_count; i++)
         json_array_append_new(steps, step_json(&episode->steps[i]));
 
-    json_object_set_new(out, "goes_on", json_boolean(episode->goes_on));
-    json_object_set_new(out, "id", json_stringn(episode->code, (size_t)catalogue_id_size(episode->code)));
-    json_object_set_new(out, "code", json_string(episode->code));
-    json_object_set_new(out, "severity", json_string(finding_severity_name(episode->severity)));
-    json_object_set_new(out, "resource", text_of(finding_resource_name(episode->resource)));
-    json_object_set_new(out, "members", names_of(timeline, episode->members));
-    json_object_set_new(out, "other_ends", names_of(timeline, episode->others));
-    json_object_set_new(out, "is_guess", json_boolean(episode->is_guess));
-    json_object_set_new(out, "text", text_of(episode->title));
-    json_object_set_new(out, "cause", text_of(episode->cause));
-    json_object_set_new(out, "advice", take(&advice));
-    json_object_set_new(out, "clients", take(&harm));
-    json_object_set_new(out, "failed_seconds", json_real((double)episode->failed_for / 1e9));
-    json_object_set_new(out, "steps", steps);
-    return out;
+    const struct json_field fields[] = {
+        {"goes_on", json_boolean(episode->goes_on)},
+        {"id", json_stringn(episode->code, (size_t)catalogue_id_size(episode->code))},
+        {"code", json_string(episode->code)},
+        {"severity", json_string(finding_severity_name(episode->severity))},
+        {"resource", text_of(finding_resource_name(episode->resource))},
+        {"members", names_of(timeline, episode->members)},
+        {"other_ends", names_of(timeline, episode->others)},
+        {"is_guess", json_boolean(episode->is_guess)},
+        {"text", text_of(episode->title)},
+        {"cause", text_of(episode->cause)},
+        {"advice", take(&advice)},
+        {"clients", take(&harm)},
+        {"failed_seconds", json_real((double)episode->failed_for / 1e9)},
+        {"steps", steps},
+    };
+    return JSON_WITH_FIELDS(object_for(episode->span), fields);
 }
 
 json_t *timeline_report_json(const struct timeline *timeline)
 {
-    json_t *out = object_for(timeline->span), *episodes = json_array(), *members = json_array(),
-           *limits = json_array();
+    json_t *episodes = json_array(), *members = json_array(), *limits = json_array();
     struct buf text = {0};
     for (size_t i = 0; i < timeline->episode_count; i++)
         json_array_append_new(episodes, episode_json(timeline, &timeline->episodes[i]));
@@ -96,13 +100,13 @@ json_t *timeline_report_json(const struct timeline *timeline)
     for (size_t i = 0; timeline_say_limit(timeline, i, &text); i++)
         json_array_append_new(limits, take(&text));
 
-    json_object_set_new(out, "incidents",
-                        timeline->has_seen ? json_integer((json_int_t)timeline->incident_count)
-                                           : json_null());
-    json_object_set_new(out, "episodes", episodes);
-    json_object_set_new(out, "members", members);
-    json_object_set_new(out, "not_seen", limits);
-    json_object_set_new(out, "lines", json_integer((json_int_t)timeline->reading.lines));
-    json_object_set_new(out, "lines_not_understood", json_integer((json_int_t)timeline->reading.unknown));
-    return out;
+    const struct json_field fields[] = {
+        {"incidents", timeline->has_seen ? json_integer((json_int_t)timeline->incident_count) : json_null()},
+        {"episodes", episodes},
+        {"members", members},
+        {"not_seen", limits},
+        {"lines", json_integer((json_int_t)timeline->reading.lines)},
+        {"lines_not_understood", json_integer((json_int_t)timeline->reading.unknown)},
+    };
+    return JSON_WITH_FIELDS(object_for(timeline->span), fields);
 }

@@ -4,6 +4,7 @@
 #include "base/escape.h"
 #include "base/moment.h"
 #include "base/text.h"
+#include "tools/triage/report/lines.h"
 #include "tools/triage/units.h"
 
 #include <inttypes.h>
@@ -173,14 +174,8 @@ static void end_line(struct page *page)
 
 static struct buf *begin_part(struct page *page, const char *label)
 {
-    buf_printf(&page->line, "    %-10s", label);
+    buf_printf(&page->line, LINES_LABEL, label);
     return &page->line;
-}
-
-static void write_part(struct page *page, const char *label, const char *text)
-{
-    buf_append_string(begin_part(page, label), text);
-    end_line(page);
 }
 
 static void write_title(struct page *page, const struct episode *episode)
@@ -195,7 +190,7 @@ static void write_episode(struct page *page, const struct episode *episode)
 {
     end_line(page);
     write_title(page, episode);
-    write_part(page, episode->is_guess ? "maybe" : "likely", episode->cause);
+    lines_add(page->out, LINES_LABEL "%s", episode->is_guess ? "maybe" : "likely", episode->cause);
     timeline_say_harm(page->timeline, episode, begin_part(page, "clients"));
     end_line(page);
 
@@ -208,21 +203,17 @@ static void write_episode(struct page *page, const struct episode *episode)
         if (step->quote[0] == 0 || strcmp(step->quote, episode->cause) == 0 ||
             !(page->is_verbose || (step->is_cause && !has_quoted)))
             continue;
-        buf_printf(begin_part(page, ""), "> %s", step->quote);
-        end_line(page);
+        lines_add(page->out, LINES_LABEL "> %s", "", step->quote);
         has_quoted = true;
     }
-    if (episode->goes_on) write_part(page, "", "it was still so when last seen");
-    if (episode->is_advice_for_later) write_part(page, "", "if it happens again:");
+    if (episode->goes_on) lines_add_part(page->out, "", "it was still so when last seen");
+    if (episode->is_advice_for_later) lines_add_part(page->out, "", "if it happens again:");
 
     const char *steps = episode->advice;
     buf_append_bytes(begin_part(page, "do"), finding_take_step(&steps));
     end_line(page);
-    if (!page->is_verbose && steps[0] != 0) steps = "--verbose shows further steps";
-    for (const char *label = "more"; steps[0] != 0; label = "") {
-        buf_append_bytes(begin_part(page, label), finding_take_step(&steps));
-        end_line(page);
-    }
+    lines_add_part(page->out, "more",
+                   page->is_verbose || steps[0] == 0 ? steps : "--verbose shows further steps");
 }
 
 static void write_lanes(struct page *page, const struct episode *episode)
@@ -232,20 +223,16 @@ static void write_lanes(struct page *page, const struct episode *episode)
     if (span.begin <= 0 || timeline->member_count < 2 || timeline->member_count > LANES_MAX) return;
 
     end_line(page);
-    buf_printf(&page->line, "    %-*s%*s", LANE_WIDTH / 2, moment_brief(span.begin, span.end).text,
-               LANE_WIDTH / 2, units_clock(span.end).text);
-    end_line(page);
+    lines_add(page->out, "    %-*s%*s", LANE_WIDTH / 2, moment_brief(span.begin, span.end).text,
+              LANE_WIDTH / 2, units_clock(span.end).text);
     for (size_t i = 0; i < timeline->member_count; i++) {
         enum timeline_state cells[LANE_WIDTH];
+        char lane[LANE_WIDTH + 1] = "";
         timeline_chart_lane(timeline, i, span, cells, LANE_WIDTH);
-        buf_append_string(&page->line, "    ");
-        for (size_t k = 0; k < LANE_WIDTH; k++)
-            buf_append_byte(&page->line, (uint8_t)TIMELINE_GLYPHS[cells[k]]);
-        buf_printf(&page->line, "  %s", timeline->members[i].name);
-        end_line(page);
+        for (size_t k = 0; k < LANE_WIDTH; k++) lane[k] = TIMELINE_GLYPHS[cells[k]];
+        lines_add(page->out, "    %s  %s", lane, timeline->members[i].name);
     }
-    buf_append_string(&page->line, "    " TIMELINE_LEGEND);
-    end_line(page);
+    lines_add(page->out, "    %s", TIMELINE_LEGEND);
 }
 
 static void write_others(struct page *page, size_t from)
