@@ -4,6 +4,7 @@
 
 #include <inttypes.h>
 #include <math.h>
+#include <stdarg.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdio.h>
@@ -15,11 +16,20 @@ static struct unit_text unknown(void)
     return (struct unit_text){"?"};
 }
 
+__attribute__((format(printf, 1, 2))) static struct unit_text text_of(const char *format, ...)
+{
+    struct unit_text out;
+    va_list arguments;
+    va_start(arguments, format);
+    vsnprintf(out.text, sizeof(out.text), format, arguments);
+    va_end(arguments);
+    return out;
+}
+
 /* Divides `value` by `step` until it has at most three digits before the point. */
 static struct unit_text scaled(double value, double step, const char *suffixes)
 {
     if (isnan(value) || value < 0) return unknown();
-    struct unit_text out;
     size_t level = 0, last = strlen(suffixes) - 1;
     double limit = 999.5;
     while (value >= limit && level < last) {
@@ -28,13 +38,9 @@ static struct unit_text scaled(double value, double step, const char *suffixes)
     }
     char suffix[2] = {suffixes[level] == ' ' ? (char)0 : suffixes[level], 0};
     bool whole = level == 0 && value == floor(value);
-    if (value >= limit)
-        snprintf(out.text, sizeof(out.text), ">999%s", suffix);
-    else if (whole || value >= 9.95)
-        snprintf(out.text, sizeof(out.text), "%.0f%s", value, suffix);
-    else
-        snprintf(out.text, sizeof(out.text), "%.1f%s", value, suffix);
-    return out;
+    if (value >= limit) return text_of(">999%s", suffix);
+    if (whole || value >= 9.95) return text_of("%.0f%s", value, suffix);
+    return text_of("%.1f%s", value, suffix);
 }
 
 struct unit_text units_count(double value)
@@ -55,28 +61,18 @@ struct unit_text units_bytes(double bytes)
 struct unit_text units_seconds(double seconds)
 {
     if (isnan(seconds) || seconds < 0) return unknown();
-    struct unit_text out;
-    if (seconds >= 99.5)
-        return units_age((int64_t)(fmin(seconds, 9e8) * 1e9));
-    else if (seconds >= 9.95)
-        snprintf(out.text, sizeof(out.text), "%.0fs", seconds);
-    else if (seconds >= 0.9995)
-        snprintf(out.text, sizeof(out.text), "%.1fs", seconds);
-    else if (seconds >= 0.00995)
-        snprintf(out.text, sizeof(out.text), "%.0fms", seconds * 1e3);
-    else if (seconds >= 0.0000995)
-        snprintf(out.text, sizeof(out.text), "%.1fms", seconds * 1e3);
-    else
-        snprintf(out.text, sizeof(out.text), "%.0fus", seconds * 1e6);
-    return out;
+    if (seconds >= 99.5) return units_age((int64_t)(fmin(seconds, 9e8) * 1e9));
+    if (seconds >= 9.95) return text_of("%.0fs", seconds);
+    if (seconds >= 0.9995) return text_of("%.1fs", seconds);
+    if (seconds >= 0.00995) return text_of("%.0fms", seconds * 1e3);
+    if (seconds >= 0.0000995) return text_of("%.1fms", seconds * 1e3);
+    return text_of("%.0fus", seconds * 1e6);
 }
 
 struct unit_text units_percent(double fraction)
 {
     if (isnan(fraction) || fraction < 0) return unknown();
-    struct unit_text out;
-    snprintf(out.text, sizeof(out.text), "%.0f%%", fmin(fraction * 100, 999));
-    return out;
+    return text_of("%.0f%%", fmin(fraction * 100, 999));
 }
 
 struct unit_text units_age(int64_t nanoseconds)
@@ -88,9 +84,7 @@ struct unit_text units_age(int64_t nanoseconds)
     int64_t seconds = nanoseconds < 0 ? 0 : nanoseconds / SECOND;
     size_t i = 0;
     while (seconds >= steps[i].below) i++;
-    struct unit_text out;
-    snprintf(out.text, sizeof(out.text), "%" PRId64 "%c", seconds / steps[i].seconds, steps[i].suffix);
-    return out;
+    return text_of("%" PRId64 "%c", seconds / steps[i].seconds, steps[i].suffix);
 }
 
 struct unit_text units_grouped(int64_t value)

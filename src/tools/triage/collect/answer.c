@@ -99,7 +99,7 @@ void answer_apply(const struct answer *answer, struct model *model)
         model_apply_leases(model, message, answer->now);
         break;
     case ANSWER_ACCESS:
-        model_apply_access(model, answer->now);
+        model_answered(&model->key_read, answer->now);
         break;
     case ANSWER_ADVERTISED:
         model_apply_advertised(model, answer->serial, message, answer->now);

@@ -11,7 +11,7 @@ void clients_apply(struct model *model, uint64_t serial, const Cetcdpb__ClientLi
 {
     struct model_member *member = model_member_by_serial(model, serial);
     if (member == NULL || model_member_is_foreign(model, member)) return;
-    member->clients = (struct model_fetch){.asked = true, .good = true, .answered = now};
+    model_answered(&member->clients, now);
     arena_free(member->clients_arena);
     member->clients_arena = arena_new();
     member->last_clients = (const void *)message_copy(&response->base, member->clients_arena);

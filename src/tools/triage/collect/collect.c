@@ -187,10 +187,10 @@ static struct question *question_new(struct collector *collector, enum answer_ki
 {
     collector_clock(collector); /* earlier delays are not this question's */
     struct question *question = mem_zalloc(1, sizeof(*question));
-    question->collector = collector;
-    question->kind = kind;
-    question->serial = serial;
-    question->started = clock_monotonic();
+    *question = (struct question){.collector = collector,
+                                  .kind = kind,
+                                  .serial = serial,
+                                  .started = clock_monotonic()};
     LIST_INSERT_HEAD(&collector->questions, question, all);
     return question;
 }
@@ -238,14 +238,15 @@ struct collector *collector_new(struct loop *loop, struct client *client, struct
                                 const struct collect_handler *handler)
 {
     struct collector *collector = mem_zalloc(1, sizeof(*collector));
-    collector->loop = loop;
-    collector->client = client;
-    collector->model = model;
-    collector->handler = *handler;
+    *collector = (struct collector){.loop = loop,
+                                    .client = client,
+                                    .model = model,
+                                    .handler = *handler,
+                                    .metrics_timer.run = on_metrics_timer,
+                                    .delay_timer.run = on_delay_timer};
     LIST_INIT(&collector->questions);
     LIST_INIT(&collector->scrapers);
-    collector->metrics_timer.run = on_metrics_timer;
-    collector->delay_timer.run = on_delay_timer;
+
     return collector;
 }
 
@@ -970,17 +971,18 @@ static struct scraper *scraper_of(struct collector *collector, const struct mode
     struct scraper *scraper = find_scraper(collector, member->serial);
     if (scraper != NULL && strcmp(scraper->endpoint, metrics_endpoint(member)) == 0) return scraper;
     if (scraper != NULL) scraper_free(scraper);
-    scraper = mem_zalloc(1, sizeof(*scraper));
-    scraper->serial = member->serial;
-    scraper->endpoint = mem_strdup(metrics_endpoint(member));
-    scraper->begun = clock_monotonic();
+
     struct http1_client_config config = {.address = endpoint->address,
                                          .security = client_http1_security(collector->client, endpoint->tls),
                                          .server_name = endpoint->server_name,
                                          .connect_timeout = connect_timeout(collector)};
-    scraper->is_plain = config.security == NULL;
-    scraper->connect_timeout = config.connect_timeout;
-    scraper->http = http1_client_new(collector->loop, &config);
+    scraper = mem_zalloc(1, sizeof(*scraper));
+    *scraper = (struct scraper){.serial = member->serial,
+                                .endpoint = mem_strdup(metrics_endpoint(member)),
+                                .http = http1_client_new(collector->loop, &config),
+                                .is_plain = config.security == NULL,
+                                .connect_timeout = config.connect_timeout,
+                                .begun = clock_monotonic()};
     LIST_INSERT_HEAD(&collector->scrapers, scraper, all);
     return scraper;
 }

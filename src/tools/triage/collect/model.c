@@ -72,13 +72,12 @@ struct model_event *model_add_event(struct model *model, enum model_severity sev
                                     ...)
 {
     struct model_event *event = &model->events[model->event_next];
+    *event = (struct model_event){.wall = model->wall, .severity = severity};
     va_list arguments;
     va_start(arguments, format);
     vsnprintf(event->text, sizeof(event->text), format, arguments);
     va_end(arguments);
-    event->wall = model->wall;
-    event->severity = severity;
-    event->is_election = false;
+
     model->event_next = (model->event_next + 1) % MODEL_EVENTS_MAX;
     if (model->event_count < MODEL_EVENTS_MAX) model->event_count++;
     return event;
@@ -129,14 +128,22 @@ bool model_same_endpoint(const char *a, const char *b)
     return same;
 }
 
+/* Gives an endpoint a row that knows nothing. The serial goes with the endpoint, as the open questions do. */
+static struct model_member *add_given(struct model *model, const char *endpoint, uint64_t serial)
+{
+    struct model_member *row = add_member(model);
+    if (row == NULL) return NULL;
+    row->serial = serial;
+    row->from_user = true;
+    set_text(row->endpoint, sizeof(row->endpoint), endpoint);
+    return row;
+}
+
 void model_add_endpoint(struct model *model, const char *endpoint)
 {
     for (size_t i = 0; i < model->member_count; i++)
         if (model_same_endpoint(model->members[i]->endpoint, endpoint)) return;
-    struct model_member *member = add_member(model);
-    if (member == NULL) return;
-    set_text(member->endpoint, sizeof(member->endpoint), endpoint);
-    member->from_user = true;
+    add_given(model, endpoint, model->next_serial + 1);
 }
 
 struct model_member *model_member_by_serial(const struct model *model, uint64_t serial)
@@ -167,7 +174,7 @@ struct model_label model_member_label(const struct model_member *member)
 
 /* ---- Answers ---- */
 
-static void answered(struct model_fetch *fetch, int64_t now)
+void model_answered(struct model_fetch *fetch, int64_t now)
 {
     fetch->asked = true;
     fetch->good = true;
@@ -226,17 +233,6 @@ bool model_member_is_ours(const struct model *model, const struct model_member *
 bool model_member_is_foreign(const struct model *model, const struct model_member *member)
 {
     return member->cluster_id != 0 && member->cluster_id != model->cluster_id;
-}
-
-/* Gives an endpoint a row that knows nothing. The serial goes with the endpoint, as the open questions do. */
-static struct model_member *add_given(struct model *model, const char *endpoint, uint64_t serial)
-{
-    struct model_member *row = add_member(model);
-    if (row == NULL) return NULL;
-    row->serial = serial;
-    row->from_user = true;
-    set_text(row->endpoint, sizeof(row->endpoint), endpoint);
-    return row;
 }
 
 /* The given endpoint no longer leads to this member, which is now asked where it advertises, or is forgotten if
@@ -421,7 +417,7 @@ void model_apply_status(struct model *model, uint64_t serial, const Etcdserverpb
     /* If the members cannot be asked directly either, the balancer's row stays with the first one. */
     if (leads_to_several(model, member, status->header->member_id) &&
         !model_member_by_id(model, status->header->member_id)->status.good) {
-        answered(&member->status, now);
+        model_answered(&member->status, now);
         return;
     }
     member->was_ours |= member->listed;
@@ -429,7 +425,7 @@ void model_apply_status(struct model *model, uint64_t serial, const Etcdserverpb
     forget_advertised(member);
     member->answers_elsewhere = 0;
     if (member->status.good) time_answer(member, round_trip, 1); /* the first one includes the handshakes */
-    answered(&member->status, now);
+    model_answered(&member->status, now);
     member->local[0] = 0;
     member->cluster_id = status->header->cluster_id;
     choose_cluster(model);
@@ -547,7 +543,7 @@ void model_apply_metrics(struct model *model, uint64_t serial, const struct scra
             member->metrics.answered == 0 ||
             islessgreater(scrape->auth_revision, model_scrape(member, 0)->auth_revision) ||
             islessgreater(scrape->started, model_scrape(member, 0)->started);
-    answered(&member->metrics, scrape->at);
+    model_answered(&member->metrics, scrape->at);
     take_start(model, member, scrape->started);
     double moves =
         member->scrape_count == 0 ? 0 : scrape->leader_moves - model_scrape(member, 0)->leader_moves;
@@ -746,7 +742,7 @@ void model_apply_members(struct model *model, const Etcdserverpb__MemberListResp
     if (model_waits_for_endpoints(model))
         is_first = true;
     else
-        answered(&model->member_list, now);
+        model_answered(&model->member_list, now);
     for (size_t i = 0; i < list->n_members; i++) take_listed(model, list, list->members[i], is_first);
     for (size_t i = model->member_count; i-- > 0;) {
         struct model_member *member = model->members[i];
@@ -771,7 +767,7 @@ void model_apply_advertised(struct model *model, uint64_t serial, const Etcdserv
 {
     struct model_member *member = model_member_by_serial(model, serial);
     if (member == NULL || status->header == NULL) return;
-    answered(&member->advertised, now);
+    model_answered(&member->advertised, now);
     member->advertised_id = status->header->member_id;
     /* After a restart, the first answer may come from either address. */
     if (member->advertised_id != member->id || !model_member_may_have_moved(member) ||
@@ -892,7 +888,7 @@ void model_apply_read(struct model *model, uint64_t serial, struct model_failure
     if (has_failed && !is_denied)
         model_fail(&member->read, failure);
     else
-        answered(&member->read, now);
+        model_answered(&member->read, now);
     /* These reads have not reached the member, and its status says why. */
     if (has_failed && (failure_is_of_connection(failure.trouble) || failure.trouble == MODEL_LOGIN_REFUSED ||
                        failure.trouble == MODEL_LOGIN_SLOW))
@@ -998,19 +994,14 @@ void model_apply_conditions(struct model *model, uint64_t serial, const Cetcdpb_
 {
     struct model_member *member = model_member_by_serial(model, serial);
     if (member == NULL || model_member_is_foreign(model, member)) return;
-    answered(&member->conditions, now);
+    model_answered(&member->conditions, now);
     take_report(model, response->report, now);
     for (size_t i = 0; i < response->n_others; i++) take_report(model, response->others[i], now);
 }
 
-void model_apply_access(struct model *model, int64_t now)
-{
-    answered(&model->key_read, now);
-}
-
 void model_apply_leases(struct model *model, const Etcdserverpb__LeaseLeasesResponse *list, int64_t now)
 {
-    answered(&model->lease_list, now);
+    model_answered(&model->lease_list, now);
     model->leases = (double)list->n_leases;
     model->lease_id_count = list->n_leases < MODEL_LEASE_IDS_MAX ? list->n_leases : MODEL_LEASE_IDS_MAX;
     for (size_t i = 0; i < model->lease_id_count; i++) model->lease_ids[i] = list->leases[i]->id;

@@ -387,9 +387,9 @@ void model_apply_waiting(struct model *model, uint64_t serial, const Cetcdpb__Wa
 void model_apply_local(struct model *model, uint64_t serial, const char *account);
 /* Of the member that has sent this header; NULL if it is not known. */
 struct model_own *model_own_at(struct model *model, const Etcdserverpb__ResponseHeader *header);
-/* Reading a key succeeded. */
-void model_apply_access(struct model *model, int64_t now);
 void model_apply_leases(struct model *model, const Etcdserverpb__LeaseLeasesResponse *list, int64_t now);
+/* These two record the result of a question. */
+void model_answered(struct model_fetch *fetch, int64_t now);
 void model_fail(struct model_fetch *fetch, struct model_failure failure);
 
 /* The first step of model_refresh. */

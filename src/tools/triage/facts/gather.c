@@ -124,6 +124,12 @@ const Cetcdpb__Condition *gather_logged(const struct gathering *on, enum sign si
     return newest;
 }
 
+const char *gather_logged_detail(const struct gathering *on, enum sign sign)
+{
+    const Cetcdpb__Condition *condition = gather_logged(on, sign, INFINITY);
+    return condition == NULL ? NULL : condition->detail;
+}
+
 bool gather_has_symptoms(const struct gathering *on)
 {
     return (MEMBERS_WITH(on, SLOW) | MEMBERS_WITH(on, FAILING)) != 0;

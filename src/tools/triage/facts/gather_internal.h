@@ -74,6 +74,8 @@ const char *gather_setting(const struct gathering *on, const char *name);
 enum sign gather_sign(const Cetcdpb__Condition *condition);
 /* Returns the newest warning with this sign that the member logged within `seconds`, or NULL. */
 const Cetcdpb__Condition *gather_logged(const struct gathering *on, enum sign sign, double seconds);
+/* Returns the detail of the newest warning with this sign, however old, or NULL. */
+const char *gather_logged_detail(const struct gathering *on, enum sign sign);
 /* Whether clients suffer at any member. */
 bool gather_has_symptoms(const struct gathering *on);
 

@@ -127,7 +127,7 @@ static void gather_refusals(const struct gathering *on)
     const struct experience *experience = &on->member->experience;
     enum grpc_code code = experience->failed_code;
     if (experience->calls_fail && sign_of_code(code) != SIGN_NONE && !experience->reads_are_bad) {
-        const Cetcdpb__Refusal *refusal = commonest_refusal(on, NULL, code);
+
         ADD_FACT(on, CALLS_REFUSED, .value = experience->failed_share,
                  .client = gather_heaviest(on, MEASURE_ERRORS),
                  .sign = on->member->is_learner && code == GRPC_FAILED_PRECONDITION ? SIGN_IS_LEARNER
@@ -135,7 +135,7 @@ static void gather_refusals(const struct gathering *on)
                  .text =
                      TEXT("%s of the calls at %s end with %s", units_percent(experience->failed_share).text,
                           LABEL(on->member), grpc_code_name(code)));
-        add_refusal(on, refusal);
+        add_refusal(on, commonest_refusal(on, NULL, code));
     }
 
     /* Refused HTTP requests appear only in the member's report. A single burst may be a scanner. */
@@ -382,10 +382,10 @@ static void gather_failures(const struct gathering *on, const Cetcdpb__Client *c
     for (size_t i = 0; i < client->n_requests; i++) {
         const Cetcdpb__RequestKind *kind = client->requests[i];
         if (!HAS(on, CLIENT_FAILS) && keeps_failing(on, kind) && !gather_is_throttled(on, client)) {
-            const Cetcdpb__Refusal *refusal = commonest_refusal(on, kind->method, GRPC_OK);
+
             ADD_FACT(on, CLIENT_FAILS, .value = measure_of(kind->load, MEASURE_ERRORS), .text = kind->method,
                      .client = gather_blamed(on, (struct suspect){client, 1}, MEASURE_ERRORS));
-            add_refusal(on, refusal);
+            add_refusal(on, commonest_refusal(on, kind->method, GRPC_OK));
         }
     }
 }

@@ -110,8 +110,7 @@ static bool gather_contradiction(const struct gathering *on, const Cetcdpb__Cond
 static void gather_fitness(const struct gathering *on)
 {
     const Cetcdpb__Report *report = on->report;
-    const Cetcdpb__Condition *found = gather_logged(on, SIGN_UNFIT, INFINITY);
-    const char *evidence = found == NULL ? NULL : found->detail;
+    const char *evidence = gather_logged_detail(on, SIGN_UNFIT);
     const Cetcdpb__Condition *outvoted = gather_logged(on, SIGN_OUTVOTED, OUTVOTED_REPEATS);
     bool recurs = gather_logged(on, SIGN_DAMAGE_RECURS, INFINITY) != NULL;
 

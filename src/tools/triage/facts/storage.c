@@ -94,8 +94,7 @@ static void gather_speed(const struct gathering *on)
 static void gather_free_space(const struct gathering *on)
 {
     const Cetcdpb__Report *report = on->report;
-    const Cetcdpb__Condition *warning = gather_logged(on, SIGN_DISK_FILLS, INFINITY);
-    const char *path = warning == NULL ? NULL : warning->detail;
+    const char *path = gather_logged_detail(on, SIGN_DISK_FILLS);
     double space = on->now != NULL  ? on->now->disk_space
                    : report != NULL ? (double)report->disk_available
                                     : NAN;
@@ -109,12 +108,6 @@ static void gather_free_space(const struct gathering *on)
     if (report != NULL && report->database_available > 0) space = (double)report->database_available;
     if (on->member->is_up && space < COPY_SHARE * (double)on->member->db_in_use)
         ADD_FACT(on, NO_ROOM_FOR_COPY, .value = space, .text = LABEL(on->member));
-}
-
-static const char *logged_error(const struct gathering *on, enum sign sign)
-{
-    const Cetcdpb__Condition *condition = gather_logged(on, sign, INFINITY);
-    return condition == NULL ? NULL : condition->detail;
 }
 
 void gather_disk(const struct gathering *on)
@@ -136,7 +129,8 @@ void gather_disk(const struct gathering *on)
 
     if (now->ship_failing == 1 || now->ship_waiting > SHIP_WAIT_MAX)
         ADD_FACT(on, UNSHIPPED, .value = now->ship_waiting, .degree = now->unshipped_removed > 0);
-    if (now->ship_failing == 1) ADD_FACT(on, SHIPPING_FAILS, .text = logged_error(on, SIGN_SHIPPING_FAILS));
+    if (now->ship_failing == 1)
+        ADD_FACT(on, SHIPPING_FAILS, .text = gather_logged_detail(on, SIGN_SHIPPING_FAILS));
     if (now->ship_trial_failed == 1) ADD_FACT(on, COPY_FAILED);
     if (now->ship_trial_failed == 0 && now->ship_proved_at == 0) ADD_FACT(on, COPY_UNPROVED);
     if (now->archive_series_lost == 1) ADD_FACT(on, ARCHIVE_LOST);
@@ -428,7 +422,7 @@ static void gather_backups(const struct gathering *on)
     }
 
     bool is_late = is_known && now - (newest > 0 ? newest : since) > 2 * interval;
-    if (at != on) ADD_FACT(at, BACKUP_FAILS, .text = logged_error(at, SIGN_BACKUP_FAILS));
+    if (at != on) ADD_FACT(at, BACKUP_FAILS, .text = gather_logged_detail(at, SIGN_BACKUP_FAILS));
     if (is_late || at != on)
         ADD_FACT(at, BACKUP_LATE, .value = interval, .degree = is_late || newest == 0 ? 0 : -1,
                  .text = newest > 0 ? TEXT("the newest backup is %s old", gather_age(on, now - newest))
@@ -447,7 +441,7 @@ static void gather_archives(const struct gathering *on)
         bool is_broken = now->archive_failing == 1 || now->archive_trial_failed == 1;
         least_lag = fmin(least_lag, is_broken && now->archive_since == 0 ? INFINITY : now->archive_lag);
         least_age = fmin(least_age, isnan(now->restorable_age) ? now->archive_lag : now->restorable_age);
-        if (is_broken) ADD_FACT(each, ARCHIVE_FAILS, .text = logged_error(each, SIGN_ARCHIVE_FAILS));
+        if (is_broken) ADD_FACT(each, ARCHIVE_FAILS, .text = gather_logged_detail(each, SIGN_ARCHIVE_FAILS));
         if (is_broken || now->archive_lag > ARCHIVE_LAG_MAX) late |= facts_bit(each->subject);
     }
     EACH_MEMBER (each, on)

@@ -420,8 +420,8 @@ static void write_step(struct builder *builder, const struct node *worst, uint64
 {
     const struct timed_fact *timed = worst->timed;
     const struct event *event = timed->event;
-    bool is_new_leader = timed->fact.kind == F_WAS_ELECTION || timed->fact.kind == F_HANDED_OVER;
-    const struct phrase phrase = phrase_of(builder, timed, is_new_leader ? 0 : subjects);
+
+    const struct phrase phrase = phrase_of(builder, timed, subjects);
 
     step->text =
         event != NULL ? say(builder, &phrase, fact_type(timed->fact.kind)->sentence) : timed->evidence;
