@@ -2,6 +2,7 @@
 
 #include "accounting/summary.h"
 #include "base/duration.h"
+#include "tools/triage/each.h"
 
 struct unit_text load_text(const Cetcdpb__Load *load, enum measure_id id)
 {
@@ -45,8 +46,7 @@ void load_text_request(struct buf *out, const Cetcdpb__SlowRequest *request, con
 void load_text_steps(struct buf *out, const Cetcdpb__SlowRequest *request)
 {
     const char *separator = "";
-    for (size_t i = 0; i < request->n_steps; i++) {
-        const Cetcdpb__SlowStep *step = request->steps[i];
+    EACH_LISTED (step, request, steps) {
         if (step->nanoseconds < request->nanoseconds / 10) continue;
         buf_printf(out, "%s%s %s", separator, step->name, duration(step->nanoseconds).text);
         separator = ", ";

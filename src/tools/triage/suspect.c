@@ -6,6 +6,7 @@
 #include "base/array.h"
 #include "base/cstring.h"
 #include "base/memory.h"
+#include "tools/triage/each.h"
 
 #include <math.h>
 #include <stdlib.h>
@@ -26,10 +27,9 @@ static bool is_of_kubernetes(const char *prefix)
 /* An API server has no user agent of its own. A tool that only reads Kubernetes' keys is not one. */
 static bool is_api_server(const Cetcdpb__Client *client)
 {
-    for (size_t i = 0; i < client->n_prefixes; i++) {
-        const Cetcdpb__Load *load = client->prefixes[i]->load;
-        if (is_of_kubernetes(client->prefixes[i]->prefix) && load->watchers + load->total->writes > 0)
-            return true;
+    EACH_LISTED (prefix, client, prefixes) {
+        const Cetcdpb__Load *load = prefix->load;
+        if (is_of_kubernetes(prefix->prefix) && load->watchers + load->total->writes > 0) return true;
     }
     return strstr(client->caller->certificate, "apiserver") != NULL ||
            strstr(client->caller->user, "apiserver") != NULL;
@@ -56,9 +56,9 @@ bool suspect_is_under(const Cetcdpb__Client *client, const Cetcdpb__Rule *rule)
 {
     const Cetcdpb__Caller *caller = client->caller;
     bool uses_prefix = rule->prefix.len == 0;
-    for (size_t i = 0; i < client->n_prefixes; i++)
-        uses_prefix |= rule_matches_range(rule, bytes_from_string(client->prefixes[i]->prefix), BYTES_EMPTY);
-    for (size_t i = 0; i < client->n_requests; i++) uses_prefix |= touches(rule, client->requests[i]);
+    EACH_LISTED (prefix, client, prefixes)
+        uses_prefix |= rule_matches_range(rule, bytes_from_string(prefix->prefix), BYTES_EMPTY);
+    EACH_LISTED (kind, client, requests) uses_prefix |= touches(rule, kind);
 
     const struct rule_client names = {bytes_from_string(caller->user), bytes_from_string(caller->certificate),
                                       bytes_from_string(caller->address)};
@@ -93,9 +93,9 @@ static struct suspect group_of(const Cetcdpb__ClientListResponse *list, enum gro
 {
     Cetcdpb__ClientListResponse group = CETCDPB__CLIENT_LIST_RESPONSE__INIT, *parts = &group;
     const Cetcdpb__Client *last = NULL;
-    for (size_t i = 0; i < list->n_clients; i++) {
-        if (strcmp(group_key(list->clients[i], grouping), key) != 0) continue;
-        last = list->clients[i];
+    EACH_LISTED (client, list, clients) {
+        if (strcmp(group_key(client, grouping), key) != 0) continue;
+        last = client;
         Cetcdpb__Client *copy = (void *)message_copy(&last->base, arena);
         copy->id = arena_strdup(arena, "");
         ARRAY_ADD_IN(arena, group.clients, group.n_clients, copy);
@@ -151,9 +151,8 @@ struct suspect suspect_find(const Cetcdpb__ClientListResponse *list, enum measur
 
 const Cetcdpb__Connection *suspect_main_connection(const Cetcdpb__Client *client, enum measure_id id)
 {
-    for (size_t i = 0; i < client->n_connections; i++)
-        if (measure_of(client->connections[i]->load, id) > measure_of(client->load, id) / 2)
-            return client->connections[i];
+    EACH_LISTED (connection, client, connections)
+        if (measure_of(connection->load, id) > measure_of(client->load, id) / 2) return connection;
     return NULL;
 }
 

@@ -28,8 +28,8 @@ void clients_apply_rules(struct model *model, uint64_t serial, const Cetcdpb__Ru
 
 static bool enforces(const struct model_member *member, const Cetcdpb__Rule *rule)
 {
-    for (size_t i = 0; member->rules != NULL && i < member->rules->n_rules; i++) {
-        const Cetcdpb__Rule *own = member->rules->rules[i]->rule;
+    EACH_LISTED (status, member->rules, rules) {
+        const Cetcdpb__Rule *own = status->rule;
         if (own != NULL && strcmp(own->name, rule->name) == 0) return own->observe == rule->observe;
     }
     return false;
@@ -46,11 +46,11 @@ uint64_t clients_not_enforcing(const struct model *model, const Cetcdpb__Rule *r
 static void add_rule(struct model_clients *clients, const Cetcdpb__RuleStatus *status)
 {
     if (status->rule == NULL || status->rule->built_in) return;
-    for (size_t i = 0; i < clients->rule_count; i++) {
-        if (strcmp(clients->rules[i].rule->name, status->rule->name) != 0) continue;
-        clients->rules[i].refused += status->refused;
-        clients->rules[i].refuses |= status->refuses;
-        clients->rules[i].delayed += status->delayed;
+    EACH_OF (known, clients->rules, clients->rule_count) {
+        if (strcmp(known->rule->name, status->rule->name) != 0) continue;
+        known->refused += status->refused;
+        known->refuses |= status->refuses;
+        known->delayed += status->delayed;
         return;
     }
     const Cetcdpb__RuleStatus *copy = (void *)message_copy(&status->base, clients->now_arena);
@@ -59,24 +59,20 @@ static void add_rule(struct model_clients *clients, const Cetcdpb__RuleStatus *s
 
 static void derive_rules(struct model *model)
 {
-    for (size_t i = 0; i < model->member_count; i++) {
-        struct model_member *member = model->members[i];
+    EACH_ROW (member, model) {
         if (!member->is_up) member->rules = NULL; /* another release may come back in its place */
         if (member->rules == NULL) continue;
         model->clients.takes_rules = true;
-        for (size_t k = 0; k < member->rules->n_rules; k++)
-            add_rule(&model->clients, member->rules->rules[k]);
+        EACH_LISTED (status, member->rules, rules) add_rule(&model->clients, status);
     }
 }
 
 double clients_sent_to_dashboards(const struct model_member *member)
 {
     uint64_t per_minute = 0;
-    for (size_t i = 0; member->last_clients != NULL && i < member->last_clients->n_clients; i++) {
-        const Cetcdpb__Client *client = member->last_clients->clients[i];
+    EACH_LISTED (client, member->last_clients, clients)
         if (client->caller != NULL && caller_is_dashboard(bytes_from_string(client->caller->agent)))
             per_minute += load_of_message(client->load).per_minute.of[COST_BYTES_OUT];
-    }
     return (double)per_minute / 60;
 }
 
@@ -89,11 +85,9 @@ void clients_derive(struct model *model)
     *clients = (struct model_clients){.before = clients->now,
                                       .before_arena = clients->now_arena,
                                       .now_arena = arena_new()};
-    for (size_t i = 0; i < model->member_count; i++) {
-        const struct model_member *member = model->members[i];
+    EACH_ROW (member, model)
         if (member->last_clients != NULL && member->is_up && model_is_fresh(model, &member->clients))
             answers[count++] = (void *)message_copy(&member->last_clients->base, clients->now_arena);
-    }
     if (count > 0) clients->now = summary_of_clients(answers, count, clients->now_arena);
     derive_rules(model);
 }

@@ -308,8 +308,8 @@ static void ask_all_metrics(struct collector *collector);
 static void ask_new_members(struct collector *collector)
 {
     struct model *model = collector->model;
-    for (size_t i = 0; i < model->member_count; i++)
-        if (!model->members[i]->status.asked) ask_member(collector, model->members[i]);
+    EACH_ROW (member, model)
+        if (!member->status.asked) ask_member(collector, member);
 }
 
 static void deliver(struct collector *collector, const struct question *question, struct answer answer)
@@ -481,11 +481,9 @@ static void ask_conditions(struct collector *collector, const struct model_membe
     uint64_t others[MODEL_MEMBERS_MAX];
     Cetcdpb__ConditionsRequest request = CETCDPB__CONDITIONS_REQUEST__INIT;
     request.others = others;
-    for (size_t i = 0; i < model->member_count; i++) {
-        const struct model_member *other = model->members[i];
+    EACH_ROW (other, model)
         if (other->listed && !(other->status.good && other->conditions.good))
             others[request.n_others++] = other->id;
-    }
     ask(collector, ANSWER_CONDITIONS, member->serial, member->endpoint, CLIENT_CONDITIONS, &request.base);
 }
 
@@ -531,8 +529,7 @@ static const char *cluster_endpoint(const struct model *model)
 {
     const struct model_member *best = NULL;
     if (model_waits_for_endpoints(model)) return NULL;
-    for (size_t i = 0; i < model->member_count; i++) {
-        const struct model_member *member = model->members[i];
+    EACH_ROW (member, model) {
         if (!model_member_is_ours(model, member)) continue;
         if (best == NULL || best->is_learner ||
             (best->leader == 0 && member->leader != 0 && !member->is_learner))
@@ -591,8 +588,7 @@ static void ask_access(struct collector *collector, const char *endpoint)
 static void ask_aliases(struct collector *collector, bool is_time)
 {
     const struct model *model = collector->model;
-    for (size_t i = 0; i < model->alias_count; i++) {
-        const struct model_alias *alias = &model->aliases[i];
+    EACH_OF (alias, model->aliases, model->alias_count) {
         if (alias->is_checked && !is_time) continue;
         ask(collector, ANSWER_ALIAS, alias->serial, alias->endpoint, CLIENT_MEMBER_LIST, &list_request.base);
     }
@@ -606,8 +602,7 @@ static void ask_advertised(struct collector *collector)
     if (model->member_list.answered == 0) return;
     bool is_time = is_due(&collector->advertised_asked, ADVERTISED_PERIOD);
     ask_aliases(collector, is_time);
-    for (size_t i = 0; i < model->member_count; i++) {
-        const struct model_member *member = model->members[i];
+    EACH_ROW (member, model) {
         if (!((is_time && model_member_is_ours(model, member)) || model_member_may_have_moved(member)) ||
             member->client_url[0] == 0 || strncasecmp(member->client_url, "unix", 4) == 0 ||
             model_same_endpoint(member->endpoint, member->client_url))
@@ -621,8 +616,7 @@ static void ask_advertised(struct collector *collector)
 static int64_t common_revision(const struct model *model)
 {
     int64_t least = 0;
-    for (size_t i = 0; i < model->member_count; i++) {
-        const struct model_member *member = model->members[i];
+    EACH_ROW (member, model) {
         if (!member->listed) continue;
         if (!model_member_is_ours(model, member) || member->db_in_use > HASH_BYTES_MAX) return 0;
         if (least == 0 || member->revision < least) least = member->revision;
@@ -635,17 +629,16 @@ static void ask_hashes(struct collector *collector)
     struct model *model = collector->model;
     int64_t revision = common_revision(model);
     size_t hashed = 0, listed = 0;
-    for (size_t i = 0; i < model->member_count; i++) {
-        listed += model->members[i]->listed;
-        hashed += model->members[i]->listed && model->members[i]->hash.revision > 0;
+    EACH_ROW (member, model) {
+        listed += member->listed;
+        hashed += member->listed && member->hash.revision > 0;
     }
     /* A member that is new or has come back is compared sooner. */
     int64_t period = hashed > 0 && hashed < listed ? HASH_PERIOD / 4 : HASH_PERIOD;
     if (revision == 0 || model->access.is_limited || model->member_count < 2 ||
         !is_due(&collector->hash_asked, period))
         return;
-    for (size_t i = 0; i < model->member_count; i++) {
-        const struct model_member *member = model->members[i];
+    EACH_ROW (member, model) {
         if (!member->listed) continue;
         Etcdserverpb__HashKVRequest request = ETCDSERVERPB__HASH_KVREQUEST__INIT;
         request.revision = revision;
@@ -662,8 +655,7 @@ static void ask_usage(struct collector *collector)
     const struct model *model = collector->model;
     const struct model_member *asked = NULL;
     int best = 0;
-    for (size_t i = 0; i < model->member_count; i++) {
-        const struct model_member *member = model->members[i];
+    EACH_ROW (member, model) {
         int rank = 1 + (member->id != model->leader) + 2 * !model_member_is_original(member);
         if (!member->is_up || member->is_learner || !model_member_is_ours(model, member) || rank <= best)
             continue;
@@ -729,8 +721,8 @@ static void finish_traffic(struct collector *collector)
 static void start_traffic_watch(struct collector *collector)
 {
     const struct model *model = collector->model;
-    for (size_t i = 0; i < model->member_count; i++)
-        if (model->members[i]->status.good && !model_member_is_ours(model, model->members[i])) return;
+    EACH_ROW (member, model)
+        if (member->status.good && !model_member_is_ours(model, member)) return;
     bool is_due = model->traffic.ended == 0 || clock_monotonic() - model->traffic.ended >= TRAFFIC_PERIOD;
     if (collector->watch != NULL || !is_due || model->access.kind != ACCESS_ALL) return;
     if (collector->looked_at != 0 && collector->looked_at == model->revision) return;
@@ -1023,8 +1015,7 @@ static void ask_metrics(struct collector *collector, const struct model_member *
 static void ask_all_metrics(struct collector *collector)
 {
     const struct model *model = collector->model;
-    for (size_t i = 0; i < model->member_count; i++) {
-        const struct model_member *member = model->members[i];
+    EACH_ROW (member, model) {
         const struct scraper *scraper = find_scraper(collector, member->serial);
         if (member->is_foreign || member->endpoint[0] == 0) continue;
         if (scraper == NULL || scraper->asked < collector->round_begun) ask_metrics(collector, member);
@@ -1097,8 +1088,8 @@ static void give_up_on_lost(struct collector *collector, const struct model_memb
         return;
 
     bool is_lost = false;
-    for (size_t i = 0; i < model->member_count; i++) {
-        enum link_state state = link_of(model, model->members[i], member).state;
+    EACH_ROW (other, model) {
+        enum link_state state = link_of(model, other, member).state;
         if (link_carries(state)) return;
         is_lost |= state == LINK_CUT;
     }
@@ -1113,13 +1104,13 @@ void collector_round(struct collector *collector)
     loop_timer_set(collector->loop, &collector->metrics_timer, collector->round_begun + METRICS_PATIENCE);
     collector->rounds_refused <<= 1;
     drop_scrapers(collector);
-    for (size_t i = 0; i < model->member_count; i++) give_up_on_lost(collector, model->members[i]);
+    EACH_ROW (member, model) give_up_on_lost(collector, member);
     finish_traffic(collector);
     log_in_at_peers(collector);
     client_connect_now(collector->client);
     collector_learn_access(collector);
     watch_login(collector);
-    for (size_t i = 0; i < model->member_count; i++) ask_member(collector, model->members[i]);
+    EACH_ROW (member, model) ask_member(collector, member);
     ask_cluster(collector);
     ask_advertised(collector);
     ask_hashes(collector);
@@ -1128,8 +1119,7 @@ void collector_round(struct collector *collector)
 
 void collector_read(struct collector *collector)
 {
-    for (size_t i = 0; i < collector->model->member_count; i++) {
-        const struct model_member *member = collector->model->members[i];
+    EACH_ROW (member, collector->model) {
         struct scraper *scraper = find_scraper(collector, member->serial);
         ask_read(collector, member);
         if (scraper == NULL || member->has_metrics || !is_astray(member, scraper) ||

@@ -37,8 +37,7 @@ static void on_learnt(void *context, const struct access *learnt)
 static const struct model_member *member_to_learn_from(const struct model *model)
 {
     const struct model_member *best = NULL;
-    for (size_t i = 0; i < model->member_count; i++) {
-        const struct model_member *member = model->members[i];
+    EACH_ROW (member, model) {
         bool refuses = !member->status.good && failure_is_refusal(member->status.trouble);
         if (member->is_learner || !(refuses || model_member_is_ours(model, member))) continue;
         if (best == NULL || (member->status.good && (!best->status.good || best->leader == 0))) best = member;

@@ -49,8 +49,8 @@ bool model_member_is_original(const struct model_member *member)
 
 const char *model_setting(const struct model_member *member, const char *name)
 {
-    for (size_t i = 0; member->report != NULL && i < member->report->n_settings; i++)
-        if (strcmp(member->report->settings[i]->name, name) == 0) return member->report->settings[i]->value;
+    EACH_LISTED (setting, member->report, settings)
+        if (strcmp(setting->name, name) == 0) return setting->value;
     return NULL;
 }
 
@@ -80,10 +80,8 @@ const char *model_member_state(const struct model *model, const struct model_mem
     if (member->is_up)
         return member->is_learner ? "learner" : member->id == member->leader ? "leader" : "follower";
 
-    for (size_t i = 0; i < model->finding_count; i++) {
-        const struct model_finding *finding = &model->findings[i];
+    EACH_OF (finding, model->findings, model->finding_count)
         if (finding->member == member->serial && finding->state != NULL) return finding->state;
-    }
 
     if (member->endpoint[0] == 0) return "unstarted";
     if (model_member_waits(member)) return "waits";
@@ -269,9 +267,8 @@ static unsigned ruled_codes(const struct model *model, const struct model_member
     if (report == NULL || (model->clients.takes_rules && model->clients.rule_count == 0)) return 0;
 
     unsigned codes = 1U << GRPC_PERMISSION_DENIED | 1U << GRPC_RESOURCE_EXHAUSTED;
-    for (size_t i = 0; i < report->n_refusals; i++)
-        if (report->refusals[i]->weight > 1 && report->refusals[i]->code < GRPC_CODES)
-            codes &= ~(1U << report->refusals[i]->code);
+    EACH_LISTED (refusal, report, refusals)
+        if (refusal->weight > 1 && refusal->code < GRPC_CODES) codes &= ~(1U << refusal->code);
     return codes;
 }
 
@@ -316,8 +313,7 @@ static void derive_member(struct model *model, struct model_member *member)
 static void find_leader(const struct model *model, uint64_t *term, uint64_t *leader)
 {
     *term = *leader = 0;
-    for (size_t i = 0; i < model->member_count; i++) {
-        const struct model_member *member = model->members[i];
+    EACH_ROW (member, model) {
         if (!member->is_up || member->leader == 0 || member->term < *term) continue;
         *term = member->term;
         *leader = member->leader;
@@ -387,9 +383,8 @@ static void derive_revision(struct model *model)
 {
     const struct model_member *leader = model_member_by_id(model, model->leader);
     if (leader != NULL && leader->is_fresh) model->revision = leader->revision;
-    for (size_t i = 0; i < model->member_count; i++)
-        if (model->members[i]->is_fresh && model->members[i]->revision > model->revision)
-            model->revision = model->members[i]->revision;
+    EACH_ROW (member, model)
+        if (member->is_fresh && member->revision > model->revision) model->revision = member->revision;
 }
 
 static void add_known(double *sum, double value)
@@ -404,8 +399,7 @@ static void derive_sums(struct model *model)
     model->proposal_rate = model->commit = model->range = model->fsync_worst = model->keys = NAN;
     model->fsync_worst_member = NULL;
 
-    for (size_t i = 0; i < model->member_count; i++) {
-        struct model_member *member = model->members[i];
+    EACH_ROW (member, model) {
         if (!member->has_metrics || member->is_foreign) continue;
         const struct scrape *scrape = model_scrape(member, 0);
         model->put_rate = fmax(model->put_rate, member->put_rate);
@@ -439,8 +433,7 @@ static void derive_sums(struct model *model)
 static void derive_lag(struct model *model)
 {
     const struct model_member *leader = model_member_by_id(model, model->leader);
-    for (size_t i = 0; i < model->member_count; i++) {
-        struct model_member *member = model->members[i];
+    EACH_ROW (member, model) {
         member->lag = NAN;
         if (!member->is_fresh || leader == NULL || !leader->is_fresh) continue;
         member->lag = leader->index > member->applied ? (double)(leader->index - member->applied) : 0;
@@ -483,9 +476,8 @@ static void derive_alarms(struct model *model)
     struct model_alarm before[MODEL_ALARMS_MAX];
     size_t before_count = model->alarm_count;
     bool were_known = model->alarms_are_known;
-    for (size_t i = 0; i < model->member_count; i++)
-        if (model->members[i]->is_up && (best == NULL || model->members[i]->applied > best->applied))
-            best = model->members[i];
+    EACH_ROW (member, model)
+        if (member->is_up && (best == NULL || member->applied > best->applied)) best = member;
     model->alarms_are_known = best != NULL;
     if (best == NULL) return;
 
@@ -504,8 +496,7 @@ static void derive_alarms(struct model *model)
 static void extend_histories(struct model *model)
 {
     ring_push(&model->lease_history, model_is_fresh(model, &model->lease_list) ? model->leases : NAN);
-    for (size_t i = 0; i < model->member_count; i++) {
-        struct model_member *member = model->members[i];
+    EACH_ROW (member, model) {
         const struct scrape *scrape = model_scrape(member, 0);
         ring_push(&member->lag_history, member->lag);
         ring_push(&member->db_history, member->is_fresh ? (double)member->db_size : NAN);
@@ -535,8 +526,7 @@ static void derive_connections(struct model *model)
     const struct model_member *leader = model_member_by_id(model, model->leader);
     model->voters = model->voters_up = model->members_up = 0;
 
-    for (size_t i = 0; i < model->member_count; i++) {
-        struct model_member *member = model->members[i];
+    EACH_ROW (member, model) {
         model->members_up += member->is_up;
         model->voters += model_member_is_voter(model, member);
         model->voters_up += member->is_up && model_member_is_voter(model, member);
@@ -567,15 +557,14 @@ void model_derive(struct model *model, int64_t now, int64_t wall)
         model->traffic = (struct traffic){0};
     ring_push(&model->wall_history, (double)wall / 1e9);
 
-    for (size_t i = 0; i < model->member_count; i++) {
-        struct model_member *member = model->members[i];
+    EACH_ROW (member, model) {
         derive_member(model, member);
         if (member->is_fresh && model->begun == 0) model->begun = wall;
     }
 
     derive_leader(model);
     distance_derive(model);
-    for (size_t i = 0; i < model->member_count; i++) derive_experience(model, model->members[i]);
+    EACH_ROW (member, model) derive_experience(model, member);
     derive_revision(model);
     derive_lag(model);
     derive_alarms(model);

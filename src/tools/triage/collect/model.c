@@ -59,7 +59,7 @@ static void member_free(struct model_member *member)
 void model_free(struct model *model)
 {
     if (model == NULL) return;
-    for (size_t i = 0; i < model->member_count; i++) member_free(model->members[i]);
+    EACH_ROW (member, model) member_free(member);
     access_deinit(&model->access);
     host_report_free(model->host);
     arena_free(model->facts_arena);
@@ -141,22 +141,22 @@ static struct model_member *add_given(struct model *model, const char *endpoint,
 
 void model_add_endpoint(struct model *model, const char *endpoint)
 {
-    for (size_t i = 0; i < model->member_count; i++)
-        if (model_same_endpoint(model->members[i]->endpoint, endpoint)) return;
+    EACH_ROW (member, model)
+        if (model_same_endpoint(member->endpoint, endpoint)) return;
     add_given(model, endpoint, model->next_serial + 1);
 }
 
 struct model_member *model_member_by_serial(const struct model *model, uint64_t serial)
 {
-    for (size_t i = 0; i < model->member_count; i++)
-        if (model->members[i]->serial == serial) return model->members[i];
+    EACH_ROW (member, model)
+        if (member->serial == serial) return member;
     return NULL;
 }
 
 struct model_member *model_member_by_id(const struct model *model, uint64_t id)
 {
-    for (size_t i = 0; i < model->member_count; i++)
-        if (model->members[i]->has_id && model->members[i]->id == id) return model->members[i];
+    EACH_ROW (member, model)
+        if (member->has_id && member->id == id) return member;
     return NULL;
 }
 
@@ -200,9 +200,8 @@ void model_fail(struct model_fetch *fetch, struct model_failure failure)
 static size_t count_rows(const struct model *model, uint64_t cluster_id, bool with_silent)
 {
     size_t count = 0;
-    for (size_t i = 0; i < model->member_count; i++)
-        count +=
-            model->members[i]->cluster_id == cluster_id && (with_silent || model->members[i]->status.good);
+    EACH_ROW (member, model)
+        count += member->cluster_id == cluster_id && (with_silent || member->status.good);
     return count;
 }
 
@@ -213,13 +212,13 @@ static void choose_cluster(struct model *model)
     size_t most = 0;
     uint64_t first = 0; /* serials are in the order of the command line */
     if (model->member_list.answered != 0) return;
-    for (size_t i = 0; i < model->member_count; i++) {
-        uint64_t id = model->members[i]->cluster_id;
+    EACH_ROW (member, model) {
+        uint64_t id = member->cluster_id;
         if (id == 0) continue;
         size_t same = count_rows(model, id, true);
-        if (same < most || (same == most && model->members[i]->serial > first)) continue;
+        if (same < most || (same == most && member->serial > first)) continue;
         most = same;
-        first = model->members[i]->serial;
+        first = member->serial;
         model->cluster_id = id;
         model->has_cluster_id = true;
     }
@@ -258,12 +257,10 @@ static struct model_member *release_endpoint(struct model *model, struct model_m
 
 static bool is_replaced(const struct model *model)
 {
-    for (size_t i = 0; i < model->member_count; i++) {
-        const struct model_member *row = model->members[i];
+    EACH_ROW (row, model)
         if (row->from_user && row->status.good && model_member_is_foreign(model, row) &&
             count_rows(model, row->cluster_id, false) > count_rows(model, model->cluster_id, !row->was_ours))
             return true;
-    }
     return false;
 }
 
@@ -289,10 +286,9 @@ void model_follow_endpoints(struct model *model)
     memcpy(model->events, old->events, sizeof(model->events));
     model->event_count = old->event_count;
     model->event_next = old->event_next;
-    for (size_t i = 0; i < old->member_count; i++)
-        if (old->members[i]->from_user) add_given(model, old->members[i]->endpoint, old->members[i]->serial);
-    for (size_t i = 0; i < old->alias_count; i++)
-        add_given(model, old->aliases[i].endpoint, old->aliases[i].serial);
+    EACH_ROW (member, old)
+        if (member->from_user) add_given(model, member->endpoint, member->serial);
+    EACH_OF (alias, old->aliases, old->alias_count) add_given(model, alias->endpoint, alias->serial);
     model_add_event(model, MODEL_ALERT, "another cluster answers in place of %" PRIx64, old->cluster_id);
     model_free(old);
 }
@@ -591,8 +587,7 @@ void model_fail_metrics(struct model *model, uint64_t serial, struct model_failu
 /* A given endpoint that is silent and no member's, and is among this one's client URLs; NULL: there is none. */
 static struct model_member *unclaimed_row(const struct model *model, const Etcdserverpb__Member *listed)
 {
-    for (size_t i = 0; i < model->member_count; i++) {
-        struct model_member *row = model->members[i];
+    EACH_ROW (row, model) {
         for (size_t k = 0; !row->listed && !row->status.good && k < listed->n_clienturls; k++)
             if (model_same_endpoint(row->endpoint, listed->clienturls[k])) return row;
     }
@@ -615,8 +610,8 @@ static struct model_member *row_of(struct model *model, const Etcdserverpb__Memb
 
 bool model_waits_for_endpoints(const struct model *model)
 {
-    for (size_t i = 0; i < model->member_count; i++)
-        if (model->members[i]->from_user && !model->members[i]->status.asked) return true;
+    EACH_ROW (member, model)
+        if (member->from_user && !member->status.asked) return true;
     return false;
 }
 
@@ -638,9 +633,8 @@ static void place_socket(const struct model *model, const Etcdserverpb__MemberLi
     socket_path(url, own);
     for (size_t i = 0; i < model->member_count && own[0] != 0 && own[0] != '/'; i++) {
         socket_path(model->members[i]->from_user ? model->members[i]->endpoint : "", given);
-        for (size_t k = 0; k < list->n_members; k++) {
-            socket_path(list->members[k]->n_clienturls > 0 ? list->members[k]->clienturls[0] : "",
-                        advertised);
+        EACH_LISTED (listed, list, members) {
+            socket_path(listed->n_clienturls > 0 ? listed->clienturls[0] : "", advertised);
             int folder = (int)strlen(given) - (int)strlen(advertised), scheme = (int)strcspn(url, ":");
             if (folder <= 0 || given[folder - 1] != '/' || strcmp(given + folder, advertised) != 0) continue;
             (void)snprintf(url + scheme, (size_t)(MODEL_TEXT - scheme), "://%.*s%s", folder, given, own);
@@ -704,8 +698,8 @@ static void take_listed(struct model *model, const Etcdserverpb__MemberListRespo
 
 static bool is_listed(const Etcdserverpb__MemberListResponse *list, uint64_t id)
 {
-    for (size_t i = 0; i < list->n_members; i++)
-        if (list->members[i]->id == id) return true;
+    EACH_LISTED (listed, list, members)
+        if (listed->id == id) return true;
     return false;
 }
 
@@ -743,7 +737,7 @@ void model_apply_members(struct model *model, const Etcdserverpb__MemberListResp
         is_first = true;
     else
         model_answered(&model->member_list, now);
-    for (size_t i = 0; i < list->n_members; i++) take_listed(model, list, list->members[i], is_first);
+    EACH_LISTED (listed, list, members) take_listed(model, list, listed, is_first);
     for (size_t i = model->member_count; i-- > 0;) {
         struct model_member *member = model->members[i];
         if (!member->has_id || !member->listed || is_listed(list, member->id)) continue;
@@ -800,8 +794,8 @@ static bool is_twin_of(const struct model_member *member, const Etcdserverpb__Me
 
 static struct model_alias *find_alias(struct model *model, uint64_t serial)
 {
-    for (size_t i = 0; i < model->alias_count; i++)
-        if (model->aliases[i].serial == serial) return &model->aliases[i];
+    EACH_OF (alias, model->aliases, model->alias_count)
+        if (alias->serial == serial) return alias;
     return NULL;
 }
 
@@ -928,19 +922,17 @@ static struct model_member *listed_as(const struct model *model, const Cetcdpb__
 {
     if (waiting->list->header->cluster_id == model->cluster_id)
         return model_member_by_id(model, waiting->report->member_id);
-    for (size_t i = 0; i < model->member_count; i++) {
-        struct model_member *member = model->members[i];
+    EACH_ROW (member, model)
         if (member->listed && member->client_url[0] == 0 && member->name[0] != 0 &&
             strcmp(member->name, waiting->report->name) == 0)
             return member;
-    }
     return NULL;
 }
 
 static bool is_anyone_serving(const struct model *model)
 {
-    for (size_t i = 0; i < model->member_count; i++)
-        if (model->members[i]->status.good) return true;
+    EACH_ROW (member, model)
+        if (member->status.good) return true;
     return false;
 }
 
@@ -957,7 +949,7 @@ void model_apply_waiting(struct model *model, uint64_t serial, const Cetcdpb__Wa
     if (row == NULL || listed == NULL || (row != listed && (row->has_id || listed->from_user))) return;
     keep_report(identify(model, row, listed->id), waiting->report, now);
     sort_members(model);
-    for (size_t i = 0; i < waiting->n_others; i++) take_report(model, waiting->others[i], now);
+    EACH_LISTED (other, waiting, others) take_report(model, other, now);
 }
 
 static bool has_said_it_waits(const struct model_member *member)
@@ -984,8 +976,8 @@ bool model_member_is_informant(const struct model_member *member)
 
 bool model_has_informant(const struct model *model)
 {
-    for (size_t i = 0; i < model->member_count; i++)
-        if (model_member_is_informant(model->members[i])) return true;
+    EACH_ROW (member, model)
+        if (model_member_is_informant(member)) return true;
     return false;
 }
 
@@ -996,7 +988,7 @@ void model_apply_conditions(struct model *model, uint64_t serial, const Cetcdpb_
     if (member == NULL || model_member_is_foreign(model, member)) return;
     model_answered(&member->conditions, now);
     take_report(model, response->report, now);
-    for (size_t i = 0; i < response->n_others; i++) take_report(model, response->others[i], now);
+    EACH_LISTED (other, response, others) take_report(model, other, now);
 }
 
 void model_apply_leases(struct model *model, const Etcdserverpb__LeaseLeasesResponse *list, int64_t now)

@@ -23,6 +23,7 @@
 #include "tools/triage/collect/experience.h"
 #include "tools/triage/collect/scrape.h"
 #include "tools/triage/collect/traffic.h"
+#include "tools/triage/each.h"
 #include "tools/triage/finding.h"
 #include "tools/triage/recurrence.h"
 #include "tools/triage/ring.h"
@@ -336,6 +337,9 @@ struct model {
     struct model_event events[MODEL_EVENTS_MAX];       /* a ring */
     size_t event_count, event_next;
 };
+
+/* Loops over the rows; `member` is the struct model_member of each. No row may be removed meanwhile. */
+#define EACH_ROW(member, model) EACH_POINTER (member, (model)->members, (model)->member_count)
 
 struct model *model_new(int64_t interval) __attribute__((returns_nonnull, warn_unused_result));
 /* NULL is allowed. */

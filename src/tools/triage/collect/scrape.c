@@ -6,6 +6,7 @@
 #include "base/validity.h"
 #include "tls/trust.h"
 #include "tools/triage/collect/metrics_text.h"
+#include "tools/triage/each.h"
 
 #include <math.h>
 #include <stddef.h>
@@ -93,8 +94,8 @@ static void add(double *number, double value)
 
 const struct scrape_peer *scrape_peer(const struct scrape *scrape, uint64_t id)
 {
-    for (size_t i = 0; i < scrape->peer_count; i++)
-        if (scrape->peers[i].id == id) return &scrape->peers[i];
+    EACH_OF (peer, scrape->peers, scrape->peer_count)
+        if (peer->id == id) return peer;
     return NULL;
 }
 

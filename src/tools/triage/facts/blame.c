@@ -17,8 +17,7 @@ enum { RECENT_SECONDS = 60 };
 bool gather_is_throttled(const struct gathering *on, const Cetcdpb__Client *client)
 {
     const struct model_clients *clients = &on->model->clients;
-    for (size_t i = 0; i < clients->rule_count; i++) {
-        const Cetcdpb__RuleStatus *status = &clients->rules[i];
+    EACH_OF (status, clients->rules, clients->rule_count) {
         bool bites = status->rule->action == RULE_THROTTLE && !status->rule->observe &&
                      status->delayed + status->refused > 0;
         if (bites && (client == NULL || suspect_is_under(client, status->rule))) return true;
@@ -31,11 +30,9 @@ static bool shuts_out(const Cetcdpb__RuleStatus *status, const Cetcdpb__Client *
 {
     const Cetcdpb__Rule *rule = status->rule;
     if (rule->action != RULE_BLOCK || rule->observe || status->refused == 0) return false;
-    for (size_t i = 0; i < client->n_requests; i++) {
-        const Cetcdpb__RequestKind *kind = client->requests[i];
+    EACH_LISTED (kind, client, requests)
         if (kind->has_keys && !rule_matches_range(rule, bytes_from_string(kind->prefix), BYTES_EMPTY))
             return false;
-    }
     return suspect_is_under(client, rule);
 }
 
@@ -44,8 +41,7 @@ static void gather_wide_block(const struct gathering *on, const Cetcdpb__RuleSta
 {
     const Cetcdpb__ClientListResponse *list = on->model->clients.now;
     double all = 0, blocked = 0;
-    for (size_t i = 0; list != NULL && i < list->n_clients; i++) {
-        const Cetcdpb__Client *client = list->clients[i];
+    EACH_LISTED (client, list, clients) {
         const char *agent = client->caller->agent;
         if (caller_is_dashboard(bytes_from_string(agent)) || string_starts_with(agent, "etcdctl/")) continue;
         bool comes_back = client->load->total->connections > 1 && client->idle_seconds <= RECENT_SECONDS;
@@ -63,8 +59,7 @@ static bool singles_out(const struct gathering *on, const Cetcdpb__Rule *rule)
 {
     const Cetcdpb__ClientListResponse *list = on->model->clients.now;
     size_t named = 0, others = 0;
-    for (size_t i = 0; list != NULL && i < list->n_clients; i++) {
-        const Cetcdpb__Client *client = list->clients[i];
+    EACH_LISTED (client, list, clients) {
         if (suspect_is_dashboard(client) || client->idle_seconds > RECENT_SECONDS) continue;
         if (suspect_is_under(client, rule))
             named++;
@@ -102,8 +97,7 @@ void gather_rules(const struct gathering *on)
     const char *rules = NULL, *refusing = NULL, *wide = NULL;
     double refused = 0; /* by the wide ones */
     uint64_t lacking = 0;
-    for (size_t i = 0; i < clients->rule_count; i++) {
-        const Cetcdpb__RuleStatus *status = &clients->rules[i];
+    EACH_OF (status, clients->rules, clients->rule_count) {
         rules = gather_join(on, rules, "; ",
                             TEXT("%s: %s (%" PRIu64 " refused, %" PRIu64 " delayed)", status->rule->name,
                                  rule_text(status->rule, on->arena), status->refused, status->delayed));
@@ -148,10 +142,10 @@ struct fact_client gather_blamed(const struct gathering *on, struct suspect susp
 
     struct fact_client named = {.name = suspect_name((struct suspect){&shown, suspect.count}, on->arena),
                                 .id = client->id};
-    for (size_t i = 0; i < client->n_requests; i++) {
-        if (!(measure_of(client->requests[i]->load, id) > measure_of(client->load, id) / 4)) continue;
+    EACH_LISTED (request, client, requests) {
+        if (!(measure_of(request->load, id) > measure_of(client->load, id) / 4)) continue;
         struct buf kind = {0};
-        summary_write_kind(&kind, client->requests[i], "*");
+        summary_write_kind(&kind, request, "*");
         named.requests = gather_join(on, named.requests, ", ", arena_take_text(on->arena, &kind));
     }
     return named;

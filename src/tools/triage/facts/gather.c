@@ -114,13 +114,11 @@ static enum sign request_of(const Cetcdpb__Condition *condition)
 const Cetcdpb__Condition *gather_logged(const struct gathering *on, enum sign sign, double seconds)
 {
     const Cetcdpb__Condition *newest = NULL;
-    for (size_t i = 0; i < on->recent->n_conditions; i++) {
-        const Cetcdpb__Condition *condition = on->recent->conditions[i];
+    EACH_LISTED (condition, on->recent, conditions)
         if (gather_tally(condition->recent, condition->n_recent, seconds, 0).count > 0 &&
             (newest == NULL || condition->recent[0]->age < newest->recent[0]->age) &&
             (gather_sign(condition) == sign || request_of(condition) == sign))
             newest = condition;
-    }
     return newest;
 }
 

@@ -52,8 +52,7 @@ static bool gather_faults(const struct gathering *on)
     const struct model_certificate *worst = NULL;
     const char *files = NULL;
     size_t count = 0;
-    for (const struct model_certificate *row = host->certificates;
-         row < host->certificates + host->certificate_count; row++) {
+    EACH_OF (row, host->certificates, host->certificate_count) {
         if (row->member != on->member->serial || !row->is_needed || row->state < CERTIFICATE_ENDS_SOON)
             continue;
         files = gather_join(on, files, ", ",
@@ -101,8 +100,7 @@ static void gather_unused(const struct gathering *on)
     bool may_keep_ca =
         HAS(on, ORIGINAL) || (on->member->last_report == NULL && (refusal != NULL || HAS(on, TLS_FAILS)));
 
-    for (const struct model_certificate *row = host->certificates;
-         row < host->certificates + host->certificate_count; row++) {
+    EACH_OF (row, host->certificates, host->certificate_count) {
         if (row->member != on->member->serial || !row->is_needed || row->state > CERTIFICATE_NOT_CHECKED)
             continue;
         bool is_newer = (double)row->begins > started->value;

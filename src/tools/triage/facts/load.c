@@ -44,9 +44,8 @@ enum {
 
 /* Loops over the clients in the list, except etcdtop and diagnose themselves. */
 #define EACH_CLIENT(each, list)                                                                              \
-    for (Cetcdpb__Client *const *each = (list) == NULL ? NULL : (list)->clients;                             \
-         each != NULL && each < (list)->clients + (list)->n_clients; each++)                                 \
-        if (!caller_is_dashboard(bytes_from_string((*each)->caller->agent)))
+    EACH_LISTED (each, list, clients)                                                                        \
+        if (!caller_is_dashboard(bytes_from_string((each)->caller->agent)))
 
 /* ---- Refusals ---- */
 
@@ -69,8 +68,7 @@ static const Cetcdpb__Refusal *commonest_refusal(const struct gathering *on, con
 {
     const Cetcdpb__Refusal *most = NULL;
     EACH_MEMBER (each, on)
-        for (size_t i = 0; each->report != NULL && i < each->report->n_refusals; i++) {
-            const Cetcdpb__Refusal *refusal = each->report->refusals[i];
+        EACH_LISTED (refusal, each->report, refusals) {
             bool fits =
                 method != NULL ? strcmp(refusal->method, method) == 0 : refusal->code == (uint32_t)code;
             if (fits && sign_of_code(refusal->code) != SIGN_NONE &&
@@ -139,12 +137,10 @@ static void gather_refusals(const struct gathering *on)
     }
 
     /* Refused HTTP requests appear only in the member's report. A single burst may be a scanner. */
-    for (size_t i = 0; on->report != NULL && i < on->report->n_refusals; i++) {
-        const Cetcdpb__Refusal *refusal = on->report->refusals[i];
+    EACH_LISTED (refusal, on->report, refusals)
         if (strcmp(refusal->method, "HTTP") == 0 && refusal->weight >= SEVERAL)
             ADD_FACT(on, HTTP_REFUSED, .value = refusal->weight, .text = refusal->error,
                      .degree = refusal->span >= LASTING_MS);
-    }
 }
 
 static bool keeps_failing(const struct gathering *on, const Cetcdpb__RequestKind *kind)
@@ -178,16 +174,16 @@ static bool is_leak(const struct gathering *on, struct trend trend)
 static const Cetcdpb__Client *same_client(const Cetcdpb__ClientListResponse *list,
                                           const Cetcdpb__Client *client)
 {
-    for (size_t i = 0; list != NULL && i < list->n_clients; i++)
-        if (strcmp(list->clients[i]->id, client->id) == 0) return list->clients[i];
+    EACH_LISTED (other, list, clients)
+        if (strcmp(other->id, client->id) == 0) return other;
     return NULL;
 }
 
 static bool has_new_connection(const struct model_clients *clients, const Cetcdpb__Client *client)
 {
     const Cetcdpb__Client *before = same_client(clients->before, client);
-    for (size_t i = 0; i < client->n_connections; i++)
-        if (client->connections[i]->age_seconds <= 3) return true;
+    EACH_LISTED (connection, client, connections)
+        if (connection->age_seconds <= 3) return true;
     return before != NULL && client->connection_count > before->connection_count;
 }
 
@@ -199,14 +195,14 @@ static void gather_connections(const struct gathering *on)
     const struct trend open = TREND(on->member, open_files, 0);
     uint64_t most = OPEN_SOME;
     EACH_CLIENT (each, clients->now) {
-        const Cetcdpb__Client *here = same_client(on->member->last_clients, *each);
-        if (here == NULL || here->connection_count <= most || !has_new_connection(clients, *each)) continue;
+        const Cetcdpb__Client *here = same_client(on->member->last_clients, each);
+        if (here == NULL || here->connection_count <= most || !has_new_connection(clients, each)) continue;
         ADD_FACT(on, AWAIT_LOAD, .value = PATIENCE_MOST); /* it may leak in bursts */
         if (!is_leak(on, open)) continue;
         most = here->connection_count;
         ADD_FACT(on, CONNECTIONS_GROW, .value = (double)most, .text = units_count(open.rate).text,
                  .degree = most > OPEN_MANY,
-                 .client = gather_blamed(on, (struct suspect){*each, 1}, MEASURE_OPEN));
+                 .client = gather_blamed(on, (struct suspect){each, 1}, MEASURE_OPEN));
     }
 }
 
@@ -244,9 +240,9 @@ static double time_of_heavy_requests(const struct gathering *on)
     const Cetcdpb__ClientListResponse *list = on->member->last_clients;
     const Cetcdpb__Condition *slow = gather_logged(on, SIGN_SLOW_APPLY, 5);
     double share = 0;
-    for (size_t i = 0; list != NULL && i < list->n_requests; i++) {
-        double time = measure_of(list->requests[i]->load, MEASURE_TIME);
-        if (time >= CALL_EXPENSIVE * measure_of(list->requests[i]->load, MEASURE_CALLS)) share += time;
+    EACH_LISTED (kind, list, requests) {
+        double time = measure_of(kind->load, MEASURE_TIME);
+        if (time >= CALL_EXPENSIVE * measure_of(kind->load, MEASURE_CALLS)) share += time;
     }
 
     if (slow != NULL) share = fmax(share, gather_tally(slow->recent, slow->n_recent, 5, 0).share);
@@ -379,8 +375,7 @@ static struct reads large_reads(Cetcdpb__RequestKind *const *kinds, size_t count
 
 static void gather_failures(const struct gathering *on, const Cetcdpb__Client *client)
 {
-    for (size_t i = 0; i < client->n_requests; i++) {
-        const Cetcdpb__RequestKind *kind = client->requests[i];
+    EACH_LISTED (kind, client, requests) {
         if (!HAS(on, CLIENT_FAILS) && keeps_failing(on, kind) && !gather_is_throttled(on, client)) {
 
             ADD_FACT(on, CLIENT_FAILS, .value = measure_of(kind->load, MEASURE_ERRORS), .text = kind->method,
@@ -634,7 +629,7 @@ void gather_client_load(const struct gathering *on)
 
     gather_compactions(on);
     gather_locks(on);
-    EACH_CLIENT (each, now) gather_client(on, *each);
+    EACH_CLIENT (each, now) gather_client(on, each);
     gather_sent(on);
     gather_leases(on);
     gather_hot_key(on);

@@ -226,8 +226,8 @@ void gather_log(const struct gathering *on)
 {
     const Cetcdpb__Report *log = on->local != NULL ? on->local->log : NULL;
     if (on->report != NULL) gather_fitness(on);
-    for (size_t i = 0; i < on->recent->n_conditions; i++) gather_warning(on, on->recent->conditions[i]);
-    for (size_t i = 0; log != NULL && i < log->n_conditions; i++) gather_peer_warning(on, log->conditions[i]);
+    EACH_LISTED (condition, on->recent, conditions) gather_warning(on, condition);
+    EACH_LISTED (condition, log, conditions) gather_peer_warning(on, condition);
     gather_slow_syncs(on);
     if (on->member->is_up && on->member->errors[0] != 0) ADD_FACT(on, LOGS_ERROR, .text = on->member->errors);
 }
@@ -312,7 +312,7 @@ static bool coincides(const struct gathering *on, enum sign sign, const struct p
     if (logged == NULL && sign != SIGN_STOOD_STILL) return false;
     Cetcdpb__Occurrence *const *recent = logged != NULL ? logged->recent : on->recent->stalls;
     size_t fitting = 0;
-    for (const struct period *period = periods; period < periods + count; period++)
+    EACH_OF (period, periods, count)
         for (size_t i = 0; i < (logged != NULL ? logged->n_recent : on->recent->n_stalls); i++) {
             const struct period noted = period_of(on, recent[i]);
             if (fmin(noted.began, period->began) - fmax(noted.ended, period->ended) < period->longest / 2)

@@ -99,12 +99,11 @@ static void gather_foreign_members(const struct gathering *on)
     if (model_is_successor(model) && model->has_cluster_id && model->wall - model->renewed <= SUCCESSOR_NEWS)
         ADD_FACT(on, SUCCESSOR, .text = units_clock(model->renewed).text);
 
-    for (size_t i = 0; i < model->alias_count; i++) {
-        const struct model_member *member = model_member_by_id(model, model->aliases[i].id);
-        if (!model->aliases[i].is_checked && HAS(on, MEMBERS_KNOWN))
-            ADD_FACT(on, AWAIT_ANSWER, .value = PATIENCE_MOST);
-        if (model->aliases[i].is_twin && member != NULL)
-            ADD_FACT(on, TWINS, .text = TEXT("%s and %s", member->endpoint, model->aliases[i].endpoint));
+    EACH_OF (alias, model->aliases, model->alias_count) {
+        const struct model_member *member = model_member_by_id(model, alias->id);
+        if (!alias->is_checked && HAS(on, MEMBERS_KNOWN)) ADD_FACT(on, AWAIT_ANSWER, .value = PATIENCE_MOST);
+        if (alias->is_twin && member != NULL)
+            ADD_FACT(on, TWINS, .text = TEXT("%s and %s", member->endpoint, alias->endpoint));
     }
 
     for (size_t i = 1; i < model->member_count; i++) {

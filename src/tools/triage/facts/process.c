@@ -330,8 +330,8 @@ static void gather_differences(const struct gathering *on)
     const char *values = NULL, *forward = NULL, *back = NULL;
     struct camp own = {0}, usual = {0};
     bool is_ahead = true, lowers = false;
-    for (size_t i = 0; i < on->report->n_settings; i++) {
-        const char *name = on->report->settings[i]->name;
+    EACH_LISTED (setting, on->report, settings) {
+        const char *name = setting->name;
         if (strcmp(name, "unsafe-no-fsync") == 0 ||
             (usual_camp(on, name).members & facts_bit(on->subject)) != 0)
             continue;

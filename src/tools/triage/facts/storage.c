@@ -160,8 +160,8 @@ static void gather_all_disks(const struct gathering *on)
 /* Returns the member that raised the alarm, the cluster if that member is unknown, or NULL without such an alarm. */
 static const struct gathering *alarm_of(const struct gathering *on, int kind)
 {
-    for (size_t i = 0; i < on->model->alarm_count; i++)
-        if (on->model->alarms[i].kind == kind) return gather_by_id(on, on->model->alarms[i].member);
+    EACH_OF (alarm, on->model->alarms, on->model->alarm_count)
+        if (alarm->kind == kind) return gather_by_id(on, alarm->member);
     return NULL;
 }
 

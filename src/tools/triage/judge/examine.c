@@ -119,8 +119,8 @@ static void run_round(struct examination *examination, const struct examine_hook
 
 static bool has_heard_of_all(const struct model *model)
 {
-    for (size_t i = 0; i < model->member_count; i++)
-        if (model->members[i]->endpoint[0] != 0 && !model->members[i]->status.asked) return false;
+    EACH_ROW (member, model)
+        if (member->endpoint[0] != 0 && !member->status.asked) return false;
     return true;
 }
 
@@ -199,9 +199,9 @@ void examine_pages(struct examination *examination, const char *target, examine_
     static const struct http1_client_handler handler = {.on_done = on_page};
     const struct model *model = examination->model;
     for (size_t i = 0; i < model->member_count; i++) {
-        struct visit visit = {model, model->members[i]->serial, take, context, false};
-        if (!model->members[i]->is_up ||
-            !collector_get(examination->collector, model->members[i], target, &handler, &visit))
+        const struct model_member *member = model->members[i];
+        struct visit visit = {model, member->serial, take, context, false};
+        if (!member->is_up || !collector_get(examination->collector, member, target, &handler, &visit))
             continue;
         while (!visit.is_over) loop_run_once(examination->loop, SECOND);
     }

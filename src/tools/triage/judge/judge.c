@@ -2,6 +2,7 @@
 
 #include "base/array.h"
 #include "base/number.h"
+#include "tools/triage/each.h"
 #include "tools/triage/judge/phrase.h"
 #include "tools/triage/units.h"
 
@@ -97,7 +98,7 @@ static bool is_shaky(const struct judge_state *state)
 {
     const struct facts *facts = state->facts;
     uint64_t faulty = 0;
-    for (const struct match *match = state->matches; match < state->matches + state->count; match++)
+    EACH_OF (match, state->matches, state->count)
         if ((match->row->explains & LAYER(WAITS)) != 0 && layer_of(match) < LAYER_SPACE)
             faulty |= facts_bit(match->subject);
     return !HOLDS(HAS_LEADER) || HOLDS(ELECTED) ||
@@ -326,7 +327,7 @@ static void write_findings(struct judge_state *state, struct judgement *judgemen
 /* Whether any warning is the cluster's fault. A missing login of this tool is not. */
 static bool blames_cluster(const struct judge_state *state)
 {
-    for (const struct match *match = state->matches; match < state->matches + state->count; match++)
+    EACH_OF (match, state->matches, state->count)
         if (!match->is_explained && match->severity > MODEL_NOTE && match->row->needs[0] != F_LOGIN_NEEDED)
             return true;
     return false;
@@ -365,8 +366,7 @@ void judge(struct facts *facts, struct judgement *judgement)
     for (size_t i = 0; i < catalogue_size(); i++) {
         const struct row *row = catalogue_row(i);
         try_row(&state, row, FACTS_CLUSTER);
-        for (uint64_t left = facts_having(facts, row->needs[0]); left != 0; left &= left - 1)
-            try_row(&state, row, mask_first(left));
+        EACH_BIT (member, facts_having(facts, row->needs[0])) try_row(&state, row, member);
     }
 
     explain(&state);

@@ -2,6 +2,7 @@
 
 #include "base/duration.h"
 #include "base/memory.h"
+#include "tools/triage/each.h"
 #include "tools/triage/facts/gather.h"
 #include "tools/triage/judge/catalogue.h"
 #include "tools/triage/judge/judge.h"
@@ -34,8 +35,7 @@ static void resolve_member_and_time(const struct model *model, struct model_find
 static struct model_episode *episode_of(struct model *model, const struct model_finding *finding)
 {
     struct model_episode *quietest = model->episodes;
-    for (struct model_episode *episode = model->episodes; episode < model->episodes + MODEL_EPISODES_MAX;
-         episode++) {
+    EACH_OF (episode, model->episodes, MODEL_EPISODES_MAX) {
         if (episode->times > 0 && model->wall - episode->last <= EPISODE_KEPT &&
             is_same(&episode->finding, finding))
             return episode;
@@ -136,9 +136,9 @@ void model_refresh(struct model *model, int64_t now, int64_t wall)
     struct facts *facts = gather_facts(model, model->facts_arena);
     judge(facts, judgement);
 
-    for (size_t i = 0; i < judgement->finding_count; i++) {
-        resolve_member_and_time(model, &judgement->findings[i]);
-        if (judgement->findings[i].hurts) count_episode(model, &judgement->findings[i]);
+    EACH_OF (finding, judgement->findings, judgement->finding_count) {
+        resolve_member_and_time(model, finding);
+        if (finding->hurts) count_episode(model, finding);
     }
 
     model->facts = facts;

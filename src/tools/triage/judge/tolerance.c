@@ -1,6 +1,7 @@
 #include "tools/triage/judge/tolerance.h"
 
 #include "base/array.h"
+#include "tools/triage/each.h"
 #include "tools/triage/judge/judge_internal.h"
 #include "tools/triage/judge/phrase.h"
 
@@ -144,8 +145,8 @@ struct tolerance_answer tolerance_may_stop(const struct facts *facts, const stru
 void tolerance_confirm(const struct facts *facts, uint64_t storing, struct tolerance_answer *answer,
                        struct arena *arena)
 {
-    for (uint64_t left = answer->remaining & ~storing; left != 0; left &= left - 1)
-        say(facts, &answer->reasons, mask_first(left),
+    EACH_BIT (member, answer->remaining & ~storing)
+        say(facts, &answer->reasons, member,
             "{who} was not seen to store a test entry in its log; its disk may hang", NULL, arena);
     answer->remaining &= storing;
     if (answer->may_stop == MODEL_YES && mask_count(answer->remaining) < answer->quorum)

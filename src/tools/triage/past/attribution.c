@@ -3,6 +3,7 @@
 #include "base/array.h"
 #include "base/cstring.h"
 #include "base/duration.h"
+#include "tools/triage/each.h"
 
 #include <ctype.h>
 #include <inttypes.h>
@@ -203,7 +204,7 @@ uint64_t attribution_caller(struct writers *writers, const struct log_line *line
     struct bytes host =
         host_of(AFTER(whole_line(writers, line), "\" ", "\"remote-addr\":", "connection from "));
     uint64_t found = 0;
-    for (const struct peer_url *url = writers->urls; url < writers->urls + writers->url_count; url++) {
+    EACH_OF (url, writers->urls, writers->url_count) {
         if (url->id == 0 || url->id == found || !bytes_equal(host, host_of(bytes_from_string(url->url))))
             continue;
         if (found != 0) return 0;
@@ -227,17 +228,17 @@ static const char *name_of(const struct writers *writers, uint64_t id)
 {
     for (size_t i = writers->count; i-- > 0;)
         if (writers->items[i].id == id && writers->items[i].name[0] != 0) return writers->items[i].name;
-    for (size_t i = 0; i < writers->url_count; i++)
-        if (writers->urls[i].id == id && writers->urls[i].name[0] != 0) return writers->urls[i].name;
+    EACH_OF (url, writers->urls, writers->url_count)
+        if (url->id == id && url->name[0] != 0) return url->name;
     return "";
 }
 
 static const char *label_of(struct writers *writers, uint64_t id)
 {
     if (name_of(writers, id)[0] != 0) return name_of(writers, id);
-    for (size_t i = 0; i < writers->url_count; i++) {
-        struct bytes host = host_of(bytes_from_string(writers->urls[i].url));
-        if (writers->urls[i].id == id)
+    EACH_OF (url, writers->urls, writers->url_count) {
+        struct bytes host = host_of(bytes_from_string(url->url));
+        if (url->id == id)
             return arena_printf(writers->arena, "%" PRIx64 " (%.*s)", id, (int)host.size, host.data);
     }
     return arena_printf(writers->arena, "%" PRIx64, id);
@@ -248,8 +249,8 @@ size_t attribution_member(struct writers *writers, uint64_t id)
     if (id == 0) return FACTS_CLUSTER;
     for (size_t i = 0; i < writers->member_count; i++)
         if (writers->members[i].id == id) return i;
-    for (size_t i = 0; i < writers->count; i++)
-        if (writers->items[i].id == id) return writers->items[i].member;
+    EACH_IN (writer, *writers)
+        if (writer->id == id) return writer->member;
 
     /* A member that fails early in its start has logged its name, but not its ID. */
     for (size_t i = 0; i < writers->member_count; i++)
@@ -369,12 +370,12 @@ static void spread_mixing(struct writers *writers)
 void attribution_match(struct writers *writers)
 {
     spread_mixing(writers);
-    for (size_t i = 0; i < writers->count; i++) writers->items[i].member = FACTS_CLUSTER;
+    EACH_IN (writer, *writers) writer->member = FACTS_CLUSTER;
     for (int turn = 0; turn <= 3; turn++)
-        for (size_t i = 0; i < writers->count; i++)
-            if (turn_of(&writers->items[i]) == turn) match(writers, &writers->items[i]);
+        EACH_IN (writer, *writers)
+            if (turn_of(writer) == turn) match(writers, writer);
 
-    for (const struct writer *writer = writers->items; writer < writers->items + writers->count; writer++) {
+    EACH_IN (writer, *writers) {
         if (writer->member == FACTS_CLUSTER) continue;
         struct timeline_member *member = &writers->members[writer->member];
         member->has_lines |= writer->has_lines;

@@ -253,7 +253,7 @@ static void compare_zones(struct history *history, const struct event *events, s
         if (!writers[events[i].writer].lacks_zone && writers[reference->writer].lacks_zone)
             reference = &events[i];
 
-    for (const struct event *event = events; event < events + count; event++) {
+    EACH_OF (event, events, count) {
         struct writer *writer = &writers[event->writer];
         int64_t apart = reference->begin + writers[reference->writer].shift - event->begin;
         int64_t zones = llround((double)apart / (double)ZONE_STEP) * ZONE_STEP;

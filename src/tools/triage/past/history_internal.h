@@ -5,6 +5,7 @@
 
 #include "base/array.h"
 #include "base/duration.h"
+#include "tools/triage/each.h"
 #include "tools/triage/judge/catalogue.h"
 #include "tools/triage/past/attribution.h"
 #include "tools/triage/past/history.h"
@@ -16,11 +17,6 @@ enum { FIRST_TERM = 2 }; /* in which a new cluster elects its first leader */
 
 #define START_TAKES   MINUTE        /* how long it may take to start all members by hand */
 #define RESTART_TAKES (20 * SECOND) /* how long its peers may miss a member that is restarted */
-
-/* Loops over a list, which is a struct with `items` and `count`. The list must not grow meanwhile. */
-#define EACH_IN(item, list)                                                                                  \
-    for (__typeof__(*(list).items) *(item) = (list).items;                                                   \
-         (item) != NULL && (item) < (list).items + (list).count; (item)++)
 
 /* Sorts a list by time. Its items must begin with a struct span. */
 #define SORT_BY_SPAN(list) history_sort((list).items, (list).count, sizeof(*(list).items))

@@ -208,8 +208,7 @@ static bool lacks_an_end(const struct history *history, const struct timed_fact 
     enum layer layer = fact_type(timed->fact.kind)->layer;
     if (layer != LAYER_LINK && layer != LAYER_PATH && layer != LAYER_SILENCE) return false;
     bool is_alone = timed->fact.others != 0;
-    for (uint64_t left = timed->fact.others; left != 0; left &= left - 1)
-        is_alone &= is_of_absence(history, mask_first(left), timed->span);
+    EACH_BIT (member, timed->fact.others) is_alone &= is_of_absence(history, member, timed->span);
     return is_alone || is_of_absence(history, timed->fact.subject, timed->span);
 }
 

@@ -38,8 +38,7 @@ static void describe(const struct step *step, const struct fact *fact, const str
     timed->fact.value = fact->value;
     timed->names_client = fact->client.name[0] != 0;
     timed->fact.others = 0;
-    for (uint64_t left = fact->others; left != 0; left &= left - 1)
-        timed->fact.others |= facts_bit(subject_of(step, mask_first(left)));
+    EACH_BIT (member, fact->others) timed->fact.others |= facts_bit(subject_of(step, member));
     if (finding == NULL) return;
 
     timed->row = catalogue_find(finding->code);
@@ -110,8 +109,7 @@ void history_add_model(struct history *history, const struct model *model, int64
             history->ongoing[kept++] = history->ongoing[i];
     history->ongoing_count = kept;
 
-    for (const struct model_finding *finding = model->findings;
-         finding < model->findings + model->finding_count; finding++) {
+    EACH_OF (finding, model->findings, model->finding_count) {
         enum fact_kind lead = catalogue_find(finding->code)->needs[0];
         bool matters = finding->severity > MODEL_NOTE || fact_standing(lead) == STANDING_FORECAST;
         if (matters && (LAYERS_OF_EVENTS >> fact_type(lead)->layer & 1) == 0)

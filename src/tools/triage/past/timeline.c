@@ -182,7 +182,7 @@ static void find_causes(struct builder *builder)
 {
     struct node *open[CANDIDATES_MAX];
     size_t open_count = 0;
-    for (struct node *node = builder->nodes; node < builder->nodes + builder->count; node++) {
+    EACH_OF (node, builder->nodes, builder->count) {
         size_t kept = 0;
         for (size_t i = 0; i < open_count; i++) {
             struct node *other = open[i];
@@ -524,7 +524,7 @@ static struct episode episode_of(struct builder *builder, const struct draft *dr
     episode.is_calm = true;
     EACH_IN (span, builder->failures)
         episode.is_calm &= span_overlap(*span, episode.span) < -NOTICED_LATE / 2;
-    for (const struct node *node = builder->nodes; node < builder->nodes + builder->count; node++)
+    EACH_OF (node, builder->nodes, builder->count)
         if (span_overlap(node->timed->span, episode.span) >= 0)
             episode.is_calm &= layer_of(node) != LAYER_FAILS && layer_of(node) != LAYER_WAITS;
     write_steps(builder, draft, &episode);
@@ -536,7 +536,7 @@ static void write_episodes(struct builder *builder, struct timeline *timeline)
     struct history *history = builder->history;
     struct draft *drafts = NULL;
     size_t count = 0;
-    for (const struct node *node = builder->nodes; node < builder->nodes + builder->count; node++) {
+    EACH_OF (node, builder->nodes, builder->count) {
         if (node->first != node) continue;
         const struct draft draft = draft_of(builder, node);
         if (span_overlap(draft.episode.span, history->wanted) < 0) continue;

@@ -76,8 +76,8 @@ static const char *text_of_any(const struct model *model, enum fact_kind kind)
 
 const char *report_withheld(const struct model *model)
 {
-    for (size_t i = 0; i < model->member_count; i++)
-        if (model->members[i]->last_report != NULL && model->members[i]->last_report->is_limited)
+    EACH_ROW (member, model)
+        if (member->last_report != NULL && member->last_report->is_limited)
             return "details of errors, hosts and other clients need the root role";
     return NULL;
 }
@@ -86,8 +86,7 @@ const char *report_limit(const struct model *model, size_t index)
 {
     bool has_original = false, has_hidden = false,
          is_idle = model->members_up > 0 && model->proposal_rate == 0 && !(model->put_rate > 0);
-    for (size_t i = 0; i < model->member_count; i++) {
-        const struct model_member *member = model->members[i];
+    EACH_ROW (member, model) {
         is_idle &= !member->disk_hangs && !member->experience.is_bad;
         has_original |= model_member_is_original(member);
         has_hidden |= member->listed && !member->is_up && member->is_connected && member->name[0] != 0;
@@ -193,8 +192,7 @@ static uint64_t count_message(const Cetcdpb__Report *report, size_t at)
 static void say_logged(const struct model *model, struct buf *out)
 {
     const char *heading = "\nlogged in the last ten minutes\n";
-    for (size_t i = 0; i < model->member_count; i++) {
-        const struct model_member *member = model->members[i];
+    EACH_ROW (member, model) {
         for (size_t k = 0; member->last_report != NULL && k < member->last_report->n_conditions; k++) {
             const Cetcdpb__Condition *condition = member->last_report->conditions[k];
             uint64_t count = count_message(member->last_report, k);
@@ -235,15 +233,12 @@ static void say_member(const struct model *model, const struct model_member *mem
         buf_printf(&line, "  %s of calls fail (%s)", units_percent(member->experience.failed_share).text,
                    grpc_code_name(member->experience.failed_code));
 
-    for (size_t i = 0; i < model->member_count; i++) {
-        enum link_state state = link_of(model, member, model->members[i]).state;
+    EACH_ROW (other, model) {
+        enum link_state state = link_of(model, member, other).state;
         /* Skip links to a member that nobody reaches: "cut" would wrongly point to the network. */
-        if (!model->members[i]->is_up && !model->members[i]->is_connected &&
-            !model_member_waits(model->members[i]))
-            continue;
+        if (!other->is_up && !other->is_connected && !model_member_waits(other)) continue;
         if (state > LINK_WHOLE)
-            buf_printf(&line, "  link to %s %s", model_member_label(model->members[i]).text,
-                       link_state_name(state));
+            buf_printf(&line, "  link to %s %s", model_member_label(other).text, link_state_name(state));
     }
     lines_add(out, "%s", buf_string(&line));
     buf_deinit(&line);
@@ -283,7 +278,7 @@ static void say_all(const struct model *model, const struct report_program *prog
     }
 
     buf_append_string(out, "\nmembers\n");
-    for (size_t i = 0; i < model->member_count; i++) say_member(model, model->members[i], out);
+    EACH_ROW (member, model) say_member(model, member, out);
     say_certificates(model, out);
     say_logged(model, out);
 

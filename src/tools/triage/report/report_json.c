@@ -57,8 +57,7 @@ static json_t *experience_json(const struct experience *experience)
 static json_t *links_json(const struct model *model, const struct model_member *member)
 {
     json_t *links = json_array();
-    for (size_t i = 0; i < model->member_count; i++) {
-        const struct model_member *other = model->members[i];
+    EACH_ROW (other, model) {
         if (other == member || !other->listed) continue;
         struct link link = link_of(model, member, other);
         const struct json_field fields[] = {
@@ -77,8 +76,7 @@ static json_t *links_json(const struct model *model, const struct model_member *
 static json_t *conditions_json(const Cetcdpb__Report *report)
 {
     json_t *conditions = report == NULL ? json_null() : json_array();
-    for (size_t i = 0; report != NULL && i < report->n_conditions; i++) {
-        const Cetcdpb__Condition *condition = report->conditions[i];
+    EACH_LISTED (condition, report, conditions) {
         const struct json_field fields[] = {
             {"message", text_json(condition->message)},
             {"detail", text_json(condition->detail)},
@@ -205,12 +203,10 @@ static json_t *alarm_json(const struct model_alarm *alarm)
 json_t *report_json_object(const struct model *model)
 {
     json_t *members = json_array(), *findings = json_array(), *alarms = json_array(), *limits = json_array();
-    for (size_t i = 0; i < model->member_count; i++)
-        json_array_append_new(members, member_json(model, model->members[i]));
-    for (size_t i = 0; i < model->finding_count; i++)
-        json_array_append_new(findings, finding_json(model, &model->findings[i]));
-    for (size_t i = 0; i < model->alarm_count; i++)
-        json_array_append_new(alarms, alarm_json(&model->alarms[i]));
+    EACH_ROW (member, model) json_array_append_new(members, member_json(model, member));
+    EACH_OF (finding, model->findings, model->finding_count)
+        json_array_append_new(findings, finding_json(model, finding));
+    EACH_OF (alarm, model->alarms, model->alarm_count) json_array_append_new(alarms, alarm_json(alarm));
 
     for (size_t i = 0; report_limit(model, i) != NULL; i++)
         json_array_append_new(limits, json_string(report_limit(model, i)));

@@ -2,6 +2,7 @@
 
 #include "base/escape.h"
 #include "base/iso_time.h"
+#include "tools/triage/each.h"
 #include "tools/triage/judge/catalogue.h"
 #include "tools/triage/report/json_fields.h"
 
@@ -36,8 +37,7 @@ static json_t *object_for(struct span span)
 static json_t *names_of(const struct timeline *timeline, uint64_t members)
 {
     json_t *names = json_array();
-    for (; members != 0; members &= members - 1)
-        json_array_append_new(names, text_of(timeline->members[mask_first(members)].name));
+    EACH_BIT (member, members) json_array_append_new(names, text_of(timeline->members[member].name));
     return names;
 }
 
@@ -61,8 +61,7 @@ static json_t *episode_json(const struct timeline *timeline, const struct episod
     struct buf harm = {0}, advice = {0};
     finding_join_steps(&advice, episode->is_advice_for_later ? "if it happens again: " : "", episode->advice);
     timeline_say_harm(timeline, episode, &harm);
-    for (size_t i = 0; i < episode->step_count; i++)
-        json_array_append_new(steps, step_json(&episode->steps[i]));
+    EACH_OF (step, episode->steps, episode->step_count) json_array_append_new(steps, step_json(step));
 
     const struct json_field fields[] = {
         {"goes_on", json_boolean(episode->goes_on)},
@@ -87,10 +86,9 @@ json_t *timeline_report_json(const struct timeline *timeline)
 {
     json_t *episodes = json_array(), *members = json_array(), *limits = json_array();
     struct buf text = {0};
-    for (size_t i = 0; i < timeline->episode_count; i++)
-        json_array_append_new(episodes, episode_json(timeline, &timeline->episodes[i]));
-    for (const struct timeline_member *member = timeline->members;
-         member < timeline->members + timeline->member_count; member++) {
+    EACH_OF (episode, timeline->episodes, timeline->episode_count)
+        json_array_append_new(episodes, episode_json(timeline, episode));
+    EACH_OF (member, timeline->members, timeline->member_count) {
         json_t *item = object_for(member->seen);
         if (member->id != 0) buf_printf(&text, "%" PRIx64, member->id);
         json_object_set_new(item, "name", text_of(member->name));

@@ -4,6 +4,7 @@
 #include "base/escape.h"
 #include "base/moment.h"
 #include "base/text.h"
+#include "tools/triage/each.h"
 #include "tools/triage/report/lines.h"
 #include "tools/triage/units.h"
 
@@ -195,8 +196,7 @@ static void write_episode(struct page *page, const struct episode *episode)
     end_line(page);
 
     bool has_quoted = false;
-    for (const struct episode_step *step = episode->steps; step < episode->steps + episode->step_count;
-         step++) {
+    EACH_OF (step, episode->steps, episode->step_count) {
         timeline_say_step(step,
                           begin_part(page, step->span.begin > 0 ? units_clock(step->span.begin).text : ""));
         end_line(page);
