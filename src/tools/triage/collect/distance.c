@@ -111,8 +111,11 @@ static bool is_strained(const struct model_member *member)
     if (!member->has_metrics) return false;
     const struct scrape *now = model_scrape(member, 0),
                         *first = model_scrape(member, member->scrape_count - 1);
+    /* etcd counts any read of 0.1 s as a slow apply, even if it has only waited for distant members. */
+    bool applies_slowly =
+        now->slow_applies > first->slow_applies && member->experience.distance.inside < EXPERIENCE_SLOW / 8;
     return member->cpu >= MODEL_CPU_HIGH || now->heartbeat_failures > first->heartbeat_failures ||
-           now->slow_applies > first->slow_applies || now->slow_read_indexes > first->slow_read_indexes;
+           applies_slowly || now->slow_read_indexes > first->slow_read_indexes;
 }
 
 /* A status or a page needs no other member. If those come late from nearly all members, and the members know of no
