@@ -78,7 +78,9 @@ static double probed_inside(const struct model *model, const struct model_member
 
     for (size_t i = 0; i < scrape->peer_count; i++)
         probed = fmax(probed, scrape->peers[i].probe_seconds / fmax(1, scrape->peers[i].probes));
-    return member->metrics.answered == 0 ? quickest : fmin(quickest, PROBES_UNDERSTATE * probed);
+    /* Without metrics, this may be a balancer of calls: its quickest read is the leader's, and others take twice as long. */
+    if (member->metrics.answered == 0) return 2 * fmin(quickest, TRIP_LONGEST);
+    return fmin(quickest, PROBES_UNDERSTATE * probed);
 }
 
 /* ---- From here ---- */

@@ -403,8 +403,9 @@ static void gather_position(const struct gathering *on)
 {
     uint64_t listed = MEMBERS_WITH(on, LISTED), answering = listed & MEMBERS_WITH(on, ANSWERS);
     if (mask_count(answering & ~MEMBERS_WITH(on, URL_ASTRAY)) > (mask_count(listed) > 2)) return;
-    bool has_hidden_majority = (answering & MEMBERS_WITH(on, READS_QUICK)) != 0 &&
-                               2 * (size_t)mask_count(answering) <= on->model->voters;
+    bool reads_succeed = false;
+    EACH_MEMBER (each, on) reads_succeed |= each->member->is_up && each->member->read.good;
+    bool has_hidden_majority = reads_succeed && 2 * (size_t)mask_count(answering) <= on->model->voters;
 
     EACH_MEMBER (each, on) {
         bool is_untold = has_hidden_majority && (HAS(each, DOWN) || HAS(each, SILENT)) && !HAS(each, DEAD) &&
