@@ -37,11 +37,9 @@ static double quorum_trip(const struct model *model, const struct model_member *
 {
     double trips[MODEL_MEMBERS_MAX], least = NAN;
     size_t voters = 0;
-    for (size_t i = 0; i < model->member_count; i++) {
-        const struct model_member *voter = model->members[i];
+    EACH_ROW (voter, model)
         if (model_member_is_voter(model, voter))
             trips[voters++] = voter == member ? 0 : link_of(model, member, voter).round_trip;
-    }
 
     for (size_t i = 0; i < voters; i++) {
         size_t votes = 0;
@@ -76,8 +74,8 @@ static double probed_inside(const struct model *model, const struct model_member
     if (isnan(to_quorum)) to_quorum = quickest / 2;
     if (fmax(to_quorum, quickest - to_quorum) >= TRIP_LONGEST) return 0;
 
-    for (size_t i = 0; i < scrape->peer_count; i++)
-        probed = fmax(probed, scrape->peers[i].probe_seconds / fmax(1, scrape->peers[i].probes));
+    EACH_OF (peer, scrape->peers, scrape->peer_count)
+        probed = fmax(probed, peer->probe_seconds / fmax(1, peer->probes));
     /* Without metrics, this may be a balancer of calls: its quickest read is the leader's, and others take twice as long. */
     if (member->metrics.answered == 0) return 2 * fmin(quickest, TRIP_LONGEST);
     return fmin(quickest, PROBES_UNDERSTATE * probed);
@@ -127,8 +125,7 @@ static bool is_path_unsteady(const struct model *model)
     enum { LATE_LEAST = 3 };
     int calm = 0, witnesses = 0, late = 0;
     bool has_report = false;
-    for (size_t i = 0; i < model->member_count; i++) {
-        const struct model_member *member = model->members[i];
+    EACH_ROW (member, model) {
         if (!member->is_up || is_strained(member)) continue;
         calm++;
         witnesses += member->late_answers != 0;
@@ -143,14 +140,13 @@ void distance_derive(struct model *model)
     const struct model_member *leader = model_member_by_id(model, model->leader);
     double nearest = NAN, jitter = is_path_unsteady(model) ? RETRANSMISSIONS : 0;
     model->spacing = NAN;
-    for (size_t i = 0; i < model->member_count; i++) {
-        nearest = fmin(nearest, quickest_answer(model->members[i]));
-        model->spacing = fmin(model->spacing, quorum_trip(model, model->members[i]));
+    EACH_ROW (member, model) {
+        nearest = fmin(nearest, quickest_answer(member));
+        model->spacing = fmin(model->spacing, quorum_trip(model, member));
     }
     model->detour = (int64_t)((DISTANCE_TRIPS_PER_PAGE * fmax(0, nearest) + jitter) * SECOND);
 
-    for (size_t i = 0; i < model->member_count; i++) {
-        struct model_member *member = model->members[i];
+    EACH_ROW (member, model) {
         struct distance *distance = &member->experience.distance;
         double quickest = quickest_answer(member);
         distance->path =

@@ -35,8 +35,8 @@ const char *link_state_name(enum link_state state)
 /* Returns NULL if the member has no current report of that link. */
 static const Cetcdpb__Link *told_link(const struct model_member *from, const struct model_member *to)
 {
-    for (size_t i = 0; from->report != NULL && i < from->report->n_links; i++)
-        if (from->report->links[i]->peer == to->id) return from->report->links[i];
+    EACH_LISTED (link, from->report, links)
+        if (link->peer == to->id) return link;
     return NULL;
 }
 
@@ -44,8 +44,7 @@ static const Cetcdpb__Link *told_link(const struct model_member *from, const str
 static size_t count_breaks(const Cetcdpb__Report *report, uint64_t peer, double peer_uptime)
 {
     size_t most = 0;
-    for (size_t i = 0; i < report->n_conditions; i++) {
-        const Cetcdpb__Condition *condition = report->conditions[i];
+    EACH_LISTED (condition, report, conditions) {
         size_t count = 0;
         uint32_t next = 0;
         if (condition->peer != peer || condition->resource != CETCDPB__RESOURCE__LINK) continue;
@@ -137,9 +136,9 @@ static double keepalive_rate(const struct model_member *member)
 static bool misses_keepalives(const struct model *model, const struct model_member *member)
 {
     double most = 0, senders = -1;
-    for (size_t i = 0; i < model->member_count; i++) {
-        most = fmax(most, keepalive_rate(model->members[i]));
-        senders += model->members[i]->listed && model->members[i]->is_connected;
+    EACH_ROW (other, model) {
+        most = fmax(most, keepalive_rate(other));
+        senders += other->listed && other->is_connected;
     }
     bool is_watching =
         member->has_metrics && scrape_peer(model_scrape(member, 0), 0) != NULL && model->interval >= SECOND;
@@ -199,8 +198,7 @@ bool link_withholds_entries(const struct model *model, const struct model_member
 bool link_may_be_stalled(const struct model *model, const struct model_member *member)
 {
     bool is_connected = false;
-    for (size_t i = 0; i < model->member_count; i++) {
-        const struct model_member *other = model->members[i];
+    EACH_ROW (other, model) {
         const struct scrape_peer *peer =
             other->has_metrics ? scrape_peer(model_scrape(other, 0), member->id) : NULL;
         if (peer == NULL || other == member) continue;

@@ -18,8 +18,8 @@ static bool is_own_address(const struct gathering *on, const char *host)
 {
     const Cetcdpb__ClientListResponse *list = on->member->last_clients;
     bool is_own = false;
-    for (size_t i = 0; list != NULL && i < list->n_clients; i++) {
-        const Cetcdpb__Caller *caller = list->clients[i]->caller;
+    EACH_LISTED (client, list, clients) {
+        const Cetcdpb__Caller *caller = client->caller;
         if (caller == NULL || strcmp(caller->address, host) != 0) continue;
         if (!caller_is_dashboard(bytes_from_string(caller->agent))) return false;
         is_own = true;
@@ -32,8 +32,7 @@ static void gather_client_links(const struct gathering *on)
 {
     const struct distance *own = &on->member->experience.distance;
     enum { CURRENT_MS = 8000, LOST_LEAST = 5, LOST_PERCENT = 3, SLOW_LEAST = 10 };
-    for (size_t i = 0; on->report != NULL && i < on->report->n_client_links; i++) {
-        const Cetcdpb__ClientLink *link = on->report->client_links[i];
+    EACH_LISTED (link, on->report, client_links) {
         double loss = (double)link->packets_lost / fmax(1, link->packets);
         if (is_own_address(on, link->host)) continue;
         if (link->is_heard)
@@ -70,9 +69,9 @@ static void gather_handshakes(const struct gathering *on)
 {
     double oldest = 0;
     bool has_failed = false;
-    for (size_t i = 0; on->report != NULL && i < on->report->n_links; i++) {
-        oldest = fmax(oldest, on->report->links[i]->handshake_age / 1e3);
-        has_failed |= on->report->links[i]->handshake_error[0] != 0;
+    EACH_LISTED (link, on->report, links) {
+        oldest = fmax(oldest, link->handshake_age / 1e3);
+        has_failed |= link->handshake_error[0] != 0;
     }
     if (oldest == 0) return;
 
@@ -190,8 +189,8 @@ static bool listens_elsewhere(const struct complaint *call)
     if (report == NULL || listening_at(report->listen_peer_urls, call->about->member->peer_url) != MODEL_NO)
         return false;
     bool was_reached = false;
-    for (size_t i = 0; i < report->n_links; i++)
-        was_reached |= sign_of(AT_PEER, report->links[i]->send_error) != SIGN_PEER_NEVER_CALLED;
+    EACH_LISTED (link, report, links)
+        was_reached |= sign_of(AT_PEER, link->send_error) != SIGN_PEER_NEVER_CALLED;
     return !was_reached || call->sign == SIGN_PEER_REFUSES || call->sign == SIGN_PEER_HANGS_UP ||
            call->sign == SIGN_PEER_STATUS;
 }
