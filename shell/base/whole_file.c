@@ -15,6 +15,7 @@
 
 /* So large that the allocator returns each piece to the system when it is freed. */
 enum { PIECE_SIZE = 32 << 20 };
+enum { CHECKED_SIZE = 1 << 20 };
 
 uint64_t whole_file_size_max(void)
 {
@@ -67,14 +68,14 @@ static uint64_t least_to_come(const struct text_file *file)
     return (uint64_t)(status.st_size - at) / (file->encoding == TEXT_FILE_BYTES ? 1 : 2);
 }
 
-static struct error *refuse_size(const struct text_file *file, uint64_t limit)
+struct error *whole_file_refuse(const char *what, uint64_t limit)
 {
-    if (limit == WHOLE_MAX) return error_new(ERROR_LIMIT, "%s is larger than 16 GiB: split it", file->name);
+    if (limit == WHOLE_MAX) return error_new(ERROR_LIMIT, "%s is larger than 16 GiB: split it", what);
     return error_new(ERROR_LIMIT,
                      "%s is larger than %" PRIu64
                      " MiB, half of the memory that this process may use: split it, "
                      "or allow more memory",
-                     file->name, limit >> 20);
+                     what, limit >> 20);
 }
 
 /* Fails if the file uses bare carriage returns as line breaks, so that `line`, which was just read, is the
@@ -99,24 +100,30 @@ static struct error *read_lines(struct text_file *file, struct bytes *lines)
     return NULL;
 }
 
-static struct error *read_whole(struct text_file *file, struct whole *whole)
+static struct error *read_whole(struct text_file *file, whole_file_check_fn *check, struct whole *whole)
 {
     uint64_t limit = whole_file_size_max();
     for (;;) {
         struct bytes lines;
         TRY(read_lines(file, &lines));
         if (lines.size == 0) return NULL;
-        if (whole->size + lines.size + least_to_come(file) > limit) return refuse_size(file, limit);
+        if (whole->size + lines.size + least_to_come(file) > limit)
+            return whole_file_refuse(file->name, limit);
         append(whole, lines);
+        if (check != NULL && whole->size >= CHECKED_SIZE) {
+            TRY(check(file->name, buf_bytes(&whole->pieces[0])));
+            check = NULL;
+        }
     }
 }
 
-struct error *whole_file_read(const char *path, struct bytes start, struct arena *arena, struct bytes *text)
+struct error *whole_file_read(const char *path, struct bytes start, whole_file_check_fn *check,
+                              struct arena *arena, struct bytes *text)
 {
     struct text_file file;
     struct whole whole = {0};
     TRY(text_file_open(&file, path, start));
-    struct error *error = read_whole(&file, &whole);
+    struct error *error = read_whole(&file, check, &whole);
     text_file_close(&file);
 
     uint8_t *content = error == NULL ? arena_alloc(arena, whole.size + 1) : NULL;

@@ -6,12 +6,18 @@
 #include "base/arena.h"
 #include "base/error.h"
 
-/* The limit: 16 GiB, or half of the memory that the process may use if that is less. The other half is for what is parsed
- * from the text. */
+/* The limit for a text and what is parsed from it: 16 GiB, or half of the memory that the process may use if that is less.
+ * The other half is for arrays while they grow, and for the command's work. */
 uint64_t whole_file_size_max(void);
+/* Returns the error for a file that exceeds the limit. `what` is its name, or says more: "FILE with its records". */
+struct error *whole_file_refuse(const char *what, uint64_t limit)
+    __attribute__((returns_nonnull, warn_unused_result));
+
+/* Judges the first lines of a long text, about 1 MiB, before the rest is read. */
+typedef struct error *whole_file_check_fn(const char *name, struct bytes lines);
 /* Reads the text into the arena; `path` and `start` are as for text_file_open. Also fails if its lines end in a carriage
- * return alone, and as soon as it is known to exceed the limit. */
-struct error *whole_file_read(const char *path, struct bytes start, struct arena *arena, struct bytes *text)
-    __attribute__((warn_unused_result));
+ * return alone, and as soon as it is known to exceed the limit. `check` may be NULL. */
+struct error *whole_file_read(const char *path, struct bytes start, whole_file_check_fn *check,
+                              struct arena *arena, struct bytes *text) __attribute__((warn_unused_result));
 
 #endif

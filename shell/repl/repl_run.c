@@ -109,7 +109,7 @@ int repl_refuse(struct repl *repl, const struct script *script, const char *name
 static int read_file(struct repl *repl, const char *path, struct bytes start, struct arena *arena,
                      struct bytes *text)
 {
-    struct error *error = whole_file_read(path, start, arena, text);
+    struct error *error = whole_file_read(path, start, NULL, arena, text);
     int status = error == NULL                ? SHELL_OK
                  : repl_was_interrupted(repl) ? ENDED_BY_INTERRUPT
                                               : repl_fail(repl, "%s", error->text);

@@ -59,7 +59,7 @@ void dry_run_adjust(const struct dry_run *dry_run, struct bytes key, struct byte
     for (; touched != NULL; touched = range_end.size == 0 ? NULL : touched->hh.next)
         if (touched->now != NULL && key_in_range(touched->key, key, range_end))
             records_add(&adjusted, arena, touched->now);
-    records_sort(&adjusted, arena);
+    records_sort(&adjusted);
     *records = adjusted;
 }
 

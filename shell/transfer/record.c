@@ -194,18 +194,23 @@ static int by_key_and_place(const void *a, const void *b)
     return order != 0 ? order : (left > right) - (left < right);
 }
 
-void records_sort(struct records *records, struct arena *arena)
+void records_sort(struct records *records)
 {
     size_t count = records->count, sorted = 1;
     while (sorted < count && compare_keys(&records->items[sorted - 1], &records->items[sorted]) < 0) sorted++;
     if (sorted >= count) return;
-    const struct record **order = arena_alloc(arena, count * sizeof(*order));
-    for (size_t i = 0; i < count; i++) order[i] = &records->items[i];
+
+    struct record *unsorted =
+        memcpy(mem_alloc(count * sizeof(*unsorted)), records->items, count * sizeof(*unsorted));
+    const struct record **order = mem_alloc(count * sizeof(*order));
+    for (size_t i = 0; i < count; i++) order[i] = &unsorted[i];
     qsort(order, count, sizeof(*order), by_key_and_place);
-    *records = (struct records){0};
+    records->count = 0;
     for (size_t i = 0; i < count; i++)
         if (i + 1 == count || compare_keys(order[i], order[i + 1]) != 0)
-            records_add(records, arena, order[i]);
+            records->items[records->count++] = *order[i];
+    free(order);
+    free(unsorted);
 }
 
 const struct record *records_find(const struct records *records, struct bytes key)

@@ -62,7 +62,7 @@ struct records {
 /* Appends the record, borrowing its key and value. */
 void records_add(struct records *records, struct arena *arena, const struct record *record);
 /* Sorts by key, and keeps only the last record of a duplicate key. */
-void records_sort(struct records *records, struct arena *arena);
+void records_sort(struct records *records);
 /* Searches sorted records. NULL if the key is not there. */
 const struct record *records_find(const struct records *records, struct bytes key);
 

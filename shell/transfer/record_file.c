@@ -10,6 +10,9 @@
 #include <strings.h>
 #include <yaml.h>
 
+/* The memory that a command needs for each record besides the record itself, mainly for its plan. */
+enum { WORK_PER_RECORD = 256 };
+
 enum field {
     FIELD_KEY,
     FIELD_VALUE,
@@ -53,6 +56,9 @@ struct reader {
     struct bytes text;
     struct arena *arena;
     struct record_file *file;
+    uint64_t memory_max;       /* for the arena, which has the text and the records */
+    bool is_start;             /* the text is only the first lines of the file */
+    bool has_sequence;         /* a YAML sequence has begun */
     size_t line, line_start;   /* the line that is being read, and its offset */
     struct draft *get_records; /* records from `get -w json`, held until their encoding is known */
     size_t get_count;
@@ -184,6 +190,14 @@ static bool looks_encoded(const struct draft *draft)
            is_base64(draft->record.value, &ignored);
 }
 
+static struct error *check_memory(const struct reader *reader)
+{
+    size_t count = reader->get_count > 0 ? reader->get_count : reader->file->records.count;
+    if (arena_footprint(reader->arena) + (uint64_t)count * WORK_PER_RECORD <= reader->memory_max) return NULL;
+    return whole_file_refuse(arena_printf(reader->arena, "%s with its records", reader->name),
+                             reader->memory_max);
+}
+
 /* Adds the record to the file, after decoding its key and value if they are in base64. */
 static struct error *add_record(struct reader *reader, const struct draft *draft, bool is_encoded)
 {
@@ -192,7 +206,7 @@ static struct error *add_record(struct reader *reader, const struct draft *draft
                        record.key.size == 0))
         return error_at(reader, draft->line, "the base64 is malformed");
     records_add(&reader->file->records, reader->arena, &record);
-    return NULL;
+    return check_memory(reader);
 }
 
 static struct error *finish(struct reader *reader, struct draft *draft)
@@ -203,7 +217,7 @@ static struct error *finish(struct reader *reader, struct draft *draft)
                         "this is not a lease id; export writes it in hexadecimal, in quotes");
     if (draft->is_from_get) {
         ARRAY_ADD_IN(reader->arena, reader->get_records, reader->get_count, *draft);
-        return NULL;
+        return check_memory(reader);
     }
     draft->record.line_without_value = has(draft, FIELD_VALUE) ? 0 : draft->line;
     if (has(draft, FIELD_TTL) && !has(draft, FIELD_LEASE))
@@ -393,6 +407,7 @@ static struct error *read_json(struct reader *reader)
         struct json_scanner scanner = {0};
         size_t used = 0;
         enum json_scan end = json_scan(&scanner, rest, &used);
+        if (end == JSON_SCAN_MORE && reader->is_start) return NULL;
         if (end == JSON_SCAN_MORE)
             return error_at(reader, last_line(reader),
                             "the file ends in the middle of a record: it is truncated");
@@ -521,6 +536,7 @@ static struct error *read_events(struct reader *reader, yaml_parser_t *parser)
         bool is_empty = type == YAML_SCALAR_EVENT && event.data.scalar.length == 0;
         yaml_event_delete(&event);
         if (type == YAML_STREAM_END_EVENT) return NULL;
+        if (type == YAML_SEQUENCE_START_EVENT) reader->has_sequence = true;
         if (type == YAML_MAPPING_START_EVENT && in_sequence)
             TRY(read_mapping(reader, parser, line));
         else if (type == (in_sequence ? YAML_SEQUENCE_END_EVENT : YAML_SEQUENCE_START_EVENT))
@@ -557,13 +573,18 @@ static struct error *check_marks(const struct reader *reader)
 
 static struct error *read_yaml(struct reader *reader)
 {
-    TRY(check_marks(reader));
+    if (!reader->is_start) TRY(check_marks(reader));
     yaml_parser_t parser;
     if (yaml_parser_initialize(&parser) != 1) return error_new(ERROR_OTHER, "out of memory");
     yaml_parser_set_input_string(&parser, reader->text.data, reader->text.size);
     struct error *error = read_events(reader, &parser);
+    /* Where the first lines end, a record may only seem to be wrong because it is cut. */
+    bool may_be_cut = reader->is_start && parser.mark.line + 1 >= last_line(reader) &&
+                      (reader->has_sequence || parser.error != YAML_NO_ERROR);
     yaml_parser_delete(&parser);
-    return error;
+    if (!may_be_cut) return error;
+    error_free(error);
+    return NULL;
 }
 
 /* ---- Detecting the format ---- */
@@ -577,33 +598,54 @@ static bool is_json(struct bytes text)
     return text.size == 0 || text.data[0] == (is_array ? '"' : '{');
 }
 
-struct error *record_file_parse(const char *name, struct bytes text, enum record_encoding encoding,
-                                struct arena *arena, struct record_file *file)
+static struct error *read_text(struct reader *reader)
 {
-    *file = (struct record_file){0};
-    struct reader reader = {
-        .name = name, .text = text, .arena = arena, .file = file, .line = 1, .encoding = encoding};
-    struct bytes start = json_skip_blanks(text);
+    struct bytes start = json_skip_blanks(reader->text);
     if (start.size == 0) return NULL;
     if (start.data[0] == 0)
         return error_new(ERROR_INVALID,
-                         "%s is not a text file; only diff reads a snapshot, and not from a pipe", name);
-    TRY(is_json(start) ? read_json(&reader) : read_yaml(&reader));
-    if (encoding == RECORD_DETECT && reader.encoded_count > 0 && reader.encoded_count == file->records.count)
+                         "%s is not a text file; only diff reads a snapshot, and not from a pipe",
+                         reader->name);
+    return is_json(start) ? read_json(reader) : read_yaml(reader);
+}
+
+static struct error *check_start(const char *name, struct bytes lines)
+{
+    struct record_file file = {0};
+    struct reader reader = {name, lines, arena_new(), &file, UINT64_MAX, .is_start = true, .line = 1};
+    struct error *error = read_text(&reader);
+    arena_free(reader.arena);
+    return error;
+}
+
+static struct error *parse(struct reader reader)
+{
+    struct record_file *file = reader.file;
+    *file = (struct record_file){0};
+    TRY(read_text(&reader));
+    if (reader.encoding == RECORD_DETECT && reader.encoded_count > 0 &&
+        reader.encoded_count == file->records.count)
         return error_at(&reader, reader.first_line,
                         "all keys and values seem to be in base64, as get -w json prints them: use "
                         "--encoding=base64 for that, and --encoding=text to read them as plain text");
-    TRY(finish_get(&reader, encoding));
+    TRY(finish_get(&reader, reader.encoding));
     size_t count = file->records.count;
-    records_sort(&file->records, arena);
+    records_sort(&file->records);
     file->overridden = count - file->records.count;
     return NULL;
+}
+
+struct error *record_file_parse(const char *name, struct bytes text, enum record_encoding encoding,
+                                struct arena *arena, struct record_file *file)
+{
+    return parse((struct reader){name, text, arena, file, UINT64_MAX, .line = 1, .encoding = encoding});
 }
 
 struct error *record_file_read(const char *path, enum record_encoding encoding, struct arena *arena,
                                struct record_file *file)
 {
     struct bytes text;
-    TRY(whole_file_read(path, BYTES_EMPTY, arena, &text));
-    return record_file_parse(text_file_name(path), text, encoding, arena, file);
+    TRY(whole_file_read(path, BYTES_EMPTY, check_start, arena, &text));
+    return parse((struct reader){text_file_name(path), text, arena, file, whole_file_size_max(), .line = 1,
+                                 .encoding = encoding});
 }

@@ -21,7 +21,7 @@ struct record_file {
     bool is_partial;        /* get --limit has left out keys */
 };
 
-/* Reads and parses a file; "-" is standard input. */
+/* Reads and parses a file; "-" is standard input. The text and the records share the limit of shell/base/whole_file.h. */
 struct error *record_file_read(const char *path, enum record_encoding encoding, struct arena *arena,
                                struct record_file *file) __attribute__((warn_unused_result));
 /* Parses UTF-8 text, from which the records may borrow. `name` appears in errors. */

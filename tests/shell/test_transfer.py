@@ -276,6 +276,32 @@ def test_an_endless_file_is_refused_before_the_memory_runs_out(server, words):
     assert "standard input is larger than 128 MiB" in done.stderr
 
 
+@pytest.mark.parametrize("record", ['{"key":"/k%.0f","value":""}', '- {key: /k%.0f, value: ""}',
+                                    '{"key":"/k%.0f","create_revision":1,"value":""}'])
+def test_many_small_records_count_against_the_limit(server, record):
+    command = server.ctl_command("import", "-", "--dry-run", release=OPTIMIZED)
+    done = run("bash", "-c", 'ulimit -d 262144; seq -f "$0" 2000000 | "$@"', record, *command, status=3)
+    assert "standard input with its records is larger than 128 MiB" in done.stderr
+
+
+@pytest.mark.parametrize("line", ["y", "level: info", '{"level":"info"}', "{oops", "- y", "- name: x"])
+def test_an_endless_pipe_without_records_is_refused_at_its_first_line(server, line):
+    command = server.ctl_command("import", "-", release=OPTIMIZED)
+    done = run("bash", "-c", 'ulimit -d 262144; yes -- "$0" | "$@"', line, *command, status=3)
+    assert "standard input, line 1: " in done.stderr
+
+
+@pytest.mark.parametrize(("start", "line", "end"), [
+    ('[{"key":"/k","value":""}\n', ',{"key":"/k",\n"value":""}\n', "]\n"),
+    ('# begin of export\n- key: /k\n  value: "\n', "  text\n", '  "\n# end of export\n'),
+    ('[{key: /k, value: "\n', "  text\n", '  "}]\n'),
+    ("- key: /k\n", "  # remark\n", "  value: text\n"),
+], ids=["array", "quote", "flow", "remarks"])
+def test_a_record_may_go_on_after_the_lines_that_are_checked_first(server, start, line, end):
+    text = start + line * (1_300_000 // len(line)) + end
+    assert "1 would be created" in server.ctl("import", "-", "--dry-run", input=text).stdout
+
+
 def test_a_file_that_is_too_large_is_refused_unread(server, sandbox):
     with sandbox.path("huge.json").open("wb") as huge:
         huge.write(b'{"key":"/k","value":""}\n')
