@@ -81,6 +81,14 @@ static struct path_list paths_in(const struct flag_value *value, struct arena *a
     return path_list_split(fs_real(), list, arena);
 }
 
+/* Forgets a flag whose value has been moved, so that the line names its source once (command_text.h). */
+static void forget(struct flag_value *value)
+{
+    value->string = value->flag->initial;
+    value->list_size = 0;
+    value->changed = false;
+}
+
 /* Makes words of the values of a flag, if the line has it. A flag that is no list has a meaning of its own, as
  * `log --from INDEX` has, so it only takes the place of a missing word. */
 static void move_to_words(struct invocation *line, const char *flag)
@@ -91,11 +99,11 @@ static void move_to_words(struct invocation *line, const char *flag)
 
     const struct path_list list = paths_in(value, arena);
     for (size_t i = 0; i < list.count; i++) words_add(&line->words, arena, bytes_from_string(list.paths[i]));
-    if (value->flag->type == FLAG_STRING && line->words.count == 0) {
+    if (value->flag->type == FLAG_STRING) {
+        if (line->words.count > 0) return;
         words_add(&line->words, arena, bytes_from_string(value->string));
-        value->string = value->flag->initial;
-        value->changed = false;
     }
+    forget(value);
 }
 
 /* If the line lacks the flag, the last word that names a directory becomes its value. */
@@ -118,6 +126,7 @@ static const char *settle_data_directory(struct invocation *line)
     const struct path_list from = paths_in(flag_find(&line->flags, "from"), line->flags.arena);
     struct flag_value *directory = flag_find(&line->flags, "data-dir");
     if (from.count + directory->changed > 1) return mistake;
+    forget(flag_find(&line->flags, "from"));
     if (directory->changed) return NULL;
 
     if (from.count == 1) (void)flag_set_assign(&line->flags, directory, from.paths[0], NULL);

@@ -4,130 +4,161 @@
 #include "api/message.h"
 #include "base/arena_text.h"
 #include "base/moment.h"
+#include "base/number.h"
 #include "client/endpoint.h"
+#include "client/key_pager.h"
+#include "shell/base/command_text.h"
 
+#include <assert.h>
 #include <inttypes.h>
 
 #include "rpc.pb-c.h"
 
 enum { PAGE_KEYS = 10000 };
 
+/* A refusal waits this long for the count of differing keys, or as long as for one call if that is less. */
+#define COUNTING_MAX (30 * SECOND)
+
 /* ---- counting the keys that differ ---- */
 
-/* Reads the names of all keys at one revision, in order. */
+/* Reads the names of the keys at one revision, in order. */
 struct key_cursor {
-    const struct time_choice *choice;
-    int64_t revision;
+    struct blocking_client *client;
+    struct client_call_options options;
+    struct key_pager pager;
     struct arena *arena;
     const Etcdserverpb__RangeResponse *page; /* NULL: a call has failed */
     size_t next;
 };
 
-static void read_page(struct key_cursor *cursor, struct bytes from)
+static void read_page(struct key_cursor *cursor)
 {
-    const struct client_call_options options = {.deadline = client_deadline_after(cursor->choice->timeout)};
-    Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
-    request.key = message_binary(from);
-    request.range_end = message_binary(KEY_OPEN_END);
-    request.revision = cursor->revision;
-    request.limit = PAGE_KEYS;
-    request.keys_only = request.serializable = true;
-
-    struct client_error *error = blocking_call(cursor->choice->client, CLIENT_RANGE, &request.base, &options,
-                                               cursor->arena, &cursor->page);
-    if (error != NULL) cursor->page = NULL;
-    client_error_free(error);
+    arena_reset(cursor->arena);
+    client_error_free(blocking_call(cursor->client, CLIENT_RANGE, &cursor->pager.request.base,
+                                    &cursor->options, cursor->arena, &cursor->page));
+    if (cursor->page != NULL) key_pager_advance(&cursor->pager, cursor->page);
     cursor->next = 0;
+}
+
+static struct key_cursor open_cursor(struct blocking_client *client, struct time_keys keys, int64_t revision,
+                                     int64_t deadline)
+{
+    struct key_cursor cursor = {client,
+                                {.deadline = deadline},
+                                key_pager_start(keys.key, keys.key.size > 0 ? keys.range_end : KEY_OPEN_END,
+                                                revision, PAGE_KEYS),
+                                .arena = arena_new()};
+    cursor.pager.request.keys_only = cursor.pager.request.serializable = true;
+    read_page(&cursor);
+    return cursor;
+}
+
+static void close_cursor(struct key_cursor *cursor)
+{
+    key_pager_deinit(&cursor->pager);
+    arena_free(cursor->arena);
 }
 
 /* Returns the key at the cursor, or NULL at the end. */
 static const Mvccpb__KeyValue *peek(struct key_cursor *cursor)
 {
-    const Etcdserverpb__RangeResponse *page = cursor->page;
-    if (page != NULL && page->more && page->n_kvs > 0 && cursor->next == page->n_kvs) {
-        struct buf from = {0};
-        buf_append_bytes(&from, message_bytes(page->kvs[page->n_kvs - 1]->key));
-        buf_append_byte(&from, 0);
-        arena_reset(cursor->arena);
-        read_page(cursor, buf_bytes(&from));
-        buf_deinit(&from);
-    }
+    if (cursor->page != NULL && cursor->next == cursor->page->n_kvs && cursor->pager.has_more)
+        read_page(cursor);
     return cursor->page != NULL && cursor->next < cursor->page->n_kvs ? cursor->page->kvs[cursor->next]
                                                                       : NULL;
 }
 
-/* Returns false if a bound cannot be read, as after a compaction or without the permission. */
-static bool count_differences(const struct time_choice *choice, uint64_t *count)
-{
-    struct key_cursor lower = {choice, choice->answer.lower.revision, .arena = arena_new()},
-                      upper = {choice, choice->answer.upper.revision, .arena = arena_new()};
-    read_page(&lower, KEY_OPEN_END);
-    read_page(&upper, KEY_OPEN_END);
+struct differences {
+    uint64_t count;
+    bool is_complete; /* false after a compaction, without the permission, or when the time is up */
+};
 
-    for (*count = 0;;) {
+static struct differences count_in(const struct times_source *source, const struct time_choice *choice)
+{
+    int64_t deadline =
+        client_deadline_after(source->timeout > 0 ? min_int64(source->timeout, COUNTING_MAX) : COUNTING_MAX);
+    struct key_cursor lower =
+                          open_cursor(source->client, choice->keys, choice->answer.lower.revision, deadline),
+                      upper =
+                          open_cursor(source->client, choice->keys, choice->answer.upper.revision, deadline);
+    struct differences found = {0};
+    for (;;) {
         const Mvccpb__KeyValue *a = peek(&lower), *b = peek(&upper);
-        if ((a == NULL && b == NULL) || lower.page == NULL || upper.page == NULL) break;
+        found.is_complete = lower.page != NULL && upper.page != NULL;
+        if ((a == NULL && b == NULL) || !found.is_complete) break;
         int order = a == NULL   ? 1
                     : b == NULL ? -1
                                 : bytes_compare(message_bytes(a->key), message_bytes(b->key));
-        *count += order != 0 || a->mod_revision != b->mod_revision;
+        found.count += order != 0 || a->mod_revision != b->mod_revision;
         lower.next += order <= 0;
         upper.next += order >= 0;
     }
 
-    bool is_read = lower.page != NULL && upper.page != NULL;
-    arena_free(lower.arena);
-    arena_free(upper.arena);
-    return is_read;
+    close_cursor(&lower);
+    close_cursor(&upper);
+    return found;
+}
+
+static void write_differences(const struct time_choice *choice, struct buf *out)
+{
+    struct differences found = {0};
+    for (size_t i = 0; i < choice->source_count && !found.is_complete && found.count == 0; i++)
+        found = count_in(&choice->sources[i], choice);
+    if (found.is_complete || found.count > 0)
+        buf_printf(out, "%s%" PRIu64 " %s between them:", found.is_complete ? "" : "At least ", found.count,
+                   found.count == 1 ? "key differs" : "keys differ");
+    else
+        buf_append_string(out, "Their keys could not be compared:");
 }
 
 /* ---- the command line ---- */
 
-/* If words[*i] is this flag, returns its value, and moves *i to the last word that it takes. */
-static const char *take_flag(const struct words *words, size_t *i, const char *name)
+static void write_command(struct shell *shell, const struct invocation *line, const char *time_flag,
+                          struct time_option option, struct buf *out)
 {
-    const char *word = word_string(words, *i);
-    size_t size = strlen(name);
-    if (strncmp(word, "--", 2) != 0 || strncmp(word + 2, name, size) != 0) return NULL;
-    if (word[2 + size] == '=') return word + 3 + size;
-    return word[2 + size] == '\0' && *i + 1 < words->count ? word_string(words, ++*i) : NULL;
-}
+    /* The environment, a context and the command itself have changed the flags of `line` by now. */
+    struct invocation offer;
+    const struct command *root = line->route.steps[0];
+    enum command_outcome outcome = command_read(root, &line->typed, NULL, shell->arena, &offer);
+    assert(outcome == COMMAND_PARSED);
+    flag_find(&offer.flags, time_flag)->changed = false;
+    bool is_set = flag_set_assign(&offer.flags, flag_find(&offer.flags, option.flag), option.value, NULL);
+    assert(is_set);
 
-/* Passwords are left out, so the command asks for them. */
-static void write_command(struct shell *shell, const struct invocation *line,
-                          const struct time_choice *choice, const char *option, struct buf *out)
-{
-    const struct words *words = &line->typed;
-    size_t flags_end = words->count - (line->flags.has_separator ? line->flags.separated.count : 0);
-    buf_append_string(out, "\n   ");
-    if (shell->streams.manner == SHELL_ONE_SHOT) buf_printf(out, " %s", choice->program);
-
-    for (size_t i = 0; i < words->count; i++) {
-        const char *word = word_string(words, i);
-        if (i < flags_end && take_flag(words, &i, "password") != NULL) continue;
-        const char *user = i < flags_end ? take_flag(words, &i, "user") : NULL;
-        if (user != NULL)
-            word = arena_printf(shell->arena, "--user=%.*s", (int)strcspn(user, ":"), user);
-        else if (i < flags_end && take_flag(words, &i, choice->time_flag) != NULL)
-            word = option;
-        buf_append_byte(out, ' ');
-        shell_word_append(out, word);
-    }
+    /* A root without a name stands for lines that a command reads from its input. */
+    bool is_for_bash = shell->streams.manner == SHELL_ONE_SHOT && root->name[0] != 0;
+    buf_append_string(out, "\n    ");
+    command_text_append(out, &offer, is_for_bash ? COMMAND_FOR_BASH : COMMAND_FOR_SESSION);
 }
 
 /* ---- the text ---- */
 
+/* Whether only files were asked. */
 static bool is_stored(const struct time_choice *choice)
 {
-    return choice->client == NULL ||
-           bytes_starts_with(bytes_from_string(blocking_endpoint(choice->client, 0)),
-                             BYTES_LITERAL(ENDPOINT_FILE));
+    for (size_t i = 0; i < choice->source_count; i++)
+        if (!bytes_starts_with(bytes_from_string(blocking_endpoint(choice->sources[i].client, 0)),
+                               BYTES_LITERAL(ENDPOINT_FILE)))
+            return false;
+    return true;
+}
+
+bool time_choice_is_future(const struct time_answer *answer, int64_t now)
+{
+    return answer->doubt == TIME_AFTER_END && answer->time > now;
 }
 
 static void write_reason(const struct time_choice *choice, struct buf *out)
 {
     const struct time_answer *answer = &choice->answer;
     bool of_files = is_stored(choice);
+    if (time_choice_is_future(answer, choice->now)) {
+        buf_printf(out, "%s is in the future: %s clock shows %s", moment_text(answer->time).text,
+                   of_files ? "this host's" : "the member's", moment_text(choice->now).text);
+        return;
+    }
+
+    buf_printf(out, "the revision at %s is not known: ", moment_text(answer->time).text);
     switch (answer->doubt) {
     case TIME_BEFORE_START:
         buf_printf(out, "the %s have kept times since %s", of_files ? "files" : "members",
@@ -150,12 +181,12 @@ static void write_reason(const struct time_choice *choice, struct buf *out)
     }
 }
 
-static bool has_other_members(const struct time_choice *choice, struct arena *arena)
+static bool has_other_members(const struct times_source *source, struct arena *arena)
 {
-    const struct client_call_options options = {.deadline = client_deadline_after(choice->timeout)};
+    const struct client_call_options options = {.deadline = client_deadline_after(source->timeout)};
     const Etcdserverpb__MemberListResponse *list = NULL;
     client_error_free(
-        blocking_call(choice->client, CLIENT_MEMBER_LIST, EMPTY_REQUEST, &options, arena, &list));
+        blocking_call(source->client, CLIENT_MEMBER_LIST, EMPTY_REQUEST, &options, arena, &list));
     return list != NULL && list->n_members > 1;
 }
 
@@ -165,25 +196,21 @@ struct error *time_choice_refuse(struct shell *shell, const struct invocation *l
     const struct time_bound bounds[2] = {choice->answer.lower, choice->answer.upper};
     bool has_both = bounds[0].revision != 0 && bounds[1].revision != 0;
     struct buf text = {0};
-    uint64_t count = 0;
-    buf_printf(&text, "the revision at %s is not known: ", moment_text(choice->answer.time).text);
     write_reason(choice, &text);
-
-    if (!has_both)
-        buf_append_string(&text, "\nThe nearest state is:");
-    else if (choice->client != NULL && count_differences(choice, &count))
-        buf_printf(&text, "\nChoose one of the states around it. %" PRIu64 " %s between them:", count,
-                   count == 1 ? "key differs" : "keys differ");
-    else
-        buf_append_string(&text, "\nChoose one of the states around it. Their keys could not be compared:");
+    buf_append_string(&text, has_both ? "\nChoose one of the states around it. " : "\nThe nearest state is:");
+    if (has_both) write_differences(choice, &text);
 
     for (size_t i = 0; i < 2; i++) {
         if (bounds[i].revision == 0) continue;
         buf_printf(&text, "\n  revision %" PRId64 ", as of %s", bounds[i].revision,
                    moment_text(bounds[i].time).text);
-        write_command(shell, line, choice, choice->options[i], &text);
+        write_command(shell, line, choice->time_flag, choice->options[i], &text);
     }
-    if (has_both && choice->client != NULL && is_stored(choice) && has_other_members(choice, shell->arena))
+    if (has_both && choice->source_count > 0 && is_stored(choice) &&
+        has_other_members(&choice->sources[0], shell->arena))
         buf_append_string(&text, "\nThe directory of another member may know the time.");
+    if (choice->answer.doubt == TIME_BEFORE_START && !is_stored(choice))
+        buf_append_string(
+            &text, "\nBackups may reach further back: get, export, diff and revert read them with --from.");
     return error_new(ERROR_NOT_FOUND, "%s", arena_take_text(shell->arena, &text));
 }

@@ -1,24 +1,35 @@
 /* time_choice: words the refusal of a time that has only bounds (api/time_resolver.h), for every command.
  *
- * The refusal is a choice: it gives the reason, both bounds with their times, how many keys differ between them, and for
- * each bound the user's own command line with that state in place of the time.
+ * The refusal is a choice: it gives the reason, both bounds with their times, how many of the command's keys differ between
+ * them, and for each bound the user's own command line with that state in place of the time.
  */
 #ifndef SHELL_BASE_TIME_CHOICE_H
 #define SHELL_BASE_TIME_CHOICE_H
 
-#include "api/time_resolver.h"
+#include "client/times.h"
 #include "shell/base/shell.h"
+
+/* The keys that a command works on, as in a request (api/keys.h). Zero-initialised, it is all keys. */
+struct time_keys {
+    struct bytes key, range_end;
+};
 
 struct time_choice {
     struct time_answer answer;
-    const char *program;
-    const char *time_flag;  /* "at" */
-    const char *options[2]; /* what replaces that flag for the lower and the upper bound: "--rev=7" */
-    /* Reads the keys at both bounds. NULL: the answer is from files that cannot be opened again. */
-    struct blocking_client *client;
-    int64_t timeout;
+    int64_t now;
+    const char *time_flag; /* "at" */
+    /* What replaces that flag for the lower and the upper bound: "rev" and "7". */
+    struct time_option {
+        const char *flag, *value;
+    } options[2];
+    struct time_keys keys;
+    /* Where the answer is from. There are none if it is from files that cannot be opened again. */
+    const struct times_source *sources;
+    size_t source_count;
 };
 
+/* Whether the time has no answer because it has not come yet. */
+bool time_choice_is_future(const struct time_answer *answer, int64_t now);
 /* Returns ERROR_NOT_FOUND with a text of several lines. */
 struct error *time_choice_refuse(struct shell *shell, const struct invocation *line,
                                  const struct time_choice *choice)

@@ -1,9 +1,8 @@
 #include "shell/base/time_flag.h"
 
-#include "base/moment.h"
-#include "client/times.h"
+#include "api/keys.h"
 #include "net/loop.h"
-#include "shell/base/time_choice.h"
+#include "tools/source/source.h"
 
 /* The timeout used if --command-timeout has not been read yet, as when a background watch is the first
  * command of a session. */
@@ -53,31 +52,51 @@ int time_flag_span(struct shell *shell, const struct invocation *line, const cha
     return SHELL_OK;
 }
 
-struct error *time_flag_take(struct shell *shell, const struct invocation *line,
-                             struct blocking_client *client, int64_t timeout, struct time_flags flags,
-                             const struct time_answer *answer, int64_t *revision)
+struct time_keys time_keys_of_prefix(struct bytes prefix, struct arena *arena)
 {
-    if (time_answer_is_exact(answer)) {
-        *revision = answer->lower.revision + flags.offset;
-        return NULL;
-    }
-    struct time_choice choice = {*answer, "etcdctl", flags.time, .client = client, .timeout = timeout};
-    const int64_t bounds[2] = {answer->lower.revision, answer->upper.revision};
+    return (struct time_keys){prefix, key_prefix_end(prefix, arena)};
+}
+
+struct error *time_flag_resolve(struct shell *shell, const struct invocation *line,
+                                const struct times_source *sources, size_t count, struct time_flags flags,
+                                struct times_found *found)
+{
+    TRY(times_resolve(sources, count, flag_string(&line->flags, flags.time), found));
+    if (time_answer_is_exact(&found->answer)) return NULL;
+
+    struct time_choice choice = {found->answer,      found->now,         flags.time,
+                                 .keys = flags.keys, .sources = sources, .source_count = found->asked};
+    const int64_t bounds[2] = {found->answer.lower.revision, found->answer.upper.revision};
     for (size_t i = 0; i < 2; i++)
         choice.options[i] =
-            arena_printf(shell->arena, "--%s=%lld", flags.revision, (long long)bounds[i] + flags.offset);
+            (struct time_option){flags.revision,
+                                 arena_printf(shell->arena, "%lld", (long long)bounds[i] + flags.offset)};
     return time_choice_refuse(shell, line, &choice);
+}
+
+/* Whether a refusal has the exit code of a bad argument. Scripts rely on these codes: an archive has it for a time of a
+ * wrong clock, and a member and its directory have it for a time in the future. */
+static bool blames_argument(const struct shell *shell, const struct blocking_client *client,
+                            const struct times_found *found)
+{
+    const struct source *source = client == shell->session ? shell->session_source : shell->source;
+    return source != NULL && source_is_archive(source) ? found->answer.doubt == TIME_WRONG_CLOCK
+                                                       : time_choice_is_future(&found->answer, found->now);
 }
 
 int time_flag_ask(struct shell *shell, const struct invocation *line, struct blocking_client *client,
                   struct time_flags flags, int64_t *revision)
 {
-    struct time_answer answer;
-    int64_t timeout = shell->command_timeout > 0 ? shell->command_timeout : BACKGROUND_TIMEOUT;
-    struct error *error = times_resolve(client, flag_string(&line->flags, flags.time), timeout, &answer);
-    if (error == NULL) error = time_flag_take(shell, line, client, timeout, flags, &answer, revision);
+    struct times_found found;
+    const struct times_source source = {client, shell->command_timeout > 0 ? shell->command_timeout
+                                                                           : BACKGROUND_TIMEOUT};
+    struct error *error = time_flag_resolve(shell, line, &source, 1, flags, &found);
+    if (error != NULL && blames_argument(shell, client, &found))
+        return shell_fail_error(shell, SHELL_BAD_ARGUMENTS, error_wrap(error, "--%s", flags.time));
     if (error != NULL) return fail(shell, flags.time, error);
-    shell_note(shell, "revision %lld", (long long)answer.lower.revision);
+
+    *revision = found.answer.lower.revision + flags.offset;
+    shell_note(shell, "revision %lld", (long long)found.answer.lower.revision);
     return SHELL_OK;
 }
 
@@ -89,15 +108,14 @@ static int read_either(struct shell *shell, const struct invocation *line, struc
     return status != SHELL_OK || time == 0 ? status : time_flag_ask(shell, line, client, flags, revision);
 }
 
-int time_flag_revision(struct shell *shell, const struct invocation *line, struct blocking_client *client,
-                       const char *time_flag, const char *revision_flag, int64_t *revision)
+int time_flag_revision(struct shell *shell, const struct invocation *line, struct time_keys keys,
+                       int64_t *revision)
 {
-    return read_either(shell, line, client, (struct time_flags){time_flag, .revision = revision_flag},
-                       revision);
+    return read_either(shell, line, shell->client, (struct time_flags){"at", "rev", .keys = keys}, revision);
 }
 
 int time_flag_start_revision(struct shell *shell, const struct invocation *line,
-                             struct blocking_client *client, int64_t *revision)
+                             struct blocking_client *client, struct time_keys keys, int64_t *revision)
 {
-    return read_either(shell, line, client, (struct time_flags){"at", "rev", .offset = 1}, revision);
+    return read_either(shell, line, client, (struct time_flags){"at", "rev", 1, keys}, revision);
 }

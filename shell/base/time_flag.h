@@ -1,12 +1,11 @@
 /* time_flag: turns --at TIME into a revision, for commands that also take --rev REVISION. base/moment.h parses the time,
  * and the cluster says which revision it had then.
  *
- * The functions take the names of the two flags. They return SHELL_OK, or an exit code after printing the error. */
+ * Most functions return SHELL_OK, or an exit code after printing the error. */
 #ifndef SHELL_BASE_TIME_FLAG_H
 #define SHELL_BASE_TIME_FLAG_H
 
-#include "api/time_resolver.h"
-#include "shell/base/shell.h"
+#include "shell/base/time_choice.h"
 
 #define AT_FLAG(name, help)                                                                                  \
     {                                                                                                        \
@@ -30,25 +29,27 @@ int time_flag_span(struct shell *shell, const struct invocation *line, const cha
 struct time_flags {
     const char *time, *revision;
     int64_t offset; /* is added to the revision of the time */
+    struct time_keys keys;
 };
 
-/* Sets *revision if the answer, which is from `client`, is exact. Otherwise returns the refusal of time_choice.h. */
-struct error *time_flag_take(struct shell *shell, const struct invocation *line,
-                             struct blocking_client *client, int64_t timeout, struct time_flags flags,
-                             const struct time_answer *answer, int64_t *revision)
-    __attribute__((warn_unused_result));
-/* Asks the cluster of `client` which revision it had at the time given in the flag. */
+struct time_keys time_keys_of_prefix(struct bytes prefix, struct arena *arena);
+
+/* Asks the sources for the revision at the time in the flag, as times_resolve does. Unless the answer in *found is exact,
+ * returns the refusal of time_choice.h. */
+struct error *time_flag_resolve(struct shell *shell, const struct invocation *line,
+                                const struct times_source *sources, size_t count, struct time_flags flags,
+                                struct times_found *found) __attribute__((warn_unused_result));
+/* Asks the cluster or the files of `client` for the revision at the time in the flag. */
 int time_flag_ask(struct shell *shell, const struct invocation *line, struct blocking_client *client,
                   struct time_flags flags, int64_t *revision) __attribute__((warn_unused_result));
 
-/* The revision that either flag names in the cluster of `client`; 0 if neither is given. */
-int time_flag_revision(struct shell *shell, const struct invocation *line, struct blocking_client *client,
-                       const char *time_flag, const char *revision_flag, int64_t *revision)
-    __attribute__((warn_unused_result));
+/* The revision that --at or --rev names for the command's client; 0 if neither is given. */
+int time_flag_revision(struct shell *shell, const struct invocation *line, struct time_keys keys,
+                       int64_t *revision) __attribute__((warn_unused_result));
 
 /* For watches: the revision of --rev, or the first one after --at. */
 int time_flag_start_revision(struct shell *shell, const struct invocation *line,
-                             struct blocking_client *client, int64_t *revision)
+                             struct blocking_client *client, struct time_keys keys, int64_t *revision)
     __attribute__((warn_unused_result));
 /* Whether --since or --until is empty. It warns if that was typed, since an unset variable is the usual cause. */
 bool time_flag_sets_no_bound(struct shell *shell, const struct invocation *line, const char *flag);

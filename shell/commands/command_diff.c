@@ -3,7 +3,6 @@
 #include "base/duration.h"
 #include "base/json_writer.h"
 #include "base/text.h"
-#include "client/times.h"
 #include "shell/base/operand.h"
 #include "shell/base/shell.h"
 #include "shell/base/time_flag.h"
@@ -170,14 +169,16 @@ static const struct time_flags side_flags[2] = {{"at", .revision = "rev"}, {"to-
 static struct error *find_revision(struct shell *shell, const struct invocation *line,
                                    struct time_flags flags, struct key_reader_origin *origin)
 {
-    struct time_answer answer;
-    const struct bulk_client *bulk = &origin->bulk;
-    const char *time = flag_string(&line->flags, flags.time);
-    if (time[0] == 0) return NULL;
+    struct times_found found;
+    const struct times_source source = {origin->bulk.client, origin->bulk.timeout};
+    if (flag_string(&line->flags, flags.time)[0] == 0) return NULL;
     if (origin->file != NULL)
         return error_new(ERROR_INVALID, "%s is an export, which has no timestamps", origin->file);
-    TRY(times_resolve(bulk->client, time, bulk->timeout, &answer));
-    return time_flag_take(shell, line, bulk->client, bulk->timeout, flags, &answer, &origin->revision);
+
+    flags.keys = time_keys_of_prefix(origin->prefix, shell->arena);
+    TRY(time_flag_resolve(shell, line, &source, 1, flags, &found));
+    origin->revision = found.answer.lower.revision;
+    return NULL;
 }
 
 /* Opens both sides and compares them. */

@@ -64,11 +64,13 @@ static int read_since(struct shell *shell, const struct invocation *line, Cetcdp
 {
     char *end;
     const char *text = flag_string(&line->flags, "since");
+    const struct time_flags flags = {"since", "since",
+                                     .keys =
+                                         time_keys_of_prefix(message_bytes(request->prefix), shell->arena)};
     request->since = strtoll(text, &end, 0);
     int status = time_flag_sets_no_bound(shell, line, "since") || *end == '\0'
                      ? SHELL_OK
-                     : time_flag_ask(shell, line, shell->client,
-                                     (struct time_flags){"since", .revision = "since"}, &request->since);
+                     : time_flag_ask(shell, line, shell->client, flags, &request->since);
     if (status == SHELL_OK &&
         (request->since < 0 || (request->revision != 0 && request->since > request->revision)))
         return shell_fail(shell, SHELL_BAD_ARGUMENTS,
@@ -157,7 +159,9 @@ static int run_du(struct shell *shell, const struct invocation *line)
     int status = read_request(shell, line, &request);
     if (status == SHELL_OK) status = shell_open(shell, line);
     if (status == SHELL_OK)
-        status = time_flag_revision(shell, line, shell->client, "at", "rev", &request.revision);
+        status =
+            time_flag_revision(shell, line, time_keys_of_prefix(message_bytes(request.prefix), shell->arena),
+                               &request.revision);
     if (status == SHELL_OK) status = read_since(shell, line, &request);
     if (status != SHELL_OK) return status;
 

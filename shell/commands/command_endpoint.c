@@ -85,7 +85,7 @@ static int run_hash(struct shell *shell, const struct invocation *line)
     struct visits visits;
     int status = flag_changed(&line->flags, "at") ? shell_open(shell, line) : SHELL_OK;
     if (status == SHELL_OK)
-        status = time_flag_revision(shell, line, shell->client, "at", "rev", &request.revision);
+        status = time_flag_revision(shell, line, (struct time_keys){0}, &request.revision);
     if (status == SHELL_OK) status = visit_all(shell, line, CLIENT_HASH_KV, &request.base, "hash", &visits);
     if (status != SHELL_OK) return status;
     const struct endpoint_answers answers = {visits.answers, visits.count};

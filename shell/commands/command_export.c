@@ -141,7 +141,10 @@ static int run_export(struct shell *shell, const struct invocation *line)
         return shell_fail(shell, SHELL_BAD_FEATURE, "unknown format %s: use json or yaml", format);
     int status = shell_open(shell, line);
     int64_t revision = 0;
-    if (status == SHELL_OK) status = time_flag_revision(shell, line, shell->client, "at", "rev", &revision);
+    struct time_keys keys =
+        time_keys_of_prefix(line->words.count > 0 ? line->words.items[0] : BYTES_EMPTY, shell->arena);
+    if (flag_bool(&line->flags, "exact")) keys.range_end = BYTES_EMPTY;
+    if (status == SHELL_OK) status = time_flag_revision(shell, line, keys, &revision);
     if (status != SHELL_OK) return status;
 
     static const struct bytes single_key = {NULL, 0};

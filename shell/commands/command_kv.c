@@ -230,8 +230,8 @@ static int run_get(struct shell *shell, const struct invocation *typed)
     if (status != SHELL_OK) return refuse(shell, status, &reason);
     status = shell_open(shell, line);
     if (status != SHELL_OK) return status;
-    if (flag_changed(&line->flags, "at"))
-        status = time_flag_revision(shell, line, shell->client, "at", "rev", &request.revision);
+    const struct time_keys keys = {message_bytes(request.key), message_bytes(request.range_end)};
+    if (flag_changed(&line->flags, "at")) status = time_flag_revision(shell, line, keys, &request.revision);
     if (status != SHELL_OK) return status;
     bool is_cut = shell->style.on_terminal && !flag_changed(&line->flags, "limit");
     if (is_cut) request.limit = KEYS_ON_TERMINAL;

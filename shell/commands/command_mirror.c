@@ -252,7 +252,9 @@ static int run_make_mirror(struct shell *shell, const struct invocation *line)
     struct blocking_client *destination = NULL;
     int status = shell_open(shell, line);
     int64_t revision = 0;
-    if (status == SHELL_OK) status = time_flag_start_revision(shell, line, shell->client, &revision);
+    const struct time_keys keys =
+        time_keys_of_prefix(bytes_from_string(flag_string(flags, "prefix")), shell->arena);
+    if (status == SHELL_OK) status = time_flag_start_revision(shell, line, shell->client, keys, &revision);
     if (status == SHELL_OK) status = open_destination(shell, line, &destination);
     if (status != SHELL_OK) return status;
     uint64_t limit = flag_uint(flags, "max-txn-ops");

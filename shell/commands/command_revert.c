@@ -6,7 +6,6 @@
 #include "base/array.h"
 #include "base/duration.h"
 #include "base/number.h"
-#include "client/times.h"
 #include "shell/base/time_flag.h"
 #include "shell/commands/commands.h"
 #include "shell/commands/inspection.h"
@@ -106,28 +105,41 @@ static struct error *check_history(const struct revert *revert, struct bulk_clie
 
 /* ---- The keys as they were ---- */
 
-/* Turns --at into the revision. Files may not know the time, as a snapshot never does. The live cluster is then asked,
- * and *asks_cluster says that its answer was taken. */
+static struct time_flags flags_of(const struct revert *revert)
+{
+    return (struct time_flags){"at", "rev", .keys = {revert->key, revert->range_end}};
+}
+
+/* Turns --at into the revision. Files may not know the time, as a snapshot never does, so the cluster is a second source.
+ * *asks_cluster says that it was needed. */
 static struct error *find_revision(struct revert *revert, struct bulk_client bulk, bool *asks_cluster)
 {
     struct shell *shell = revert->plan.shell;
-    const char *at = flag_string(&revert->line->flags, "at");
-    struct time_answer answer, live;
-    struct error *error = times_resolve(bulk.client, at, bulk.timeout, &answer);
-    bool is_open = error == NULL ? !time_answer_is_exact(&answer) : error_is(error, ERROR_NOT_FOUND);
+    const struct times_source sources[] = {{bulk.client, bulk.timeout},
+                                           {shell->client, shell->command_timeout}};
+    struct times_found found;
+    TRY(time_flag_resolve(shell, revert->line, sources, bulk.client == shell->client ? 1 : 2,
+                          flags_of(revert), &found));
+    revert->revision = found.answer.lower.revision;
+    *asks_cluster = found.asked > 1;
+    return NULL;
+}
 
-    *asks_cluster = is_open && bulk.client != shell->client &&
-                    call_succeeds(times_resolve(shell->client, at, shell->command_timeout, &live)) &&
-                    (error != NULL || time_answer_is_exact(&live));
-    if (*asks_cluster) {
+/* The cluster has named a revision that the files cannot give. If that is because they have a gap there, returns their
+ * choice in place of `error`. */
+static struct error *offer_stored(const struct revert *revert, struct bulk_client bulk, struct error *error)
+{
+    const struct times_source files = {bulk.client, bulk.timeout};
+    struct times_found found;
+    struct error *choice =
+        time_flag_resolve(revert->plan.shell, revert->line, &files, 1, flags_of(revert), &found);
+    if (found.answer.doubt == TIME_NOT_RECORDED) {
         error_free(error);
-        answer = live;
-        bulk = plan_client(shell);
-    } else if (error != NULL) {
-        return error;
+        error = error_new(ERROR_NOT_FOUND, "%s\nThe cluster had revision %lld then, which the files lack.",
+                          choice->text, (long long)revert->revision);
     }
-    return time_flag_take(shell, revert->line, bulk.client, bulk.timeout,
-                          (struct time_flags){"at", .revision = "rev"}, &answer, &revert->revision);
+    error_free(choice);
+    return error;
 }
 
 static struct error *read_old_keys(struct revert *revert, struct bulk_client bulk)
@@ -149,6 +161,7 @@ static struct error *read_old_keys(struct revert *revert, struct bulk_client bul
         revert->missed_revision =
             revival_find_missed(&revert->revival, bulk, revert->revision, &revert->missed);
     if (error == NULL) return asks_cluster ? check_history(revert, bulk) : NULL;
+    if (asks_cluster) error = offer_stored(revert, bulk, error);
 
     if (bulk.client != shell->client &&
         strstr(error->text, api_error_text(API_ERROR_FUTURE_REVISION)) != NULL) {

@@ -194,14 +194,22 @@ static void skip_line(struct shell *shell, struct bytes line, const char *why)
     buf_deinit(&text);
 }
 
-/* Parses a `watch ...` line. */
-static enum flag_outcome parse_watch_line(struct shell *shell, const struct words *words,
-                                          struct invocation *line, struct buf *reason)
+int watch_request_find_start(struct shell *shell, const struct invocation *line,
+                             struct blocking_client *client, struct watch_request *request)
 {
-    *line = (struct invocation){.command = &command_watch, .path = "watch"};
-    struct words rest = {words->items + 1, words->count - 1};
-    flag_set_init(&line->flags, shell->arena, watch_flags, "watch", NULL);
-    return flag_set_parse(&line->flags, &rest, &line->words, reason);
+    const struct time_keys keys = {request->options.key, request->options.range_end};
+    return time_flag_start_revision(shell, line, client, keys, &request->options.start_revision);
+}
+
+/* Parses a `watch ...` line, which has no global flags. */
+static bool parse_watch_line(struct shell *shell, const struct words *words, struct invocation *line,
+                             struct buf *reason)
+{
+    static const struct command *const children[] = {&command_watch, NULL};
+    static const struct command root = {.name = "", .children = children};
+    enum command_outcome outcome = command_read(&root, words, NULL, shell->arena, line);
+    buf_append_bytes(reason, line->mistake);
+    return outcome == COMMAND_PARSED;
 }
 
 static int add_watch(struct shell *shell, struct blocking_inbox *inbox, struct bytes text,
@@ -217,12 +225,11 @@ static int add_watch(struct shell *shell, struct blocking_inbox *inbox, struct b
     struct watch_request *request = arena_zalloc(shell->arena, sizeof(*request));
     bool refusable = false;
     int status =
-        parse_watch_line(shell, words, &line, &reason) == FLAG_PARSED
+        parse_watch_line(shell, words, &line, &reason)
             ? watch_request_read(&line, shell->environment, shell->arena, request, &refusable, &reason)
             : SHELL_BAD_ARGUMENTS;
     if (status == SHELL_OK) {
-        if (time_flag_start_revision(shell, &line, shell->client, &request->options.start_revision) ==
-            SHELL_OK)
+        if (watch_request_find_start(shell, &line, shell->client, request) == SHELL_OK)
             blocking_watch(inbox, &request->options, request);
     } else if (refusable) {
         skip_line(shell, text, buf_string(&reason));
@@ -319,7 +326,7 @@ static int run_watch(struct shell *shell, const struct invocation *line)
     buf_deinit(&reason);
     if (status == SHELL_OK) status = shell_open(shell, line);
     if (status == SHELL_OK && !interactive)
-        status = time_flag_start_revision(shell, line, shell->client, &request.options.start_revision);
+        status = watch_request_find_start(shell, line, shell->client, &request);
     if (status == SHELL_OK) status = interactive ? watch_lines(shell) : watch_one(shell, &request);
     watch_request_deinit(&request);
     return status;

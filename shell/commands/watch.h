@@ -22,6 +22,10 @@ extern const struct flag watch_flags[];
  * standard input is skipped. */
 int watch_request_read(const struct invocation *line, char **environment, struct arena *arena,
                        struct watch_request *request, bool *refusable, struct buf *reason);
+/* Sets the start revision from --rev or --at, as time_flag.h does. */
+int watch_request_find_start(struct shell *shell, const struct invocation *line,
+                             struct blocking_client *client, struct watch_request *request)
+    __attribute__((warn_unused_result));
 void watch_request_deinit(struct watch_request *request);
 
 /* Handles one event: prints it or runs the command. Returns SHELL_OK while the watch continues,

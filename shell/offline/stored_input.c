@@ -4,6 +4,7 @@
 #include "base/arena_text.h"
 #include "base/temporary.h"
 #include "member/snapshot_file.h"
+#include "net/loop.h"
 #include "shell/base/time_choice.h"
 #include "shell/offline/etcdutl.h"
 #include "tools/source/offline_member.h"
@@ -127,16 +128,16 @@ int stored_input_fail(const struct stored_input *input, struct error *error)
 /* ---- a time without an exact answer ---- */
 
 /* Returns the option that selects a bound: its revision, unless a restore of that would ask for a point. */
-static const char *option_of(struct shell *shell, const struct invocation *line,
-                             const struct archive_place *place, struct archive_point point)
+static struct time_option option_of(struct shell *shell, const struct invocation *line,
+                                    const struct archive_place *place, struct archive_point point)
 {
     const struct archive_target target = {.revision = point.position.revision};
     struct archive_restored found;
     bool needs_point = target.revision != 0 && place != NULL && flag_find(&line->flags, "point") != NULL &&
                        (!call_succeeds(archive_locate(place, target, shell->arena, &found)) ||
                         archive_find_note(&found.notes, ARCHIVE_DOUBT_CHOICE) != NULL);
-    return needs_point ? arena_printf(shell->arena, "--point=%s", point_text(point).text)
-                       : arena_printf(shell->arena, "--rev=%lld", (long long)target.revision);
+    if (needs_point) return (struct time_option){"point", arena_strdup(shell->arena, point_text(point).text)};
+    return (struct time_option){"rev", arena_printf(shell->arena, "%lld", (long long)target.revision)};
 }
 
 /* Opens the files as etcdctl does. Leaves *client alone if that fails, or if one of them is a pipe. */
@@ -158,14 +159,16 @@ struct error *stored_input_refuse_time(struct shell *shell, const struct invocat
 {
     const struct time_answer *answer = &bounds->answer;
     if (answer->doubt == 0) return error;
-    struct time_choice choice = {*answer, "etcdutl", "at", .timeout = HOUR};
+    struct times_source files = {.timeout = HOUR};
+    struct time_choice choice = {*answer, clock_wall(), "at", .sources = &files};
     struct source *source = NULL;
     choice.options[0] = option_of(shell, line, place, bounds->lower);
     choice.options[1] = option_of(shell, line, place, bounds->upper);
     if (answer->lower.revision != 0 && answer->upper.revision != 0)
-        open_client(shell, names, &source, &choice.client);
+        open_client(shell, names, &source, &files.client);
+    choice.source_count = files.client != NULL;
     struct error *refusal = time_choice_refuse(shell, line, &choice);
-    blocking_free(choice.client);
+    blocking_free(files.client);
     source_close(source);
 
     /* For a time that the backups do not cover, their account lists what they have. */

@@ -3,6 +3,7 @@
 #include "base/arena_text.h"
 #include "base/secret.h"
 #include "shell/base/advice.h"
+#include "shell/base/command_text.h"
 #include "shell/base/environment.h"
 #include "shell/commands/kv_request.h"
 
@@ -23,12 +24,6 @@ static void append_word(struct buf *out, const char *word)
     shell_word_append(out, word);
 }
 
-/* Turns NAME:PASSWORD into NAME. */
-static const char *without_password(const char *login, struct arena *arena)
-{
-    return arena_string(arena, bytes_of(login, strcspn(login, ":")));
-}
-
 /* ---- Flags ---- */
 
 static const char *text_of(const struct flag_value *value, struct arena *arena)
@@ -39,19 +34,11 @@ static const char *text_of(const struct flag_value *value, struct arena *arena)
     return arena_take_text(arena, &text);
 }
 
-static void add_flag(struct bash_line *line, const struct flag_value *value)
+static void add_flag(struct bash_line *line, const struct flag_set *flags, const struct flag_value *value)
 {
-    const char *name = arena_printf(line->arena, "--%s", value->flag->name);
-    const char *text = text_of(value, line->arena);
-    if (word_is_listed("--user --dest-user", bytes_from_string(name), false))
-        text = without_password(text, line->arena);
-    else if (word_is_listed("--ship-command --fetch-command", bytes_from_string(name), false))
-        text = secret_mask_word(line->arena, name, text);
-    else if (value->flag->type == FLAG_STRING && strcmp(secret_mask_word(line->arena, name, "x"), "x") != 0)
-        return; /* its name says that any value is a secret */
-
-    bool is_bare = value->flag->type == FLAG_BOOL && value->boolean;
-    append_word(&line->words, is_bare ? name : arena_printf(line->arena, "%s=%s", name, text));
+    const char *word = command_text_flag(flags, value, line->arena);
+    if (word == NULL) return;
+    append_word(&line->words, word);
 
     const char *variable = environment_name(value->flag, line->arena);
     if (value->inherited && environment_get(line->shell->environment, variable) != NULL)
@@ -82,7 +69,7 @@ static void add_session_options(struct bash_line *line)
         const struct flag_value *value = flag_find(session, flag->name);
         const char *initial = text_of(flag_find(&usual, flag->name), line->arena);
         if (strcmp(text_of(value, line->arena), initial) != 0 && needs_option(line, flag->name))
-            add_flag(line, value);
+            add_flag(line, session, value);
     }
 }
 
@@ -91,13 +78,8 @@ static void add_session_options(struct bash_line *line)
 static const char *positional_word(const struct bash_line *line, size_t index)
 {
     const struct command *command = line->invocation->command;
-    const struct words *words = &line->invocation->words;
-    const char *word = word_string(words, index);
+    const char *word = arena_string(line->arena, command_text_word(line->invocation, index, line->arena));
     int64_t seconds;
-    /* The command's own row, because a flag may add this property, and then the secret is in that flag. */
-    if ((command->properties & COMMAND_TAKES_SECRETS) != 0) return without_password(word, line->arena);
-    if ((line->properties & COMMAND_NEEDS_TERMINAL) != 0) /* the arguments of a program may be anything */
-        return secret_mask_word(line->arena, index > 0 ? word_string(words, index - 1) : "", word);
     /* Only a session takes units. */
     if (index < COMMAND_WORDS_MAX && command->takes[index] == WORD_TTL && kv_parse_ttl(word, &seconds))
         return arena_printf(line->arena, "%" PRId64, seconds);
@@ -110,9 +92,9 @@ static void add_command(struct bash_line *line)
     const struct flag_set *flags = &invocation->flags;
     buf_printf(&line->words, " %s", invocation->path);
     for (size_t i = 0; i < flags->count; i++)
-        if (flags->values[i].changed) add_flag(line, &flags->values[i]);
+        if (flags->values[i].changed) add_flag(line, flags, &flags->values[i]);
 
-    size_t separator = flags->has_separator ? invocation->words.count - flags->separated.count : SIZE_MAX;
+    size_t separator = command_text_separator(invocation);
     for (size_t i = 0; i < invocation->words.count; i++) {
         if (i == separator) append_word(&line->words, "--");
         append_word(&line->words, positional_word(line, i));

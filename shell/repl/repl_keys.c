@@ -256,23 +256,14 @@ static void print_with_author(struct repl *repl, const char *text, const struct 
     buf_deinit(&visible);
 }
 
-static void write_time(struct buf *line, struct time_period made)
-{
-    int64_t now = clock_wall(), moment = time_period_moment(made);
-    if (moment != 0)
-        buf_printf(line, "%s  ", moment_brief(moment, now).text);
-    else if (made.earliest != 0) /* the end is rounded up */
-        buf_printf(line, "%s to %s  ", moment_brief(made.earliest, now).text,
-                   moment_brief(made.latest + SECOND - 1, now).text);
-}
-
 static void show_event(struct repl *repl, const Mvccpb__Event *event, const Mvccpb__Event *before,
                        struct time_period made, const struct broadcast *authors)
 {
     struct buf line = {0};
     const Mvccpb__KeyValue *kv = event->kv;
     bool follows = before != NULL && before->type == MVCCPB__EVENT__EVENT_TYPE__PUT;
-    write_time(&line, made);
+    const struct moment_text time = times_period_text(made, clock_wall());
+    if (time.text[0] != 0) buf_printf(&line, "%s  ", time.text);
     buf_append_string(&line, "rev ");
     repl_format_number(&line, kv->mod_revision);
     if (event->type == MVCCPB__EVENT__EVENT_TYPE__DELETE) {
@@ -291,8 +282,9 @@ static const struct time_period *ask_for_times(struct repl *repl, const struct h
     int64_t *revisions = arena_alloc(history->arena, (history->count + 1) * sizeof(*revisions));
     struct time_period *times = arena_alloc(history->arena, (history->count + 1) * sizeof(*times));
     for (size_t i = 0; i < history->count; i++) revisions[i] = history->events[i]->kv->mod_revision;
-    times_of_revisions(repl->shell->session, revisions, history->count,
-                       repl->shell->session_source != NULL ? HOUR : SECOND, times);
+    int64_t timeout = repl->shell->session_source != NULL ? HOUR : SECOND;
+    times_of_revisions(repl->shell->session, revisions, history->count, timeout, times);
+    times_narrow(repl->shell->session, revisions, history->count, timeout, times);
     return times;
 }
 

@@ -3,7 +3,6 @@
  * The events of all of them arrive in one inbox and are printed above the edited line. A watch with a command
  * has its own inbox and thread, which runs the command for one event after the other. The command's output
  * arrives through a pipe. */
-#include "shell/base/time_flag.h"
 #include "shell/repl/repl_internal.h"
 
 #include "api/message.h"
@@ -218,8 +217,8 @@ static bool read_request(struct repl *repl, struct repl_watch *watch, const stru
         good = false;
     if (!good) repl_fail(repl, "%s", buf_string(&reason));
     buf_deinit(&reason);
-    return good && time_flag_start_revision(repl->shell, &line, repl->shell->session,
-                                            &watch->request.options.start_revision) == SHELL_OK;
+    return good &&
+           watch_request_find_start(repl->shell, &line, repl->shell->session, &watch->request) == SHELL_OK;
 }
 
 int repl_watch_start(struct repl *repl, const struct words *words, const char *text)
@@ -304,7 +303,7 @@ size_t repl_watch_descriptors(struct repl *repl, int *descriptors, size_t room)
 }
 
 static void show_event(struct repl *repl, const struct repl_watch *watch, const Mvccpb__Event *event,
-                       int64_t time)
+                       struct time_period made)
 {
     if (event->kv == NULL) return;
     struct buf line = {0};
@@ -323,7 +322,8 @@ static void show_event(struct repl *repl, const struct repl_watch *watch, const 
     }
     buf_append_string(&line, "   rev ");
     repl_format_number(&line, event->kv->mod_revision);
-    if (time != 0) buf_printf(&line, "  %s", moment_brief(time, clock_wall()).text);
+    const struct moment_text time = times_period_text(made, clock_wall());
+    if (time.text[0] != 0) buf_printf(&line, "  %s", time.text);
     repl_print(repl, "%s\n", buf_string(&line));
     buf_deinit(&line);
 }
@@ -346,7 +346,7 @@ static void show_response(struct repl *repl, struct repl_watch *watch,
     }
     for (size_t i = 0; i < response->n_events; i++)
         show_event(repl, watch, response->events[i],
-                   times[i].latest == 0 && watch->is_fresh ? now : time_period_moment(times[i]));
+                   times[i].latest == 0 && watch->is_fresh ? (struct time_period){now, now} : times[i]);
 }
 
 static void show_end(struct repl *repl, struct repl_watch *watch, const struct client_error *error)

@@ -28,6 +28,7 @@ Cetcdpb__RevisionTimesResponse *time_message_new(const struct time_answer *answe
     for (size_t i = 0; i < count; i++) response->times[i] = message_of(periods[i], arena);
 
     response->revision = answer->lower.revision;
+    response->revision_soon = answer->soon;
     response->reason = (Cetcdpb__RevisionTimesResponse__Reason)answer->doubt;
     if (answer->doubt == 0 || answer->doubt == TIME_EXACT) return response;
 
@@ -64,7 +65,8 @@ struct time_answer time_message_answer(const Cetcdpb__RevisionTimesResponse *res
     const Cetcdpb__Period *doubt = response->doubt;
     const struct time_bound exact = {response->revision, .time = time};
     if (doubt == NULL)
-        return (struct time_answer){time, response->revision > 0 ? TIME_EXACT : 0, exact, .upper = exact};
+        return (struct time_answer){time, response->revision > 0 ? TIME_EXACT : 0, exact, .upper = exact,
+                                    .soon = response->revision_soon};
     if (doubt->earliest < 0 || doubt->latest < 0) return (struct time_answer){.time = time};
 
     int reason = (int)response->reason;

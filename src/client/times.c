@@ -1,57 +1,134 @@
 #include "client/times.h"
 
 #include "api/time_message.h"
+#include "base/array.h"
 #include "base/duration.h"
-#include "base/moment.h"
 #include "base/number.h"
 #include "net/loop.h"
 
+#include <stdio.h>
+#include <stdlib.h>
+
 #include "rpc.pb-c.h"
 
-/* The timeout for asking further members. It is short because they are only a fallback, and may be down. */
-#define OTHER_TIMEOUT (2 * SECOND)
+/* The timeouts for asking further members, which may be down. They are shorter once there is an answer to confirm. */
+#define OTHER_TIMEOUT   (2 * SECOND)
+#define CONFIRM_TIMEOUT SECOND
 
-struct inquiry {
-    struct blocking_client *client;
-    int64_t timeout;
-    struct arena *arena;
-    Cetcdpb__RevisionTimesRequest request;
-    int64_t now; /* the latest clock of those who have answered; 0: nobody has */
-    struct time_answer answer;
-};
+/* ---- asking the members of one cluster ---- */
 
-static struct client_error *ask(struct inquiry *inquiry, const char *endpoint, int64_t timeout)
+struct times_inquiry times_inquiry_start(struct moment moment, int64_t now, int64_t timeout)
 {
-    const struct client_call_options options = {client_deadline_after(timeout), .endpoint = endpoint};
-    const Cetcdpb__RevisionTimesResponse *response;
-    struct client_error *error = blocking_call(inquiry->client, CLIENT_REVISION_TIMES, &inquiry->request.base,
-                                               &options, inquiry->arena, &response);
-    if (error != NULL) return error;
-    inquiry->request.time = time_message_wanted(&inquiry->request, response->now);
-    inquiry->now = max_int64(inquiry->now, response->now);
-    inquiry->answer = time_answer_join(inquiry->answer, time_message_answer(response, inquiry->request.time));
-    return NULL;
+    struct times_inquiry inquiry = {.timeout = timeout, .request = CETCDPB__REVISION_TIMES_REQUEST__INIT};
+    if (moment.is_relative)
+        inquiry.request.ago = now - moment.time;
+    else
+        inquiry.request.time = moment.time;
+    return inquiry;
 }
 
-static void ask_other(struct inquiry *inquiry, const char *endpoint)
+void times_inquiry_deinit(struct times_inquiry *inquiry)
 {
-    if (inquiry->answer.doubt == TIME_EXACT) return;
-    client_error_free(ask(inquiry, endpoint, min_int64(inquiry->timeout, OTHER_TIMEOUT)));
+    for (size_t i = 0; i < inquiry->endpoint_count; i++) free(inquiry->endpoints[i]);
+    free(inquiry->endpoints);
+    client_error_free(inquiry->failure);
+    *inquiry = (struct times_inquiry){0};
 }
 
-static void ask_others(struct inquiry *inquiry)
+void times_inquiry_add_endpoint(struct times_inquiry *inquiry, const char *endpoint)
 {
-    const Etcdserverpb__MemberListResponse *list = NULL;
-    size_t endpoints = blocking_endpoint_count(inquiry->client);
-    for (size_t i = 0; i < endpoints && endpoints > 1; i++)
-        ask_other(inquiry, blocking_endpoint(inquiry->client, i));
-    if (inquiry->answer.doubt == TIME_EXACT) return;
-    const struct client_call_options options = {.deadline = client_deadline_after(inquiry->timeout)};
-    client_error_free(
-        blocking_call(inquiry->client, CLIENT_MEMBER_LIST, EMPTY_REQUEST, &options, inquiry->arena, &list));
+    for (size_t i = 0; i < inquiry->endpoint_count; i++)
+        if (strcmp(inquiry->endpoints[i], endpoint) == 0) return;
+    ARRAY_ADD(inquiry->endpoints, inquiry->endpoint_count, mem_strdup(endpoint));
+}
+
+/* The members that files list are not the source that was named. */
+static bool is_of_files(const struct times_inquiry *inquiry)
+{
+    return inquiry->endpoint_count > 0 &&
+           bytes_starts_with(bytes_from_string(inquiry->endpoints[0]), BYTES_LITERAL(ENDPOINT_FILE));
+}
+
+static bool needs_member_list(const struct times_inquiry *inquiry)
+{
+    return inquiry->stage == TIMES_ASKS_ENDPOINTS && inquiry->asked == inquiry->endpoint_count;
+}
+
+bool times_inquiry_next(struct times_inquiry *inquiry, struct times_call *call)
+{
+    *call = (struct times_call){CLIENT_REVISION_TIMES, &inquiry->request.base,
+                                .options.deadline = client_deadline_after(inquiry->timeout)};
+    if (inquiry->stage == TIMES_HAS_ENDED) return false;
+    if (inquiry->stage == TIMES_ASKS_ANY) return true;
+
+    int64_t timeout = inquiry->answer.doubt == TIME_EXACT ? CONFIRM_TIMEOUT : OTHER_TIMEOUT;
+    call->options.deadline = client_deadline_after(min_int64(inquiry->timeout, timeout));
+    if (needs_member_list(inquiry)) {
+        static const Etcdserverpb__MemberListRequest list = ETCDSERVERPB__MEMBER_LIST_REQUEST__INIT;
+        call->rpc = CLIENT_MEMBER_LIST;
+        call->request = &list.base;
+        return true;
+    }
+
+    if (inquiry->asked == inquiry->endpoint_count) return false;
+    call->options.endpoint = inquiry->endpoints[inquiry->asked];
+    call->options.fails_fast = true;
+    return true;
+}
+
+static void take_members(struct times_inquiry *inquiry, const Etcdserverpb__MemberListResponse *list)
+{
+    inquiry->stage = TIMES_ASKS_MEMBERS;
     for (size_t i = 0; list != NULL && list->n_members > 1 && i < list->n_members; i++)
-        if (list->members[i]->n_clienturls > 0) ask_other(inquiry, list->members[i]->clienturls[0]);
+        if (list->members[i]->n_clienturls > 0)
+            times_inquiry_add_endpoint(inquiry, list->members[i]->clienturls[0]);
 }
+
+static bool has_range(const struct time_period *periods, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        if (periods[i].latest != 0 && time_period_moment(periods[i]) == 0) return true;
+    return false;
+}
+
+static void take_times(struct times_inquiry *inquiry, const Cetcdpb__RevisionTimesResponse *response)
+{
+    /* From here, the address that a member advertises may lead to another cluster. */
+    uint64_t cluster = response->header != NULL ? response->header->cluster_id : 0;
+    if (inquiry->now != 0 && cluster != inquiry->cluster) return;
+    inquiry->cluster = cluster;
+    inquiry->now = max_int64(inquiry->now, response->now);
+
+    size_t count = inquiry->request.n_revisions;
+    for (size_t i = 0; i < count; i++)
+        inquiry->periods[i] = time_period_join(inquiry->periods[i], time_message_period(response, i));
+    if (count > 0 && !has_range(inquiry->periods, count)) inquiry->stage = TIMES_HAS_ENDED;
+
+    inquiry->request.time = time_message_wanted(&inquiry->request, response->now);
+    inquiry->answer = time_answer_join(inquiry->answer, time_message_answer(response, inquiry->request.time));
+}
+
+void times_inquiry_take(struct times_inquiry *inquiry, const ProtobufCMessage *response,
+                        const struct client_error *error)
+{
+    if (needs_member_list(inquiry)) {
+        take_members(inquiry, (const void *)response);
+        return;
+    }
+
+    if (inquiry->stage == TIMES_ASKS_ANY) {
+        /* A member that lacks the method is an original etcd, and may have others beside it. */
+        bool goes_on = error == NULL || error->code == GRPC_UNIMPLEMENTED;
+        inquiry->stage = goes_on && !is_of_files(inquiry) ? TIMES_ASKS_ENDPOINTS : TIMES_HAS_ENDED;
+        inquiry->failure = error != NULL ? client_error_copy(error) : NULL;
+        inquiry->asked = inquiry->endpoint_count == 1; /* the only endpoint has just been asked */
+    } else {
+        inquiry->asked++;
+    }
+    if (response != NULL) take_times(inquiry, (const void *)response);
+}
+
+/* ---- for callers that wait ---- */
 
 static struct error *explain_failure(const struct client_error *failure)
 {
@@ -63,40 +140,59 @@ static struct error *explain_failure(const struct client_error *failure)
     return client_error_convert(client_error_copy(failure), ERROR_UNAVAILABLE);
 }
 
-static struct error *inquire(struct inquiry *inquiry)
+static void inquire(struct blocking_client *client, struct times_inquiry *inquiry)
 {
-    struct client_error *failure = ask(inquiry, NULL, inquiry->timeout);
-    if (failure == NULL ? inquiry->answer.doubt != TIME_EXACT : failure->code == GRPC_UNIMPLEMENTED)
-        ask_others(inquiry);
-    struct error *error = inquiry->now == 0 && failure != NULL ? explain_failure(failure) : NULL;
-    client_error_free(failure);
-    if (error != NULL) return error;
-
-    const struct time_answer *answer = &inquiry->answer;
-    if (answer->doubt == TIME_AFTER_END && !time_answer_is_exact(answer) && answer->time > inquiry->now)
-        return error_new(ERROR_INVALID, "%s is in the future: the member's clock shows %s",
-                         moment_text(answer->time).text, moment_text(inquiry->now).text);
-    if (answer->doubt != 0) return NULL;
-    return error_new(ERROR_NOT_FOUND, "the revision at %s is not known: give a revision instead",
-                     moment_text(inquiry->request.time).text);
+    struct arena *arena = arena_new();
+    for (size_t i = 0; i < blocking_endpoint_count(client); i++)
+        times_inquiry_add_endpoint(inquiry, blocking_endpoint(client, i));
+    for (struct times_call call; times_inquiry_next(inquiry, &call); arena_reset(arena)) {
+        const ProtobufCMessage *response;
+        struct client_error *error =
+            blocking_call(client, call.rpc, call.request, &call.options, arena, &response);
+        times_inquiry_take(inquiry, response, error);
+        client_error_free(error);
+    }
+    arena_free(arena);
 }
 
-struct error *times_resolve(struct blocking_client *client, const char *text, int64_t timeout,
-                            struct time_answer *answer)
+/* Joins the answer of one source to *found, or says why it has none. */
+static struct error *ask_source(const struct times_source *source, struct moment moment, int64_t now,
+                                struct times_found *found)
+{
+    struct times_inquiry inquiry = times_inquiry_start(moment, now, source->timeout);
+    inquire(source->client, &inquiry);
+
+    struct error *error = NULL;
+    if (inquiry.now == 0 && inquiry.failure != NULL)
+        error = explain_failure(inquiry.failure);
+    else if (inquiry.answer.doubt == 0)
+        error = error_new(ERROR_NOT_FOUND, "the revision at %s is not known: give a revision instead",
+                          moment_text(inquiry.request.time).text);
+    found->answer = time_answer_join(found->answer, inquiry.answer);
+    found->now = max_int64(found->now, inquiry.now);
+    found->asked++;
+    times_inquiry_deinit(&inquiry);
+    return error;
+}
+
+struct error *times_resolve(const struct times_source *sources, size_t count, const char *text,
+                            struct times_found *found)
 {
     struct moment moment;
     int64_t now = clock_wall();
-    *answer = (struct time_answer){0};
+    *found = (struct times_found){0};
     TRY(moment_parse(text, now, &moment));
-    struct inquiry inquiry = {client, timeout, arena_new(), .request = CETCDPB__REVISION_TIMES_REQUEST__INIT};
-    if (moment.is_relative)
-        inquiry.request.ago = now - moment.time;
-    else
-        inquiry.request.time = moment.time;
-    struct error *error = inquire(&inquiry);
-    if (error == NULL) *answer = inquiry.answer;
-    arena_free(inquiry.arena);
-    return error;
+    struct error *error = ask_source(&sources[0], moment, now, found);
+    if (error != NULL && !error_is(error, ERROR_NOT_FOUND)) return error;
+
+    while (found->asked < count && !time_answer_is_exact(&found->answer)) {
+        /* Answers can only be joined if they are for one time. */
+        if (found->answer.doubt != 0) moment = (struct moment){.time = found->answer.time};
+        error_free(ask_source(&sources[found->asked], moment, now, found));
+    }
+    if (found->answer.doubt == 0) return error;
+    error_free(error);
+    return NULL;
 }
 
 void times_of_revisions(struct blocking_client *client, const int64_t *revisions, size_t count,
@@ -114,4 +210,42 @@ void times_of_revisions(struct blocking_client *client, const int64_t *revisions
         for (size_t i = 0; i < request.n_revisions; i++) periods[done++] = time_message_period(response, i);
     }
     arena_free(arena);
+}
+
+void times_narrow(struct blocking_client *client, const int64_t *revisions, size_t count, int64_t timeout,
+                  struct time_period *periods)
+{
+    struct times_inquiry inquiry = times_inquiry_start((struct moment){0}, 0, timeout);
+    inquiry.request.revisions = (int64_t *)revisions;
+    inquiry.request.n_revisions = count < TIMES_REVISIONS_MAX ? count : TIMES_REVISIONS_MAX;
+    inquiry.periods = periods;
+    if (has_range(periods, inquiry.request.n_revisions)) inquire(client, &inquiry);
+    times_inquiry_deinit(&inquiry);
+}
+
+/* ---- showing when a change was made ---- */
+
+static struct moment_text unambiguous(int64_t time, int64_t now)
+{
+    static const int64_t shifts[] = {-HOUR, -HOUR / 2, HOUR / 2, HOUR};
+    struct moment_text text = moment_brief(time, now);
+    size_t size = strlen(text.text);
+    for (size_t i = 0; i < ARRAY_COUNT(shifts); i++) {
+        if (strcmp(moment_brief(time + shifts[i], now).text, text.text) != 0) continue;
+        const struct moment_text full = moment_text(time);
+        snprintf(text.text + size, sizeof(text.text) - size, "%.6s",
+                 full.text + strlen("2026-01-02T14:32:05.250"));
+    }
+    return text;
+}
+
+struct moment_text times_period_text(struct time_period made, int64_t now)
+{
+    struct moment_text text = {""};
+    int64_t moment = time_period_moment(made);
+    if (moment != 0) return unambiguous(moment, now);
+    if (made.earliest != 0) /* the end is rounded up */
+        snprintf(text.text, sizeof(text.text), "%.21s to %.21s", moment_brief(made.earliest, now).text,
+                 moment_brief(made.latest + SECOND - 1, now).text);
+    return text;
 }

@@ -58,16 +58,31 @@ def check_exact(sandbox, member, backups, moment, revision):
         assert result_of(sandbox, [*words, "--at", moment]) == result_of(sandbox, [*words, f"--rev={revision}"]), words
 
 
+def status_of(words, of_member, of_archive):
+    """The exit code of a refusal. Those of get and export depend on the source; scripts rely on them."""
+    if "get" in words or "export" in words:
+        return of_archive if "--from" in words else of_member
+    return 2 if "diff" in words else 1
+
+
 def check_choice(sandbox, member, backups, moment, bounds, differing):
+    """A wrong clock. Of the `differing` keys, /k is one."""
     for words in commands(member, backups):
-        refusal = run(*words, "--at", moment, status=2 if "diff" in words else 1).stderr
+        refusal = run(*words, "--at", moment, status=status_of(words, of_member=1, of_archive=128)).stderr
         offers = re.findall(r"revision (\d+), as of \S+\n +(.*)", refusal)
         assert [int(revision) for revision, _ in offers] == bounds, refusal
-        assert f"{differing} keys differ" in refusal and "another member" not in refusal
+        assert ("1 key differs" if "/k" in words else f"{differing} keys differ") in refusal
+        assert "another member" not in refusal
         for revision, offer in offers:
             offered = [words[0], *shlex.split(offer)[1:]]
-            assert offered == [*words, f"--rev={revision}"]
-            result_of(sandbox, offered)
+            assert result_of(sandbox, offered) == result_of(sandbox, [*words, f"--rev={revision}"])
+
+
+def movable_clock(sandbox):
+    """Returns the file that moves the clock, and the environment of a member that has this clock."""
+    shift, library = sandbox.path("shift"), sandbox.path("clock.so")
+    run(installed("cc"), "-shared", "-fPIC", f'-DSHIFT_FILE="{shift}"', "-x", "c", "-", "-o", library, input=MOVABLE_CLOCK)
+    return shift, {"LD_PRELOAD": str(library), "ASAN_OPTIONS": "verify_asan_link_order=0"}
 
 
 def shown_times(source, key):
@@ -84,6 +99,78 @@ def forget_last_times(member):
     content = path.read_bytes()
     header = content[:16] + content[44:52]
     path.write_bytes(header + struct.pack("<I", crc32c(header)) + content[28:56])
+
+
+def test_every_command_refuses_the_future_in_the_same_words(sandbox):
+    backups = sandbox.path("backups")
+    member = sandbox.member(*ALONE, f"--backup-dir={backups}").start()
+    revision = member.client.put(b"/k").header.revision
+    wait_until_archived(member)
+    for words in commands(member, backups):
+        refusal = run(*words, "--at", "2100-01-01", status=status_of(words, of_member=128, of_archive=1)).stderr
+        assert re.search(rf"is in the future: .*\nThe nearest state is:\n  revision {revision},", refusal), refusal
+
+
+def test_a_revert_in_a_gap_of_the_files_offers_the_states_that_they_have(sandbox):
+    backups = sandbox.path("backups")
+    member = sandbox.member(*ALONE, f"--backup-dir={backups}").start()
+    before = member.client.put(b"/k", b"before").header.revision
+    wait_until_archived(member)
+    member.stop()
+    archiving = member.flags.pop()
+    member.start().client.put(b"/k", b"in the gap")
+    time.sleep(2.5)  # shorter periods count as precise
+    moment = now()
+    time.sleep(0.1)
+    after = member.client.put(b"/k", b"after").header.revision
+    member.ctl("compact", after, "--physical")
+    member.stop()
+    member.flags.append(archiving)
+    wait_until_archived(member.start())
+    refusal = member.ctl("revert", "/k", "--from", backups, "--at", moment, status=1).stderr
+    assert re.findall(r"--rev=(\d+)", refusal) == [str(before), str(after)], refusal
+
+
+def test_an_offered_command_has_the_users_bytes_and_no_password(member):
+    def offer(*words, **options):
+        return re.search(r"as of \S+\n +(.*)", member.ctl(*words, status=None, **options).stderr)[1]
+
+    assert offer(input='revert "/a\\x00" --prefix --at 1h\n') == 'revert "/a\\x00" --prefix --rev=1'
+    assert offer("watch", "-i", input='watch "a b" --at 1h\n') == 'watch "a b" --rev=2'
+    for login in ["--dest-user", "root:Xq7Zk"], ["--dest-user", "root", "--dest-password", "Xq7Zk"]:
+        mirror = offer("make-mirror", member.endpoint, "--at", "1h", *login)
+        assert "--dest-user=root " in mirror and "Xq7Zk" not in mirror
+
+
+def test_members_whose_clocks_disagree_give_one_choice_whichever_is_asked(sandbox):
+    shift, environment = movable_clock(sandbox)
+    with open(shift, "wb") as file:
+        file.truncate(86400 - 4)
+    cluster = sandbox.cluster(3, *FAST)
+    cluster.members[0].env.update(environment)
+    cluster.start()
+    earlier = cluster.change(lambda client: client.put(b"/k", b"earlier")).header.revision
+    time.sleep(1)
+    moment = now()
+    time.sleep(2.5)
+    later = cluster.change(lambda client: client.put(b"/k", b"later")).header.revision
+    time.sleep(4)
+    for member in cluster.members:
+        refusal = member.ctl("get", "/k", "--at", moment, status=1).stderr
+        assert re.findall(r"--rev=(\d+)", refusal) == [str(earlier), str(later)]
+
+
+def test_a_member_that_was_away_shows_the_times_that_the_others_know(sandbox):
+    cluster = sandbox.cluster(3, *FAST).start()
+    away = next(member for member in cluster.members if member is not cluster.leader())
+    away.stop()
+    before = time.time()
+    cluster.change(lambda client: client.put(b"/k", b"unseen"))
+    after = time.time()
+    time.sleep(3)
+    away.start().client.get(b"/k")
+    (shown,) = shown_times(["--endpoints", away.endpoint], "/k")
+    assert int(before) <= shown <= after
 
 
 def test_a_change_is_shown_with_its_own_time_however_long_it_was_the_last(sandbox):
@@ -145,10 +232,9 @@ def test_an_outage_of_three_members_under_load_has_every_acknowledged_write(sand
 
 @pytest.mark.parametrize("error", [-7200, 7200])
 def test_a_boot_with_a_wrong_clock_gives_every_command_the_same_choice(sandbox, error):
-    backups, shift, library = sandbox.path("backups"), sandbox.path("shift"), sandbox.path("clock.so")
-    run(installed("cc"), "-shared", "-fPIC", f'-DSHIFT_FILE="{shift}"', "-x", "c", "-", "-o", library, input=MOVABLE_CLOCK)
-    member = sandbox.member(*ALONE, f"--backup-dir={backups}",
-                            env={"LD_PRELOAD": str(library), "ASAN_OPTIONS": "verify_asan_link_order=0"}).start()
+    backups = sandbox.path("backups")
+    shift, environment = movable_clock(sandbox)
+    member = sandbox.member(*ALONE, f"--backup-dir={backups}", env=environment).start()
 
     def write(key, value):
         revision = member.client.put(key, value).header.revision

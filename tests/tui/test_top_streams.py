@@ -43,6 +43,21 @@ def test_a_watch_begins_at_a_time(top, server):
     top.send(":watch /timed/ --at=2001-01-01", ENTER).wait("no revision is known")
 
 
+def test_a_member_that_was_away_starts_a_watch_in_that_time_and_shows_a_range(etcdtop, cluster):
+    away = next(member for member in cluster.members if member is not cluster.leader())
+    away.stop()
+    cluster.change(lambda client: client.put(b"/timed/before", b"v"))
+    time.sleep(1.5)  # shorter absences count as precise
+    then = time.time()
+    time.sleep(1.5)
+    cluster.change(lambda client: client.put(b"/timed/after", b"v"))
+    away.start().client.get(b"/timed/after")
+    top = etcdtop(on=away.address)
+    top.wait("HEALTHY")
+    top.send(f":watch --prefix /timed/ --at=@{then}", ENTER)
+    top.wait(like(r"\d\d:\d\d:\d\d to \d\d:\d\d:\d\d +\d+ +new +/timed/after"), absent="/timed/before")
+
+
 def test_the_end_of_a_lease_is_told_from_a_deletion(top, server):
     follow(top, "--prefix /app/")
     lease = server.client.grant(1000).ID

@@ -1,9 +1,9 @@
 #include "tui/data/feed_client.h"
 
-#include "api/time_message.h"
 #include "base/container.h"
 #include "base/duration.h"
 #include "base/list.h"
+#include "client/times.h"
 
 #include <stdlib.h>
 
@@ -25,10 +25,11 @@ struct subscription {
     struct feed_client *feeds;
     struct feed *feed;          /* NULL once the feed has been dropped */
     struct client_watch *watch; /* NULL while waiting to start the next watch */
-    bool asks_for_start;        /* a RevisionTimes call is looking up the start revision */
-    bool is_canceled;           /* the server has canceled the watch */
-    int64_t compacted;          /* the compact revision, if a compaction canceled the watch */
-    unsigned lags; /* watches in a row that were given up because the member was behind the feed */
+    bool asks_for_start;        /* a call of the inquiry is looking up the start revision */
+    struct times_inquiry inquiry;
+    bool is_canceled;  /* the server has canceled the watch */
+    int64_t compacted; /* the compact revision, if a compaction canceled the watch */
+    unsigned lags;     /* watches in a row that were given up because the member was behind the feed */
     struct loop_timer retry, silence;
     LIST_ENTRY(subscription) all;
 };
@@ -50,6 +51,7 @@ static void subscription_free(struct subscription *subscription)
 {
     loop_timer_clear(subscription->feeds->loop, &subscription->retry);
     loop_timer_clear(subscription->feeds->loop, &subscription->silence);
+    times_inquiry_deinit(&subscription->inquiry);
     LIST_REMOVE(subscription, all);
     free(subscription);
 }
@@ -170,6 +172,19 @@ static void end_without_start(struct feed *feed, const struct time_answer *answe
     buf_deinit(&why);
 }
 
+static client_reply_fn on_start_revision;
+
+/* Sends the next call of the inquiry. Returns false if it has none. */
+static bool ask_for_start(struct subscription *subscription)
+{
+    struct times_call call;
+    if (!times_inquiry_next(&subscription->inquiry, &call)) return false;
+    subscription->asks_for_start = true;
+    client_call(subscription->feeds->client, call.rpc, call.request, &call.options, on_start_revision,
+                subscription);
+    return true;
+}
+
 static void on_start_revision(void *context, struct client_reply *reply)
 {
     struct subscription *subscription = context;
@@ -180,7 +195,10 @@ static void on_start_revision(void *context, struct client_reply *reply)
         return;
     }
 
-    const struct time_answer answer = time_message_answer((const void *)reply->response, feed->start_time);
+    times_inquiry_take(&subscription->inquiry, reply->response, reply->error);
+    if (!subscription->feeds->is_reconnecting && ask_for_start(subscription)) return;
+
+    const struct time_answer answer = subscription->inquiry.answer;
     int64_t revision = time_answer_is_exact(&answer) ? answer.lower.revision : 0;
     if (revision != 0) {
         feed->start_time = 0;
@@ -200,11 +218,12 @@ static void on_retry(struct loop *loop, struct loop_timer *timer)
     const struct feed *feed = subscription->feed;
     (void)loop;
     if (feed->start_time != 0) {
-        Cetcdpb__RevisionTimesRequest request = CETCDPB__REVISION_TIMES_REQUEST__INIT;
-        const struct client_call_options options = {.deadline = client_deadline_after(REQUEST_TIMEOUT)};
-        request.time = feed->start_time;
-        subscription->asks_for_start = true;
-        client_call(client, CLIENT_REVISION_TIMES, &request.base, &options, on_start_revision, subscription);
+        times_inquiry_deinit(&subscription->inquiry);
+        subscription->inquiry =
+            times_inquiry_start((struct moment){.time = feed->start_time}, 0, REQUEST_TIMEOUT);
+        for (size_t i = 0; i < client_endpoint_count(client); i++)
+            times_inquiry_add_endpoint(&subscription->inquiry, client_endpoint(client, i));
+        ask_for_start(subscription);
         return;
     }
 

@@ -11,7 +11,8 @@ static void clear_history(struct key_detail *detail)
     detail->history_count = detail->history_bytes = 0;
     detail->history_state = KEY_HISTORY_READING;
     detail->history_id = detail->times_id = 0;
-    detail->timed_at = detail->now.time = 0;
+    detail->timed_at = 0;
+    detail->now.made = (struct time_period){0};
 }
 
 void key_detail_deinit(struct key_detail *detail)
@@ -127,7 +128,7 @@ static bool next_times(struct key_detail *detail, struct key_request *request)
 static void take_times(struct key_detail *detail, const Cetcdpb__RevisionTimesResponse *response)
 {
     for (size_t i = 0; i <= detail->history_count; i++)
-        version_at(detail, i)->time = time_period_moment(time_message_period(response, i));
+        version_at(detail, i)->made = time_message_period(response, i);
     detail->timed_at = response->now;
 }
 

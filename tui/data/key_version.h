@@ -2,6 +2,7 @@
 #ifndef TUI_DATA_KEY_VERSION_H
 #define TUI_DATA_KEY_VERSION_H
 
+#include "api/time_record.h"
 #include "base/buf.h"
 
 #include "kv.pb-c.h"
@@ -10,7 +11,7 @@ struct key_version {
     int64_t create_revision, mod_revision, lease;
     int64_t version; /* 0: the key did not exist */
     int64_t held_at; /* the latest revision known to have this version; mod_revision may be compacted */
-    int64_t time;    /* when the version was written; 0: unknown */
+    struct time_period made; /* when the version was written */
     struct buf value;
 };
 

@@ -2,6 +2,7 @@
 
 #include "api/message.h"
 #include "base/memory.h"
+#include "client/times.h"
 #include "shell/present/value_text.h"
 #include "tui/data/diff.h"
 #include "tui/data/value_paint.h"
@@ -37,7 +38,8 @@ struct stream_event *stream_event_new(struct position at, const Mvccpb__Event *f
     event->after_size = store_version(&event->after, from->kv);
     if (from->prev_kv != NULL) event->before_size = store_version(&event->before, from->prev_kv);
 
-    event->wall = event->after.time = wall;
+    event->wall = wall;
+    event->after.made = (struct time_period){wall, wall};
     event->is_timed = wall != 0;
     event->lease = is_put ? event->after.lease : event->before.lease;
     event->lease_check = !is_put && event->lease != 0 ? LEASE_CHECK_DUE : LEASE_CHECK_DONE;
@@ -81,7 +83,7 @@ static void write_cells(const struct stream_event *event, struct buf *out)
     buf_printf(out, "\n%s\n%" PRId64 "\n%s\n", units_grouped(revision).text, revision,
                stream_event_size(event).text);
     /* A time shows as the hour or as the date, depending on when it is looked at. */
-    buf_printf(out, "%s\n%s\n", stream_event_time(event, event->after.time).text,
+    buf_printf(out, "%s\n%s\n", stream_event_time(event, event->after.made.latest).text,
                stream_event_time(event, 1).text);
     buf_append_bytes(out, buf_bytes(&event->author));
     buf_append_byte(out, '\n');
@@ -155,10 +157,12 @@ void stream_event_summarize(struct stream_event *event, const struct value_optio
 
 struct moment_text stream_event_time(const struct stream_event *event, int64_t now)
 {
-    struct moment_text text = {"earlier"};
     if (event->wall != 0) return moment_brief(event->wall, event->wall);
-    if (event->after.time != 0) text = moment_brief(event->after.time, now);
-    if (strchr(text.text, ' ') == NULL) return text;
+    struct moment_text text = times_period_text(event->after.made, now);
+    if (text.text[0] == 0) return (struct moment_text){"earlier"};
+
+    /* Of a single time on another day, the date is enough. */
+    if (time_period_moment(event->after.made) == 0 || strchr(text.text, ' ') == NULL) return text;
     memmove(text.text, text.text + strlen("20"), strlen("26-01-02"));
     text.text[strlen("26-01-02")] = 0;
     return text;

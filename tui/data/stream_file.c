@@ -1,5 +1,6 @@
 #include "tui/data/stream_file.h"
 
+#include "api/time_resolver.h"
 #include "base/iso_time.h"
 #include "base/json_writer.h"
 #include "base/memory.h"
@@ -19,7 +20,8 @@ static void write_masked(struct buf *out, struct bytes key, struct bytes stored,
 static void write_change(struct buf *line, const struct stream_event *event, struct bytes value,
                          bool shows_secrets)
 {
-    if (event->after.time != 0) json_add_string(line, "time", iso_time(event->after.time, ISO_ETCD_LOG).text);
+    int64_t time = time_period_moment(event->after.made);
+    if (time != 0) json_add_string(line, "time", iso_time(time, ISO_ETCD_LOG).text);
     struct bytes key = buf_bytes(&event->key);
     json_add_bytes(line, "key", key);
     if (!stream_event_is_put(event)) return;

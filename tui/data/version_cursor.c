@@ -18,7 +18,7 @@ static void show(struct version_cursor *cursor, const struct key_version *versio
     key_version_copy(&cursor->before, &(struct key_version){.version = 0});
     cursor->shown_state = VERSION_KNOWN;
     cursor->before_state = cursor->shown.version == 1 ? VERSION_KNOWN : VERSION_WANTED;
-    cursor->wants_time = cursor->shown.time == 0;
+    cursor->wants_time = cursor->shown.made.latest == 0;
     cursor->same = 0;
     cursor->changes++;
 }
@@ -194,7 +194,7 @@ void version_cursor_answer(struct version_cursor *cursor, const struct key_answe
     if (cursor->asks == ASKS_TIME) {
         cursor->wants_time = false;
         if (answer->message != NULL)
-            cursor->shown.time = time_period_moment(time_message_period((const void *)answer->message, 0));
+            cursor->shown.made = time_message_period((const void *)answer->message, 0);
     } else if (answer->error != NULL && !answer->is_compacted) {
         cursor->has_failed = true;
         cursor->failure = key_answer_failure(answer);

@@ -65,8 +65,7 @@ static bool ask_for_times(struct stream_view *own, struct key_request *request)
 static void take_times(struct stream_view *own, const Cetcdpb__RevisionTimesResponse *response)
 {
     for (size_t i = 0; i < own->timed_count; i++) {
-        if (response != NULL)
-            own->timed[i]->after.time = time_period_moment(time_message_period(response, i));
+        if (response != NULL) own->timed[i]->after.made = time_message_period(response, i);
         stream_event_release(own->timed[i]);
     }
     own->timed_count = 0;

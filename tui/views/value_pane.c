@@ -1,6 +1,7 @@
 #include "tui/views/value_pane.h"
 
 #include "base/moment.h"
+#include "client/times.h"
 #include "shell/present/value_text.h"
 #include "tools/triage/units.h"
 
@@ -30,7 +31,7 @@ static void append_version(struct coloured *out, const struct key_detail *detail
 {
     coloured_printf(out, COLOUR_KEYWORD, "rev %s", units_grouped(version->mod_revision).text);
     coloured_printf(out, COLOUR_DIM, "  version %" PRId64 "  %s\n", version->version,
-                    version->time != 0 ? moment_brief(version->time, detail->timed_at).text : "");
+                    times_period_text(version->made, detail->timed_at).text);
 
     struct bytes key = buf_bytes(&detail->key), stored = buf_bytes(&version->value);
     struct value *value = value_decode(key, stored, 0, &look->options);

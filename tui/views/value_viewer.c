@@ -2,6 +2,7 @@
 
 #include "base/array.h"
 #include "base/moment.h"
+#include "client/times.h"
 #include "shell/present/value_text.h"
 #include "tui/app/frame.h"
 #include "tui/data/value_paint.h"
@@ -266,7 +267,8 @@ static void write_place(const struct viewer *viewer, int64_t wall, struct buf *o
         buf_printf(out, " of %" PRId64, cursor->newest.version);
     buf_append_string(out, has_newer ? " > " : " ");
 
-    if (shown->time != 0) buf_printf(out, " %s ", moment_brief(shown->time, wall).text);
+    const struct moment_text time = times_period_text(shown->made, wall);
+    if (time.text[0] != 0) buf_printf(out, " %s ", time.text);
     if (is_diff(viewer)) buf_printf(out, " diff to rev %s ", units_grouped(cursor->before.mod_revision).text);
     if (shown->lease != 0) buf_printf(out, " lease %016" PRIx64 " ", (uint64_t)shown->lease);
 }

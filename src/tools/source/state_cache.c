@@ -165,7 +165,7 @@ static struct error *date_in_archive(struct state_cache *cache, const Cetcdpb__R
     return NULL;
 }
 
-static struct error *resolve_in_archive(struct state_cache *cache, int64_t now, struct arena *arena,
+static struct error *resolve_in_archive(struct state_cache *cache, struct arena *arena,
                                         struct time_answer *answer)
 {
     struct archive_restored found;
@@ -175,8 +175,7 @@ static struct error *resolve_in_archive(struct state_cache *cache, int64_t now, 
         *answer = (struct time_answer){answer->time, TIME_EXACT, .lower.revision = found.revision};
         return check_history(cache, &found, arena);
     }
-    enum time_doubt doubt = found.bounds.answer.doubt;
-    if (doubt == 0 || (doubt == TIME_AFTER_END && answer->time > now)) return error;
+    if (found.bounds.answer.doubt == 0) return error;
     error_free(error);
     *answer = found.bounds.answer;
     return NULL;
@@ -189,7 +188,7 @@ static struct error *times_of_archive(struct state_cache *cache, const Cetcdpb__
     struct time_answer answer = {.time = time_message_wanted(request, now)};
     struct time_period *periods = arena_zalloc(arena, (request->n_revisions + 1) * sizeof(*periods));
     TRY(request->n_revisions > 0 ? date_in_archive(cache, request, arena, periods)
-                                 : resolve_in_archive(cache, now, arena, &answer));
+                                 : resolve_in_archive(cache, arena, &answer));
     *response = time_message_new(&answer, periods, request->n_revisions, now, arena);
     return NULL;
 }
