@@ -5,19 +5,12 @@
 #include "base/container.h"
 #include "base/detached_thread.h"
 #include "base/memory.h"
-#include "fs/output_file.h"
 #include "member/backup.h"
 #include "net/loop.h"
 
-#include <inttypes.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <time.h>
-
-/* MEMBER_ARCHIVE_SERIES_FILE has this head, the ids of a series_memory with blanks between them, and the line that names
- * their directory. Releases before 0.8.0 read and write only the first id. */
-#define SERIES_FILE_HEAD      "archive 1\nmember %" PRIx64 "\nseries"
-#define SERIES_FILE_DIRECTORY "\ndirectory "
 
 /* The directory counts as hanging if the archiver's thread has not called enter() for this long. */
 #define HANGS_AFTER (30 * SECOND)
@@ -29,8 +22,6 @@
  * free if the archive shares a disk with the member's data. */
 enum { QUOTAS_PER_ARCHIVE = 4, OWN_DISK_RESERVE = 4 * WAL_SEGMENT_SIZE };
 
-enum { SERIES_FILE_SIZE_MAX = 8192 };
-
 enum { CORRUPT = 1 }; /* the row of node_metrics.alarm_members */
 
 static struct ship_command *prepared_command; /* forked by archiver_prepare, taken by archiver_new */
@@ -38,7 +29,8 @@ static struct ship_command *prepared_command; /* forked by archiver_prepare, tak
 struct archiver {
     struct archiver_config config; /* the thread uses it only between enter and leave */
     struct arena *arena;
-    const char *directory, *data_directory, *wal_directory, *series_file, *note_path;
+    const char *directory, *data_directory, *wal_directory, *note_path;
+    struct series_memory_file memory_file;
     struct shipper *shipper;
     /* Only the archiver's thread uses this and `shares_disk`. NULL: archiving is off, and there is no thread. */
     struct member_archive *archive;
@@ -215,17 +207,10 @@ static void has_series(void *context, const struct archive_series *series, const
 static void remember(void *context, const struct archive_series *series, const struct series_memory *memory)
 {
     struct archiver *archiver = context;
-    struct buf text = {0};
     (void)series;
     if (!enter(archiver)) return;
-
-    buf_printf(&text, SERIES_FILE_HEAD, archiver->config.member_id);
-    for (size_t i = 0; i < SERIES_TRAIL_MAX && memory->ids[i] != 0; i++)
-        buf_printf(&text, " %" PRIx64, memory->ids[i]);
-    buf_printf(&text, SERIES_FILE_DIRECTORY "%s\n", archiver->directory);
     /* If this file cannot be written, a restart merely needs a new base snapshot. */
-    error_free(output_file_write(archiver->series_file, OUTPUT_FILE_PRIVATE, buf_bytes(&text)));
-    buf_deinit(&text);
+    error_free(series_memory_write(&archiver->memory_file, memory));
     detached_leave(&archiver->detached);
 }
 
@@ -354,36 +339,11 @@ static void watch_thread(struct loop *loop, struct loop_timer *timer)
     pthread_mutex_unlock(&archiver->detached.mutex);
 }
 
-struct series_file_content {
-    struct series_memory memory;
-    const char *directory; /* NULL: the file names none */
-};
-
-static struct series_file_content read_series_file(const char *member_directory, uint64_t member_id,
-                                                   struct arena *arena)
-{
-    struct series_file_content found = {0};
-    struct buf content = {0};
-    const char *head = arena_printf(arena, SERIES_FILE_HEAD, member_id);
-    const char *path = arena_printf(arena, "%s/" MEMBER_ARCHIVE_SERIES_FILE, member_directory);
-    error_free(fs_read_file(fs_real(), path, SERIES_FILE_SIZE_MAX, &content));
-    char *at = arena_take_text(arena, &content);
-    if (strncmp(at, head, strlen(head)) != 0) return found;
-
-    at += strlen(head);
-    for (size_t i = 0; i < SERIES_TRAIL_MAX && *at == ' '; i++) found.memory.ids[i] = strtoull(at, &at, 16);
-    if (strncmp(at, SERIES_FILE_DIRECTORY, strlen(SERIES_FILE_DIRECTORY)) != 0) return found;
-
-    found.directory = at + strlen(SERIES_FILE_DIRECTORY);
-    *strrchr(at, '\n') = '\0';
-    return found;
-}
-
 uint64_t archiver_remembered_series(const char *member_directory, uint64_t member_id)
 {
-    struct arena *arena = arena_new();
-    uint64_t id = read_series_file(member_directory, member_id, arena).memory.ids[0];
-    arena_free(arena);
+    char *path = mem_printf("%s/" MEMBER_ARCHIVE_SERIES_FILE, member_directory);
+    uint64_t id = series_memory_read(&(const struct series_memory_file){path, member_id, ""}).ids[0];
+    free(path);
     return id;
 }
 
@@ -395,16 +355,13 @@ static struct member_archive *make_archive(struct archiver *archiver)
         bytes_max =
             quota == 0 || quota > UINT64_MAX / QUOTAS_PER_ARCHIVE ? UINT64_MAX : QUOTAS_PER_ARCHIVE * quota;
     bool ships = archiver->shipper != NULL;
-    const struct series_file_content before =
-        read_series_file(config->member_directory, config->member_id, archiver->arena);
     return member_archive_new(&(const struct member_archive_config){
         .writer = {fs_real(), archiver->directory, config->cluster_id, config->member_id,
                    .file_age = ships ? config->options->backup_ship_interval : 0,
                    .replaced = archiver->config.restore.replaced,
                    .replaced_count = config->restore.replaced_count},
         .retention = {config->options->archive_retention, bytes_max, .awaits_shipping = ships},
-        .memory = before.memory,
-        .is_new_directory = before.directory != NULL && strcmp(before.directory, archiver->directory) != 0,
+        .memory = series_memory_read(&archiver->memory_file),
         .seed = (uint64_t)clock_wall() ^ config->member_id,
         .member = {look, read_database, end_reading, period_of, remember, has_series, tell, archiver},
         .health = &archiver->health,
@@ -431,9 +388,11 @@ struct error *archiver_new(const struct archiver_config *config, struct archiver
     archiver->directory = arena_strdup(archiver->arena, options->backup_dir);
     archiver->data_directory = arena_strdup(archiver->arena, options->data_dir);
     archiver->wal_directory = arena_strdup(archiver->arena, options->wal_dir);
-    archiver->series_file =
-        arena_printf(archiver->arena, "%s/" MEMBER_ARCHIVE_SERIES_FILE, config->member_directory);
-    archiver->note_path = arena_printf(archiver->arena, "%s/" SERIES_TRAIL_NOTE, archiver->directory);
+    archiver->memory_file =
+        (struct series_memory_file){arena_printf(archiver->arena, "%s/" MEMBER_ARCHIVE_SERIES_FILE,
+                                                 config->member_directory),
+                                    config->member_id, archiver->directory};
+    archiver->note_path = arena_printf(archiver->arena, "%s/" SERIES_LOST_NOTE, archiver->directory);
     metric_set(&archiver->health.fresh_at, clock_monotonic());
     archiver->seen_at = clock_monotonic();
     archiver->timer.run = watch_thread;

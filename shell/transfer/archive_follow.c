@@ -4,22 +4,28 @@
 #include "archive/ship/shipper.h"
 #include "archive/write/client_archive.h"
 #include "archive/write/live_keys.h"
+#include "base/crc32c.h"
 #include "base/memory.h"
 #include "base/moment.h"
 #include "client/key_pager.h"
 #include "client/times.h"
+#include "member/datadir.h"
 #include "net/loop.h"
 #include "shell/transfer/metrics_port.h"
 
+#include <inttypes.h>
+#include <limits.h>
 #include <math.h>
 #include <pthread.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 struct follower {
     struct shell *shell;
     struct arena *arena; /* for responses */
     struct blocking_inbox *inbox;
     struct archive_health health;
+    struct series_memory_file memory_file; /* its path is NULL if the user has no home directory */
     struct shipper *shipper;
     pthread_mutex_t mutex;
     struct buf shipping_log; /* lines from the shipper's thread */
@@ -205,6 +211,43 @@ static void tell(void *context, const char *text)
     if (!shell->interrupted) shell_print_error(shell, "%s %s\n", moment_text(clock_wall()).text, text);
 }
 
+/* Makes the path absolute, and drops needless slashes and dots. Unlike realpath, it needs no existing directory. */
+static const char *plain_path(const char *path, struct arena *arena)
+{
+    char current[PATH_MAX], *rest;
+    struct buf plain = {0};
+    bool is_relative = path[0] != '/' && getcwd(current, sizeof(current)) != NULL;
+    char *whole = arena_printf(arena, "%s/%s", is_relative ? current : "", path);
+    for (const char *name = strtok_r(whole, "/", &rest); name != NULL; name = strtok_r(NULL, "/", &rest))
+        if (strcmp(name, ".") != 0) buf_printf(&plain, "/%s", name);
+    return arena_take_text(arena, &plain);
+}
+
+/* Each backup directory has a file in the user's state directory, named by a hash of its path. */
+static struct series_memory_file find_memory_file(const char *directory, struct arena *arena)
+{
+    const char *state = getenv("XDG_STATE_HOME"), *home = getenv("HOME");
+    if (state == NULL || state[0] != '/')
+        state = home != NULL && home[0] == '/' ? arena_printf(arena, "%s/.local/state", home) : NULL;
+    if (state == NULL) return (struct series_memory_file){0};
+
+    const char *path = plain_path(directory, arena);
+    return (struct series_memory_file){arena_printf(arena, "%s/etcdctl/follow-%08" PRIx32, state,
+                                                    crc32c(0, path, strlen(path))),
+                                       .directory = path};
+}
+
+/* A failure costs only the warning about a series that is lost before the next start. */
+static void remember(void *context, const struct series_memory *memory)
+{
+    const struct series_memory_file *file = &((struct follower *)context)->memory_file;
+    if (file->path == NULL) return;
+    char *folder = fs_parent(file->path);
+    error_free(datadir_make_folder(fs_real(), folder));
+    error_free(series_memory_write(file, memory));
+    free(folder);
+}
+
 static void log_shipping(void *context, const char *trouble)
 {
     struct follower *follower = context;
@@ -254,13 +297,16 @@ static struct error *run(struct follower *follower, struct client_archive *follo
 
 static struct error *follow_cluster(struct follower *follower, const struct archive_follow_options *options)
 {
+    struct series_memory memory = {0};
+    if (follower->memory_file.path != NULL) memory = series_memory_read(&follower->memory_file);
     struct client_archive *follow = client_archive_new(&(const struct client_archive_config){
         .writer = {fs_real(), options->directory,
                    .file_age = options->policy.awaits_shipping ? options->ship_interval : 0},
         .retention = options->policy,
         .cluster = {read_clocks, poll_at, status, hash, hash_keys, lease_ttl, list_leases, auth_status,
-                    times_of, watch, snapshot, hang_up, tell, follower},
+                    times_of, watch, snapshot, hang_up, remember, tell, follower},
         .health = &follower->health,
+        .memory = memory,
         .seed = (uint64_t)(clock_wall() ^ clock_monotonic()),
     });
     follower->inbox = blocking_inbox_new(follower->shell->client);
@@ -278,6 +324,7 @@ struct error *archive_follow(struct shell *shell, const struct archive_follow_op
     struct follower follower = {.shell = shell, .arena = arena_new(), .mutex = PTHREAD_MUTEX_INITIALIZER};
     struct metrics_port *port = NULL;
     struct error *error = NULL;
+    follower.memory_file = find_memory_file(options->directory, shell->arena);
     metric_set(&follower.health.fresh_at, clock_monotonic());
     if (options->ship_command != NULL)
         error = shipper_new(options->ship_command, options->directory, log_shipping, &follower,

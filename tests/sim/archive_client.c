@@ -118,6 +118,11 @@ static void hang_up(void *context)
     writer->wants_snapshot = false;
 }
 
+static void remember(void *context, const struct series_memory *memory)
+{
+    ((struct archive_writer *)context)->memory = *memory;
+}
+
 static void tell(void *context, const char *text)
 {
     archive_world_tell(((struct archive_writer *)context)->world, "the client: %s", text);
@@ -133,8 +138,9 @@ struct client_archive *archive_client_new(struct archive_writer *writer)
                    .file_age = world->setup.policy.awaits_shipping ? SECOND : 0},
         .retention = world->setup.policy,
         .cluster = {read_clocks, poll_at, status, hash_kv, hash_keys, NULL, list_leases, auth_status,
-                    times_of, watch, snapshot, hang_up, tell, writer},
+                    times_of, watch, snapshot, hang_up, remember, tell, writer},
         .health = &writer->health,
+        .memory = writer->memory,
         .seed = rng_next(&world->rng),
         .has_inline_trials = true,
     });

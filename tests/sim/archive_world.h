@@ -19,9 +19,9 @@ struct archive_writer {
     struct archive_health health;
     bool is_unmounted; /* its directory shows the disk beneath the volume */
     unsigned begun, gaps, failed_trials;
+    struct series_memory memory;
     /* A member. */
     struct member_archive *archive;
-    struct series_memory memory;
     size_t applied;                     /* states of the model */
     int64_t current_until;              /* by its calendar */
     int64_t times[MODEL_STATES_MAX][2]; /* between which it knows that each state began */

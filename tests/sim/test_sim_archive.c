@@ -17,6 +17,7 @@
  *     when the faults end, the archive becomes healthy by itself, and has no gap that the cluster's history could fill
  *     a writer warns of a lost series only while its volume is away, and then it does
  *
+ * Every fourth seed also has a run that loses series again and again (archive_losses.h).
  * Every other seed also has a run that asks for times (archive_times.h).
  *
  *     test_sim_archive [FIRST COUNT]      test_sim_archive tell SEED
@@ -26,6 +27,7 @@
 #include "base/crc32c.h"
 #include "base/memory.h"
 #include "member/datadir.h"
+#include "tests/sim/archive_losses.h"
 #include "tests/sim/archive_times.h"
 #include "tests/sim/archive_world.h"
 
@@ -416,7 +418,8 @@ static void replace_cluster(struct run *run, bool is_restore)
         world->writers[0].has_blind_gap = false;
     }
     buf_deinit(&database);
-    for (size_t i = 0; i < world->setup.writers && archive_model_last(&world->model)->time == world->now; i++)
+    bool has_new_members = !world->setup.follows && archive_model_last(&world->model)->time == world->now;
+    for (size_t i = 0; i < world->setup.writers && has_new_members; i++)
         world->writers[i].memory = (struct series_memory){0};
     if (world->setup.follows) archive_world_commit(world, rng_below(&run->rng, 60));
     for (size_t i = 0; i < world->setup.writers; i++) archive_writer_start(&world->writers[i]);
@@ -447,7 +450,7 @@ static void back_up(struct run *run)
                                        world->cluster,
                                        (run->faults & SHIPPING) != 0,
                                        .member = 1,
-                                       .series = world->writers[0].memory.ids[0],
+                                       .series = world->setup.follows ? 0 : world->writers[0].memory.ids[0],
                                        .position = {world->model.content.revision,
                                                     archive_model_last(&world->model)->index}};
     struct backend_reader reader;
@@ -662,7 +665,7 @@ static void check_warning(struct run *run, struct archive_writer *writer)
         archive_fail("m%d warns of a lost series without a cause", (int)writer->id);
 }
 
-/* A client that restarts forgets its series, and a member that was down may not have known it. */
+/* A member that was down may not have known the series. */
 static void check_lasting_unmount(struct run *run, struct archive_writer *writer)
 {
     struct archive_world *world = run->world;
@@ -900,6 +903,7 @@ int main(int count, char **words)
     struct archive_times_totals times = {0};
     for (uint64_t seed = first; seed < first + seeds; seed++) {
         run_seed(seed, tells);
+        if (seed % 4 == 1) archive_losses_run(seed, tells);
         if (seed % 2 == 0) archive_times_run(seed, tells, &times);
     }
     printf("%" PRIu64 " times exact, %" PRIu64 " with bounds\n", times.exact, times.bounded);

@@ -401,6 +401,51 @@ def test_a_series_that_is_moved_back_beside_its_successor_is_filled(sandbox, fol
     assert verify(series)["spans"][-1]["lastRevision"] == revision
 
 
+@pytest.mark.parametrize("follows", [False, True], ids=["member", "follow"])
+def test_a_start_without_the_volume_warns_although_an_earlier_series_lies_beneath(sandbox, monkeypatch, follows):
+    monkeypatch.setenv("XDG_STATE_HOME", str(sandbox.path("state")))
+    directory, member = sandbox.path("backups"), sandbox.member(*ALONE)
+    note = directory / "series-lost"
+    if follows:
+        member.start()
+
+    def start(spelling):
+        if follows:
+            writer = sandbox.spawn(*member.ctl_command("backup", "follow", spelling))
+            writer.wait_for_log("following cluster")
+        else:
+            writer = member.start(f"--backup-dir={spelling}")
+        wait_until_followed(directory, member.client.put(b"key").header.revision)
+        return writer
+
+    start(directory).stop()
+    directory.rename(sandbox.path("beneath"))
+    writer = start(directory)
+    note.unlink()
+    writer.wait_for_log("its loss was accepted")
+    wait_until_followed(directory, member.client.put(b"key").header.revision)
+    writer.stop()
+
+    directory.rename(sandbox.path("volume"))
+    sandbox.path("beneath").rename(directory)
+    start(f"{directory}/")
+    assert note.exists()
+    assert "Passed over" not in run(OURS.etcdctl, "--from", directory, "get", "key").stderr
+
+
+def test_a_full_backup_that_a_fast_clock_has_dated_is_no_other_history(sandbox):
+    directory = sandbox.path("backups")
+    member = sandbox.member(*ALONE, f"--backup-dir={directory}", "--backup-interval=1s").start()
+    member.client.put(b"k", b"1")
+    member.wait_for_log('"made a backup"', times=member.log().count('"made a backup"') + 2)
+    backup = max(directory.glob("etcd-*.db")).read_bytes()
+    member.client.put(b"k", b"2")
+    wait_until_archived(member)
+    member.stop()
+    (directory / "etcd-20990101T000000Z.db").write_bytes(backup)
+    assert run(OURS.etcdutl, "snapshot", "verify", directory).returncode == 0
+
+
 def test_another_backup_directory_is_no_loss(sandbox):
     member = sandbox.member(*ALONE, f"--backup-dir={sandbox.path('backups')}").start()
     wait_until_archived(member)

@@ -9,7 +9,8 @@
  *       .shipped/                                   which files have left the host (ship/ship_queue.h)
  *       series-lost                                 a series has vanished from here (write/series_trail.h)
  *       archive/
- *         given-up                                  a series was removed for lack of space (retain/retention.h)
+ *         CLUSTER.lock                              `etcdctl backup follow` locks it
+ *         .gone-TIME-ID                             retention has removed that series (retain/gone_series.h)
  *         20260102T030405Z-CLUSTER-ID/              a series; with "-api" at the end if a client writes it
  *           POSITION-TIME-STEADY.db                 a *base*: a snapshot file of that position
  *           POSITION-STEADY-WRITER.changes          an *open* file: the changes after that position (changes.h)
@@ -43,6 +44,9 @@
 #define SERIES_FOLDER          "archive"
 #define SERIES_FINISHED_SUFFIX ".changes.zst"
 #define SERIES_PART            ".part"
+#define SERIES_LOCK            ".lock"
+#define SERIES_GONE            ".gone-"
+#define SERIES_LOST_NOTE       "series-lost"
 
 #define SERIES_NO_LIMIT ((struct changes_position){INT64_MAX, UINT64_MAX})
 

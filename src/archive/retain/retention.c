@@ -1,5 +1,6 @@
 #include "archive/retain/retention.h"
 
+#include "archive/retain/gone_series.h"
 #include "archive/retain/redundant_backups.h"
 #include "archive/retain/replaced_cluster.h"
 #include "archive/ship/ship_queue.h"
@@ -223,6 +224,7 @@ static struct error *remove_unit(struct survey *survey, const struct unit *unit)
     const struct archive_series *series = unit->series;
     if (unit->next_base == NULL && series->cluster != survey->place->cluster && !series->is_from_api)
         hand_over_backups(survey->place, series);
+    if (unit->next_base == NULL) gone_series_add(survey->place, series);
 
     for (size_t i = 0; i < unit->count; i++) {
         struct fs_file *file;
@@ -306,21 +308,6 @@ static uint64_t room_of(const struct unit *unit)
     return unit->bytes + unit->count * 4096;
 }
 
-/* The mark is an empty file, which a full disk can take. */
-static const char *given_up_path(const struct writer_config *place, struct arena *arena)
-{
-    return arena_printf(arena, "%s/" SERIES_FOLDER "/given-up", place->directory);
-}
-
-bool retention_has_given_up(const struct writer_config *place)
-{
-    struct arena *arena = arena_new();
-    bool exists = false;
-    error_free(fs_exists(place->fs, given_up_path(place, arena), &exists));
-    arena_free(arena);
-    return exists;
-}
-
 static void give_up(struct survey *survey, const struct unit *unit, struct retention_loss *loss)
 {
     if (loss->from == 0 || unit->from < loss->from) loss->from = unit->from;
@@ -328,8 +315,6 @@ static void give_up(struct survey *survey, const struct unit *unit, struct reten
     loss->bytes += unit->bytes;
     loss->span += unit->until > unit->from ? unit->until - unit->from : 0;
     loss->unshipped += count_unshipped(survey, unit);
-    if (unit->next_base == NULL)
-        error_free(fs_create_file(survey->place->fs, given_up_path(survey->place, survey->arena)));
     error_free(remove_unit(survey, unit));
 }
 

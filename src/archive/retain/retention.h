@@ -76,8 +76,6 @@ struct retention_loss {
 /* Removes just enough files to have need->bytes free. Keeps all restore points if removing them would not be
  * enough. Returns whether there is enough space now. */
 bool retention_make_room(const struct retention_need *need, struct retention_loss *loss);
-/* Whether retention_make_room, in any process, has ever removed a whole series from the directory. */
-bool retention_has_given_up(const struct writer_config *place);
 /* Adds advice for the operator to an ERROR_NO_SPACE. Takes ownership of the error. Accepts other errors and
  * NULL. */
 struct error *retention_advise(const struct retention_loss *loss, struct error *error)

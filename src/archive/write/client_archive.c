@@ -560,6 +560,14 @@ static struct error *poll_rest(struct client_archive *archive)
     return NULL;
 }
 
+static void save_trail(struct client_archive *archive)
+{
+    struct series_memory *saved = &archive->config.memory;
+    if (memcmp(saved, &archive->trail.memory, sizeof(*saved)) == 0) return;
+    *saved = archive->trail.memory;
+    archive->cluster.remember(archive->cluster.context, saved);
+}
+
 /* Finds the series to continue: that of the trail, or else the cluster's newest. NULL: there is none. */
 static struct error *find_series(struct client_archive *archive, const struct archive_series **found)
 {
@@ -567,7 +575,8 @@ static struct error *find_series(struct client_archive *archive, const struct ar
     struct archive_series *all;
     size_t count;
     TRY(series_list(place->fs, place->directory, archive->arena, &all, &count));
-    *found = series_trail_look(&archive->trail, all, count);
+    TRY(series_trail_look(&archive->trail, all, count, found));
+    save_trail(archive);
     if (*found != NULL) return NULL;
 
     for (size_t i = 0; i < count; i++)
@@ -626,7 +635,7 @@ static struct error *lock_directory(struct client_archive *archive)
     if (archive->lock != NULL) error_free(fs_file_close(archive->lock));
     archive->lock = NULL;
     TRY(datadir_make_folder(place->fs, folder));
-    TRY(fs_open(place->fs, arena_printf(archive->arena, "%s/%" PRIx64 ".lock", folder, place->cluster),
+    TRY(fs_open(place->fs, arena_printf(archive->arena, "%s/%" PRIx64 SERIES_LOCK, folder, place->cluster),
                 FS_WRITE | FS_CREATE, &archive->lock));
     if (fs_file_try_lock(archive->lock, FS_LOCK_EXCLUSIVE)) return NULL;
     return error_new(ERROR_LOCKED, "another process is already following this cluster into %s",
@@ -642,10 +651,12 @@ static struct error *open_series(struct client_archive *archive)
     TRY(lock_directory(archive));
     TRY(find_series(archive, &series));
     if (series == NULL) return NULL;
+    TRY(series_trail_note_loss(&archive->trail));
     struct error *error = writer_open(place, series, archive->view.clock, &archive->writer);
     if (error != NULL) return error_ignore(ERROR_NOT_FOUND, error);
 
     series_trail_enter(&archive->trail, series);
+    save_trail(archive);
     remember_series(archive);
     archive->vanished_after = 0;
     if (archive->writer->series.base_count > 0) archive->has_begun = true;
@@ -664,6 +675,7 @@ static struct error *create_series(struct client_archive *archive)
                       archive->view.clock, &archive->writer));
 
     series_trail_enter(&archive->trail, &archive->writer->series);
+    save_trail(archive);
     if (archive->vanished_after != 0) tell_gap(archive, archive->vanished_after, "its files were removed");
     archive->vanished_after = 0;
     return NULL;
@@ -727,8 +739,6 @@ static struct error *begin_session(struct client_archive *archive)
     if (archive->writer != NULL && (archive->config.writer.cluster != session->poll.cluster ||
                                     archive->writer->series.id == archive->left_series))
         drop_writer(archive);
-    if (archive->config.writer.cluster != session->poll.cluster)
-        series_trail_forget(&archive->trail, archive->trail.expected);
     archive->config.writer.cluster = session->poll.cluster;
     archive->config.writer.has_other_history = archive->view.clock < archive->restored_until;
     struct error *error = archive->writer == NULL ? NULL : look_at_series(archive);
@@ -877,8 +887,8 @@ struct client_archive *client_archive_new(const struct client_archive_config *co
     archive->config.writer.is_from_api = true;
     archive->cluster = config->cluster;
     archive->arena = arena_new();
-    archive->trail =
-        (struct series_trail){&archive->config.writer, config->health, tell_event, .context = archive};
+    archive->trail = (struct series_trail){&archive->config.writer, config->health, tell_event, archive,
+                                           .memory = config->memory};
     rng_init(&archive->rng, config->seed);
     archive->manager = series_manager_new(
         &(const struct series_manager_config){&archive->config.writer, config->health, config->retention,

@@ -19,6 +19,7 @@
 #define ARCHIVE_WRITE_CLIENT_ARCHIVE_H
 
 #include "archive/write/series_manager.h"
+#include "archive/write/series_memory.h"
 
 #include "rpc.pb-c.h"
 
@@ -44,6 +45,8 @@ struct client_archive_source {
     void (*snapshot)(void *context);
     /* Ends both streams. The owner must deliver no more of their messages. */
     void (*hang_up)(void *context);
+    /* Pass `memory` in client_archive_config after a restart. */
+    void (*remember)(void *context, const struct series_memory *memory);
     /* Shows a message to the operator. */
     void (*tell)(void *context, const char *text);
     void *context;
@@ -54,6 +57,7 @@ struct client_archive_config {
     struct retention_policy retention;
     struct client_archive_source cluster;
     struct archive_health *health; /* borrowed */
+    struct series_memory memory;
     uint64_t seed;
     bool has_inline_trials;
 };

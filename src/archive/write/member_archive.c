@@ -84,6 +84,12 @@ static struct error *end_reading(struct member_archive *archive, struct error *e
 
 /* ---- choosing a series ---- */
 
+static void remember_trail(const struct member_archive *archive)
+{
+    const struct member_archive_source *member = &archive->config.member;
+    member->remember(member->context, &archive->writer->series, &archive->trail.memory);
+}
+
 static void use_series(struct member_archive *archive, struct writer *writer)
 {
     assert(writer == NULL || (writer != archive->writer && writer != archive->candidate));
@@ -101,7 +107,7 @@ static void use_series(struct member_archive *archive, struct writer *writer)
     if (writer == NULL) return;
 
     series_trail_enter(&archive->trail, &writer->series);
-    archive->config.member.remember(archive->config.member.context, &writer->series, &archive->trail.memory);
+    remember_trail(archive);
 }
 
 /* Stops writing the series. It stays in the trail. */
@@ -135,6 +141,7 @@ static bool is_writing(const struct member_archive *archive, const struct archiv
 static struct error *return_to(struct member_archive *archive, const struct archive_series *series)
 {
     struct writer *writer;
+    TRY(series_trail_note_loss(&archive->trail));
     struct error *error = writer_open(&archive->config.writer, series, archive->view.clock, &writer);
     if (error == NULL) {
         use_series(archive, writer);
@@ -148,7 +155,10 @@ static struct error *open_series(struct member_archive *archive, const struct ar
                                  size_t count)
 {
     const struct writer_config *config = &archive->config.writer;
-    const struct archive_series *own = series_trail_look(&archive->trail, all, count), *newest = NULL;
+    const struct archive_series *own, *newest = NULL;
+    uint64_t expected = archive->trail.memory.expected;
+    TRY(series_trail_look(&archive->trail, all, count, &own));
+    if (archive->writer != NULL && archive->trail.memory.expected != expected) remember_trail(archive);
     if (own != NULL && !is_writing(archive, own)) TRY(return_to(archive, own));
 
     for (const struct archive_series *series = all; series < all + count; series++)
@@ -175,7 +185,7 @@ static struct error *list_series(struct member_archive *archive)
         series_list(archive->config.writer.fs, archive->config.writer.directory, arena, &all, &count);
     if (error == NULL) error = open_series(archive, all, count);
     arena_free(arena);
-    archive->listed_at = archive->view.clock;
+    if (error == NULL) archive->listed_at = archive->view.clock;
     return error;
 }
 
@@ -562,13 +572,9 @@ struct member_archive *member_archive_new(const struct member_archive_config *co
 {
     struct member_archive *archive = mem_zalloc(1, sizeof(*archive));
     archive->config = *config;
-    archive->trail = (struct series_trail){&archive->config.writer,
-                                           config->health,
-                                           config->member.tell,
-                                           config->member.context,
-                                           config->memory,
-                                           .expected = config->is_new_directory ? 0 : config->memory.ids[0]};
-    archive->no_series_reason = archive->trail.expected == 0
+    archive->trail = (struct series_trail){&archive->config.writer, config->health, config->member.tell,
+                                           config->member.context, .memory = config->memory};
+    archive->no_series_reason = config->memory.expected == 0
                                     ? "this member knows of no series that it could continue"
                                     : "it was removed";
     rng_init(&archive->rng, config->seed);

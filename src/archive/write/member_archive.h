@@ -67,7 +67,6 @@ struct member_archive_config {
     struct writer_config writer;
     struct retention_policy retention;
     struct series_memory memory;
-    bool is_new_directory; /* the series in `memory` were written elsewhere, so they are not missed here */
     uint64_t seed;
     struct member_archive_source member;
     struct archive_health *health; /* borrowed */

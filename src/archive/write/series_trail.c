@@ -1,5 +1,6 @@
 #include "archive/write/series_trail.h"
 
+#include "archive/retain/gone_series.h"
 #include "base/error_combine.h"
 #include "fs/files.h"
 
@@ -28,109 +29,128 @@ void series_trail_forget(struct series_trail *trail, uint64_t id)
     uint64_t *ids = trail->memory.ids;
     for (size_t i = index_of(&trail->memory, id); i < SERIES_TRAIL_MAX; i++)
         ids[i] = i + 1 < SERIES_TRAIL_MAX ? ids[i + 1] : 0;
-    if (id != trail->expected) return;
+    if (id == trail->unfilled) trail->unfilled = 0;
+}
 
-    trail->expected = 0;
-    trail->is_missing = trail->has_returned = false;
+static bool warns(const struct series_trail *trail)
+{
+    return metric_gauge_read(&trail->health->has_lost_series) != 0;
+}
+
+static uint64_t open_gaps(const struct series_trail *trail)
+{
+    return metric_read(&trail->health->gaps) - metric_read(&trail->health->filled_gaps);
 }
 
 void series_trail_enter(struct series_trail *trail, const struct archive_series *series)
 {
     uint64_t *ids = trail->memory.ids;
     size_t index = index_of(&trail->memory, series->id);
-    bool is_known = index < SERIES_TRAIL_MAX;
-    trail->has_returned = is_known && index > 0 && series->id != trail->expected;
-
-    for (size_t i = is_known ? index : SERIES_TRAIL_MAX - 1; i > 0; i--) ids[i] = ids[i - 1];
-    ids[0] = trail->expected = series->id;
+    for (size_t i = index < SERIES_TRAIL_MAX ? index : SERIES_TRAIL_MAX - 1; i > 0; i--) ids[i] = ids[i - 1];
+    ids[0] = series->id;
     trail->up_to_date = 0;
-    trail->is_missing = false;
+    if (!warns(trail)) trail->memory.expected = series->id;
 }
 
 void series_trail_note_up_to_date(struct series_trail *trail)
 {
-    trail->up_to_date = trail->expected;
-    if (!trail->has_returned || metric_gauge_read(&trail->health->has_lost_series) != 0) return;
+    trail->up_to_date = trail->memory.ids[0];
+    if (trail->unfilled == 0 || trail->unfilled != trail->up_to_date || warns(trail) || trail->owes_note)
+        return;
 
-    /* A series that was missing already at the start has not been counted as a gap. */
-    uint64_t open = metric_read(&trail->health->gaps) - metric_read(&trail->health->filled_gaps);
-    metric_add(&trail->health->filled_gaps, trail->unfilled_gaps < open ? trail->unfilled_gaps : open);
-    trail->unfilled_gaps = 0;
-    trail->has_returned = false;
+    metric_add(&trail->health->filled_gaps, open_gaps(trail) - trail->other_gaps);
+    trail->unfilled = 0;
     trail->tell(trail->context, ARCHIVE_GAP_FILLED, NULL);
 }
 
-/* ---- the note ---- */
+/* ---- losses ---- */
+
+/* What a look finds in the directory. */
+struct sight {
+    const struct archive_series *all;
+    size_t count;
+    const char *note_path;
+    bool has_note;
+    uint64_t noted; /* the series that the note names; 0: there is no note, or it is damaged */
+};
 
 static const char *note_path(const struct series_trail *trail, struct arena *arena)
 {
-    return arena_printf(arena, "%s/" SERIES_TRAIL_NOTE, trail->place->directory);
+    return arena_printf(arena, "%s/" SERIES_LOST_NOTE, trail->place->directory);
 }
 
-/* Sets *lost to the series that the note names, or to 0 if it is damaged. ERROR_NOT_FOUND: there is no note. */
-static struct error *read_note(const struct series_trail *trail, const char *path, uint64_t *lost)
+static bool is_lost(const struct series_trail *trail, const struct sight *sight, uint64_t id)
+{
+    for (size_t i = 0; i < sight->count; i++)
+        if (sight->all[i].id == id) return false;
+    return id != 0 && !gone_series_has(trail->place, id);
+}
+
+/* Reads the note, and removes it if its series is back. */
+static struct error *read_note(const struct series_trail *trail, struct sight *sight)
 {
     struct buf content = {0};
-    struct error *error = fs_read_file(trail->place->fs, path, NOTE_SIZE_MAX, &content);
+    struct error *error = fs_read_file(trail->place->fs, sight->note_path, NOTE_SIZE_MAX, &content);
     bool is_named = error == NULL && bytes_starts_with(buf_bytes(&content), BYTES_LITERAL(NOTE_HEAD));
-    *lost = is_named ? strtoull(buf_string(&content) + strlen(NOTE_HEAD), NULL, 16) : 0;
+    uint64_t noted = is_named ? strtoull(buf_string(&content) + strlen(NOTE_HEAD), NULL, 16) : 0;
     buf_deinit(&content);
-    return error;
+    if (noted != 0 && !is_lost(trail, sight, noted))
+        return error_ignore(ERROR_NOT_FOUND, fs_remove(trail->place->fs, sight->note_path));
+
+    sight->has_note = error == NULL;
+    sight->noted = noted;
+    return error_ignore(ERROR_NOT_FOUND, error);
 }
 
-static bool is_listed(uint64_t id, const struct archive_series *all, size_t count)
-{
-    for (size_t i = 0; i < count; i++)
-        if (all[i].id == id) return true;
-    return false;
-}
-
-static void set_warning(struct series_trail *trail, const char *path, bool is_lost)
-{
-    bool was_lost = metric_gauge_read(&trail->health->has_lost_series) != 0;
-    metric_set(&trail->health->has_lost_series, is_lost);
-    if (is_lost != was_lost)
-        trail->tell(trail->context, is_lost ? ARCHIVE_SERIES_LOST : ARCHIVE_LOSS_ENDED, path);
-}
-
-/* The warning stays as it is while the note cannot be read. */
-static void look_at_note(struct series_trail *trail, const struct archive_series *all, size_t count,
-                         struct arena *arena)
-{
-    const char *path = note_path(trail, arena);
-    uint64_t lost;
-    struct error *error = read_note(trail, path, &lost);
-    bool is_back = is_listed(lost, all, count);
-    if (is_back) error_free(fs_remove(trail->place->fs, path));
-    if (error == NULL || error_is(error, ERROR_NOT_FOUND))
-        set_warning(trail, path, error == NULL && !is_back);
-    error_free(error);
-}
-
-/* An earlier note stays, because the loss that it names is not over. */
 static struct error *write_note(const struct series_trail *trail, const char *path, struct arena *arena)
 {
-    uint64_t lost;
-    error_free(read_note(trail, path, &lost));
-    if (lost != 0) return NULL;
-
-    const char *text = arena_printf(arena, NOTE_HEAD "%" PRIx64 "\n" NOTE_TEXT, trail->expected);
+    const char *text = arena_printf(arena, NOTE_HEAD "%" PRIx64 "\n" NOTE_TEXT, trail->memory.expected);
     TRY(fs_write_file(trail->place->fs, path, FS_CREATE | FS_TRUNCATE, bytes_from_string(text)));
     return fs_sync_directory(trail->place->fs, trail->place->directory);
 }
 
+/* Brings memory.expected up to date. A writer enters a stand-in for a lost series only beside a note. So if the stand-in
+ * is there and the note is not, the operator has deleted it. */
+static void update_expected(struct series_trail *trail, const struct sight *sight)
+{
+    struct series_memory *memory = &trail->memory;
+    uint64_t written = memory->ids[0];
+    bool has_written = written != 0 && !is_lost(trail, sight, written);
+    if (is_lost(trail, sight, memory->expected)) {
+        if (sight->has_note || !has_written) return;
+        series_trail_forget(trail, memory->expected);
+    }
+    if (has_written) memory->expected = written;
+    if (sight->noted != 0) memory->expected = sight->noted;
+}
+
+static void set_warning(struct series_trail *trail, const char *path, bool is_on)
+{
+    if (is_on == warns(trail)) return;
+    metric_set(&trail->health->has_lost_series, is_on);
+    trail->tell(trail->context, is_on ? ARCHIVE_SERIES_LOST : ARCHIVE_LOSS_ENDED, path);
+}
+
+static void look_for_loss(struct series_trail *trail, const struct sight *sight)
+{
+    update_expected(trail, sight);
+    bool has_loss = is_lost(trail, sight, trail->memory.expected);
+    if (has_loss && trail->unfilled != trail->memory.expected) {
+        trail->unfilled = trail->memory.expected;
+        trail->other_gaps = open_gaps(trail);
+    }
+    trail->owes_note = has_loss && !sight->has_note;
+    set_warning(trail, sight->note_path, sight->has_note);
+}
+
 struct error *series_trail_note_loss(struct series_trail *trail)
 {
-    if (!trail->is_missing || retention_has_given_up(trail->place)) return NULL;
+    if (!trail->owes_note) return NULL;
 
     struct arena *arena = arena_new();
     const char *path = note_path(trail, arena);
     struct error *error = write_note(trail, path, arena);
-    if (error == NULL) {
-        set_warning(trail, path, true);
-        trail->is_missing = false;
-        trail->unfilled_gaps++;
-    }
+    if (error == NULL) set_warning(trail, path, true);
     arena_free(arena);
     return error;
 }
@@ -147,23 +167,29 @@ static bool can_continue(const struct series_trail *trail, struct archive_series
     return !is_readable || series.change_count > 0;
 }
 
-const struct archive_series *series_trail_look(struct series_trail *trail, const struct archive_series *all,
-                                               size_t count)
+static const struct archive_series *choose(struct series_trail *trail, const struct sight *sight,
+                                           struct arena *arena)
 {
-    struct arena *arena = arena_new();
     const struct archive_series *chosen = NULL;
-    look_at_note(trail, all, count, arena);
-    trail->is_missing = trail->expected != 0;
-
-    for (const struct archive_series *series = all; series < all + count; series++) {
-        if (series->cluster != trail->place->cluster || series->is_from_api != trail->place->is_from_api)
+    for (const struct archive_series *series = sight->all; series < sight->all + sight->count; series++) {
+        if (series->cluster != trail->place->cluster || series->is_from_api != trail->place->is_from_api ||
+            !can_continue(trail, *series, arena))
             continue;
-        trail->is_missing = false;
-        if (!can_continue(trail, *series, arena)) continue;
         if (chosen != NULL && chosen->id != trail->up_to_date) break;
         if (chosen != NULL) series_trail_forget(trail, chosen->id);
         chosen = series;
     }
-    arena_free(arena);
     return chosen;
+}
+
+struct error *series_trail_look(struct series_trail *trail, const struct archive_series *all, size_t count,
+                                const struct archive_series **chosen)
+{
+    struct arena *arena = arena_new();
+    struct sight sight = {all, count, .note_path = note_path(trail, arena)};
+    struct error *error = read_note(trail, &sight);
+    if (error == NULL) look_for_loss(trail, &sight);
+    *chosen = error == NULL ? choose(trail, &sight, arena) : NULL;
+    arena_free(arena);
+    return error;
 }

@@ -1,28 +1,22 @@
 /* series_trail: decides which series in the directory a writer must go on with, when series vanish and return. Members
  * (member_archive.h) and `etcdctl backup follow` (client_archive.h) both use it. It reads no clock.
  *
- * A writer cannot tell a volume that is unmounted from one that was emptied on purpose. So it begins a new series, but
- * keeps the vanished one in its *trail*: the series that it has written, and has found no reason to give up. Whenever one
- * of them is in the directory, the writer continues it from its end there, as after a restart. If several are, it brings
- * the older one up to date first, which closes the gap between them.
+ * A writer *expects* one series in its directory, normally the one that it writes. That series is *lost* if it is not
+ * there and retention has not removed it (retain/gone_series.h). Other series in the directory make no difference.
  *
- * A writer whose series has vanished, and that finds no other of its cluster either, leaves a *note* in the directory,
- * unless retention has made room there. All writers warn while they see the note. That ends when a mount hides it,
- * when the series that it names is back, or when the operator deletes it.
+ * A writer cannot tell a volume that is unmounted from one that was emptied on purpose. So it leaves a *note* that names
+ * the lost series, and writes another, but goes on expecting the lost one. So does every writer that sees the note, and
+ * all of them warn. That ends when the series is back, or when the operator accepts the loss by deleting the note.
+ *
+ * The *trail* lists the series that the writer has written, and has found no reason to give up. Whenever one of them is
+ * in the directory, the writer continues it from its end there, as after a restart. If several are, it brings the older
+ * one up to date first, which closes the gap between them.
  */
 #ifndef ARCHIVE_WRITE_SERIES_TRAIL_H
 #define ARCHIVE_WRITE_SERIES_TRAIL_H
 
 #include "archive/write/series_manager.h"
-
-#define SERIES_TRAIL_NOTE "series-lost"
-
-enum { SERIES_TRAIL_MAX = 8 };
-
-/* The part of a trail that a member keeps over a restart. */
-struct series_memory {
-    uint64_t ids[SERIES_TRAIL_MAX]; /* the one that was written last comes first; 0 ends the list */
-};
+#include "archive/write/series_memory.h"
 
 /* Zero-initialize it, and set the public fields. The pointers are borrowed. */
 struct series_trail {
@@ -31,25 +25,26 @@ struct series_trail {
     void (*tell)(void *context, enum archive_event event, const char *text);
     void *context;
     struct series_memory memory;
-    uint64_t expected; /* the series that the directory should have; 0: none */
     /* These are private. */
-    uint64_t up_to_date;    /* the expected series, once it has reached the cluster's state */
-    uint64_t unfilled_gaps; /* the notes that this writer has left since the directory last returned */
-    bool is_missing; /* at the last look, neither the expected series nor another of the cluster was there */
-    bool has_returned; /* the expected series was found again, and is not up to date yet */
+    uint64_t up_to_date; /* the series that was entered last, once it has reached the cluster's state */
+    uint64_t unfilled;   /* a series that was lost, until it is up to date again */
+    uint64_t other_gaps; /* how many gaps were open before that loss */
+    bool owes_note;      /* the last look found a loss, and no note */
 };
 
-/* Call this about once a second, and before beginning a series, with the result of series_list. Updates the warning.
- * Returns the series to write, or NULL if the directory has none of the trail. */
-const struct archive_series *series_trail_look(struct series_trail *trail, const struct archive_series *all,
-                                               size_t count);
+/* Call this about once a second, and before beginning a series, with the result of series_list. Updates the
+ * warning and the memory. Sets *chosen to the series to write, or to NULL if the directory has none of the trail. After
+ * an error, the writer must not enter a series. */
+struct error *series_trail_look(struct series_trail *trail, const struct archive_series *all, size_t count,
+                                const struct archive_series **chosen) __attribute__((warn_unused_result));
+/* Leaves the note if the last look has found a loss. Call this before beginning a series, or taking up one that nobody
+ * writes. A writer that joins the series of another needs no note: that one has left it, or its loss was accepted. */
+struct error *series_trail_note_loss(struct series_trail *trail) __attribute__((warn_unused_result));
 /* Records that the writer goes on with this series. */
 void series_trail_enter(struct series_trail *trail, const struct archive_series *series);
 /* Records that the writer's series has reached the cluster's state. */
 void series_trail_note_up_to_date(struct series_trail *trail);
 /* Forgets a series that cannot or need not be continued. */
 void series_trail_forget(struct series_trail *trail, uint64_t id);
-/* Call this before beginning a series. Leaves the note if the new series replaces one that has vanished. */
-struct error *series_trail_note_loss(struct series_trail *trail) __attribute__((warn_unused_result));
 
 #endif

@@ -89,7 +89,8 @@ static bool is_part_of_archive(const char *name, struct arena *arena)
     const char *stem = arena_printf(arena, "%.*s", BACKUP_NAME_SIZE - 1, name), *suffix = name + strlen(stem);
     if (backup_time(stem) != 0)
         return suffix[0] == '\0' || comma_list_has(BACKUP_DIGEST ",.heir,.part", suffix);
-    return comma_list_has(NAMED_POINT_FOLDER ",.shipped", name);
+    return comma_list_has(NAMED_POINT_FOLDER ",.shipped," SERIES_LOST_NOTE, name) ||
+           string_ends_with(name, SERIES_LOCK) || strncmp(name, SERIES_GONE, strlen(SERIES_GONE)) == 0;
 }
 
 /* ---- searching folders ---- */

@@ -1,0 +1,67 @@
+#include "archive/write/series_memory.h"
+
+#include "base/arena.h"
+#include "fs/files.h"
+#include "fs/output_file.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+
+#define HEAD      "archive 1\nmember %" PRIx64 "\nseries"
+#define EXPECTS   "\nexpects "
+#define DIRECTORY "\ndirectory "
+
+enum { FILE_SIZE_MAX = 8192 };
+
+/* A directory has many spellings, and may be missing together with its volume. */
+static bool is_same_directory(const char *one, const char *other)
+{
+    struct stat first, second;
+    if (stat(one, &first) != 0 || stat(other, &second) != 0) return strcmp(one, other) == 0;
+    return first.st_dev == second.st_dev && first.st_ino == second.st_ino;
+}
+
+static bool skip(char **at, const char *text)
+{
+    if (strncmp(*at, text, strlen(text)) != 0) return false;
+    *at += strlen(text);
+    return true;
+}
+
+static struct series_memory parse(char *at, const char *directory)
+{
+    struct series_memory memory = {0};
+    for (size_t i = 0; i < SERIES_TRAIL_MAX && *at == ' '; i++) memory.ids[i] = strtoull(at, &at, 16);
+    memory.expected = skip(&at, EXPECTS) ? strtoull(at, &at, 16) : memory.ids[0];
+    if (!skip(&at, DIRECTORY)) return memory;
+
+    char *end = strrchr(at, '\n');
+    if (end != NULL) *end = '\0';
+    if (!is_same_directory(at, directory)) memory.expected = 0;
+    return memory;
+}
+
+struct series_memory series_memory_read(const struct series_memory_file *file)
+{
+    struct arena *arena = arena_new();
+    struct buf content = {0};
+    struct series_memory memory = {0};
+    error_free(fs_read_file(fs_real(), file->path, FILE_SIZE_MAX, &content));
+    char *at = arena_take_text(arena, &content);
+    if (skip(&at, arena_printf(arena, HEAD, file->owner))) memory = parse(at, file->directory);
+    arena_free(arena);
+    return memory;
+}
+
+struct error *series_memory_write(const struct series_memory_file *file, const struct series_memory *memory)
+{
+    struct buf text = {0};
+    buf_printf(&text, HEAD, file->owner);
+    for (size_t i = 0; i < SERIES_TRAIL_MAX && memory->ids[i] != 0; i++)
+        buf_printf(&text, " %" PRIx64, memory->ids[i]);
+    buf_printf(&text, EXPECTS "%" PRIx64 DIRECTORY "%s\n", memory->expected, file->directory);
+    struct error *error = output_file_write(file->path, OUTPUT_FILE_PRIVATE, buf_bytes(&text));
+    buf_deinit(&text);
+    return error;
+}

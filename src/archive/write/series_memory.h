@@ -1,0 +1,36 @@
+/* series_memory: the part of a writer's trail (series_trail.h) that it keeps over a restart, and its file. The file lies
+ * outside the backup directory, whose loss it must reveal.
+ *
+ *     archive 1
+ *     member 8e9e05c52164694d         the owner; 0 for `etcdctl backup follow`
+ *     series 21f4a9fd fa35bac7        releases before 0.8.0 read and write no further than the first of these ids
+ *     expects fa35bac7
+ *     directory /backups
+ */
+#ifndef ARCHIVE_WRITE_SERIES_MEMORY_H
+#define ARCHIVE_WRITE_SERIES_MEMORY_H
+
+#include "base/error.h"
+
+#include <stdint.h>
+
+enum { SERIES_TRAIL_MAX = 8 };
+
+struct series_memory {
+    uint64_t ids[SERIES_TRAIL_MAX]; /* the one that was written last comes first; 0 ends the list */
+    uint64_t expected;              /* the series that the directory should have; 0: none */
+};
+
+struct series_memory_file {
+    const char *path;
+    uint64_t owner;
+    const char *directory; /* where the owner writes its series now */
+};
+
+/* The memory is empty if the file cannot be read, or has another owner. It expects no series if it was written for
+ * another directory. */
+struct series_memory series_memory_read(const struct series_memory_file *file);
+struct error *series_memory_write(const struct series_memory_file *file, const struct series_memory *memory)
+    __attribute__((warn_unused_result));
+
+#endif
