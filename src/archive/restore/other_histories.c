@@ -1,5 +1,6 @@
 #include "archive/restore/other_histories.h"
 
+#include "archive/format/backup_base.h"
 #include "archive/format/rows.h"
 #include "base/moment.h"
 
@@ -137,6 +138,17 @@ static struct copy next_after(const struct inventory *inventory, const struct co
     return next;
 }
 
+/* Whether `copy` is a full backup that was taken on the way of `series`, whatever its date says. The keys alone do not
+ * show that, because a cluster may have been restored to them later. The raft index does, which a client's series lacks. */
+static bool is_backup_within(const struct inventory *inventory, const struct copy *copy,
+                             const struct copy *series)
+{
+    const struct series_file backup = {copy->path, .position = copy->end.position, .time = copy->began,
+                                       .digest = copy->end.digest};
+    return copy->series == NULL && series->series != NULL && !series->series->is_from_api &&
+           backup_base_is_covered(inventory->fs, series->series, &backup, inventory->arena);
+}
+
 static bool is_rival(const struct inventory *inventory, const struct copy *chosen, const struct copy *other)
 {
     bool is_same_state = other->end.position.revision == chosen->end.position.revision &&
@@ -144,7 +156,8 @@ static bool is_rival(const struct inventory *inventory, const struct copy *chose
     if (is_same_state || other->end.position.revision <= 1) return false;
     if (other->end.position.revision > chosen->end.position.revision) return true;
     if (may_be_newer(inventory, chosen, other))
-        return follows(inventory, other, chosen) || relation_of(inventory, chosen, other) != CONTINUES;
+        return follows(inventory, other, chosen) ? !is_backup_within(inventory, other, chosen)
+                                                 : relation_of(inventory, chosen, other) != CONTINUES;
     if (was_left_behind(chosen, other)) return false;
 
     /* Compare with the next copy first, because comparing with a series needs a replay. If the next copy
