@@ -5,10 +5,9 @@
 #include "cluster/url.h"
 #include "server/server_internal.h"
 #include "tls/certificate.h"
+#include "tls/tls_chain.h"
 #include "tls/tls_files.h"
-#include "tls/tls_names.h"
 
-#include <openssl/x509v3.h>
 #include <time.h>
 
 /* All but the chain, since clients may trust a CA that the member does not know. */
@@ -17,14 +16,15 @@ static struct error *check_served(const char *path, const char *host)
     STACK_OF(X509) *chain = NULL;
     TRY(tls_certificates_read(path, &chain));
     X509 *certificate = sk_X509_value(chain, 0);
+    enum tls_fit fit = tls_chain_fit(chain, NULL, (struct tls_purpose){.accepts = true, .host = host});
     struct error *error = NULL;
     if (certificate_validity(certificate).ends <= time(NULL))
         error = error_new(ERROR_TLS, "%s has expired; renew it", path);
     else if (certificate_seconds(X509_get0_notBefore(certificate)) > time(NULL))
         error = error_new(ERROR_TLS, "%s is not valid yet; check the clocks", path);
-    else if ((X509_get_extended_key_usage(certificate) & (XKU_SSL_SERVER | XKU_ANYEKU)) == 0)
+    else if (fit == TLS_LACKS_USAGE)
         error = error_new(ERROR_TLS, "%s lacks the usage serverAuth; issue it again", path);
-    else if (!call_succeeds(tls_names_check(certificate, host)))
+    else if (fit == TLS_LACKS_NAME)
         error = error_new(ERROR_TLS, "%s is not valid for %s; issue it with that name, or correct the URL",
                           path, host);
     sk_X509_pop_free(chain, X509_free);

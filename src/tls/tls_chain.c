@@ -268,3 +268,23 @@ X509 *tls_chain_anchor(const STACK_OF(X509) * shown, const STACK_OF(X509) * trus
     sk_X509_free(chain);
     return anchor;
 }
+
+static bool allows(struct tls_purpose purpose, X509 *certificate)
+{
+    return (!purpose.accepts || may_be_used(XKU_SSL_SERVER, certificate)) &&
+           (!purpose.dials || may_be_used(XKU_SSL_CLIENT, certificate));
+}
+
+enum tls_fit tls_chain_fit(const STACK_OF(X509) * shown, const STACK_OF(X509) * trusted,
+                           struct tls_purpose purpose)
+{
+    X509 *certificate = sk_X509_value(shown, 0);
+    STACK_OF(X509) *chain = tls_chain_in_use(shown, trusted);
+    bool is_allowed = certificate != NULL && allows(purpose, certificate);
+    for (int i = 1; i < sk_X509_num(chain); i++) is_allowed &= allows(purpose, sk_X509_value(chain, i));
+    sk_X509_free(chain);
+
+    if (!is_allowed) return TLS_LACKS_USAGE;
+    return purpose.host == NULL || call_succeeds(tls_names_check(certificate, purpose.host)) ? TLS_FITS
+                                                                                             : TLS_LACKS_NAME;
+}

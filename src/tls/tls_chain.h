@@ -1,14 +1,29 @@
-/* tls_chain: which certificates a member's own one relies on. Reloading, metrics and the tools all ask here, and get
- * the answer from the search that handshakes use. */
+/* tls_chain: which certificates a member's own one relies on, and what they are good for. Reloading, metrics and the
+ * tools all ask here, and get the answer from the checks that handshakes use. */
 #ifndef TLS_TLS_CHAIN_H
 #define TLS_TLS_CHAIN_H
 
 #include <openssl/x509.h>
+#include <stdbool.h>
 
 /* Returns the chain from the first certificate of `shown` to one of `trusted`, or NULL. It prefers long-lived
  * certificates, takes expired ones if it must, and allows any usage. The items are borrowed: use sk_X509_free. */
 STACK_OF(X509) * tls_chain_in_use(const STACK_OF(X509) * shown, const STACK_OF(X509) * trusted);
 /* Returns the last certificate of that chain, or NULL. */
 X509 *tls_chain_anchor(const STACK_OF(X509) * shown, const STACK_OF(X509) * trusted);
+
+/* What the other side of a connection asks of a certificate. */
+struct tls_purpose {
+    bool accepts,
+        dials;        /* it is shown by the side that accepts, which takes serverAuth, or dials: clientAuth */
+    const char *host; /* the name or address that is dialed; NULL: any */
+};
+
+enum tls_fit { TLS_FITS, TLS_LACKS_USAGE, TLS_LACKS_NAME };
+
+/* Judges the first certificate of `shown` for a purpose. The CAs through which `trusted` accepts it must allow the
+ * usages, too. `trusted` may be NULL. Dates, and whether there is such a chain, are not judged. */
+enum tls_fit tls_chain_fit(const STACK_OF(X509) * shown, const STACK_OF(X509) * trusted,
+                           struct tls_purpose purpose);
 
 #endif

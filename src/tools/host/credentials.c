@@ -8,6 +8,7 @@
 #include "base/array.h"
 #include "base/text.h"
 #include "tls/pem.h"
+#include "tls/tls_chain.h"
 
 #include <errno.h>
 #include <openssl/err.h>
@@ -97,16 +98,15 @@ static bool verifies(X509_STORE *store, STACK_OF(X509) * chain, unsigned long fl
     return is_good;
 }
 
-/* Verifies a certificate against the CAs for a use, which is one of OpenSSL's XKU_ flags. */
+/* Verifies a certificate against the CAs for a purpose. */
 static enum fit fit_of(const struct host_member *member, const char *certificate, const char *authorities,
-                       uint32_t use)
+                       struct tls_purpose purpose)
 {
     STACK_OF(X509) *chain = read_chain(member, certificate), *trusted = read_chain(member, authorities);
     X509_STORE *store = X509_STORE_new();
     for (int i = 0; i < sk_X509_num(trusted); i++) X509_STORE_add_cert(store, sk_X509_value(trusted, i));
 
-    bool allows_use =
-        sk_X509_num(chain) > 0 && (X509_get_extended_key_usage(sk_X509_value(chain, 0)) & use) != 0;
+    bool allows_use = tls_chain_fit(chain, trusted, purpose) == TLS_FITS;
     enum fit fit = !allows_use                                         ? FIT_NOT
                    : verifies(store, chain, 0)                         ? FIT_WELL
                    : verifies(store, chain, X509_V_FLAG_NO_CHECK_TIME) ? FIT_BUT_EXPIRED
@@ -140,9 +140,7 @@ static const char *server_certificate(const struct host_member *member)
 bool host_certificate_names(const struct host_member *member, const char *name)
 {
     STACK_OF(X509) *chain = read_chain(member, server_certificate(member));
-    X509 *own = sk_X509_value(chain, 0);
-    bool names = own == NULL || X509_check_ip_asc(own, name, 0) == 1 ||
-                 X509_check_host(own, name, 0, X509_CHECK_FLAG_NEVER_CHECK_SUBJECT, NULL) == 1;
+    bool names = tls_chain_fit(chain, NULL, (struct tls_purpose){.host = name}) != TLS_LACKS_NAME;
     free_chain(chain);
     return names;
 }
@@ -161,7 +159,8 @@ static const char *find_authority(const struct host_member *member, struct arena
                                       host_beside(arena, own, "server-ca.crt")};
     if (is_denied(own) && is_readable(member, candidates[0])) return candidates[0];
     for (size_t i = 0; i < ARRAY_COUNT(candidates); i++)
-        if (fit_of(member, own, candidates[i], XKU_SSL_SERVER) != FIT_NOT) return candidates[i];
+        if (fit_of(member, own, candidates[i], (struct tls_purpose){.accepts = true}) != FIT_NOT)
+            return candidates[i];
     if (is_denied(candidates[0]) || is_denied(own)) {
         *denied = is_denied(candidates[0]) ? candidates[0] : own;
         return "";
@@ -213,7 +212,7 @@ const char *host_find_credentials(const struct host *host, const struct host_mem
 
     enum fit best = FIT_NOT;
     for (size_t i = 0; i < count && best != FIT_WELL; i++) {
-        enum fit fit = fit_of(member, pairs[i].cert, authority, XKU_SSL_CLIENT);
+        enum fit fit = fit_of(member, pairs[i].cert, authority, (struct tls_purpose){.dials = true});
         if (fit <= best) continue;
         if (denied_key == NULL && is_denied(pairs[i].key)) denied_key = pairs[i].key;
         if (!has_key(member, pairs[i])) continue;

@@ -31,6 +31,7 @@ struct inventory {
     struct file files[FILES_MAX];
     size_t count;
     STACK_OF(X509) * relied_on; /* the certificates in verified chains; borrowed from `files` */
+    struct tls_purpose unmet;   /* what is asked of the last certificate that lacks a usage or a name */
 };
 
 /* ---- Reading and checking ---- */
@@ -96,13 +97,49 @@ static enum certificate_state check_key(const struct survey *survey, const struc
 }
 
 enum pair_trait {
-    SERVES = 1 << 0,   /* a server certificate, not a client's */
-    KNOWN_CA = 1 << 1, /* the other side is known to trust the same CAs as this host */
-    LEFTOVER = 1 << 2,
+    KNOWN_CA = 1 << 0, /* the other side is known to trust the same CAs as this host */
+    LEFTOVER = 1 << 1,
 };
 
+static const struct tls_purpose of_client = {.dials = true};
+
+/* Returns the purpose of a certificate that is served at these URLs. The other side needs only one of them, so the host
+ * is one that the certificate names, if there is any. A URL of another host may be a proxy's, with its own certificate. */
+static struct tls_purpose served_at(const struct survey *survey, const struct file *file, struct words urls)
+{
+    struct tls_purpose purpose = {.accepts = true};
+    for (size_t i = 0; i < urls.count && file != NULL; i++) {
+        const struct host_url url = host_url_parse(survey->arena, word_string(&urls, i));
+        if (!url.is_secure || url.is_socket || host_is_wildcard(url.name)) continue;
+        if (tls_chain_fit(file->chain, NULL, (struct tls_purpose){.host = url.name}) == TLS_FITS)
+            return (struct tls_purpose){.accepts = true, .host = url.name};
+        if (purpose.host == NULL && host_has_url(word_string(&urls, i))) purpose.host = url.name;
+    }
+    return purpose;
+}
+
+/* Returns what the other members ask of the --peer-cert-file. They dial the URL in the member list, which the flag may
+ * no longer have. Without a CA file they ask for no certificate, and may expect the name of a DNS discovery. */
+static struct tls_purpose asked_by_peers(const struct survey *survey, const struct file *file)
+{
+    const char *const *settings = survey->member->settings;
+    if (survey_is_alone(survey) || settings[HOST_PEER_CA][0] == 0)
+        return (struct tls_purpose){.accepts = true};
+
+    struct words urls = host_setting_list(survey->member, HOST_ADVERTISE_PEER_URLS, survey->arena);
+    const char *listed = survey->subject->peer_url;
+    if (strstr(settings[HOST_ADVERTISE_PEER_URLS], listed) == NULL) {
+        urls = (struct words){0};
+        words_add(&urls, survey->arena, bytes_from_string(listed));
+    }
+    struct tls_purpose purpose = served_at(survey, file, urls);
+    purpose.dials = settings[HOST_PEER_CLIENT_CERT][0] == 0 && urls.count > 0 &&
+                    host_url_parse(survey->arena, word_string(&urls, 0)).is_secure;
+    return purpose;
+}
+
 static void add_pair(struct inventory *inventory, struct host_pair pair, enum certificate_role role,
-                     const struct file *authorities, unsigned traits)
+                     struct tls_purpose purpose, const struct file *authorities, unsigned traits)
 {
     size_t known = inventory->count;
     struct file *file = add_file(inventory, pair.cert, role);
@@ -111,14 +148,15 @@ static void add_pair(struct inventory *inventory, struct host_pair pair, enum ce
     if (file->role == CERTIFICATE_OF_CA) file->role = role; /* a self-signed certificate */
     if (file->state > CERTIFICATE_NOT_CHECKED) return;
 
-    uint32_t use = (traits & SERVES) != 0 ? XKU_SSL_SERVER : XKU_SSL_CLIENT;
+    enum tls_fit fit = tls_chain_fit(file->chain, authorities == NULL ? NULL : authorities->chain, purpose);
+    if (fit != TLS_FITS && !file->is_leftover) inventory->unmet = purpose;
     bool is_verified = verify_chain(inventory, file, authorities);
     if (!is_verified && authorities->written > file->written)
         report_unfit(inventory->survey, file, role, authorities);
     if (!is_verified && (traits & KNOWN_CA) != 0)
         file->state = CERTIFICATE_WRONG_ISSUER;
-    else if ((X509_get_extended_key_usage(sk_X509_value(file->chain, 0)) & (use | XKU_ANYEKU)) == 0)
-        file->state = CERTIFICATE_WRONG_USE;
+    else if (fit != TLS_FITS)
+        file->state = fit == TLS_LACKS_USAGE ? CERTIFICATE_WRONG_USE : CERTIFICATE_WRONG_NAME;
     else
         file->state = check_key(inventory->survey, file, pair.key);
     if (!is_verified && file->state == CERTIFICATE_GOOD) file->state = CERTIFICATE_NOT_CHECKED;
@@ -158,9 +196,9 @@ static void add_clients(struct inventory *inventory, const struct file *ca)
 
         enum certificate_role role = installed_role(survey, pair->cert);
         if (role != CERTIFICATE_ROLES)
-            add_pair(inventory, *pair, role, ca, KNOWN_CA);
+            add_pair(inventory, *pair, role, of_client, ca, KNOWN_CA);
         else if (access(pair->key, F_OK) == 0)
-            add_pair(inventory, *pair, CERTIFICATE_OF_CLIENT, ca,
+            add_pair(inventory, *pair, CERTIFICATE_OF_CLIENT, of_client, ca,
                      pair->cert == member->client_cert ? 0 : LEFTOVER);
     }
 }
@@ -175,15 +213,20 @@ static void take_inventory(struct inventory *inventory)
     const struct file *ca = add_file(inventory, settings[HOST_CA], CERTIFICATE_OF_CA);
     const struct file *peer_ca = add_file(inventory, settings[HOST_PEER_CA], CERTIFICATE_OF_CA);
     const struct file *api_ca = add_file(inventory, api->ca, CERTIFICATE_OF_CA);
+    const struct file *server = add_file(inventory, settings[HOST_CERT], CERTIFICATE_OF_SERVER);
+    const struct file *peer = add_file(inventory, settings[HOST_PEER_CERT], CERTIFICATE_OF_PEER);
+
     add_pair(inventory, (struct host_pair){settings[HOST_CERT], settings[HOST_KEY]}, CERTIFICATE_OF_SERVER,
-             api_ca != NULL ? api_ca : ca, SERVES | (api_ca != NULL ? KNOWN_CA : shared));
+             served_at(survey, server, host_setting_list(survey->member, HOST_ADVERTISE_URLS, survey->arena)),
+             api_ca != NULL ? api_ca : ca, api_ca != NULL ? KNOWN_CA : shared);
     add_pair(inventory, (struct host_pair){settings[HOST_PEER_CERT], settings[HOST_PEER_KEY]},
-             CERTIFICATE_OF_PEER, peer_ca, SERVES | shared);
+             CERTIFICATE_OF_PEER, asked_by_peers(survey, peer), peer_ca, shared);
     add_pair(inventory, (struct host_pair){settings[HOST_PEER_CLIENT_CERT], settings[HOST_PEER_CLIENT_KEY]},
-             CERTIFICATE_OF_PEER, peer_ca, shared);
-    add_pair(inventory, (struct host_pair){api->cert, api->key}, CERTIFICATE_OF_API_SERVER, ca, KNOWN_CA);
+             CERTIFICATE_OF_PEER, of_client, peer_ca, shared);
+    add_pair(inventory, (struct host_pair){api->cert, api->key}, CERTIFICATE_OF_API_SERVER, of_client, ca,
+             KNOWN_CA);
     add_pair(inventory, (struct host_pair){settings[HOST_CLIENT_CERT], settings[HOST_CLIENT_KEY]},
-             CERTIFICATE_OF_CLIENT, ca, KNOWN_CA);
+             CERTIFICATE_OF_CLIENT, of_client, ca, KNOWN_CA);
     if (host_wants_certificate(survey->member)) add_clients(inventory, ca);
 }
 
@@ -256,14 +299,21 @@ static const char *authority_advice(const struct survey *survey, const struct fi
 
 /* Advises how to renew the leaf certificates. An installer derives the new certificate from the old one, so the old
  * one must exist and be of the right kind (`are_renewable`). */
-static void advise_on_leaves(const struct survey *survey, bool are_renewable)
+static void advise_on_leaves(const struct survey *survey, bool are_renewable, struct tls_purpose unmet)
 {
+    const char *usages = !unmet.dials    ? "serverAuth"
+                         : unmet.accepts ? "serverAuth and clientAuth"
+                                         : "clientAuth";
+    const char *how = !unmet.accepts && !unmet.dials ? "(certificates.md)"
+                      : unmet.host == NULL           ? TEXT("with %s", usages)
+                                                     : TEXT("for %s, with %s", unmet.host, usages);
     bool is_rancher = survey->member->distribution != HOST_BY_HAND;
     if (STEP(RENEW)[0] != 0 && (are_renewable || is_rancher))
         ADD_FACT(HOST_RENEW, .text = TEXT("run `%s`", STEP(RENEW)));
     else
-        ADD_FACT(HOST_RENEW, .text = "restore each of these certificates with its key, or issue it again "
-                                     "(certificates.md); the member needs no restart for that");
+        ADD_FACT(HOST_RENEW, .text = TEXT("restore each of these certificates with its key, or issue it "
+                                          "again %s; that needs no restart",
+                                          how));
     if (is_rancher) ADD_FACT(HOST_RENEW_STOPS);
 }
 
@@ -304,7 +354,7 @@ void survey_certificates(struct survey *survey)
         }
 
     if (authority != NULL) ADD_FACT(HOST_RENEW_CA, .text = authority_advice(survey, authority, authorities));
-    if (leaves > 0) advise_on_leaves(survey, are_renewable);
+    if (leaves > 0) advise_on_leaves(survey, are_renewable, inventory.unmet);
     advise_on_clients(survey);
 
     sk_X509_free(inventory.relied_on);

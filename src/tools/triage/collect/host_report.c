@@ -13,10 +13,10 @@
 enum { TYPE, ROLE, STATE, NEEDED, POSITION, BEGINS, ENDS, PATH, FIELDS };
 
 static const char *const roles[CERTIFICATE_ROLES] = {"ca", "server", "peer", "api-server", "client"};
-static const char *const states[CERTIFICATE_STATES] = {"ok",        "not-checked",   "unreadable",
-                                                       "ends-soon", "not-yet-valid", "expired",
-                                                       "wrong-key", "wrong-issuer",  "wrong-use",
-                                                       "damaged",   "missing"};
+static const char *const states[CERTIFICATE_STATES] = {"ok",         "not-checked",   "unreadable",
+                                                       "ends-soon",  "not-yet-valid", "expired",
+                                                       "wrong-key",  "wrong-issuer",  "wrong-use",
+                                                       "wrong-name", "damaged",       "missing"};
 
 const char *certificate_role_name(enum certificate_role role)
 {

@@ -16,7 +16,8 @@ static const char *describe(const struct gathering *on, const struct model_certi
         [CERTIFICATE_NOT_YET_VALID] = "is not valid yet",
         [CERTIFICATE_WRONG_KEY] = "has no matching key",
         [CERTIFICATE_WRONG_ISSUER] = "is not from the trusted CA",
-        [CERTIFICATE_WRONG_USE] = "was issued for another use",
+        [CERTIFICATE_WRONG_USE] = "lacks a key usage",
+        [CERTIFICATE_WRONG_NAME] = "does not name the member's address",
         [CERTIFICATE_DAMAGED] = "is damaged",
         [CERTIFICATE_MISSING] = "is missing",
     };
@@ -74,7 +75,10 @@ static bool gather_faults(const struct gathering *on)
         return true;
     }
 
-    ADD_FACT(on, HOST_CERTS_BAD, .text = text, .degree = worst->role == CERTIFICATE_OF_CLIENT ? -1 : 0,
+    /* Clients may know the member by another name than the one that it advertises. */
+    bool spares_some = worst->role == CERTIFICATE_OF_CLIENT ||
+                       (worst->role == CERTIFICATE_OF_SERVER && worst->state == CERTIFICATE_WRONG_NAME);
+    ADD_FACT(on, HOST_CERTS_BAD, .text = text, .degree = spares_some ? -1 : 0,
              .others = MEMBERS_WITH(on, TLS_FAILS) | MEMBERS_WITH(on, TLS_EXPIRED));
     if (worst->role <= CERTIFICATE_OF_PEER) ADD_FACT(on, HOST_CERTS_OWN, .sign = sign_of_fault(worst));
     return true;
