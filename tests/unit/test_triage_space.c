@@ -181,6 +181,49 @@ static void the_cause_of_a_full_quota_is_measured_or_left_open(void **state)
     }
 }
 
+/* Each member is full or has room, may hold the alarm, and may be out of reach, as behind a tunnel. */
+static void an_alarm_is_judged_by_the_member_that_holds_it(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+        rng_init(&store.rng, seed);
+        struct model *model = new_cluster();
+        size_t holder = rng_below(&store.rng, MEMBERS);
+        bool is_tunnel = rng_chance(&store.rng, 2, 3), sees_full = false;
+        size_t reached = rng_below(&store.rng, MEMBERS);
+        char alarm[64];
+        snprintf(alarm, sizeof(alarm), "memberID:%zu alarm:NOSPACE ", holder + 1);
+        for (size_t i = 0; i < MEMBERS; i++) {
+            told[i].error = alarm;
+            told[i].read = MILLISECOND;
+            told[i].size = rng_chance(&store.rng, 1, 3) ? FILE_MIB : 4;
+            told[i].in_use = 3;
+            if (is_tunnel && i != reached) {
+                told[i].failure = MODEL_OTHER_TROUBLE;
+                told[i].read = 0;
+            } else {
+                sees_full |= told[i].size == FILE_MIB;
+            }
+        }
+        for (int i = 0; i < 3; i++) refresh(model);
+
+        const struct model_finding *finding = &model->findings[0];
+        assert_null(model->broken);
+        if (sees_full) {
+            assert_string_equal(finding->id, "no-space");
+            assert_non_null(strstr(finding->command, "defrag"));
+        } else {
+            assert_first(model, !is_tunnel          ? "alarm-left"
+                                : holder == reached ? "alarm-left.unseen"
+                                                    : "no-space.unseen");
+        }
+        bool may_disarm = !sees_full && (!is_tunnel || holder == reached);
+        assert_int_equal(strstr(finding->command, "alarm disarm") != NULL, may_disarm);
+        assert_int_equal(strstr(finding->advice, "--local defrag") != NULL, is_tunnel && !may_disarm);
+        model_free(model);
+    }
+}
+
 static void hashes_are_compared_at_one_revision_while_clients_write(void **state)
 {
     (void)state;
@@ -199,6 +242,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_cause_of_a_full_quota_is_measured_or_left_open),
+        cmocka_unit_test(an_alarm_is_judged_by_the_member_that_holds_it),
         cmocka_unit_test(hashes_are_compared_at_one_revision_while_clients_write),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -389,6 +389,14 @@ static void gather_space(const struct gathering *on)
             emptiest = each;
     }
 
+    /* A member that may run, but does not answer here, may be full. One that is dead raises no alarm again. */
+    uint64_t unseen = MEMBERS_WITH(on, LISTED) &
+                      ~(MEMBERS_WITH(on, ANSWERS) | MEMBERS_WITH(on, DEAD) | MEMBERS_WITH(on, UNSTARTED));
+    if (unseen != 0) ADD_FACT(on, UNSEEN, .others = unseen);
+    EACH_OF (alarm, on->model->alarms, on->model->alarm_count)
+        if ((unseen & facts_bit(gather_by_id(on, alarm->member)->subject)) != 0)
+            ADD_FACT(on, ALARM_UNSEEN, .text = LABEL(gather_by_id(on, alarm->member)->member));
+
     bool is_refusing = is_over || alarm_of(on, ETCDSERVERPB__ALARM_TYPE__NOSPACE) != NULL;
     if (is_refusing || on->model->alarm_count > 0) ADD_FACT(on, ALARMED);
     if (misses_one && answering != NULL) ADD_FACT(on, DEFRAG_ENDPOINTS, .text = answering);
