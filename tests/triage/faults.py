@@ -296,13 +296,24 @@ def name_unknown(scene, victim):
     move_peer_url(scene, victim, victim.peer_url.replace(victim.peer_host, "gone.invalid"))
 
 
+def only_for(usage):
+    return lambda scene, names: scene.authority.issue(usage, names=names, usage=[f"extendedKeyUsage={usage}"])
+
+
+# The ways in which a renewal goes wrong, with the state that the member's host then lists.
+WRONG_CERTIFICATES = {
+    "expired": ("expired", lambda scene, names: scene.authority.issue("expired", names=names, start="200101000000Z", end="210101000000Z")),
+    "elsewhere": ("wrong-name", lambda scene, _: scene.authority.issue("elsewhere", names="IP:192.0.2.1")),
+    "stranger": ("not-checked", lambda scene, names: type(scene.authority)(scene.sandbox.path("stranger"), "stranger").issue("strange", names=names)),
+    "server only": ("wrong-use", only_for("serverAuth")),
+    "client only": ("wrong-use", only_for("clientAuth")),
+}
+
+
 @fault("certificates", "wrong", "tls")
-def peer_certificate_wrong(scene, victim):
+def peer_certificate_wrong(scene, victim, way=None):
     names = f"IP:{victim.peer_host}"
-    wrong = scene.rng.choice([
-        lambda: scene.authority.issue("expired", names=names, start="200101000000Z", end="210101000000Z"),
-        lambda: scene.authority.issue("elsewhere", names="IP:192.0.2.1"),
-        lambda: type(scene.authority)(scene.sandbox.path("stranger"), "stranger").issue("strange", names=names)])()
+    wrong = WRONG_CERTIFICATES[way or scene.rng.choice(list(WRONG_CERTIFICATES))][1](scene, names)
     scene.outside.append(lambda: wrong.replace(scene.authority.issue("renewed", names=names)))
     scene.restart(victim, f"--peer-cert-file={wrong.certificate}", f"--peer-key-file={wrong.key}")
 

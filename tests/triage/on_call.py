@@ -13,7 +13,7 @@ from hosts import Host
 
 # The words with which advice names a thing outside etcd.
 OUTSIDE = {"link": "network|firewall|nft |mtr |ping ", "disk": "disk|volume|iostat", "processor": "CPU|cpu.stat", "memory": "memory",
-           "descriptors": "LimitNOFILE", "clock": "timedatectl", "certificates": "--peer-cert-file", "process": "liveness probe|dmesg",
+           "descriptors": "LimitNOFILE", "clock": "timedatectl", "certificates": "--peer-cert-file|issue it again", "process": "liveness probe|dmesg",
            "clients": "client"}
 ONLY_SHOWS = re.compile(r"\b(endpoint|list|du|slowlog|get|timetolive|status|snapshot|dry-run|diagnose)\b")
 INSTRUCTION = re.compile("|".join([

@@ -53,6 +53,7 @@ static struct warning warning_of(const struct event *event, bool is_serving)
         return (struct warning){is_outage ? CAUSE : IGNORED, CETCDPB__RESOURCE__LINK, event->peer_id};
     }
     case EVENT_PEER_REFUSES:
+        return (struct warning){EFFECT, .peer = event->peer_id};
     case EVENT_SLOW_SYNC:
     case EVENT_LARGE_READ:
         return (struct warning){.role = EFFECT};

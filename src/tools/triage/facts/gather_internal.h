@@ -76,6 +76,8 @@ enum sign gather_sign(const Cetcdpb__Condition *condition);
 const Cetcdpb__Condition *gather_logged(const struct gathering *on, enum sign sign, double seconds);
 /* Returns the detail of the newest warning with this sign, however old, or NULL. */
 const char *gather_logged_detail(const struct gathering *on, enum sign sign);
+/* Returns why TLS keeps failing with this peer, by the log of a member that sends no report; "": it logs no reason. */
+const char *gather_logged_refusal(const struct gathering *on, const struct gathering *peer);
 /* Whether clients suffer at any member. */
 bool gather_has_symptoms(const struct gathering *on);
 

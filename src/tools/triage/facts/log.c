@@ -180,22 +180,53 @@ static void gather_warning(const struct gathering *on, const Cetcdpb__Condition 
     }
 }
 
-/* Adds what only a log tells about peers: a report has the state of its links in place of these lines. */
+static double logged_age(const struct gathering *on, const Cetcdpb__Condition *condition)
+{
+    return on->wall - (double)on->local->log_read / 1e9 + condition->recent[0]->age / 1e3;
+}
+
+/* Whether a warning of the log says that a certificate keeps being refused between members. */
+static bool is_peer_refusal(const struct gathering *on, const Cetcdpb__Condition *condition)
+{
+    enum sign sign = sign_of(AT_PEER, words_of(on, condition));
+    return (gather_sign(condition) == SIGN_REJECTS_PEER ||
+            sign_of(AT_LINE, condition->message) == SIGN_RUN_WAITS) &&
+           sign != SIGN_PEER_SCHEME && sign_entry(sign)->resource == CETCDPB__RESOURCE__CERTIFICATES &&
+           lasts_of(condition) > 0 && !predates_renewal(on, logged_age(on, condition));
+}
+
+/* Returns the members that a warning can be about: by its id, or by the caller's address, with which its detail begins. */
+static uint64_t peers_in(const struct gathering *on, const Cetcdpb__Condition *condition)
+{
+    const char *detail = condition->detail,
+               *host = TEXT("//%.*s", (int)strcspn(detail, detail[0] == '[' ? "]" : ":") + 1, detail);
+    uint64_t peers = 0;
+    EACH_MEMBER (each, on)
+        if (each->member->listed &&
+            (condition->peer != 0 ? condition->peer == each->member->id
+                                  : detail[0] != 0 && strstr(each->member->peer_url, host) != NULL))
+            peers |= facts_bit(each->subject);
+    return peers == facts_bit(on->subject) ? 0 : peers;
+}
+
+const char *gather_logged_refusal(const struct gathering *on, const struct gathering *peer)
+{
+    EACH_LISTED (condition, on->report == NULL ? on->recent : NULL, conditions)
+        if (is_peer_refusal(on, condition) && peers_in(on, condition) == facts_bit(peer->subject))
+            return condition->detail;
+    return "";
+}
+
+/* Adds what only a log tells about peers. A refusal that names one member is the error of that link instead. */
 static void gather_peer_warning(const struct gathering *on, const Cetcdpb__Condition *condition)
 {
-    if (lasts_of(condition) == 0) return;
     const char *words = words_of(on, condition);
-    enum sign peer = sign_of(AT_PEER, words);
-    double age = on->wall - (double)on->local->log_read / 1e9 + condition->recent[0]->age / 1e3;
-    bool is_of_peer =
-        gather_sign(condition) == SIGN_REJECTS_PEER || sign_of(AT_LINE, condition->message) == SIGN_RUN_WAITS;
     bool is_alone = on->member->is_up && MEMBERS_WITH(on, LISTED) == facts_bit(on->subject);
 
-    if (sign_of(AT_CALLER, words) == SIGN_CALLER_UNKNOWN && is_alone)
-        add_warning(on, F_HOST_CALLED, SIGN_NONE, condition, age);
-    else if (is_of_peer && peer != SIGN_PEER_SCHEME && !predates_renewal(on, age) &&
-             sign_entry(peer)->resource == CETCDPB__RESOURCE__CERTIFICATES)
-        add_warning(on, F_HOST_PEER_TLS, peer, condition, age);
+    if (sign_of(AT_CALLER, words) == SIGN_CALLER_UNKNOWN && is_alone && lasts_of(condition) > 0)
+        add_warning(on, F_HOST_CALLED, SIGN_NONE, condition, logged_age(on, condition));
+    else if (is_peer_refusal(on, condition) && mask_count(peers_in(on, condition)) != 1)
+        add_warning(on, F_HOST_PEER_TLS, sign_of(AT_PEER, words), condition, logged_age(on, condition));
 }
 
 /* Finds a disk that stalls again and again, however quick it is meanwhile. A process that stands still has slow syncs,

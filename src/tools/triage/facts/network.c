@@ -159,6 +159,7 @@ struct complaint {
 static struct complaint complaint_of(const struct gathering *from, const struct gathering *to)
 {
     struct complaint complaint = {from, to, link_of(from->model, from->member, to->member), SIGN_NONE};
+    if (complaint.link.error[0] == 0) complaint.link.error = gather_logged_refusal(from, to);
     complaint.sign = sign_of(AT_PEER, complaint.link.error);
     if (complaint.sign != SIGN_PEER_ALERT && complaint.sign != SIGN_PEER_HANGS_UP) return complaint;
     const Cetcdpb__Condition *reason = gather_logged(to, SIGN_REJECTS_PEER, CONNECTING);
@@ -257,7 +258,8 @@ static const struct gathering *culprit_of(const struct complaint *said, const st
     if (said->sign == SIGN_PEER_FILE_MISSING || said->link.proxy[0] != 0) return said->by;
     /* A foreign member at a peer's address refuses its callers, but is not refused by them. */
     if (said->sign == SIGN_PEER_FOREIGN && answer->sign == SIGN_NONE) return said->about;
-    return said->sign == SIGN_PEER_NAME_MISSING || said->sign == SIGN_PEER_EXPIRED || listens_elsewhere(said)
+    return said->sign == SIGN_PEER_NAME_MISSING || said->sign == SIGN_PEER_EXPIRED ||
+                   said->sign == SIGN_PEER_USAGE || listens_elsewhere(said)
                ? said->about
                : NULL;
 }
