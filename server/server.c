@@ -417,8 +417,7 @@ static struct error *wait_for_member(struct server *server, const struct member_
     int64_t began = clock_monotonic(), tell_at = began + LOCK_USUAL;
     bool is_told = false;
     for (;;) {
-        server->former_log.written_by =
-            revision_clock_last_write(options->data_directory, options->wal_directory);
+        server->former_log.date = revision_clock_last_write(options->data_directory, options->wal_directory);
         struct error *error = member_open(options, &server->member);
         if (!error_is(error, ERROR_LOCKED)) return error;
         int64_t now = clock_monotonic();
@@ -484,10 +483,8 @@ static struct error *make_engine(struct server *server)
     log_info(server->logger, "starting etcd server", LOG_HEX("local-member-id", server->member.id),
              LOG_STRING("local-server-version", server->version),
              LOG_STRING("cluster-version", "to_be_decided"));
-    if (config.recovery.log != NULL) {
-        server->former_log.index = raft_memory_storage_last_index(config.recovery.log);
-        server->former_log.term = raft_memory_storage_last_term(config.recovery.log);
-    }
+    if (config.recovery.log != NULL)
+        server->former_log.committed = revision_clock_committed(config.recovery.log, server->member.backend);
     struct error *error = engine_new(&config, &server->engine);
     server->member.recovery.log = NULL;
     server->member.recovery.keys = NULL;

@@ -126,7 +126,7 @@ struct server {
     struct helper_pool *helpers;
     struct compactor *compactor;
     struct revision_clock *clock;
-    struct revision_clock_log former_log;
+    struct dater_log former_log;
     struct archiver *archiver; /* NULL: there is no archive */
     struct service_context services;
     struct grpc_server_config grpc_config;

@@ -2,14 +2,18 @@
 
 #include "archive/format/rows.h"
 #include "backend/observer.h"
+#include "base/clock.h"
 #include "base/container.h"
+#include "base/crc32c.h"
 #include "base/memory.h"
 #include "base/number.h"
+#include "cluster/cluster.h"
 #include "member/datadir.h"
 #include "mvcc/revision.h"
 #include "server/engine/rpc.h"
 
 #include <pthread.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <time.h>
@@ -17,12 +21,9 @@
 #include "rpc.pb-c.h"
 
 #define LOOK_INTERVAL (200 * MILLISECOND)
-/* A longer gap between two runs of the timer means that the process was paused. */
-#define PAUSE_MIN (1500 * MILLISECOND)
 /* How often the file is saved while there are no new revisions, to advance its known_until. */
 #define IDLE_SAVE_INTERVAL (10 * SECOND)
-/* How long a file system may take to make the date of a file durable. */
-#define DATE_DELAY_MAX MINUTE
+#define BOOT_ID            "/proc/sys/kernel/random/boot_id"
 
 /* The state of a write to member/times, which runs on libuv's thread pool. */
 struct saving {
@@ -49,87 +50,20 @@ struct revision_clock {
     int64_t read_at; /* when the linearizable read began; 0: none is under way */
     struct saving saving;
 
-    pthread_mutex_t mutex; /* guards the fields below */
-    struct revision_times times;
-    enum { STARTING, CURRENT, LEADERLESS, BEHIND } state;
-    int64_t looked_at;
-    int64_t stamped;   /* the revision that was applied last */
-    bool is_replaying; /* that revision came from the log of an earlier process */
-    bool is_cut;       /* the file must be rewritten, because appending to it would not give `times` */
+    pthread_mutex_t mutex; /* guards the dater */
+    struct revision_dater dater;
 };
 
-/* ---- whether the member is current; the caller holds the mutex ---- */
-
-static void fall_behind(struct revision_clock *clock, bool is_leaderless)
+/* The caller holds the mutex, so that the dater gets its views in order. */
+static struct dater_view view_of(struct revision_clock *clock)
 {
-    struct revision_times *times = &clock->times;
-    /* Move known_until back if the leader was lost: a follower takes up to two election timeouts to notice
-     * that it is cut off. */
-    int64_t noticed_late = clock->state == CURRENT && is_leaderless ? 2 * clock->config.election_timeout : 0;
-    int64_t last_change = revision_times_find(times, revision_times_newest(times)).latest;
-    if (noticed_late > 0)
-        times->known_until =
-            times->known_until - noticed_late > last_change ? times->known_until - noticed_late : last_change;
-    if (clock->state != STARTING) clock->state = is_leaderless ? LEADERLESS : BEHIND;
-}
-
-/* Updates clock->state and returns whether the member is current (see revision_clock.h). A member that has
- * just won an election is current, because it has all committed entries. */
-static bool update_state(struct revision_clock *clock, int64_t now)
-{
-    struct node_metrics *node = clock->node;
-    if (clock->state == STARTING && metric_gauge_read(&node->published) != 0) {
-        if (clock->stamped < revision_times_newest(&clock->times)) clock->is_cut = true;
-        revision_times_cut(&clock->times, clock->stamped);
-        clock->state = CURRENT;
-        clock->is_replaying = false;
-        clock->looked_at = now;
-    }
-
-    /* The outage comes after the replayed entries. */
-    if (!clock->is_replaying && revision_times_read_clock(&clock->times, now, clock_monotonic()))
-        clock->is_cut = true;
-    if (now - clock->looked_at > PAUSE_MIN) fall_behind(clock, false);
-    if (clock->state == CURRENT && metric_gauge_read(&node->has_leader) == 0) fall_behind(clock, true);
-    if (clock->state == LEADERLESS && metric_gauge_read(&node->is_leader) != 0) clock->state = CURRENT;
-    if (clock->state == CURRENT) revision_times_confirm(&clock->times, now);
-    return clock->state == CURRENT;
-}
-
-/* Whether the entry that is being applied was in the log at the start, so that the log's date bounds its time. */
-static bool is_replayed(struct revision_clock *clock, int64_t revision)
-{
-    struct revision_clock_log *log = &clock->config.log;
-    /* A date before the recorded times cannot be that of a new revision: it is stale, or from another clock. */
-    if (revision > revision_times_newest(&clock->times) &&
-        log->written_by < clock->times.known_until - TIME_TOLERANCE)
-        log->written_by = 0;
-    return clock->state == STARTING && log->written_by != 0 &&
-           backend_consistent_index(clock->config.backend) <= log->index &&
-           backend_consistent_term(clock->config.backend) <= log->term;
-}
-
-/* Records and returns the time interval in which the revision being applied was written. A revision that is
- * replayed after a restart keeps its recorded interval. */
-static struct revision_period stamp(struct revision_clock *clock, int64_t revision)
-{
-    struct revision_times *times = &clock->times;
-    int64_t latest = clock_wall();
-    clock->is_replaying = is_replayed(clock, revision);
-    update_state(clock, latest);
-    clock->stamped = revision;
-    if (revision < revision_times_newest(times)) return revision_times_find(times, revision);
-
-    if (clock->is_replaying) {
-        int64_t written_by = max_int64(clock->config.log.written_by, times->known_until);
-        bool was_set_back = latest < times->known_until;
-        latest = was_set_back ? written_by : min_int64(written_by, latest);
-        if (revision > revision_times_newest(times)) times->reading = latest;
-    }
-    const struct revision_period period = {revision, time_period_since(times->known_until, latest).earliest,
-                                           .latest = latest};
-    revision_times_add(times, period);
-    return period;
+    return (struct dater_view){
+        .now = clock_wall(),
+        .steady = clock_read(CLOCK_BOOTTIME),
+        .is_published = metric_gauge_read(&clock->node->published) != 0,
+        .has_leader = metric_gauge_read(&clock->node->has_leader) != 0,
+        .is_leader = metric_gauge_read(&clock->node->is_leader) != 0,
+    };
 }
 
 /* ---- observing the backend ---- */
@@ -149,7 +83,8 @@ static void entry_applied(void *context, uint64_t index)
 {
     struct revision_clock *clock = context;
     pthread_mutex_lock(&clock->mutex);
-    struct revision_period period = stamp(clock, clock->revision);
+    struct revision_period period =
+        revision_dater_stamp(&clock->dater, view_of(clock), clock->revision, index);
     pthread_mutex_unlock(&clock->mutex);
     const struct changes_entry entry = {{clock->revision, index}, period.earliest, .time = period.latest};
     if (clock->listener.entry_applied != NULL) clock->listener.entry_applied(clock->listener.context, &entry);
@@ -167,8 +102,8 @@ static struct error *begin_anew(void *context)
 
     clock->revision = clock->start.position.revision;
     pthread_mutex_lock(&clock->mutex);
-    fall_behind(clock, false);
-    stamp(clock, clock->revision);
+    revision_dater_fall_behind(&clock->dater);
+    revision_dater_stamp(&clock->dater, view_of(clock), clock->revision, clock->start.position.index);
     pthread_mutex_unlock(&clock->mutex);
     if (clock->listener.begins_at != NULL) clock->listener.begins_at(clock->listener.context, &clock->start);
     return NULL;
@@ -181,19 +116,20 @@ static bool prepare_saving(struct revision_clock *clock, bool is_last)
 {
     struct saving *saving = &clock->saving;
     pthread_mutex_lock(&clock->mutex);
-    if (clock->is_cut || saving->offset > REVISION_TIMES_FILE_SIZE) saving->offset = 0;
+    if (clock->dater.needs_rewrite || saving->offset > REVISION_TIMES_FILE_SIZE) saving->offset = 0;
     if (saving->offset == 0 && !saving->has_failed) saving->revision = 0;
 
     bool is_due = is_last || clock_monotonic() - saving->at >= IDLE_SAVE_INTERVAL ||
-                  (revision_times_newest(&clock->times) > saving->revision && !saving->has_failed);
+                  (revision_times_newest(&clock->dater.times) > saving->revision && !saving->has_failed);
     if (is_due) {
         buf_clear(&saving->header);
         buf_clear(&saving->periods);
-        revision_times_write_header(&clock->times, clock->config.cluster_id, &saving->header);
-        revision_times_write(&clock->times, saving->offset == 0 ? 0 : saving->revision, &saving->periods);
-        saving->revision = revision_times_newest(&clock->times);
+        revision_times_write_header(&clock->dater.times, clock->config.cluster_id, &saving->header);
+        revision_times_write(&clock->dater.times, saving->offset == 0 ? 0 : saving->revision,
+                             &saving->periods);
+        saving->revision = revision_times_newest(&clock->dater.times);
         saving->at = clock_monotonic();
-        clock->is_cut = false;
+        clock->dater.needs_rewrite = false;
     }
     pthread_mutex_unlock(&clock->mutex);
     return is_due;
@@ -244,11 +180,9 @@ static void has_saved(uv_work_t *work, int status)
 static void has_read(struct rpc *rpc)
 {
     struct revision_clock *clock = rpc->context;
-    int64_t now = clock_wall();
     blob_unref(rpc->request.response);
     pthread_mutex_lock(&clock->mutex);
-    if (rpc->request.error == API_OK && now - clock->read_at < PAUSE_MIN) clock->state = CURRENT;
-    update_state(clock, now);
+    if (rpc->request.error == API_OK) revision_dater_has_read(&clock->dater, view_of(clock), clock->read_at);
     pthread_mutex_unlock(&clock->mutex);
     clock->read_at = 0;
 }
@@ -268,10 +202,9 @@ static void begin_read(struct revision_clock *clock)
 static void look(struct loop *loop, struct loop_timer *timer)
 {
     struct revision_clock *clock = CONTAINER(timer, struct revision_clock, timer);
-    int64_t now = clock_wall();
     pthread_mutex_lock(&clock->mutex);
-    bool must_read = !update_state(clock, now) && clock->state != STARTING;
-    clock->looked_at = now;
+    bool must_read =
+        !revision_dater_look(&clock->dater, view_of(clock)) && clock->dater.state != DATER_STARTING;
     pthread_mutex_unlock(&clock->mutex);
 
     if (must_read && clock->read_at == 0 && metric_gauge_read(&clock->node->has_leader) != 0)
@@ -283,10 +216,24 @@ static void look(struct loop *loop, struct loop_timer *timer)
 
 /* ---- the interface ---- */
 
+/* Tools can set a file's modification time back, but not the time of its last status change. */
 static int64_t date_of(const char *path)
 {
     struct stat status;
-    return stat(path, &status) == 0 ? status.st_mtim.tv_sec * SECOND + status.st_mtim.tv_nsec : 0;
+    if (stat(path, &status) != 0) return 0;
+    return max_int64(status.st_mtim.tv_sec * SECOND + status.st_mtim.tv_nsec,
+                     status.st_ctim.tv_sec * SECOND + status.st_ctim.tv_nsec);
+}
+
+/* Returns a number for this boot of the host, or 0. */
+static uint64_t read_boot(void)
+{
+    char id[40];
+    FILE *file = fopen(BOOT_ID, "re");
+    if (file == NULL) return 0;
+    size_t size = fread(id, 1, sizeof(id), file);
+    (void)fclose(file);
+    return crc32c(0, id, size);
 }
 
 int64_t revision_clock_last_write(const char *data_directory, const char *wal_directory)
@@ -304,13 +251,20 @@ int64_t revision_clock_last_write(const char *data_directory, const char *wal_di
     }
     fs_names_free(names, count);
     datadir_deinit(&directory);
-    if (count == 0) return 0;
+    return count == 0 ? 0 : date;
+}
 
-    /* The log is synced without its date. So after a reboot, the date may be that of an earlier write. */
-    struct timespec uptime = {0};
-    clock_gettime(CLOCK_BOOTTIME, &uptime);
-    int64_t age = clock_wall() - date;
-    return age >= 0 && age < uptime.tv_sec * SECOND ? date : date + DATE_DELAY_MAX;
+uint64_t revision_clock_committed(const struct raft_memory_storage *log, struct backend *backend)
+{
+    struct cluster *cluster = cluster_new(&(const struct cluster_options){.logger = NULL});
+    struct error *error = cluster_load(cluster, backend);
+    bool is_alone = error == NULL && cluster_voter_count(cluster) == 1;
+    error_free(error);
+    cluster_free(cluster);
+
+    uint64_t applied = backend_consistent_index(backend);
+    uint64_t committed = is_alone ? raft_memory_storage_last_index(log) : log->hard_state.commit;
+    return committed > applied ? committed : applied;
 }
 
 struct error *revision_clock_new(const struct revision_clock_config *config, struct revision_clock **out)
@@ -326,7 +280,8 @@ struct error *revision_clock_new(const struct revision_clock_config *config, str
     pthread_mutex_init(&clock->mutex, NULL);
     *out = clock;
 
-    revision_times_load(&clock->times, config->cluster_id, fs_real(), clock->path);
+    revision_times_load(&clock->dater.times, config->cluster_id, fs_real(), clock->path);
+    revision_dater_start(&clock->dater, config->log, read_boot(), config->election_timeout);
     if (backend_damage(config->backend) == NULL) TRY(begin_anew(clock)); /* otherwise once it is replaced */
     backend_observe(config->backend,
                     &(const struct backend_observer){row_changed, entry_applied, begin_anew, clock});
@@ -354,7 +309,7 @@ void revision_clock_free(struct revision_clock *clock)
     has_saved(&clock->saving.work, 0);
     buf_deinit(&clock->saving.header);
     buf_deinit(&clock->saving.periods);
-    revision_times_deinit(&clock->times);
+    revision_times_deinit(&clock->dater.times);
     pthread_mutex_destroy(&clock->mutex);
     free(clock->path);
     free(clock);
@@ -363,7 +318,7 @@ void revision_clock_free(struct revision_clock *clock)
 bool revision_clock_is_current(struct revision_clock *clock)
 {
     pthread_mutex_lock(&clock->mutex);
-    bool is_current = update_state(clock, clock_wall());
+    bool is_current = revision_dater_look(&clock->dater, view_of(clock));
     pthread_mutex_unlock(&clock->mutex);
     return is_current;
 }
@@ -371,7 +326,7 @@ bool revision_clock_is_current(struct revision_clock *clock)
 struct revision_period revision_clock_find(struct revision_clock *clock, int64_t revision)
 {
     pthread_mutex_lock(&clock->mutex);
-    struct revision_period period = revision_times_find(&clock->times, revision);
+    struct revision_period period = revision_times_find(&clock->dater.times, revision);
     pthread_mutex_unlock(&clock->mutex);
     return period;
 }
@@ -381,15 +336,15 @@ Cetcdpb__RevisionTimesResponse *revision_clock_answer(struct revision_clock *clo
                                                       struct arena *arena)
 {
     pthread_mutex_lock(&clock->mutex);
-    int64_t now = clock_wall();
-    update_state(clock, now);
+    const struct dater_view view = view_of(clock);
+    revision_dater_look(&clock->dater, view);
     /* An answer reads the whole map, for which the node's thread must not wait. */
-    struct revision_times copy = clock->times;
+    struct revision_times copy = clock->dater.times;
     copy.periods = mem_alloc((copy.count + 1) * sizeof(*copy.periods));
-    if (copy.count > 0) memcpy(copy.periods, clock->times.periods, copy.count * sizeof(*copy.periods));
+    if (copy.count > 0) memcpy(copy.periods, clock->dater.times.periods, copy.count * sizeof(*copy.periods));
     pthread_mutex_unlock(&clock->mutex);
 
-    Cetcdpb__RevisionTimesResponse *response = revision_times_answer(&copy, request, now, arena);
+    Cetcdpb__RevisionTimesResponse *response = revision_times_answer(&copy, request, view.now, arena);
     revision_times_deinit(&copy);
     return response;
 }

@@ -1,28 +1,19 @@
 /* revision_clock: records when each revision was written, so that tools can ask for the data at a given time. It
- * observes the node's backend, and saves the times in member/times (see revision_times.h).
- *
- * A revision is applied at about the time of its write only while the member is *current*: it runs, has a leader and
- * has caught up. After a start, a pause or an election, the member is current again once it has published itself or
- * completed a linearizable read. A revision applied before then gets a period that begins when the member last was
- * current, or has an unknown start if the clock was set back to before that. An entry that was in the member's own log
- * at its start is older than the last write to that log, so its period ends there and leaves out the outage. */
+ * observes the node's backend, tells revision_dater.h what happens, and saves the times in member/times. */
 #ifndef SERVER_ENGINE_REVISION_CLOCK_H
 #define SERVER_ENGINE_REVISION_CLOCK_H
 
 #include "archive/format/changes.h"
-#include "archive/format/revision_times.h"
+#include "archive/format/revision_dater.h"
+#include "raft/memory_storage.h"
 #include "server/engine/engine.h"
 
 struct revision_clock;
 
-/* The end of the member's log, as an earlier process has left it. */
-struct revision_clock_log {
-    uint64_t index, term;
-    int64_t written_by; /* from revision_clock_last_write; 0: unknown */
-};
-
-/* Returns a time by which all that is in the member's log and database was written, or 0. Call it before they are opened. */
+/* Returns dater_log.date. Call it before the log and the database are opened. */
 int64_t revision_clock_last_write(const char *data_directory, const char *wal_directory);
+/* Returns dater_log.committed. Call it before the node takes the log. */
+uint64_t revision_clock_committed(const struct raft_memory_storage *log, struct backend *backend);
 
 struct revision_clock_config {
     struct loop *loop;
@@ -31,7 +22,7 @@ struct revision_clock_config {
     const char *directory; /* DATA-DIR/member */
     uint64_t cluster_id;
     int64_t election_timeout;
-    struct revision_clock_log log;
+    struct dater_log log;
     const struct logger *logger;
 };
 

@@ -30,11 +30,12 @@ Cetcdpb__RevisionTimesResponse *time_message_new(const struct time_answer *answe
     response->revision = answer->lower.revision;
     response->revision_soon = answer->soon;
     response->reason = (Cetcdpb__RevisionTimesResponse__Reason)answer->doubt;
-    if (answer->doubt == 0 || answer->doubt == TIME_EXACT) return response;
+    if (answer->doubt == TIME_NO_EVIDENCE || answer->doubt == TIME_EXACT) return response;
 
     struct time_period doubt = {answer->lower.time, answer->upper.revision != 0 ? answer->upper.time : now};
     /* A client that does not know `reason` takes a short period for an exact answer. */
-    if (answer->doubt == TIME_WRONG_CLOCK && time_period_is_precise(doubt)) doubt.earliest = 0;
+    if (answer->doubt == TIME_WRONG_CLOCK && doubt.latest - doubt.earliest <= TIME_TOLERANCE)
+        doubt.earliest = 0;
     response->doubt = message_of(doubt, arena);
     response->revision_after_doubt = answer->upper.revision;
     return response;
@@ -65,8 +66,8 @@ struct time_answer time_message_answer(const Cetcdpb__RevisionTimesResponse *res
     const Cetcdpb__Period *doubt = response->doubt;
     const struct time_bound exact = {response->revision, .time = time};
     if (doubt == NULL)
-        return (struct time_answer){time, response->revision > 0 ? TIME_EXACT : 0, exact, .upper = exact,
-                                    .soon = response->revision_soon};
+        return (struct time_answer){time, response->revision > 0 ? TIME_EXACT : TIME_NO_EVIDENCE, exact,
+                                    .upper = exact, .soon = response->revision_soon};
     if (doubt->earliest < 0 || doubt->latest < 0) return (struct time_answer){.time = time};
 
     int reason = (int)response->reason;

@@ -6,6 +6,9 @@
 
 #define KEPT_INTERVAL MINUTE
 
+/* A wrong clock moves a time away from the focus. A small record has the nearest bounds there too. */
+enum { KEPT_WHOLE = 4096 };
+
 static bool is_unclear(const struct time_reading *reading)
 {
     return reading->is_change && !time_period_is_precise(reading->at);
@@ -26,6 +29,7 @@ static bool needs_last(const struct time_record *record, const struct time_readi
 
     /* A recorder that catches up gives all that it has missed the same start. */
     if (is_unclear(last)) return !is_unclear(next) || next->at.earliest != last->at.earliest;
+    if (last->is_change && record->count < KEPT_WHOLE) return true;
     return is_unclear(next) || last->at.latest - before->at.latest >= KEPT_INTERVAL;
 }
 

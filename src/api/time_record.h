@@ -5,7 +5,7 @@
  * times need not rise. Times are nanoseconds since 1970.
  *
  * A record stays small, because it keeps only the readings that an answer can depend on: those near its focus, those
- * around a break, the changes whose time is unclear, and one a minute.
+ * around a break, the changes whose time is unclear, one a minute, and the first few thousand changes.
  */
 #ifndef API_TIME_RECORD_H
 #define API_TIME_RECORD_H
@@ -16,8 +16,9 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* Times that differ by no more than this count as the same: members apply a change at slightly different times, an
- * election delays it, and an archive lags. */
+/* A change whose period is no longer than this has one time. Any other is shown as a range, and times within it have bounds. */
+#define TIME_PRECISION SECOND
+/* Readings that differ by no more than this do not show that a clock is wrong, or that a recorder has stopped. */
 #define TIME_TOLERANCE (2 * SECOND)
 /* A running recorder reads its clock more often than this. */
 #define TIME_BREAK (5 * SECOND)
@@ -29,7 +30,7 @@ struct time_period {
 
 static inline bool time_period_is_precise(struct time_period period)
 {
-    return period.earliest > 0 && period.latest > 0 && period.latest - period.earliest <= TIME_TOLERANCE;
+    return period.earliest > 0 && period.latest > 0 && period.latest - period.earliest <= TIME_PRECISION;
 }
 
 /* The period of a change that a recorder learns of `now`, and had not seen at `since`. A clock that was set back in
@@ -56,6 +57,7 @@ struct time_reading {
     bool
         is_change; /* the changes since the last reading were made within `at`; otherwise both its times are equal */
     bool skips_changes; /* set by the record: it has left out precise changes before this reading */
+    int64_t elapsed;    /* after a step: the true time since the last reading, if that is known */
 };
 
 /* Set `focus`, and zero the rest. */

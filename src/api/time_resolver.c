@@ -5,94 +5,240 @@
 
 #include <stdlib.h>
 
+/* A clock drifts by less than one part in this many. */
+enum { DRIFT_RATIO = 1000 };
+/* A clock that ran for longer than this before it was set is believed. The start of a record is rarely a boot. */
+#define WRONG_SINCE_BREAK_MAX (7 * DAY)
+#define WRONG_SINCE_START_MAX DAY
+
+/* What the resolver makes of a reading. */
+struct place {
+    struct time_period made; /* its changes may count after the first time, and do from the second */
+    bool is_set_aside;       /* its clock was wrong for certain */
+    bool is_suspect;         /* `made` allows for a wrong clock */
+    bool goes_back;          /* it begins a stretch: readings whose times rise */
+};
+
 struct time_resolver {
     const void *source;
     struct time_reading *readings;
-    bool
-        *is_misdated; /* for each reading: its clock was wrong, so it has the period between its neighbours */
+    struct place *places;
     size_t count;
+    /* If the record began with a clock that was behind, nothing in it precedes this time. Whoever asks for an earlier
+     * one means that clock, so the readings before `corrected` count as they were taken. */
+    int64_t corrected_start;
+    size_t corrected;
 };
 
-/* ---- setting wrong readings aside ---- */
-
-/* The readings from `first` to before `end`, which a jump of the clock separates from the others. */
-struct excursion {
-    size_t first, end; /* equal: there is none */
-    bool is_stepped;   /* the jump is known to be a step, and no pause */
+/* The readings from `first` to before `end`. */
+struct range {
+    size_t first, end;
 };
+
+static int64_t shown_at(const struct time_resolver *resolver, size_t i)
+{
+    return resolver->readings[i].at.latest;
+}
+
+static int64_t jump_to(const struct time_resolver *resolver, size_t i)
+{
+    return shown_at(resolver, i) - shown_at(resolver, i - 1) - resolver->readings[i].elapsed;
+}
+
+static bool is_step(const struct time_resolver *resolver, size_t i)
+{
+    return resolver->readings[i].link == TIME_AFTER_STEP;
+}
+
+/* Whether the break before reading `i` can have moved the clock by `change`. A pause looks longer by its own length. */
+static bool can_move(const struct time_resolver *resolver, size_t i, int64_t change)
+{
+    if (resolver->readings[i].link == TIME_FOLLOWS) return false;
+    if (change > 0) return jump_to(resolver, i) + TIME_TOLERANCE >= change;
+    return !is_step(resolver, i) || jump_to(resolver, i) < 0;
+}
+
+/* Whether the next break is a step that takes back the jump to reading `i`, which then was the error. */
+static bool is_taken_back(const struct time_resolver *resolver, size_t i)
+{
+    size_t next = i + 1;
+    while (next < resolver->count && resolver->readings[next].link == TIME_FOLLOWS) next++;
+    return next < resolver->count && is_step(resolver, next) &&
+           can_move(resolver, next, -jump_to(resolver, i));
+}
+
+/* ---- a clock that left its course and came back ---- */
 
 /* Finds the readings before `back` that were ahead: the clock jumped to them over the time to which it returns. */
-static struct excursion find_ahead(const struct time_resolver *resolver, size_t back)
+static struct range find_ahead(const struct time_resolver *resolver, size_t back)
 {
-    const struct time_reading *readings = resolver->readings;
     size_t first = back;
-    while (first > 0 &&
-           (resolver->is_misdated[first - 1] || readings[first - 1].at.latest > readings[back].at.latest))
+    while (first > 0 && (resolver->places[first - 1].is_set_aside ||
+                         shown_at(resolver, first - 1) > shown_at(resolver, back)))
         first--;
     bool has_jumped =
-        first > 0 ? readings[first].link != TIME_FOLLOWS : readings[back].link == TIME_AFTER_STEP;
-    if (!has_jumped) return (struct excursion){0};
-    return (struct excursion){first, back, readings[first].link == TIME_AFTER_STEP};
+        first > 0 ? can_move(resolver, first, -jump_to(resolver, back)) : is_step(resolver, back);
+    return has_jumped ? (struct range){first, back} : (struct range){0};
 }
 
 /* Finds the readings from `back` on that were behind: the clock jumps from them over the time that it had left. */
-static struct excursion find_behind(const struct time_resolver *resolver, size_t back)
+static struct range find_behind(const struct time_resolver *resolver, size_t back)
 {
-    const struct time_reading *readings = resolver->readings;
     size_t end = back;
-    while (end < resolver->count && readings[end].at.latest < readings[back - 1].at.latest) end++;
-    if (end == resolver->count || readings[end].link == TIME_FOLLOWS) return (struct excursion){0};
-    return (struct excursion){back, end, readings[end].link == TIME_AFTER_STEP};
+    while (end < resolver->count && shown_at(resolver, end) < shown_at(resolver, back - 1)) end++;
+    bool jumps = end < resolver->count && can_move(resolver, end, -jump_to(resolver, back));
+    return jumps ? (struct range){back, end} : (struct range){0};
 }
 
-static void set_aside(struct time_resolver *resolver, struct excursion excursion)
+static void set_aside(struct time_resolver *resolver, struct range range)
 {
-    for (size_t i = excursion.first; i < excursion.end; i++) resolver->is_misdated[i] = true;
+    for (size_t i = range.first; i < range.end; i++) resolver->places[i].is_set_aside = true;
 }
 
 /* Decides which side of a jump backwards was wrong. A pause may be an outage, so a step is the better explanation, and
  * the start of the record the worst. If both are equally good, both sides are set aside. */
 static void judge_jump(struct time_resolver *resolver, size_t back)
 {
-    const struct excursion ahead = find_ahead(resolver, back), behind = find_behind(resolver, back);
-    bool is_ahead_worse =
-        behind.first < behind.end && (ahead.first == 0 || (behind.is_stepped && !ahead.is_stepped));
-    if (!is_ahead_worse) set_aside(resolver, ahead);
-    if (behind.is_stepped || !ahead.is_stepped) set_aside(resolver, behind);
+    enum { NONE, BY_START, BY_PAUSE, BY_STEP };
+    const struct range ahead = find_ahead(resolver, back), behind = find_behind(resolver, back);
+    int for_ahead = ahead.first == 0 ? BY_START : is_step(resolver, ahead.first) ? BY_STEP : BY_PAUSE;
+    int for_behind = behind.end == 0 ? NONE : is_step(resolver, behind.end) ? BY_STEP : BY_PAUSE;
+    if (is_taken_back(resolver, back)) for_behind = BY_STEP;
+
+    if (for_ahead >= for_behind) set_aside(resolver, ahead);
+    if (for_behind >= for_ahead) set_aside(resolver, behind);
 }
 
-/* Gives the readings from `first` to before `end` the period between their neighbours. */
-static void redate(struct time_resolver *resolver, size_t first, size_t end)
+/* ---- the period of each reading ---- */
+
+/* Dates the readings as they were taken. */
+static void date_as_shown(struct time_resolver *resolver)
 {
-    struct time_reading *readings = resolver->readings;
-    int64_t since = first > 0 ? readings[first - 1].at.latest : 0;
-    const struct time_period between = {min_int64(since, readings[end].at.latest), readings[end].at.latest};
-    for (size_t i = first; i < end; i++) {
-        readings[i].at = between;
-        readings[i].is_change = readings[i].is_change || readings[i].skips_changes;
-        readings[i].skips_changes = false;
-        if (readings[i].link != TIME_AFTER_LOSS) readings[i].link = TIME_AFTER_PAUSE;
+    int64_t since = 0; /* no later change can precede this time */
+    for (size_t i = 0; i < resolver->count; i++) {
+        const struct time_reading *reading = &resolver->readings[i];
+        struct place *place = &resolver->places[i];
+        if (place->is_set_aside) continue;
+
+        int64_t latest = reading->at.latest;
+        bool is_unclear = reading->is_change && !time_period_is_precise(reading->at);
+        place->made =
+            (struct time_period){is_unclear ? max_int64(reading->at.earliest, since) : latest, latest};
+        place->made.earliest = min_int64(place->made.earliest, latest);
+        if (reading->is_change || reading->skips_changes) since = place->made.earliest;
+        if (reading->link == TIME_AFTER_LOSS) since = latest;
+        if (i == 0 || place[-1].is_set_aside) continue;
+
+        if (reading->link == TIME_AFTER_LOSS) place->made.earliest = min_int64(reading[-1].at.latest, latest);
+        place->goes_back = time_goes_back(&reading[-1], reading);
     }
-    if (readings[end].link == TIME_AFTER_STEP) readings[end].link = TIME_AFTER_PAUSE;
+}
+
+/* Gives readings that are set aside the period between their neighbours. */
+static void date_between(struct time_resolver *resolver, struct range range)
+{
+    struct place *places = resolver->places;
+    int64_t until = shown_at(resolver, range.end);
+    int64_t since = range.first > 0 ? min_int64(shown_at(resolver, range.first - 1), until) : 0;
+    for (size_t i = range.first; i < range.end; i++) {
+        places[i].made = (struct time_period){since, until};
+        places[i].is_suspect = true;
+    }
 
     /* The period of a later change may begin with a wrong reading. */
-    for (size_t i = end; i < resolver->count && readings[i].at.latest >= since; i++)
-        readings[i].at.earliest = max_int64(readings[i].at.earliest, since);
+    for (size_t i = range.end; i < resolver->count && shown_at(resolver, i) >= since; i++)
+        places[i].made.earliest = max_int64(places[i].made.earliest, since);
+}
+
+/* Finds the readings whose error the setting before reading `end` may have corrected. */
+static struct range find_corrected(const struct time_resolver *resolver, size_t end)
+{
+    int64_t correction = jump_to(resolver, end);
+    size_t first = end - 1;
+    while (first > 0 && !resolver->places[first - 1].is_set_aside && !can_move(resolver, first, -correction))
+        first--;
+
+    int64_t length = shown_at(resolver, end - 1) - shown_at(resolver, first);
+    int64_t length_max = first > 0                ? WRONG_SINCE_BREAK_MAX
+                         : is_step(resolver, end) ? WRONG_SINCE_START_MAX
+                                                  : -1;
+    bool is_believed = length > length_max || length / DRIFT_RATIO > llabs(correction);
+    return is_believed ? (struct range){0} : (struct range){first, end};
+}
+
+/* Returns the most by which the clock can have been wrong in `range`. A pause hides a part of the correction, but the
+ * error is no larger than the jump that began it. Whole seconds make recorders agree. */
+static int64_t largest_error(const struct time_resolver *resolver, struct range range)
+{
+    int64_t jump = llabs(jump_to(resolver, is_step(resolver, range.end) ? range.end : range.first));
+    return (jump + SECOND / 2) / SECOND * SECOND + TIME_PRECISION;
+}
+
+/* Widens the periods of readings to hold both the time that was shown and the corrected one. They stay between their
+ * neighbours, unless those disagree. */
+static void allow_for_error(struct time_resolver *resolver, struct range range)
+{
+    struct place *places = resolver->places;
+    int64_t error = largest_error(resolver, range), until = shown_at(resolver, range.end);
+    int64_t since = range.first > 0 ? places[range.first - 1].made.latest : 0;
+    bool was_behind = jump_to(resolver, range.end) > 0;
+    bool was_set_back = was_behind && places[range.first].goes_back && since <= until;
+
+    for (size_t i = range.first; i < range.end; i++) {
+        struct time_period *made = &places[i].made;
+        if (resolver->readings[i].skips_changes)
+            made->earliest = min_int64(made->earliest, shown_at(resolver, i - 1));
+        if (was_behind)
+            made->latest += min_int64(error, until - made->latest);
+        else
+            made->earliest = max_int64(made->earliest - error, min_int64(made->earliest, since));
+        if (was_set_back)
+            *made = (struct time_period){max_int64(made->earliest, since), max_int64(made->latest, since)};
+        places[i].is_suspect = true;
+    }
+
+    if (was_set_back) places[range.first].goes_back = false;
+    if (was_behind && range.first == 0) {
+        resolver->corrected_start = shown_at(resolver, 0) + (error - TIME_TOLERANCE);
+        resolver->corrected = range.end;
+    }
+}
+
+static bool is_correction(const struct time_resolver *resolver, size_t i)
+{
+    const struct place *place = &resolver->places[i];
+    return (is_step(resolver, i) || place->goes_back) && !place->is_set_aside && !place[-1].is_set_aside &&
+           !is_taken_back(resolver, i);
 }
 
 struct time_resolver *time_resolver_new(struct time_record *record, const void *source)
 {
+    size_t count = record->count;
+    struct place *places = mem_zalloc(count + 1, sizeof(*places));
     struct time_resolver *resolver = mem_alloc(sizeof(*resolver));
-    *resolver = (struct time_resolver){source, record->readings, mem_zalloc(record->count + 1, sizeof(bool)),
-                                       record->count};
+    *resolver = (struct time_resolver){source, record->readings, places, .count = count};
     *record = (struct time_record){0};
 
-    for (size_t i = 1; i < resolver->count; i++)
-        if (!resolver->is_misdated[i] && time_goes_back(&resolver->readings[i - 1], &resolver->readings[i]))
+    for (size_t i = 1; i < count; i++)
+        if (!places[i].is_set_aside && time_goes_back(&resolver->readings[i - 1], &resolver->readings[i]))
             judge_jump(resolver, i);
-    for (size_t first = 0, end = 0; first < resolver->count; first = ++end) {
-        while (resolver->is_misdated[end]) end++;
-        if (end > first) redate(resolver, first, end);
+
+    date_as_shown(resolver);
+    for (size_t first = 0, end = 0; first < count; first = ++end) {
+        while (places[end].is_set_aside) end++;
+        if (end > first) date_between(resolver, (struct range){first, end});
+    }
+    for (size_t i = 1; i < count; i++) {
+        const struct range range =
+            is_correction(resolver, i) ? find_corrected(resolver, i) : (struct range){0};
+        if (range.end != 0) allow_for_error(resolver, range);
+    }
+
+    /* Within a stretch, no change was made after a later one. */
+    for (size_t i = count; i-- > 1;) {
+        struct time_period *made = &places[i - 1].made;
+        if (!places[i].goes_back) made->latest = min_int64(made->latest, places[i].made.latest);
+        made->earliest = min_int64(made->earliest, made->latest);
     }
     return resolver;
 }
@@ -101,129 +247,106 @@ void time_resolver_free(struct time_resolver *resolver)
 {
     if (resolver == NULL) return;
     free(resolver->readings);
-    free(resolver->is_misdated);
+    free(resolver->places);
     free(resolver);
 }
 
 /* ---- from a time to a revision ---- */
 
-static struct time_bound bound_of(const struct time_resolver *resolver, size_t i)
+static struct time_bound bound_of(const struct time_resolver *resolver, size_t i, int64_t time)
 {
     const struct time_reading *reading = &resolver->readings[i];
-    return (struct time_bound){reading->revision, reading->index, reading->at.latest, resolver->source};
+    bool is_as_shown = i < resolver->corrected && time < resolver->corrected_start;
+    return (struct time_bound){reading->revision, reading->index,
+                               is_as_shown ? reading->at.latest : resolver->places[i].made.latest,
+                               resolver->source};
 }
 
-/* Raises the upper bound over the changes from reading `next` on that may have been made before the answer's time. */
-static void add_unclear_changes(const struct time_resolver *resolver, size_t next, struct time_answer *answer)
+static bool has_changes(const struct time_reading *reading)
 {
-    for (size_t i = next; i < resolver->count; i++) {
+    return reading->is_change || reading->skips_changes || reading->link == TIME_AFTER_LOSS;
+}
+
+/* Returns the stretches from the first to the last that pass `time`. If none does, returns the one that ends nearest
+ * before it, or else the first. */
+static struct range find_stretches(const struct time_resolver *resolver, int64_t time)
+{
+    struct range passing = {0}, nearest = {0};
+    int64_t nearest_end = 0;
+    for (size_t first = 0, end = 1; first < resolver->count; first = end++) {
+        while (end < resolver->count && !resolver->places[end].goes_back) end++;
+        int64_t from = min_int64(shown_at(resolver, first), resolver->places[first].made.latest);
+        int64_t until = bound_of(resolver, end - 1, time).time;
+        if (first == 0) nearest = (struct range){first, end};
+        if (from > time) continue;
+
+        if (time - until <= (end == resolver->count ? TIME_TOLERANCE : 0)) {
+            passing = (struct range){passing.end == 0 ? first : passing.first, end};
+        } else if (until >= nearest_end) {
+            nearest = (struct range){first, end};
+            nearest_end = until;
+        }
+    }
+    return passing.end != 0 ? passing : nearest;
+}
+
+/* Raises the upper bound over the changes in `rest` that may have been made by the answer's time. */
+static void add_possible_changes(const struct time_resolver *resolver, struct range rest,
+                                 struct time_answer *answer)
+{
+    bool is_clock_in_doubt = false;
+    for (size_t i = rest.first; i < rest.end; i++) {
         const struct time_reading *reading = &resolver->readings[i];
-        if (reading->skips_changes || (reading->is_change && reading->at.earliest >= answer->time)) return;
-        if (i > next && reading->link == TIME_AFTER_LOSS) return;
-        if (!reading->is_change || time_period_is_precise(reading->at)) continue;
+        const struct place *place = &resolver->places[i];
+        is_clock_in_doubt = is_clock_in_doubt || place->goes_back;
+        if (!has_changes(reading) ||
+            (place->made.earliest >= answer->time && place->made.latest > answer->time))
+            continue;
 
-        answer->upper = bound_of(resolver, i);
-        if (answer->doubt != TIME_EXACT || reading->revision == answer->lower.revision) continue;
-        answer->doubt = resolver->is_misdated[i] ? TIME_WRONG_CLOCK : TIME_NOT_DATED;
-        answer->lower.time = max_int64(answer->lower.time, reading->at.earliest);
+        answer->upper = bound_of(resolver, i, answer->time);
+        if (answer->doubt != TIME_EXACT) continue;
+        if (reading->link == TIME_AFTER_LOSS) {
+            answer->doubt = TIME_NOT_RECORDED;
+        } else if (reading->revision != answer->lower.revision) {
+            answer->doubt = is_clock_in_doubt || place->is_suspect ? TIME_WRONG_CLOCK : TIME_NOT_DATED;
+            answer->lower.time = max_int64(answer->lower.time, place->made.earliest);
+        }
     }
 }
 
-/* Lowers the lower bound to reading `i`, because a clock may have been wrong since. */
-static void distrust_since(const struct time_resolver *resolver, size_t i, struct time_answer *answer)
+/* Returns the revision at TIME_TOLERANCE after `time`, or 0 if the record ends before that. */
+static int64_t revision_soon(const struct time_resolver *resolver, size_t next, int64_t time)
 {
-    if (resolver->readings[i].revision >= answer->lower.revision) return;
-    answer->lower = bound_of(resolver, i);
-    if (answer->upper.revision != 0) answer->doubt = TIME_WRONG_CLOCK;
-}
-
-/* Returns the last reading that precedes `time` even if the step before reading `step` has corrected the clock. */
-static size_t find_corrected(const struct time_resolver *resolver, size_t step, int64_t time)
-{
-    const struct time_reading *readings = resolver->readings;
-    int64_t shown = time - (readings[step].at.latest - readings[step - 1].at.latest);
-    size_t i = step - 1;
-    while (i > 0 && readings[i].at.latest > shown)
-        if (readings[i--].link == TIME_AFTER_PAUSE) break; /* before that, the clock may have been right */
-    return i;
-}
-
-/* Answers for one place where the readings pass `time`: after reading `last`. */
-static struct time_answer answer_after(const struct time_resolver *resolver, size_t last, int64_t time)
-{
-    struct time_answer answer = {time, TIME_EXACT, bound_of(resolver, last),
-                                 .upper = bound_of(resolver, last)};
-    if (last + 1 == resolver->count) {
-        if (time > answer.lower.time)
-            answer = (struct time_answer){time, TIME_AFTER_END, .lower = answer.lower};
-        return answer;
-    }
-
-    enum time_link link = time > answer.lower.time ? resolver->readings[last + 1].link : TIME_FOLLOWS;
-    if (link == TIME_AFTER_LOSS)
-        return (struct time_answer){time, TIME_NOT_RECORDED, answer.lower,
-                                    .upper = bound_of(resolver, last + 1)};
-    if (link != TIME_FOLLOWS)
-        answer.pause = (struct time_period){answer.lower.time, resolver->readings[last + 1].at.latest};
-    add_unclear_changes(resolver, last + 1, &answer);
-    if (link == TIME_AFTER_STEP) distrust_since(resolver, find_corrected(resolver, last + 1, time), &answer);
-
-    size_t soon = last + 1;
-    while (soon < resolver->count && resolver->readings[soon].at.latest - TIME_TOLERANCE <= time) soon++;
-    if (soon < resolver->count) answer.soon = resolver->readings[soon - 1].revision;
-    return answer;
-}
-
-/* Spans an earlier and a later place of the same time. */
-static struct time_answer span(struct time_answer earlier, struct time_answer later)
-{
-    if (earlier.doubt == 0) return later;
-    if (later.upper.revision == 0) later.upper = later.lower;
-    if (earlier.lower.revision == later.upper.revision && later.doubt != TIME_NOT_RECORDED)
-        return later.doubt == TIME_AFTER_END ? earlier : later;
-    return (struct time_answer){later.time, TIME_WRONG_CLOCK, earlier.lower, .upper = later.upper};
-}
-
-/* Returns the end of the run of readings that begins at `first`, in which no clock goes back. */
-static size_t end_of_run(const struct time_resolver *resolver, size_t first)
-{
-    size_t end = first + 1;
-    while (end < resolver->count && !time_goes_back(&resolver->readings[end - 1], &resolver->readings[end]))
-        end++;
-    return end;
+    while (next < resolver->count && resolver->places[next].made.earliest - TIME_TOLERANCE <= time) next++;
+    return next < resolver->count ? resolver->readings[next - 1].revision : 0;
 }
 
 struct time_answer time_resolve(const struct time_resolver *resolver, int64_t time)
 {
-    const struct time_reading *readings = resolver->readings;
-    struct time_answer all = {.time = time}, since_shown = all;
-    if (resolver->count == 0) return all;
+    if (resolver->count == 0) return (struct time_answer){.time = time};
+    const struct range range = find_stretches(resolver, time);
+    size_t next = range.first;
+    while (next < range.end && bound_of(resolver, next, time).time <= time) next++;
 
-    for (size_t first = 0, end; first < resolver->count; first = end) {
-        size_t next = end = end_of_run(resolver, first);
-        while (next > first && readings[next - 1].at.latest > time) next--;
-        if (next == first || (next == end && end < resolver->count && readings[end - 1].at.latest < time))
-            continue;
-
-        struct time_answer here = answer_after(resolver, next - 1, time);
-        bool is_shown = next < end ? readings[next].link == TIME_FOLLOWS : time_answer_is_exact(&here);
-        /* A clock that has not made up for its jump backwards may be the wrong one. */
-        if (!is_shown && first > 0 && readings[next - 1].at.latest < readings[first - 1].at.latest &&
-            readings[first - 1].at.latest <= time)
-            distrust_since(resolver, first - 1, &here);
-
-        /* Places where the clock jumped over the time do not count if it first showed that time later. */
-        if (is_shown || since_shown.doubt != 0) since_shown = span(since_shown, here);
-        all = span(all, here);
+    if (next == 0 || bound_of(resolver, next - 1, time).time > time) {
+        while (resolver->places[next].is_set_aside) next++;
+        struct time_answer before = {time, TIME_BEFORE_START, .upper = bound_of(resolver, next, time)};
+        add_possible_changes(resolver, (struct range){next + 1, range.end}, &before);
+        return before;
     }
-    if (all.doubt != 0) return since_shown.doubt != 0 ? since_shown : all;
 
-    size_t start = 0;
-    while (resolver->is_misdated[start]) start++;
-    struct time_answer before = {time, TIME_BEFORE_START, .upper = bound_of(resolver, start)};
-    add_unclear_changes(resolver, start + 1, &before);
-    return before;
+    const struct time_bound lower = bound_of(resolver, next - 1, time);
+    if (next == range.end && time > lower.time)
+        return (struct time_answer){time, TIME_AFTER_END, lower, .is_single = next < resolver->count};
+
+    struct time_answer answer = {time, TIME_EXACT, lower, lower, .soon = revision_soon(resolver, next, time)};
+    if (time > lower.time && resolver->readings[next].link != TIME_FOLLOWS)
+        answer.pause = (struct time_period){lower.time, resolver->places[next].made.latest};
+    add_possible_changes(resolver, (struct range){next, range.end}, &answer);
+    return answer;
 }
+
+/* ---- several recorders ---- */
 
 bool time_answer_is_exact(const struct time_answer *answer)
 {
@@ -253,17 +376,9 @@ static struct time_answer join_exact(struct time_answer a, struct time_answer b)
     return both;
 }
 
-struct time_answer time_answer_join(struct time_answer a, struct time_answer b)
+/* Times choose the nearer bounds. Revisions cannot, since a restore may lie between the records. */
+static struct time_answer join_bounds(struct time_answer a, struct time_answer b)
 {
-    if (a.doubt == 0 || b.doubt == 0) return a.doubt == 0 ? b : a;
-    if ((a.doubt == TIME_EXACT || a.is_disputed) && (b.doubt == TIME_EXACT || b.is_disputed))
-        return join_exact(a, b);
-    if (a.is_disputed || b.is_disputed) return a.is_disputed ? a : b;
-    if (a.doubt == TIME_EXACT || b.doubt == TIME_EXACT) return a.doubt == TIME_EXACT ? a : b;
-    if (a.doubt == TIME_WRONG_CLOCK || b.doubt == TIME_WRONG_CLOCK)
-        return a.doubt == TIME_WRONG_CLOCK ? a : b;
-
-    /* Times choose the nearer bounds. Revisions cannot, since a restore may lie between the records. */
     struct time_answer both = a;
     if (b.lower.revision != 0 && (a.lower.revision == 0 || b.lower.time > a.lower.time)) {
         both.lower = b.lower;
@@ -277,14 +392,39 @@ struct time_answer time_answer_join(struct time_answer a, struct time_answer b)
     return both;
 }
 
-/* Returns the period before or around reading `i` that may lack exact answers. It is empty if there is none. */
+/* Of two answers, the one of the higher kind stands. */
+enum answer_kind { KIND_NONE, KIND_BOUNDS, KIND_WRONG_CLOCK, KIND_EXACT };
+
+static enum answer_kind kind_of(const struct time_answer *answer)
+{
+    if (answer->doubt == TIME_EXACT || answer->is_disputed) return KIND_EXACT;
+    if (answer->doubt == TIME_WRONG_CLOCK) return KIND_WRONG_CLOCK;
+    return answer->doubt == TIME_NO_EVIDENCE ? KIND_NONE : KIND_BOUNDS;
+}
+
+struct time_answer time_answer_join(struct time_answer a, struct time_answer b)
+{
+    enum answer_kind kind = kind_of(&a);
+    if (kind != kind_of(&b)) return kind > kind_of(&b) ? a : b;
+    if (kind == KIND_EXACT) return join_exact(a, b);
+    if (kind == KIND_BOUNDS) return join_bounds(a, b);
+    return kind == KIND_NONE ? b : a;
+}
+
+/* ---- the periods without exact answers ---- */
+
+static bool is_undated(const struct time_answer *answer)
+{
+    return answer->doubt == TIME_NOT_DATED || answer->doubt == TIME_WRONG_CLOCK;
+}
+
+/* Returns the period around reading `i` that may lack exact answers. It is empty if there is none. */
 static struct time_period suspect_period(const struct time_resolver *resolver, size_t i)
 {
-    const struct time_reading *reading = &resolver->readings[i], *before = reading - 1;
-    if (time_goes_back(before, reading)) return (struct time_period){reading->at.latest, before->at.latest};
-    if (reading->link == TIME_AFTER_STEP || (reading->is_change && reading->at.earliest == 0))
-        return (struct time_period){before->at.latest, reading->at.latest};
-    return reading->is_change && !time_period_is_precise(reading->at) ? reading->at : (struct time_period){0};
+    const struct place *place = &resolver->places[i];
+    if (place->goes_back) return (struct time_period){place->made.earliest, place[-1].made.latest};
+    return resolver->readings[i].revision != resolver->readings[i - 1].revision ? place->made
+                                                                                : (struct time_period){0};
 }
 
 void time_resolver_visit_doubts(const struct time_resolver *resolver,
@@ -293,27 +433,23 @@ void time_resolver_visit_doubts(const struct time_resolver *resolver,
     struct time_answer last = {0};
     for (size_t i = 1; i < resolver->count; i++) {
         const struct time_period period = suspect_period(resolver, i);
-        if (period.earliest == period.latest) continue;
-
-        /* Changes with known times may precede one that was learned of late. */
-        bool is_late_change =
-            resolver->readings[i].is_change && period.earliest == resolver->readings[i].at.earliest;
-        struct time_answer answer =
-            time_resolve(resolver, is_late_change ? period.latest - 1 : period.earliest + 1);
-        if (answer.doubt != TIME_NOT_DATED && answer.doubt != TIME_WRONG_CLOCK) continue;
-
-        answer.lower.time = period.earliest;
-        answer.upper.time = period.latest;
-        if (last.doubt != 0 && period.earliest <= last.upper.time && period.latest >= last.lower.time) {
+        if (period.earliest >= period.latest) continue;
+        if (is_undated(&last) && period.earliest <= last.upper.time && period.latest >= last.lower.time) {
             last.lower.time = min_int64(last.lower.time, period.earliest);
             last.upper.time = max_int64(last.upper.time, period.latest);
-            last.upper.revision = max_int64(last.upper.revision, answer.upper.revision);
+            last.upper.revision = max_int64(last.upper.revision, resolver->readings[i].revision);
             continue;
         }
-        if (last.doubt != 0) visit(context, &last);
+
+        struct time_answer answer = time_resolve(resolver, period.latest - 1);
+        if (!is_undated(&answer)) answer = time_resolve(resolver, period.earliest + 1);
+        if (!is_undated(&answer)) continue;
+        if (is_undated(&last)) visit(context, &last);
         last = answer;
+        last.lower.time = period.earliest;
+        last.upper.time = period.latest;
     }
-    if (last.doubt != 0) visit(context, &last);
+    if (is_undated(&last)) visit(context, &last);
 }
 
 /* ---- from a revision to a time ---- */
@@ -332,7 +468,7 @@ struct time_period time_resolver_date(const struct time_resolver *resolver, int6
     if (low == resolver->count || recorded.latest == 0) return recorded;
 
     const struct time_reading *reading = &resolver->readings[low];
-    if (resolver->is_misdated[low]) return reading->at;
+    if (resolver->places[low].is_suspect) return resolver->places[low].made;
     if (reading->is_change && !reading->skips_changes && reading->at.earliest <= recorded.latest)
         recorded.earliest = max_int64(recorded.earliest, reading->at.earliest);
     return recorded;
@@ -347,5 +483,5 @@ struct time_period time_period_join(struct time_period a, struct time_period b)
 
 int64_t time_period_moment(struct time_period period)
 {
-    return period.earliest > 0 && period.latest - period.earliest <= SECOND ? period.latest : 0;
+    return time_period_is_precise(period) ? period.latest : 0;
 }

@@ -5,11 +5,13 @@
  *
  * An answer is one revision, or the two that bound the time and the reason. All rules about times are here:
  *
- * - A change counts from the end of its period. If the period is longer than TIME_TOLERANCE, times within it have bounds.
- * - A clock that left its course and came back was wrong in between. Its readings there are set aside, and the changes
- *   lie somewhere between the readings on both sides.
- * - Any other time that a clock showed twice is bounded by both places. A time that it skipped is bounded by the step and
- *   by the place that the step would correct it to.
+ * - Each change gets the period in which it may have been made. The lower bound of a time has the changes whose periods have
+ *   ended by then, and the upper bound also has those whose periods have begun. A precise period counts as its end.
+ * - A clock that jumped over a time and came back to it, or the reverse, was wrong in between. Those changes get the period
+ *   between the readings on both sides.
+ * - Any other setting of a clock may have corrected an error, which began at an earlier break. The periods since then grow by
+ *   that error, unless the clock ran for so long that drift or a suspended host explains the setting better.
+ * - A time that a clock showed twice is bounded by both places.
  * - A time that is no more than TIME_TOLERANCE after the end of all records gets their last revision.
  */
 #ifndef API_TIME_RESOLVER_H
@@ -19,7 +21,8 @@
 
 /* Why a time has bounds. The numbers are those of RevisionTimesResponse.reason. */
 enum time_doubt {
-    TIME_EXACT = 1,
+    TIME_NO_EVIDENCE,
+    TIME_EXACT,
     TIME_BEFORE_START, /* there is no lower bound */
     TIME_AFTER_END,    /* there is no upper bound */
     TIME_NOT_DATED,    /* the changes are known, but not their exact times */

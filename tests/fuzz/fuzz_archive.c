@@ -1,8 +1,11 @@
-/* Arbitrary bytes as a file of changes, as the entries in a block, as a member's times and as the text after --at or --point.
+/* Arbitrary bytes as a file of changes, as the entries in a block, as a member's times, as its answer about a
+ * time and as the text after --at or --point.
  * Nothing may crash, and what is accepted must be the same after it is written and read again. */
+#include "api/time_message.h"
 #include "archive/format/changes.h"
 #include "archive/format/point.h"
 #include "archive/format/revision_times.h"
+#include "base/crc32c.h"
 #include "base/duration.h"
 #include "base/moment.h"
 #include "mvcc/revision.h"
@@ -38,21 +41,58 @@ static void check_file(struct bytes input)
     error_free(error);
 }
 
+static void repair_checksums(struct buf *file)
+{
+    enum { SIZE = REVISION_TIMES_RECORD_SIZE, CHECKED = SIZE - 4 };
+    for (size_t at = 0; at + SIZE <= file->size; at += SIZE) {
+        uint8_t sum[8];
+        le64_put(sum, crc32c(0, file->data + at, CHECKED));
+        memcpy(file->data + at + CHECKED, sum, SIZE - CHECKED);
+    }
+}
+
+static void check_time(const struct revision_times *times, int64_t time)
+{
+    struct arena *arena = arena_new();
+    int64_t revision = revision_times_newest(times);
+    Cetcdpb__RevisionTimesRequest request = CETCDPB__REVISION_TIMES_REQUEST__INIT;
+    request.time = time;
+    request.revisions = &revision;
+    request.n_revisions = 1;
+    const Cetcdpb__RevisionTimesResponse *answer = revision_times_answer(times, &request, NOW, arena);
+    FUZZ_CHECK(answer->revision_after_doubt == 0 || answer->revision <= answer->revision_after_doubt);
+    FUZZ_CHECK(answer->times[0]->earliest <= answer->times[0]->latest);
+    arena_free(arena);
+}
+
 static void check_times(struct bytes input)
 {
     struct revision_times times = {0};
-    revision_times_read(&times, 0, input);
+    struct buf file = {0};
+    buf_append_bytes(&file, input);
+    repair_checksums(&file);
+    revision_times_read(&times, 0, buf_bytes(&file));
+    buf_deinit(&file);
     for (size_t i = 1; i < times.count; i++)
         FUZZ_CHECK(times.periods[i].link == TIME_FOLLOWS
                        ? times.periods[i].revision > times.periods[i - 1].revision
                        : times.periods[i].revision == times.periods[i - 1].revision);
 
-    struct arena *arena = arena_new();
-    const Cetcdpb__RevisionTimesRequest request = CETCDPB__REVISION_TIMES_REQUEST__INIT;
-    const Cetcdpb__RevisionTimesResponse *answer = revision_times_answer(&times, &request, NOW, arena);
-    FUZZ_CHECK(answer->revision_after_doubt == 0 || answer->revision <= answer->revision_after_doubt);
-    arena_free(arena);
+    check_time(&times, NOW);
+    for (size_t i = 0; i < times.count && i < 16; i++) check_time(&times, times.periods[i].latest - 1);
     revision_times_deinit(&times);
+}
+
+static void check_response(struct bytes input)
+{
+    Cetcdpb__RevisionTimesResponse *response =
+        cetcdpb__revision_times_response__unpack(NULL, input.size, input.data);
+    if (response == NULL) return;
+    const struct time_answer answer = time_message_answer(response, NOW);
+    FUZZ_CHECK(answer.doubt != TIME_EXACT || answer.lower.revision > 0);
+    const struct time_period period = time_message_period(response, 0);
+    FUZZ_CHECK(time_period_moment(period) == 0 || time_period_moment(period) == period.latest);
+    cetcdpb__revision_times_response__free_unpacked(response, NULL);
 }
 
 static void check_moment(struct bytes input)
@@ -76,6 +116,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     check_entries(input);
     check_file(input);
     check_times(input);
+    check_response(input);
     check_moment(input);
     return 0;
 }
@@ -92,16 +133,31 @@ static void seed_entries(struct buf *out)
     changes_end_entry(out, &(const struct changes_entry){{2, 5}, NOW - SECOND, .time = NOW});
 }
 
+static void seed_response(struct buf *out)
+{
+    struct arena *arena = arena_new();
+    const struct time_period period = {NOW - MINUTE, NOW + MINUTE};
+    const struct time_answer answer = {NOW,
+                                       TIME_NOT_DATED,
+                                       {5, .time = period.earliest},
+                                       .upper = {9, .time = period.latest}};
+    const Cetcdpb__RevisionTimesResponse *response = time_message_new(&answer, &period, 1, NOW, arena);
+    uint8_t *packed = arena_alloc(arena, cetcdpb__revision_times_response__get_packed_size(response));
+    buf_append(out, packed, cetcdpb__revision_times_response__pack(response, packed));
+    arena_free(arena);
+}
+
 bool fuzz_seed(size_t number, struct buf *out)
 {
     static const char *const texts[] = {"1h30.5m ago",           "yesterday 14:32:05.5+01:00",
                                         "2026-01-02T14:32:05Z",  "@1767364325.5",
                                         "I0102 14:32:05.123456", "5c1d90e3-12-13-8f02ab11"};
-    struct revision_period periods[] = {{5, .latest = NOW}, {9, NOW + MINUTE, .latest = NOW + HOUR}};
-    const struct revision_times times = {.periods = periods,
-                                         .count = 2,
-                                         .capacity = 2,
-                                         .known_until = NOW + DAY};
+    struct revision_period periods[] = {{5, .latest = NOW},
+                                        {5, NOW, NOW + MINUTE, .link = TIME_AFTER_PAUSE},
+                                        {9, NOW + MINUTE, .latest = NOW + HOUR},
+                                        {9, NOW + 2 * HOUR, NOW + HOUR, .link = TIME_AFTER_STEP},
+                                        {12, NOW + 3 * HOUR, .latest = NOW + 3 * HOUR}};
+    const struct revision_times times = {.periods = periods, .count = 5, .known_until = NOW + DAY};
     struct buf entries = {0};
     struct changes_file file;
     if (number == 0) {
@@ -117,6 +173,8 @@ bool fuzz_seed(size_t number, struct buf *out)
         revision_times_write(&times, 0, out);
     } else if (number < 9) {
         buf_append_string(out, texts[number - 3]);
+    } else if (number == 9) {
+        seed_response(out);
     }
-    return number < 9;
+    return number < 10;
 }

@@ -67,6 +67,8 @@ static void cut_power(struct run *run, size_t first, int64_t skew, bool must_be_
     int64_t from = world->now;
     world->now +=
         6 * SECOND + (int64_t)rng_below(&run->rng, rng_chance(&run->rng, 1, 2) ? MINUTE : 20 * MINUTE);
+    /* A wrong clock must not hide the outage, or it would cast doubt on all that came before. */
+    if (skew < 0 && llabs(world->now + skew - from) < 2 * TIME_BREAK) world->now += 4 * TIME_BREAK;
     add_phase(run, from, must_be_exact && !world->setup.follows);
     set_clocks(run, first, skew);
     for (size_t i = 0; i < world->setup.writers; i++) archive_writer_start(&world->writers[i]);
@@ -91,20 +93,29 @@ static void remount(struct run *run)
     archive_writer_toggle_mount(writer);
 }
 
+static void move_clocks(struct run *run, size_t first, int64_t skew, bool is_boot)
+{
+    if (is_boot)
+        cut_power(run, first, skew, false);
+    else
+        set_clocks(run, first, skew);
+}
+
+/* The error and its duration are independent, so the clock may show the same times as the right one. */
 static void have_wrong_clock(struct run *run)
 {
-    static const int64_t skews[] = {2 * HOUR, -2 * HOUR, 400 * DAY, -400 * DAY};
+    static const int64_t errors[] = {7 * SECOND, 12 * SECOND, 2 * HOUR, 400 * DAY};
     size_t first = rng_below(&run->rng, run->world->setup.writers);
-    int64_t skew = skews[rng_below(&run->rng, ARRAY_COUNT(skews))];
-    for (int is_corrected = 0; is_corrected < 2; is_corrected++, skew = 0) {
-        if (!is_corrected) run->set_at[0] = run->world->now;
-        if (rng_chance(&run->rng, 1, 2))
-            cut_power(run, first, skew, false);
-        else
-            set_clocks(run, first, skew);
-        if (!is_corrected) pass_some(run, false);
-    }
+    int64_t error = errors[rng_below(&run->rng, ARRAY_COUNT(errors))];
+    bool is_small = error < MINUTE;
+
+    run->set_at[0] = run->world->now;
+    move_clocks(run, first, rng_chance(&run->rng, 1, 2) ? error : -error, rng_chance(&run->rng, 1, 2));
+    pass(run, (3 + rng_below(&run->rng, 20)) * STEPS_IN_SECOND, false);
+    /* An outage would hide a small correction, as it would one that followed at once. */
+    move_clocks(run, first, 0, !is_small && rng_chance(&run->rng, 1, 2));
     run->set_at[1] = run->world->now;
+    if (is_small) pass(run, (uint64_t)(error / MEMBER_ARCHIVE_INTERVAL), false);
 }
 
 static void live(struct run *run)
@@ -135,7 +146,7 @@ static Cetcdpb__RevisionTimesResponse *ask_member(struct run *run, size_t i, int
     request.time = time;
     request.revisions = &revision;
     request.n_revisions = 1;
-    return revision_times_answer(&run->world->writers[i].map, &request, run->world->now, run->arena);
+    return revision_times_answer(&run->world->writers[i].dater.times, &request, run->world->now, run->arena);
 }
 
 /* As `get --at` does. */
@@ -151,7 +162,8 @@ static struct time_answer answer_of(struct error *error, const struct archive_re
                                     int64_t time)
 {
     if (error == NULL) return (struct time_answer){time, TIME_EXACT, .lower.revision = restored->revision};
-    if (restored->bounds.answer.doubt == 0) archive_fail("a refusal has no bounds: %s", error->text);
+    if (restored->bounds.answer.doubt == TIME_NO_EVIDENCE)
+        archive_fail("a refusal has no bounds: %s", error->text);
     error_free(error);
     return restored->bounds.answer;
 }
@@ -189,7 +201,7 @@ static int64_t revision_at(const struct run *run, int64_t time)
 static void check_answer(const struct run *run, const char *source, struct time_answer answer,
                          bool must_be_exact)
 {
-    int64_t truth = revision_at(run, answer.time), before = revision_at(run, answer.time - TIME_TOLERANCE);
+    int64_t truth = revision_at(run, answer.time), before = revision_at(run, answer.time - TIME_PRECISION);
     bool is_exact = time_answer_is_exact(&answer);
     int64_t upper = is_exact ? answer.lower.revision : answer.upper.revision;
     archive_world_tell(run->world, "%s: doubt %d, %" PRId64 " to %" PRId64, source, (int)answer.doubt,

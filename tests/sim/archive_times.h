@@ -1,5 +1,5 @@
 /* archive_times: the runs of the archive's simulator that ask for times. Each has crashes, outages and remounts, and most have a
- * clock that is wrong for a while, from a boot or a step to a boot or a step. What must hold for any true time:
+ * clock that is wrong for a while, by seconds or by months, from a boot or a step to a boot or a step. What must hold for any true time:
  *
  *     an exact answer is the state that clients saw then, and bounds contain that state
  *     a restore and a read of the archive give the same answer, and so does a single member

@@ -92,49 +92,54 @@ static void tell(void *context, enum archive_event event, const char *text)
     writer->failed_trials += event == ARCHIVE_TRIAL_FAILED;
 }
 
+static struct dater_view view_of(const struct archive_writer *writer, bool is_published)
+{
+    int64_t now = writer->world->now;
+    return (struct dater_view){now + writer->skew, now, is_published, .has_leader = true};
+}
+
 void archive_writer_apply(struct archive_writer *writer)
 {
     const struct archive_model *model = &writer->world->model;
-    int64_t now = writer->world->now + writer->skew;
+    const struct dater_view view = view_of(writer, true);
     if (writer->archive == NULL) return;
-    revision_times_read_clock(&writer->map, now, writer->world->now);
-    bool is_prompt =
-        writer->applied + 1 == model->count && archive_model_last(model)->time == writer->world->now;
+    if (writer->applied + 1 == model->count && archive_model_last(model)->time == writer->world->now)
+        revision_dater_has_read(&writer->dater, view, view.now);
+    else if (writer->applied < model->count)
+        revision_dater_fall_behind(&writer->dater);
+
     for (; writer->applied < model->count; writer->applied++) {
         const struct model_state *state = &model->states[writer->applied];
         int64_t *times = writer->times[writer->applied];
         struct bytes rest = bytes_of(model->operations.data + state->operations, state->size);
-        times[0] = is_prompt ? now : time_period_since(writer->current_until, now).earliest;
-        times[1] = now;
-        revision_times_add(&writer->map,
-                           (struct revision_period){state->content.revision, times[0], .latest = now});
+        const struct revision_period period = revision_dater_stamp(&writer->dater, view_of(writer, false),
+                                                                   state->content.revision, state->index);
+        times[0] = period.earliest;
+        times[1] = period.latest;
         for (struct changes_operation operation; changes_next_operation(&rest, &operation);)
             backlog_add_operation(&writer->fresh, &operation);
         backlog_end_entry(&writer->fresh,
                           &(const struct changes_entry){{state->content.revision, state->index},
                                                         times[0],
-                                                        .time = now});
+                                                        .time = times[1]});
     }
-    writer->current_until = now;
-    revision_times_confirm(&writer->map, now);
+    revision_dater_has_read(&writer->dater, view, view.now);
 }
 
 /* The member's times go through their file, and get one period for a snapshot from the others. */
-static void reload_map(struct archive_writer *writer, int64_t revision)
+static void start_dater(struct archive_writer *writer, struct changes_position position)
 {
+    struct revision_dater *dater = &writer->dater;
     struct buf file = {0};
-    int64_t now = writer->world->now + writer->skew;
-    revision_times_write_header(&writer->map, 0, &file);
-    revision_times_write(&writer->map, 0, &file);
-    revision_times_deinit(&writer->map);
-    revision_times_read(&writer->map, 0, buf_bytes(&file));
+    revision_times_write_header(&dater->times, 0, &file);
+    revision_times_write(&dater->times, 0, &file);
+    revision_times_deinit(&dater->times);
+    *dater = (struct revision_dater){0};
+    revision_times_read(&dater->times, 0, buf_bytes(&file));
     buf_deinit(&file);
 
-    revision_times_read_clock(&writer->map, now, writer->world->now);
-    revision_times_add(&writer->map,
-                       (struct revision_period){revision,
-                                                time_period_since(writer->current_until, now).earliest,
-                                                .latest = now});
+    revision_dater_start(dater, (struct dater_log){0}, 0, SECOND);
+    revision_dater_stamp(dater, view_of(writer, false), position.revision, position.index);
 }
 
 /* Its database has what it had applied, or a snapshot from the others. */
@@ -151,7 +156,7 @@ static void start_member(struct archive_writer *writer, const struct writer_conf
     if (mark.position.revision > model->content.compacted)
         archive_must(rows_read_digest(&writer->reader, mark.position.revision, &mark.digest));
     end_reading(writer);
-    reload_map(writer, mark.position.revision);
+    start_dater(writer, mark.position);
     backlog_begin_at(&writer->fresh, &mark);
     writer->archive = member_archive_new(&(const struct member_archive_config){
         .writer = *config,
@@ -234,7 +239,7 @@ struct archive_world *archive_world_new(uint64_t seed, const struct archive_setu
 void archive_world_free(struct archive_world *world)
 {
     for (size_t i = 0; i < world->setup.writers; i++) archive_writer_stop(&world->writers[i], false);
-    for (size_t i = 0; i < world->setup.writers; i++) revision_times_deinit(&world->writers[i].map);
+    for (size_t i = 0; i < world->setup.writers; i++) revision_times_deinit(&world->writers[i].dater.times);
     archive_model_deinit(&world->model);
     fs_sim_free(world->volume);
     free(world);

@@ -3,6 +3,7 @@
 #ifndef SIM_ARCHIVE_WORLD_H
 #define SIM_ARCHIVE_WORLD_H
 
+#include "archive/format/revision_dater.h"
 #include "archive/restore/restore.h"
 #include "archive/write/client_archive.h"
 #include "archive/write/member_archive.h"
@@ -23,9 +24,8 @@ struct archive_writer {
     /* A member. */
     struct member_archive *archive;
     size_t applied;                     /* states of the model */
-    int64_t current_until;              /* by its calendar */
     int64_t times[MODEL_STATES_MAX][2]; /* between which it knows that each state began */
-    struct revision_times map;          /* the same, as the member keeps it for --at */
+    struct revision_dater dater;        /* the same, as the member keeps it for --at */
     struct backlog fresh;
     struct backend_reader reader;
     /* A client. */

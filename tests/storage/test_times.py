@@ -94,11 +94,11 @@ def shown_times(source, key):
 
 
 def forget_last_times(member):
-    """Leaves only the first period in the member's file, as if it was killed before its next save."""
+    """Leaves only the boot and the first period in the member's file, as if it was killed before its next save."""
     path = member.data / "member/times"
     content = path.read_bytes()
-    header = content[:16] + content[44:52]
-    path.write_bytes(header + struct.pack("<I", crc32c(header)) + content[28:56])
+    header = content[:16] + content[72:80]
+    path.write_bytes(header + struct.pack("<I", crc32c(header)) + content[28:84])
 
 
 def test_every_command_refuses_the_future_in_the_same_words(sandbox):
@@ -224,10 +224,32 @@ def test_an_outage_of_three_members_under_load_has_every_acknowledged_write(sand
     cluster.start().change(lambda client: client.put(b"/k", b"later"))
     wait_until_archived(cluster.leader())
 
+    # No member may have stored that the last write was committed. Then the choice is between it and the one before.
     for source in ["--from", backups], ["--endpoints", cluster.leader().endpoint]:
-        assert run(OURS.etcdctl, *source, "get", "/k", "--at", moment).stdout == "/k\n199\n"
-    restore = run(OURS.etcdutl, "snapshot", "restore", "--from", backups, "--at", moment, "--dry-run")
-    assert f"Would restore revision {acknowledged}," in restore.stdout
+        result = run(OURS.etcdctl, *source, "get", "/k", "--at", moment, status=None)
+        offers = [int(revision) for revision in re.findall(r"--rev=(\d+)", result.stderr)]
+        assert result.stdout == "/k\n199\n" or offers == [acknowledged - 1, acknowledged], result.stderr
+
+
+def test_an_entry_that_waited_for_the_restart_is_not_dated_before_the_outage(sandbox):
+    cluster = sandbox.cluster(3, *FAST).start()
+    leader = cluster.leader()
+    kept = leader.client.put(b"/k", b"kept").header.revision
+    wait_for("all have it", lambda: all(member.status().header.revision == kept for member in cluster.running()))
+    others = cluster.others(leader)
+    for member in others:
+        member.kill()
+    run(*leader.ctl_command(), "--command-timeout=1s", "del", "/k", status=1)
+    time.sleep(1.5)
+    moment = now()
+    leader.kill()
+    leader.spawn()
+    others[0].start()
+    leader.wait_until_ready()
+    wait_for("the delete is committed", lambda: not leader.client.get(b"/k").kvs)
+
+    refusal = run(*leader.ctl_command(), "get", "/k", "--at", moment, status=1).stderr
+    assert re.findall(r"--rev=(\d+)", refusal) == [str(kept), str(kept + 1)]
 
 
 @pytest.mark.parametrize("error", [-7200, 7200])

@@ -251,7 +251,6 @@ static void a_time_that_a_clock_showed_twice_is_refused_with_both_points(void **
     archive_world_pass(world, 60, 1);
     world->writers[0].skew = -10 * SECOND;
     archive_world_pass(world, 60, 1);
-    must(restore_state(world, 10));
 
     struct archive_result result;
     const struct archive_target twice = {.time = world->model.states[40].time};
@@ -261,6 +260,14 @@ static void a_time_that_a_clock_showed_twice_is_refused_with_both_points(void **
     assert_int_equal(answer->lower.revision, world->model.states[40].content.revision);
     assert_int_equal(answer->upper.revision,
                      archive_model_at(&world->model, twice.time + 10 * SECOND)->content.revision);
+
+    /* The step may have corrected a clock that was ahead from the start. */
+    const struct archive_target earlier = {.time = world->model.states[10].time};
+    must_fail(archive_world_restore(world, directory, earlier, &result, NULL), ERROR_NOT_FOUND,
+              "is not known");
+    assert_int_equal(answer->lower.revision, world->model.states[10].content.revision);
+    assert_true(answer->upper.revision >=
+                archive_model_at(&world->model, earlier.time + 10 * SECOND)->content.revision);
     archive_world_free(world);
 }
 

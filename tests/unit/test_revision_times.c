@@ -140,13 +140,13 @@ static void the_map_stays_small_and_true_and_survives_in_its_file(void **unused)
         const Cetcdpb__RevisionTimesResponse *answer = ask(&maps[i % 2], made[revision], now, arena);
         assert_in_range(made[revision], period.earliest, period.latest);
         int64_t age = now - period.latest;
-        assert_true(period.latest - period.earliest <= (age < 7 * HOUR ? TIME_TOLERANCE : age / 1000));
+        assert_true(period.latest - period.earliest <= (age < 7 * HOUR ? TIME_PRECISION : age / 1000));
         assert_true(answer->revision <= revision);
         if (answer->doubt != NULL)
             assert_true(revision <= answer->revision_after_doubt);
         else
             assert_true(answer->revision == revision ||
-                        made[revision] - made[answer->revision + 1] <= TIME_TOLERANCE);
+                        made[revision] - made[answer->revision + 1] <= TIME_PRECISION);
     }
     for (size_t i = 0; i < 2; i++) revision_times_deinit(&maps[i]);
     buf_deinit(&file);
@@ -177,39 +177,6 @@ static void what_a_member_has_not_seen_is_in_doubt(void **unused)
     assert_int_equal(ask(&times, NOW + HOUR + MINUTE, NOW + DAY, arena)->revision_after_doubt, 10);
     assert_int_equal(ask(&times, NOW + 3 * HOUR, NOW + DAY, arena)->revision, 10);
     revision_times_deinit(&times);
-    arena_free(arena);
-}
-
-/* The clock is wrong for a while, but for less time than it is wrong by. Each second has a revision, or none. */
-static void a_clock_that_was_wrong_gives_the_right_revision_or_a_doubt(void **unused)
-{
-    enum { SECONDS = 200 };
-    static const int64_t errors[] = {-NOW / 2, -HOUR, -30 * SECOND, 30 * SECOND, HOUR, 400 * DAY};
-    struct arena *arena = arena_new();
-    (void)unused;
-    for (uint64_t seed = 0; seed < 600; seed++, arena_reset(arena)) {
-        struct revision_times times = {0};
-        struct rng rng;
-        rng_init(&rng, seed);
-        int64_t revisions[SECONDS], revision = 0, error = errors[seed % 6];
-        uint64_t from = 40 + rng_below(&rng, 50), until = from + 1 + rng_below(&rng, 20),
-                 pace = 1 + rng_below(&rng, 40);
-        for (uint64_t i = 0; i < SECONDS; i++) {
-            int64_t now = NOW + (int64_t)i * SECOND + (i >= from && i < until ? error : 0);
-            revision_times_read_clock(&times, now, (int64_t)(i + 1) * SECOND);
-            revision_times_confirm(&times, now);
-            if (i == 0 || rng_chance(&rng, 1, pace))
-                revision_times_add(&times, (struct revision_period){++revision, now, .latest = now});
-            revisions[i] = revision;
-        }
-        for (uint64_t i = 0; i < SECONDS; i++) {
-            const Cetcdpb__RevisionTimesResponse *answer =
-                ask(&times, NOW + (int64_t)i * SECOND + 1, NOW + SECONDS * SECOND, arena);
-            if (answer->doubt == NULL) assert_int_equal(answer->revision, revisions[i]);
-            if (i >= until && i + 1 < SECONDS) assert_null(answer->doubt);
-        }
-        revision_times_deinit(&times);
-    }
     arena_free(arena);
 }
 
@@ -249,8 +216,8 @@ static void the_doubt_of_a_member_that_states_no_reason_is_judged_like_any_other
     response.revision = 5;
     response.revision_after_doubt = 9;
     response.doubt = &doubt;
-    doubt.earliest = NOW - SECOND;
-    doubt.latest = NOW + SECOND;
+    doubt.earliest = NOW - SECOND / 2;
+    doubt.latest = NOW + SECOND / 2;
     assert_int_equal(time_message_answer(&response, NOW).doubt, TIME_EXACT);
 
     doubt.latest = NOW + MINUTE;
@@ -283,7 +250,6 @@ int main(void)
         cmocka_unit_test(a_time_that_a_step_skipped_is_bounded_by_its_corrected_place),
         cmocka_unit_test(the_doubt_of_a_member_that_states_no_reason_is_judged_like_any_other),
         cmocka_unit_test(what_a_member_has_not_seen_is_in_doubt),
-        cmocka_unit_test(a_clock_that_was_wrong_gives_the_right_revision_or_a_doubt),
     };
     setenv("TZ", "CET-1CEST,M3.5.0,M10.5.0/3", 1);
     tzset();

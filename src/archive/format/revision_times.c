@@ -19,7 +19,7 @@
 /* Periods up to this age stay precise, however busy the cluster is. */
 #define PRECISE_AGE (8 * HOUR)
 
-enum { STORED_PAUSE = 0, STORED_STEP = -1 }; /* in place of a revision */
+enum { STORED_PAUSE = 0, STORED_STEP = -1, STORED_BOOT = -2 }; /* in place of a revision */
 enum { AGE_PER_LENGTH = 1000, CHECKED_SIZE = REVISION_TIMES_RECORD_SIZE - 4 };
 
 void revision_times_deinit(struct revision_times *times)
@@ -47,7 +47,7 @@ static bool join(struct revision_period *period, struct revision_period next, in
 
 static int64_t joined_length_max(int64_t age, int64_t ratio)
 {
-    return age > PRECISE_AGE ? age / ratio : min_int64(age / ratio, TIME_TOLERANCE);
+    return age > PRECISE_AGE ? age / ratio : min_int64(age / ratio, TIME_PRECISION);
 }
 
 static void thin_out(struct revision_times *times, int64_t now)
@@ -222,6 +222,7 @@ static bool is_intact(struct bytes file, size_t offset)
 void revision_times_write_header(const struct revision_times *times, uint64_t cluster, struct buf *out)
 {
     write_record(out, le64_get((const uint8_t *)FORMAT), cluster, (uint64_t)times->known_until);
+    write_record(out, (uint64_t)STORED_BOOT, 0, times->boot);
 }
 
 void revision_times_write(const struct revision_times *times, int64_t revision, struct buf *out)
@@ -247,12 +248,15 @@ void revision_times_read(struct revision_times *times, uint64_t cluster, struct 
                                          .latest = (int64_t)le64_get(at + 16)};
         bool is_break = period.revision == STORED_PAUSE || period.revision == STORED_STEP;
         if (period.earliest < 0 || period.latest < (is_break ? 0 : period.earliest)) break;
-        if (is_break)
+        if (period.revision == STORED_BOOT)
+            times->boot = (uint64_t)period.latest;
+        else if (is_break)
             add_break(times, period.revision == STORED_STEP ? TIME_AFTER_STEP : TIME_AFTER_PAUSE,
                       period.earliest, period.latest);
         else
             revision_times_add(times, period);
     }
+    if (times->count == 0 || offset != file.size) times->boot = 0;
     if (times->count == 0) return;
 
     /* The header counts only with all periods. It may be older than the last, if a write was interrupted. */

@@ -84,8 +84,11 @@ static void take_mark(void *context, const struct changes_mark *mark)
     int64_t elapsed = mark->steady - scan->mark.steady, shown = mark->time - scan->mark.time;
     bool has_run_on =
         scan->replay.file == scan->mark_file && mark->steady > scan->mark.steady && elapsed < TIME_BREAK;
-    if (has_run_on && scan->is_mark_live && scan->break_at != 0)
-        scan->record.readings[scan->break_at].link = TIME_AFTER_STEP;
+    if (has_run_on && scan->is_mark_live && scan->break_at != 0) {
+        struct time_reading *after = &scan->record.readings[scan->break_at];
+        after->link = TIME_AFTER_STEP;
+        after->elapsed = after->at.latest - after[-1].at.latest - (shown - elapsed);
+    }
 
     bool keeps_pace = has_run_on && shown > elapsed / 2 && shown < 2 * elapsed;
     scan->is_mark_live = !changes_is_partial(mark->position) && (has_own_time || keeps_pace);

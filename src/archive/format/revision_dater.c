@@ -1,0 +1,92 @@
+#include "archive/format/revision_dater.h"
+
+#include "base/number.h"
+
+void revision_dater_start(struct revision_dater *dater, struct dater_log log, uint64_t boot,
+                          int64_t election_timeout)
+{
+    dater->boot = boot;
+    dater->election_timeout = election_timeout;
+    dater->committed = log.committed;
+
+    if (boot == 0 || dater->times.boot == 0 || log.date == 0) return;
+
+    /* The log is synced without its date. After a reboot the date may be that of any earlier write, and all that is
+     * known is that the member stopped soon after it last saved its times. */
+    dater->committed_by =
+        boot == dater->times.boot ? log.date : max_int64(log.date, dater->times.reading) + DATER_LOSS_MAX;
+}
+
+void revision_dater_fall_behind(struct revision_dater *dater)
+{
+    if (dater->state != DATER_STARTING) dater->state = DATER_BEHIND;
+}
+
+/* A follower takes up to two election timeouts to notice that it is cut off. */
+static void lose_leader(struct revision_dater *dater)
+{
+    struct revision_times *times = &dater->times;
+    int64_t last_change = revision_times_find(times, revision_times_newest(times)).latest;
+    times->known_until = max_int64(times->known_until - 2 * dater->election_timeout, last_change);
+    dater->state = DATER_LEADERLESS;
+}
+
+static void finish_start(struct revision_dater *dater, int64_t now)
+{
+    if (dater->stamped < revision_times_newest(&dater->times)) dater->needs_rewrite = true;
+    revision_times_cut(&dater->times, dater->stamped);
+    dater->times.boot = dater->boot; /* by now the log has been written in this boot */
+    dater->state = DATER_CURRENT;
+    dater->is_replaying = false;
+    dater->looked_at = now;
+}
+
+bool revision_dater_look(struct revision_dater *dater, struct dater_view view)
+{
+    if (dater->state == DATER_STARTING && view.is_published) finish_start(dater, view.now);
+    /* The outage comes after the replayed entries. */
+    if (!dater->is_replaying && revision_times_read_clock(&dater->times, view.now, view.steady))
+        dater->needs_rewrite = true;
+
+    if (view.now - dater->looked_at > TIME_PRECISION) revision_dater_fall_behind(dater);
+    dater->looked_at = view.now;
+    if (dater->state == DATER_CURRENT && !view.has_leader) lose_leader(dater);
+    /* The winner of an election has all committed entries. */
+    if (dater->state == DATER_LEADERLESS && view.is_leader) dater->state = DATER_CURRENT;
+
+    if (dater->state == DATER_CURRENT) revision_times_confirm(&dater->times, view.now);
+    return dater->state == DATER_CURRENT;
+}
+
+void revision_dater_has_read(struct revision_dater *dater, struct dater_view view, int64_t began)
+{
+    revision_dater_look(dater, view);
+    if (dater->state != DATER_STARTING && view.now - began <= TIME_PRECISION) dater->state = DATER_CURRENT;
+    revision_dater_look(dater, view);
+}
+
+struct revision_period revision_dater_stamp(struct revision_dater *dater, struct dater_view view,
+                                            int64_t revision, uint64_t index)
+{
+    struct revision_times *times = &dater->times;
+    /* A date before the recorded times cannot be that of a new revision: it is stale, or from another clock. */
+    bool is_new = revision > revision_times_newest(times);
+    if (is_new && dater->committed_by < times->known_until - TIME_TOLERANCE) dater->committed_by = 0;
+    dater->is_replaying =
+        dater->state == DATER_STARTING && dater->committed_by != 0 && index <= dater->committed;
+    revision_dater_look(dater, view);
+    dater->stamped = revision;
+    if (revision < revision_times_newest(times)) return revision_times_find(times, revision);
+
+    int64_t latest = view.now;
+    if (dater->is_replaying) {
+        int64_t committed_by = max_int64(dater->committed_by, times->known_until);
+        bool was_set_back = view.now < times->known_until;
+        latest = was_set_back ? committed_by : min_int64(committed_by, view.now);
+        if (is_new) times->reading = latest;
+    }
+    const struct revision_period period = {revision, time_period_since(times->known_until, latest).earliest,
+                                           .latest = latest};
+    revision_times_add(times, period);
+    return period;
+}

@@ -1,0 +1,57 @@
+/* revision_dater: decides when a member's revisions were made, and enters that in its revision_times. It does no I/O.
+ *
+ * A revision is applied at about the time of its write only while the member is *current*: it runs, has a leader and has
+ * caught up. After a start, a pause or an election, it is current again once it has published itself or completed a
+ * linearizable read. A revision that is applied before then gets a period that begins when the member last was current.
+ *
+ * The period ends when the revision is applied. Only an entry that an earlier process knew to be committed is older than
+ * the last write to the log, so its period leaves out the outage. Any other entry may have waited for the restart. */
+#ifndef ARCHIVE_FORMAT_REVISION_DATER_H
+#define ARCHIVE_FORMAT_REVISION_DATER_H
+
+#include "archive/format/revision_times.h"
+
+/* A power cut loses no more than this of what was written without a sync. */
+#define DATER_LOSS_MAX MINUTE
+
+/* What an earlier process has left. */
+struct dater_log {
+    uint64_t committed; /* the stored commit index, or the end of a sole voter's log */
+    int64_t date;       /* of the newest file of the log and the database; 0: unknown */
+};
+
+/* The member at one moment. */
+struct dater_view {
+    int64_t now;
+    int64_t steady; /* a clock that is never set, and runs on while the host is suspended */
+    bool is_published, has_leader, is_leader;
+};
+
+/* Zero it, read `times` from their file, and call revision_dater_start. */
+struct revision_dater {
+    struct revision_times times;
+    bool needs_rewrite; /* appending to the file would not give `times`; the caller clears this */
+    enum { DATER_STARTING, DATER_CURRENT, DATER_LEADERLESS, DATER_BEHIND } state;
+
+    /* These are private. */
+    uint64_t boot, committed;
+    int64_t committed_by; /* 0: unknown */
+    int64_t election_timeout, looked_at;
+    int64_t stamped;   /* the revision that was applied last */
+    bool is_replaying; /* that revision was committed before the start */
+};
+
+/* `boot` tells this boot of this host from all others, or is 0. */
+void revision_dater_start(struct revision_dater *dater, struct dater_log log, uint64_t boot,
+                          int64_t election_timeout);
+/* Call this several times a second. Returns whether the member is current. */
+bool revision_dater_look(struct revision_dater *dater, struct dater_view view);
+/* A linearizable read that began at the time `began` has succeeded. */
+void revision_dater_has_read(struct revision_dater *dater, struct dater_view view, int64_t began);
+/* The member is about to apply changes that were made some time ago, such as a snapshot. */
+void revision_dater_fall_behind(struct revision_dater *dater);
+/* The member has applied the log up to `index`, and is at `revision`. Returns when that change was made. */
+struct revision_period revision_dater_stamp(struct revision_dater *dater, struct dater_view view,
+                                            int64_t revision, uint64_t index);
+
+#endif
