@@ -93,6 +93,7 @@ static void the_error_at_an_endpoint_decides_the_finding(void **state)
         {MODEL_UNREACHABLE, "dial tcp: lookup h: no such host", NULL, SIGN_NAME_UNKNOWN},
         {MODEL_UNREACHABLE, "dial tcp h:1: connect: network is unreachable", NULL, SIGN_NO_ROUTE_HERE},
         {MODEL_REFUSED, "connection refused", NULL, SIGN_NONE},
+        {MODEL_HANGS, "authentication handshake failed: tls: handshake timed out", NULL, SIGN_NONE},
     };
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         struct model *model = new_cluster();

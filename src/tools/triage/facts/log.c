@@ -96,16 +96,6 @@ static enum fact_kind kind_of(const Cetcdpb__Condition *condition, enum sign sig
     return is_news ? F_LOGS_NOTE : F_LOGGED;
 }
 
-/* Handles a member that started empty or was restored separately, which it reports until that is resolved. Returns
- * false for other conditions. */
-static bool gather_contradiction(const struct gathering *on, const Cetcdpb__Condition *condition)
-{
-    enum sign sign = gather_sign(condition);
-    if (sign == SIGN_RESTORED_APART) ADD_FACT(on, RESTORED_APART, .text = condition->detail);
-    if (sign == SIGN_STARTED_EMPTY) ADD_FACT(on, STARTED_EMPTY, .text = condition->detail);
-    return sign == SIGN_RESTORED_APART || sign == SIGN_STARTED_EMPTY;
-}
-
 /* Adds the facts on a member that refuses its clients because of its database, or that has done so. */
 static void gather_fitness(const struct gathering *on)
 {
@@ -132,10 +122,12 @@ static void gather_fitness(const struct gathering *on)
         ADD_FACT(on, NEVER_HEALS);
 }
 
-static bool is_of_fitness(enum sign sign)
+/* Whether the sign tells the state of a member's data, which has facts of its own. */
+static bool is_of_data(enum sign sign)
 {
     return sign == SIGN_UNFIT || sign == SIGN_HEALED || sign == SIGN_DAMAGE_RECURS ||
-           sign == SIGN_DATA_DISPUTED || sign == SIGN_OUTVOTED;
+           sign == SIGN_DATA_DISPUTED || sign == SIGN_OUTVOTED || sign == SIGN_RESTORED_APART ||
+           sign == SIGN_STARTED_EMPTY;
 }
 
 /* Whether a TLS error is outdated, because the certificates were renewed after it. */
@@ -165,7 +157,11 @@ static void add_warning(const struct gathering *on, enum fact_kind kind, enum si
 static void gather_warning(const struct gathering *on, const Cetcdpb__Condition *condition)
 {
     enum sign message = gather_sign(condition), sign = sign_of_condition(condition, words_of(on, condition));
-    if (gather_contradiction(on, condition) || is_of_fitness(message) || condition->n_recent == 0) return;
+    /* A member reports these two until they are resolved, so they need no time. */
+    if (message == SIGN_RESTORED_APART || message == SIGN_STARTED_EMPTY)
+        ADD_FACT_OF_KIND(on, message == SIGN_STARTED_EMPTY ? F_STARTED_EMPTY : F_RESTORED_APART,
+                         .text = condition->detail);
+    if (is_of_data(message) || condition->n_recent == 0) return;
     if (sign == SIGN_LOG_LOST && gather_logged(on, SIGN_LOG_DAMAGED, INFINITY) != NULL)
         return; /* it has started over */
 

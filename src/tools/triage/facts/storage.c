@@ -392,7 +392,7 @@ static void gather_space(const struct gathering *on)
     /* A member that may run, but does not answer here, may be full. One that is dead raises no alarm again. */
     uint64_t unseen = MEMBERS_WITH(on, LISTED) &
                       ~(MEMBERS_WITH(on, ANSWERS) | MEMBERS_WITH(on, DEAD) | MEMBERS_WITH(on, UNSTARTED));
-    if (unseen != 0) ADD_FACT(on, UNSEEN, .others = unseen);
+    if (unseen != 0) ADD_FACT(on, UNMEASURED, .others = unseen);
     EACH_OF (alarm, on->model->alarms, on->model->alarm_count)
         if ((unseen & facts_bit(gather_by_id(on, alarm->member)->subject)) != 0)
             ADD_FACT(on, ALARM_UNSEEN, .text = LABEL(gather_by_id(on, alarm->member)->member));
