@@ -22,7 +22,8 @@ FAULTS = []
 
 
 def fault(resource_name, way, *needs):
-    """needs: "delay", "tls", "quota", "volume", "all members" to set it up, and "ours" for what cannot be done to etcd."""
+    """needs: "delay", "tls", "quota", "volume", "all members" to set it up, and "ours" for what cannot be done to etcd.
+    "plain" marks a fault that shows from every position, since the member no longer takes part."""
     def register(harm):
         FAULTS.append(Fault(resource_name, way, harm, set(needs)))
         return harm
@@ -126,10 +127,10 @@ def peer_port_blocked(scene, victim):
 
 @fault("link", "gone")
 def client_port_blocked(scene, victim):
-    scene.needs_repair(firewall(victim, "input", f"tcp dport {victim.port} drop"))
+    scene.needs_repair(firewall(victim, "input", f"tcp dport {victim.port} {scene.rng.choice(['drop', 'reject with tcp reset'])}"))
 
 
-@fault("link", "gone")
+@fault("link", "gone", "plain")
 def host_gone(scene, victim):
     scene.needs_repair(firewall(victim, "input", "drop"))
     scene.needs_repair(firewall(victim, "output", "drop"))
@@ -159,7 +160,7 @@ def interface_flaps(scene, victim):
 
 @fault("link", "slow", "delay")
 def link_slow(scene, victim):
-    victim.place.delay(scene.rng.randint(130, 350))
+    victim.place.delay(scene.rng.randint(60, 350))
     scene.needs_repair(lambda: victim.place.delay(0))
 
 
@@ -409,12 +410,12 @@ TRAPS = [Fault("data", "gone", emptied_while_down, set()), Fault("settings", "go
 
 # ---- The process ----
 
-@fault("process", "gone")
+@fault("process", "gone", "plain")
 def ended(scene, victim):
     victim.process.send_signal(scene.rng.choice([signal.SIGKILL, signal.SIGTERM]))
 
 
-@fault("process", "slow")
+@fault("process", "slow", "plain")
 def stopped(_, victim):
     victim.process.send_signal(signal.SIGSTOP)
 

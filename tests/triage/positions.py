@@ -19,13 +19,14 @@ class Desk:
         self.cluster, self.rng, self.endpoints = cluster, rng, cluster.endpoints
         self.place, self.env = self.new_place(), Host(cluster.sandbox.path("position")).env
         self.in_sight = list(cluster)  # the members that it can surely ask
+        self.hidden = []  # those whose client ports it cannot tell from its own path, and whose clients may suffer unseen
 
     def new_place(self):
         return self.cluster.network.place()
 
     def shut_out(self, members):
         """Connections to them time out, find no route, or are refused."""
-        way = self.rng.randrange(3)
+        way, self.hidden = self.rng.randrange(3), list(members)
         for member in members:
             if way == 0:
                 run(*self.place.command, "ip", "neigh", "add", member.host, "lladdr", "02:00:00:00:00:ff", "dev", "e0")

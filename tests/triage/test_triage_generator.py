@@ -32,8 +32,8 @@ SETTLE = 7  # seconds between the fault and the diagnosis; etcd takes five to gi
 SLOW = 0.5  # well above the 0.2 s of triage, so that a busy machine does not put the two on different sides
 DESTRUCTIVE = re.compile(r"member remove|force-new-cluster|replace the member|stop the member|restore the|data directory away")
 CHANGES = re.compile(r"compaction|defrag|alarm|member (remove|promote)|snapshot|downgrade|rule ")  # other tests run these
-# apart: the round trip between two members, in milliseconds
-Setup = collections.namedtuple("Setup", "release where apart", defaults=(OPTIMIZED, Desk, 0))
+# apart: the round trip between two members, in milliseconds; size: 0 draws one
+Setup = collections.namedtuple("Setup", "release where apart size", defaults=(OPTIMIZED, Desk, 0, 0))
 
 
 class Bystander(threading.Thread):
@@ -79,6 +79,8 @@ def draw_faults(rng, release):
         resource = rng.choice(sorted({fault.resource for fault in usable} | {"link"}) + ["link", "link", "disk"])
         return rng.choice([fault for fault in usable if fault.resource == resource])
     faults = [one() for _ in range(rng.choices([0, 1, 2], [25, 65, 10])[0])]
+    if faults and rng.random() < 0.15:  # as when a wrong change is rolled out
+        faults = faults[:1] * 2
     return faults[:1] if all("all members" in fault.needs for fault in faults) else faults  # the second would be refused
 
 
@@ -158,9 +160,9 @@ def clear_away(scene):
 
 def play(sandbox, seed, setup=None, faults=None, starved=False):
     rng = random.Random(seed)
-    release, where, apart = setup or draw_setup(rng)
+    release, where, apart, size = setup or draw_setup(rng)
     faults = draw_faults(rng, release) if faults is None else faults
-    size = 5 if rng.random() < (0.7 if len(faults) > 1 or apart else 0.1) else 3
+    size = size or (5 if rng.random() < (0.7 if len(set(fault.harm for fault in faults)) > 1 or apart else 0.1) else 3)
     cluster, authority = new_cluster(sandbox, release, size, set().union(*(fault.needs for fault in faults)), apart)
     position = where(cluster, rng)
     cluster.start()
@@ -199,14 +201,18 @@ def play(sandbox, seed, setup=None, faults=None, starved=False):
     finally:
         clear_away(scene)
 
-    # What is out of sight may be missed, but then the report must say so.
-    hidden = {member.name for member in cluster.others(*position.in_sight)}
+    # What the position hides may be missed, but then the report must say so.
+    hidden = {member.name for member in position.hidden}
     is_unseen = all(share < 0.3 or name in hidden for name, share in shares.items()) and "do not answer here" in str(report["not_known"])
-    result["honest"] = not (result["suffering"] and result["health"] == "HEALTHY") or is_unseen
+    is_plain = any("plain" in fault.needs for fault in faults)
+    result["honest"] = result["health"] != "HEALTHY" or not (is_plain or (result["suffering"] and not is_unseen))
     result["quiet"] = bool(faults) or (result["fair"] and result["health"] != "UNKNOWN")
     result["named"] = result["member"] if faults else None
-    if not faults or hidden or not release.ours:  # etcd does not tell why it has ended or lost a link
+    if not faults or len(position.in_sight) < size:
         del result["member"], result["resource"]
+    elif not release.ours:  # etcd does not tell why it has ended or lost a link, and its calls must suffer to show a fault
+        del result["resource"]
+        result["member"] |= not result["suffering"]
     print("\ndraw", json.dumps({"seed": seed, "release": release.name, "position": where.__name__, "apart": apart,
                                 "faults": [fault.harm.__name__ for fault in faults], "blamed": blamed,
                                 "leader": scene.leader.name, "size": size, "starved": starved, **result}))
@@ -233,6 +239,15 @@ def test_drawn_faults():
     check(results, ["honest", "quiet", "harmless", "proved"])
     check(results, ["fair", "member"], 0.95)
     check(results, ["resource"], 0.8)
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize("where", POSITIONS)
+@pytest.mark.parametrize("harms", ["", "ended", "client_port_blocked client_port_blocked"], ids=["healthy", "ended", "two-ports"])
+@pytest.mark.parametrize("server", [OPTIMIZED, ETCD35], ids=["ours", "etcd"])
+def test_each_position(server, harms, where):
+    faults = [fault for name in harms.split() for fault in FAULTS if fault.harm.__name__ == name]
+    check([draw(options.first_seed(), Setup(server, where, size=3), faults)], ["honest", "quiet", "harmless"])
 
 
 @pytest.mark.soak
@@ -319,7 +334,8 @@ def end_incident(person, fault, victim, overload, innocents):
     while len(result["steps"]) <= STEPS_MAX and time.monotonic() < last + AFTERMATH:
         failed = failing(innocents)
         report = person.diagnose(at)
-        in_sight = {innocents[scene.cluster.members.index(member)] for member in [*person.desk.in_sight, at] if member}
+        hidden = person.desk.hidden if at is None and "plain" not in fault.needs else []
+        in_sight = {client for client, member in zip(innocents, scene.cluster, strict=True) if member not in hidden}
         if report["health"] == "HEALTHY" and failed & failing(innocents, 1) & in_sight:
             result["truthful"] = False
         is_busy = overload.since(time.monotonic() - 60)
@@ -362,7 +378,7 @@ def end_incident(person, fault, victim, overload, innocents):
 def follow_advice(seed, setup=None, faults=None):
     """By default two faults in a row, with a drawn release and position: the second meets what the first and its advice have left."""
     rng, results, folder = random.Random(seed), [], os.environ.get("TRIAGE_TOOLS")
-    release, where, apart = setup or draw_setup(rng, [each for each in POSITIONS if each is not OnHost])  # the advice leads there
+    release, where, apart, _ = setup or draw_setup(rng, [each for each in POSITIONS if each is not OnHost])  # the advice leads there
     faults = faults or rng.sample(faults_of(release, FAULTS + ADVISED), 2)
     with Sandbox(in_memory=True) as sandbox:
         cluster, authority = new_cluster(sandbox, release, 3, set().union(*(fault.needs for fault in faults)), apart)

@@ -226,8 +226,11 @@ static void a_majority_out_of_reach_may_still_work(void **state)
     told[0].leader = 0;
     refresh(model);
     assert_first(model, "quorum-lost.this-side");
+    assert_int_equal(model->verdict.health, MODEL_CRITICAL);
+    assert_int_equal(model->verdict.writes, MODEL_NOT_KNOWN);
     told[2].failure = MODEL_REFUSED;
     refresh(model);
+    assert_int_equal(model->verdict.writes, MODEL_NO);
     assert_first(model, "quorum-lost");
     model_free(model);
 }
@@ -308,6 +311,9 @@ static void a_link_on_which_votes_are_ignored_is_not_cut(void **state)
     told[2].leader = 0;
     told[1].received[2] = 100;
     for (int i = 0; i < 3; i++) refresh(model);
+    assert_string_equal(strchr(model->findings[0].text, ':'), ": m3 cannot reach m1");
+    told[2].fsync = told[0].fsync = 0; /* only a disk that finishes no sync is suspected */
+    refresh(model);
     assert_string_equal(strchr(model->findings[0].text, ':'), ": no messages pass between m3 and m1");
     model_free(model);
 }
@@ -379,13 +385,14 @@ static void a_member_that_is_cut_off_is_named(void **state)
     struct model *model = new_cluster();
     refresh(model);
     told[1].leader = 0; /* the connections still look active */
+    told[1].fsync = 0;
     finds(model, "partition.or-disk", 2);
     model = new_cluster();
     told[1].leader = 0;
-    told[1].received[2] = 100; /* only the leader is silent */
-    finds(model, "partition.or-disk", 2);
+    told[1].received[2] = 100; /* only the leader is silent, and its disk works */
+    finds(model, "partition.untold", 2);
     model = new_cluster();
-    told[0].active[1] = told[1].active[0] = 0;
+    told[0].active[1] = told[1].active[0] = told[1].fsync = 0;
     finds(model, "partition.or-disk", 2);
     model = new_cluster();
     told[0].active[2] = told[1].active[2] = 0; /* the connections from member 3 still work */

@@ -830,17 +830,102 @@ static void late_answers_from_all_members_are_the_paths(void **state)
     }
 }
 
-static void one_member_in_reach_shows_where_this_program_runs(void **state)
+/* The user gives only m1, and the others fail at the URLs that they advertise. */
+static struct model *new_cluster_behind_m1(void)
+{
+    struct model *model = new_cluster();
+    refresh(model);
+    model->members[1]->from_user = model->members[2]->from_user = false;
+    told[1].failure = MODEL_UNREACHABLE;
+    told[2].failure = MODEL_REFUSED;
+    return model;
+}
+
+static void only_a_program_that_is_outside_excuses_a_member(void **state)
+{
+    (void)state;
+    enum { OUTSIDE, GIVEN, ANOTHER_ANSWERS, ON_HOST, WAYS };
+    for (int way = OUTSIDE; way < WAYS; way++) {
+        struct model *model = new_cluster_behind_m1();
+        struct mesh mesh;
+        mesh_init(&mesh);
+        model->members[1]->from_user = model->members[2]->from_user = way == GIVEN;
+        if (way == ANOTHER_ANSWERS) told[2].failure = MODEL_ANSWERS;
+        if (way == ON_HOST) model_apply_local(model, 0, "member\t1\n");
+        tell_mesh(model, &mesh);
+        assert_int_equal(strcmp(model->findings[0].code, "client-path.outside") == 0, way == OUTSIDE);
+        assert_int_equal(model->verdict.health, way == OUTSIDE ? MODEL_HEALTHY : MODEL_DEGRADED);
+        model_free(model);
+    }
+}
+
+static void a_member_that_nobody_vouches_for_is_not_healthy(void **state)
+{
+    (void)state;
+    struct model *model = new_cluster_behind_m1();
+    told[0].hides_metrics = true;
+    told[0].read = MILLISECOND;
+    refresh(model);
+    assert_string_equal(model->findings[0].code, "client-path.unseen");
+    assert_int_equal(model->verdict.health, MODEL_UNKNOWN);
+    model_free(model);
+}
+
+static void a_balancer_that_fails_at_times_has_a_bad_backend(void **state)
 {
     (void)state;
     struct model *model = new_cluster();
-    struct mesh mesh;
-    mesh_init(&mesh);
-    told[1].failure = MODEL_UNREACHABLE;
-    told[2].failure = MODEL_REFUSED;
-    assert_string_equal(hear_mesh(model, &mesh)->code, "client-path.outside");
+    told[0].url = "http://behind:2379";
+    refresh(model);
+    model_fail_metrics(model, 1, (struct model_failure){MODEL_EXPIRED, "x509: certificate has expired"});
+    refresh(model);
+    assert_string_equal(model->findings[0].code, "client-path.backend");
+    assert_int_equal(model->verdict.health, MODEL_DEGRADED);
+    model_free(model);
+}
+
+static void a_distant_client_is_no_fault(void **state)
+{
+    (void)state;
+    Cetcdpb__ClientLink link = CETCDPB__CLIENT_LINK__INIT, *links[] = {&link};
+    Cetcdpb__Report report = healthy_report(2);
+    struct model *model = new_cluster();
+    report.client_links = links;
+    report.n_client_links = 1;
+    link.host = TEXT("10.0.0.7");
+    link.packets = link.packets_slow = 100;
+    link.round_trip_us = 300000;
+    hear(model, &report);
+    assert_string_equal(model->findings[0].code, "client-link.slow");
     assert_int_equal(model->verdict.health, MODEL_HEALTHY);
     model_free(model);
+}
+
+static void stalls_before_the_look_are_a_note(void **state)
+{
+    (void)state;
+    struct model *model = new_cluster();
+    told[1].fsync = 3;
+    refresh(model);
+    told[1].fsync = 0.001;
+    for (int round = 0; round < 2 * MODEL_WINDOW; round++) refresh(model);
+    assert_string_equal(model->findings[0].code, "slow-spells.syncs");
+    assert_int_equal(model->verdict.health, MODEL_HEALTHY);
+    model_free(model);
+}
+
+static void responses_that_are_lost_to_a_members_host_are_that_members_link(void **state)
+{
+    (void)state;
+    Cetcdpb__ClientLink link = CETCDPB__CLIENT_LINK__INIT, *links[] = {&link};
+    Cetcdpb__Report report = healthy_report(1);
+    struct model *model = new_cluster();
+    report.client_links = links;
+    report.n_client_links = 1;
+    link.host = TEXT("h2");
+    link.is_heard = true;
+    hear(model, &report);
+    finds(model, "link-lossy", 2);
 }
 
 static void a_follower_that_gets_only_heartbeats_points_to_the_mtu(void **state)
@@ -1051,7 +1136,12 @@ int main(void)
         cmocka_unit_test(a_distance_is_quiet_if_it_is_intended),
         cmocka_unit_test(limits_on_time_start_from_the_round_trips),
         cmocka_unit_test(late_answers_from_all_members_are_the_paths),
-        cmocka_unit_test(one_member_in_reach_shows_where_this_program_runs),
+        cmocka_unit_test(only_a_program_that_is_outside_excuses_a_member),
+        cmocka_unit_test(a_member_that_nobody_vouches_for_is_not_healthy),
+        cmocka_unit_test(a_balancer_that_fails_at_times_has_a_bad_backend),
+        cmocka_unit_test(a_distant_client_is_no_fault),
+        cmocka_unit_test(responses_that_are_lost_to_a_members_host_are_that_members_link),
+        cmocka_unit_test(stalls_before_the_look_are_a_note),
         cmocka_unit_test(a_follower_that_gets_only_heartbeats_points_to_the_mtu),
         cmocka_unit_test(different_faults_on_a_members_links_are_one_finding),
         cmocka_unit_test(warnings_are_read_by_their_kinds),

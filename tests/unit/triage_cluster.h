@@ -32,7 +32,7 @@ static struct told {
     double active[MEMBERS];   /* active connections to members 1 to 3 */
     double received[MEMBERS]; /* bytes that arrive from them in a second */
     double unsent[MEMBERS];   /* messages that could not be sent to them so far */
-    double fsync;             /* duration of each sync in seconds */
+    double fsync;             /* duration of each sync in seconds; 0: there is none */
     int64_t size, in_use;     /* of the database in MiB; the quota is 100 */
     double growth;            /* of the size in the metrics; bytes per second */
     bool hides_metrics, is_learner, is_ours;
@@ -172,9 +172,10 @@ static inline void tell_metrics(struct model *model, size_t i)
     scrape.cluster_version = 3006;
     scrape.is_written_in_go = !told[i].is_ours;
     scrape.refused_writes[GRPC_INVALID_ARGUMENT] = told[i].refused_writes;
+    double count = told[i].fsync > 0 ? 100 : 0;
     for (double bound = 0.001; bound < 2; bound *= 2)
-        histogram_add(&syncs[i], bound, bound >= told[i].fsync ? 100 : 0);
-    histogram_add(&syncs[i], INFINITY, 100);
+        histogram_add(&syncs[i], bound, bound >= told[i].fsync ? count : 0);
+    histogram_add(&syncs[i], INFINITY, count);
     scrape.fsync = syncs[i];
     model_apply_metrics(model, i + 1, &scrape);
 }

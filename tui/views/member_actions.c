@@ -113,7 +113,8 @@ static struct app_field new_url_field(struct app *app, const char *label)
 static const char *why_no_quorum(const struct view *view)
 {
     const struct model *model = app_model(view->app);
-    if (model->verdict.reads == MODEL_NO) return "the cluster has no quorum; t tells what to do";
+    if (model->verdict.health == MODEL_CRITICAL && model->verdict.reads != MODEL_YES)
+        return "the cluster has no quorum; t tells what to do";
     return model->members_up == 0 ? "no member answers" : NULL;
 }
 

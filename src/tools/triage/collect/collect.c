@@ -1039,7 +1039,8 @@ static bool waits_for_renewal(const struct collector *collector, const struct sc
     const struct model_member *member = model_member_by_serial(collector->model, scraper->serial);
     bool wants_samples =
         member->late_pages != 0 ||
-        (collector->model->is_glance && model_same_endpoint(member->endpoint, member->client_url));
+        (collector->model->is_glance &&
+         (model_same_endpoint(member->endpoint, member->client_url) || member->advertised.failures > 0));
     bool is_hasty = !member->metrics.good && scraper->connect_timeout < connect_timeout(collector) * 7 / 8;
     return (is_astray(member, scraper) || is_hasty || wants_samples ||
             clock_monotonic() - scraper->begun >= RENEWAL_PERIOD) &&

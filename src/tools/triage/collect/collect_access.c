@@ -111,6 +111,7 @@ void collector_note_reply(struct collector *collector, enum client_rpc rpc, cons
     const Etcdserverpb__RangeResponse *range = rpc == CLIENT_RANGE ? (const void *)reply->response : NULL;
     struct model_own *own = range != NULL ? model_own_at(model, range->header) : NULL;
     if (own != NULL) own->ranges++;
+    if (own != NULL) own->served = model->now;
     if (own != NULL) own->range_bytes += protobuf_c_message_get_packed_size(&range->base);
     if (reply->error == NULL || reply->error->local || reply->endpoint == NULL) return;
 

@@ -32,14 +32,24 @@ bool distance_is_excessive(const struct model *model, const struct model_member 
            !distance_is_intended(model, a, round_trip) && !distance_is_intended(model, b, round_trip);
 }
 
-/* Returns the round trip within which the member reaches a majority; NAN if the reports do not tell. */
+/* Returns the reported round trip, or the longest one that etcd's probes bear out; NAN: unknown. */
+static double trip_between(const struct model *model, const struct model_member *from,
+                           const struct model_member *to)
+{
+    const struct scrape_peer *peer = scrape_peer(model_scrape(from, 0), to->id);
+    if (from->report != NULL) return link_of(model, from, to).round_trip;
+    return peer != NULL && peer->probe_seconds > 0 ? PROBES_UNDERSTATE * peer->probe_seconds / peer->probes
+                                                   : NAN;
+}
+
+/* Returns the round trip within which the member reaches a majority; NAN: unknown. */
 static double quorum_trip(const struct model *model, const struct model_member *member)
 {
     double trips[MODEL_MEMBERS_MAX], least = NAN;
     size_t voters = 0;
     EACH_ROW (voter, model)
         if (model_member_is_voter(model, voter))
-            trips[voters++] = voter == member ? 0 : link_of(model, member, voter).round_trip;
+            trips[voters++] = voter == member ? 0 : trip_between(model, member, voter);
 
     for (size_t i = 0; i < voters; i++) {
         size_t votes = 0;
@@ -49,36 +59,37 @@ static double quorum_trip(const struct model *model, const struct model_member *
     return least;
 }
 
-/* A call goes to the leader, and from there to a majority. */
-static double reported_inside(const struct model *model, const struct model_member *member,
-                              const struct model_member *leader)
-{
-    const double trips[] = {link_of(model, member, leader).round_trip, quorum_trip(model, leader)};
-    return (distance_is_excessive(model, member, leader, trips[0]) ? 0 : fmax(0, trips[0])) +
-           (distance_is_excessive(model, leader, leader, trips[1]) ? 0 : fmax(0, trips[1]));
-}
-
 static double quickest_inside(const struct model_member *member)
 {
     return experience_quickest(&member->experience) - member->experience.distance.path;
 }
 
-/* The original etcd's own measure is too rough. So our quickest read counts, as far as that measure bears it out.
- * Its timers are unknown, so only a round trip that no distance explains is excessive. */
-static double probed_inside(const struct model *model, const struct model_member *member,
-                            const struct model_member *leader)
+/* A call goes to the leader, and from there to a majority. The original etcd's own measure of both is too rough, so
+ * our quickest reads count, as far as that measure bears them out. */
+static void derive_inside(const struct model *model, struct model_member *member,
+                          const struct model_member *leader)
 {
-    const struct scrape *scrape = model_scrape(member, 0);
-    double quickest = fmax(0, quickest_inside(member)), to_quorum = quickest_inside(leader), probed = 0;
-    if (distance_is_intended(model, member, quickest)) return quickest;
-    if (isnan(to_quorum)) to_quorum = quickest / 2;
-    if (fmax(to_quorum, quickest - to_quorum) >= TRIP_LONGEST) return 0;
+    struct distance *distance = &member->experience.distance;
+    double to_leader = member == leader ? 0 : trip_between(model, member, leader),
+           to_quorum = quorum_trip(model, leader), quickest = fmax(0, quickest_inside(member));
+    bool is_probed = member->report == NULL && !isnan(to_leader);
+    if (member->report == NULL) {
+        /* Without metrics, this may be a balancer of calls: its quickest read is the leader's, and others take twice
+         * as long. */
+        if (member->metrics.answered == 0) {
+            distance->inside = quickest < 2 * TRIP_LONGEST ? 2 * fmin(quickest, TRIP_LONGEST) : 0;
+            return;
+        }
+        double at_leader =
+            leader->is_up ? quickest_inside(leader) : fmin(quickest / 2, quorum_trip(model, member));
+        to_quorum = fmin(to_quorum, at_leader);
+        to_leader = fmin(to_leader, quickest - fmax(0, at_leader));
+    }
 
-    EACH_OF (peer, scrape->peers, scrape->peer_count)
-        probed = fmax(probed, peer->probe_seconds / fmax(1, peer->probes));
-    /* Without metrics, this may be a balancer of calls: its quickest read is the leader's, and others take twice as long. */
-    if (member->metrics.answered == 0) return 2 * fmin(quickest, TRIP_LONGEST);
-    return fmin(quickest, PROBES_UNDERSTATE * probed);
+    bool is_excessive = distance_is_excessive(model, member, leader, to_leader);
+    distance->excess = is_excessive && is_probed ? to_leader : 0;
+    distance->inside = (is_excessive ? 0 : fmax(0, to_leader)) +
+                       (distance_is_excessive(model, leader, leader, to_quorum) ? 0 : fmax(0, to_quorum));
 }
 
 /* ---- From here ---- */
@@ -153,9 +164,7 @@ void distance_derive(struct model *model)
             fmax(0, is_steady(member, quickest) ? fmin(quickest, nearest + 2 * TRIP_LONGEST) : nearest);
         distance->jitter = is_strained(member) ? 0 : jitter;
     }
-    for (size_t i = 0; leader != NULL && i < model->member_count; i++) {
-        struct model_member *member = model->members[i];
-        member->experience.distance.inside = member->report != NULL ? reported_inside(model, member, leader)
-                                                                    : probed_inside(model, member, leader);
-    }
+    if (leader == NULL) return;
+    if (leader->report == NULL) model->spacing = fmin(model->spacing, quickest_inside(leader));
+    EACH_ROW (member, model) derive_inside(model, member, leader);
 }

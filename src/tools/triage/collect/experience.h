@@ -25,6 +25,7 @@ struct distance {
     double path;   /* a round trip between this program and the member */
     double jitter; /* what that path adds at times, as when it loses packets */
     double inside; /* the round trips between members that a call needs */
+    double excess; /* with etcd, the round trip to the leader if no distance explains it */
 };
 
 enum experience_span {

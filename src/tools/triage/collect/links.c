@@ -205,7 +205,9 @@ bool link_may_be_stalled(const struct model *model, const struct model_member *m
         if (hears(other, member->id, SILENCE / 2) == MODEL_YES) return false;
         is_connected |= peer->active > 0;
     }
-    return is_connected && !(keepalive_rate(member) <= 0);
+    return is_connected && !(keepalive_rate(member) <= 0) && member->has_metrics &&
+           member->scrape_count > 1 &&
+           histogram_observed(&model_scrape(member, 1)->fsync, &model_scrape(member, 0)->fsync) == 0;
 }
 
 /* Whether the member has failed to send to a peer since we first saw them connected. Earlier failures are no loss:
@@ -248,7 +250,8 @@ static enum link_state scraped_state(const struct model *model, const struct mod
 
     bool has_restarted =
         !(model_uptime(model, to) > (double)MODEL_WINDOW * (double)model->interval / 1e9 + 5);
-    return sends_fail(from, peer) && !has_restarted ? LINK_LOSSY : LINK_WHOLE;
+    if (sends_fail(from, peer) && !has_restarted) return LINK_LOSSY;
+    return to->id == model->leader && from->experience.distance.excess > 0 ? LINK_SLOW : LINK_WHOLE;
 }
 
 struct link link_of(const struct model *model, const struct model_member *from, const struct model_member *to)

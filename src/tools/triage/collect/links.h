@@ -39,7 +39,7 @@ bool link_withholds_entries(const struct model *model, const struct model_member
 bool link_carries(enum link_state state);
 /* Returns the state's name for display, such as "one-way". */
 const char *link_state_name(enum link_state state);
-/* Whether an original etcd keeps its connections alive, but sends nobody a Raft message, as while it waits for a sync. */
+/* Whether an original etcd keeps its connections alive, but finishes no sync and sends nobody a Raft message. */
 bool link_may_be_stalled(const struct model *model, const struct model_member *member);
 
 #endif

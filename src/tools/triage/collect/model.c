@@ -404,6 +404,8 @@ void model_apply_status(struct model *model, uint64_t serial, const Etcdserverpb
         model_fail(&member->status, (struct model_failure){MODEL_OTHER_TROUBLE, "the answer has no header"});
         return;
     }
+    struct model_own *own = model_own_at(model, status->header);
+    if (own != NULL && status->leader != 0) own->served = now;
     if (is_impostor(member, status->header->member_id)) {
         model_fail(&member->status,
                    (struct model_failure){MODEL_OTHER_TROUBLE, "another member answers there"});
@@ -516,13 +518,21 @@ static bool adopt_metrics_port(struct model *model, struct model_member *row, ui
     return true;
 }
 
+static void count_page(struct model_member *member, bool is_good, bool is_rejected)
+{
+    member->good_pages = (uint8_t)(member->good_pages << 1 | is_good);
+    member->rejected_pages = (uint8_t)(member->status.good ? member->rejected_pages << 1 | is_rejected : 0);
+}
+
 void model_apply_metrics(struct model *model, uint64_t serial, const struct scrape *scrape)
 {
     struct model_member *member = model_member_by_serial(model, serial);
     if (member == NULL || adopt_metrics_port(model, member, scrape->server_id)) return;
+    count_page(member, true, false);
     /* Behind a load balancer, the page may be that of any member. */
     if (member->has_id && scrape->server_id != 0 && scrape->server_id != member->id) {
         struct model_member *sender = model_member_by_id(model, scrape->server_id);
+        if (sender != NULL && scrape->has_leader > 0) sender->own.served = scrape->at;
         if (sender == NULL && member->status.good) {
             member->intruder = scrape->server_id;
             member->intruded_at = scrape->at;
@@ -580,6 +590,10 @@ void model_fail_metrics(struct model *model, uint64_t serial, struct model_failu
     struct model_member *member = model_member_by_serial(model, serial);
     if (member == NULL) return;
     model_fail(&member->metrics, failure);
+    bool is_rejected = failure.trouble == MODEL_TLS || failure.trouble == MODEL_EXPIRED ||
+                       (failure.trouble == MODEL_OTHER_TROUBLE && member->metrics.sign != SIGN_OWN_LIMIT);
+    count_page(member, false, is_rejected);
+    if (is_rejected) set_text(member->rejection, sizeof(member->rejection), failure.why);
     /* Rates must not be computed across the gap. */
     member->scrape_count = 0;
 }

@@ -143,9 +143,12 @@ struct model_member {
     size_t scrape_count, scrape_next;
     /* Bit i: i pages ago, one took as long as a second attempt to connect. */
     uint8_t late_pages;
-    uint16_t late_answers; /* the same for statuses and pages that took as long as a retransmission */
-    uint64_t intruder;     /* the id in the last page that was no known member's; 0: none */
-    int64_t intruded_at;   /* monotonic */
+    /* The same for pages that came, from whichever member, and for those that the other end broke off, in TLS or later. */
+    uint8_t good_pages, rejected_pages;
+    char rejection[MODEL_TEXT]; /* the words of the last of those */
+    uint16_t late_answers;      /* bits for statuses and pages that took as long as a retransmission */
+    uint64_t intruder;          /* the id in the last page that was no known member's; 0: none */
+    int64_t intruded_at;        /* monotonic */
 
     double starts[MODEL_STARTS_MAX]; /* of its process, as seen here, newest first; seconds since 1970 */
     size_t start_count;
@@ -169,6 +172,7 @@ struct model_member {
         uint64_t ranges, events, range_bytes;
         uint64_t refusals;      /* among those ranges */
         uint64_t keyless_reads; /* those of the linearizable reads that were no Range */
+        int64_t served; /* monotonic; when it last served us, perhaps through a load balancer; 0: never */
         bool is_watching;
     } own;
 

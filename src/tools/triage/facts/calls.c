@@ -104,6 +104,11 @@ static void gather_time(const struct gathering *on)
         all < EXPERIENCE_SLOW / 4 * fmin(waits->calls, 10))
         return;
 
+    /* etcd's waits are estimated, and a follower that gets no entries makes no syncs either. */
+    if (wait == WAIT_LOG && waits->source == WAITS_ESTIMATED && !(on->member->fsync > MODEL_FSYNC_SLOW) &&
+        !HAS(on, DISK_HANGS) && !HAS(on, LEADER))
+        return;
+
     /* Waits for the disk or the quorum are no client's fault. */
     bool has_user = wait != WAIT_LOG && wait != WAIT_QUORUM && wait != WAIT_PAGES;
     ADD_FACT_OF_KIND(on, kinds[wait], .value = waits->of[wait] / all,

@@ -27,15 +27,35 @@ static bool is_own_address(const struct gathering *on, const char *host)
     return is_own;
 }
 
-/* This program is a client, too. What its own path explains is no fault of the cluster. */
+/* Returns the other member whose host has this address, or NULL. */
+static const struct gathering *neighbor_at(const struct gathering *on, const char *host)
+{
+    const char *address = TEXT(strchr(host, ':') != NULL ? "[%s]:1" : "%s:1", host);
+    EACH_MEMBER (each, on)
+        if (listening_same_host(address, each->member->peer_url) &&
+            !listening_same_host(address, on->member->peer_url))
+            return each;
+    return NULL;
+}
+
+/* This program is a client, too. What its own path explains is no fault of the cluster. And responses that are lost
+ * on their way to another member's host show a fault of the link to that member. */
 static void gather_client_links(const struct gathering *on)
 {
     const struct distance *own = &on->member->experience.distance;
     enum { CURRENT_MS = 8000, LOST_LEAST = 5, LOST_PERCENT = 3, SLOW_LEAST = 10 };
     EACH_LISTED (link, on->report, client_links) {
         double loss = (double)link->packets_lost / fmax(1, link->packets);
-        if (is_own_address(on, link->host)) continue;
-        if (link->is_heard)
+        const struct gathering *neighbor = link->is_heard ? neighbor_at(on, link->host) : NULL;
+        if (neighbor != NULL && neighbor->local != NULL) ADD_FACT(on, UNHEARD);
+        if (neighbor != NULL)
+            ADD_FACT(neighbor, LINK_LOSSY, .others = facts_bit(on->subject),
+                     .text =
+                         TEXT("its host acknowledges nothing that %s sends, though its own packets arrive",
+                              LABEL(on->member)));
+        else if (is_own_address(on, link->host))
+            continue;
+        else if (link->is_heard)
             ADD_FACT(on, CLIENTS_DEAF, .text = link->host);
         else if (link->age <= CURRENT_MS && link->packets_lost >= LOST_LEAST && 100 * loss >= LOST_PERCENT)
             ADD_FACT(on, CLIENTS_LOSSY, .value = fmin(1, loss), .text = link->host,
@@ -87,7 +107,8 @@ static void gather_distance(const struct gathering *on)
 {
     const struct distance *distance = &on->member->experience.distance;
     double sum = distance->path + distance->inside;
-    if (distance->jitter > 0 && (on->member->is_up || HAS(on, RUNS))) ADD_FACT(on, PATH_UNSTEADY);
+    if (distance->jitter > 0 && (on->member->is_up || (HAS(on, RUNS) && on->member->status.answered != 0)))
+        ADD_FACT(on, PATH_UNSTEADY);
     if (!on->member->is_up || sum < EXPERIENCE_SLOW ||
         distance_is_intended(on->model, on->member, distance->inside))
         return;
@@ -283,15 +304,17 @@ static int suspicion(const struct mesh *mesh, const struct gathering *on, uint64
 static const char *describe(const struct gathering *on, const struct complaint *said)
 {
     const struct link *link = &said->link;
-    const char *what = link->error[0] != 0                 ? link->error
-                       : link->state <= LINK_WHOLE         ? NULL
-                       : link->host_is_silent == MODEL_YES ? "packets get no answer"
-                       : link->state == LINK_CUT           ? "nothing arrives from there"
-                       : isnan(link->loss)
-                           ? "messages are lost"
-                           : TEXT("%s of packets lost, round trip %s%s", units_percent(link->loss).text,
-                                  units_seconds(link->round_trip).text,
-                                  link->breaks > 0 ? ", connections have broken lately" : "");
+    const char *what =
+        link->error[0] != 0                 ? link->error
+        : link->state <= LINK_WHOLE         ? NULL
+        : link->host_is_silent == MODEL_YES ? "packets get no answer"
+        : link->state == LINK_CUT           ? "nothing arrives from there"
+        : isnan(link->loss) && link->state == LINK_SLOW
+            ? TEXT("round trip %s", units_seconds(said->by->member->experience.distance.excess).text)
+        : isnan(link->loss) ? "messages are lost"
+                            : TEXT("%s of packets lost, round trip %s%s", units_percent(link->loss).text,
+                                   units_seconds(link->round_trip).text,
+                                   link->breaks > 0 ? ", connections have broken lately" : "");
     return what == NULL ? NULL
                         : TEXT("%s to %s: %s", LABEL(said->by->member), LABEL(said->about->member), what);
 }

@@ -83,13 +83,11 @@ static void gather_listeners(const struct gathering *on, const char *url, enum m
     if (listens == MODEL_NO && trouble == MODEL_REFUSED) ADD_FACT(on, LISTENS_NOT, .text = listeners);
 }
 
-/* Reports an advertised URL that does not lead to the member. A mere timeout is mild: the URL may work for other
- * clients, as when we use port forwarding. */
+/* Reports an advertised URL that does not lead to the member. Only gather_position can excuse that. */
 static void gather_advertised(const struct gathering *on, const struct model_fetch *fetch)
 {
     const struct model_member *member = on->member;
-    ADD_FACT(on, URL_ASTRAY, .text = member->client_url,
-             .degree = member->advertised.good || fetch->trouble == MODEL_REFUSED ? 0 : -1);
+    ADD_FACT(on, URL_ASTRAY, .text = member->client_url, .degree = -member->is_learner);
     if (member->advertised.good) {
         ADD_FACT(on, URL_OF_OTHER, .text = TEXT("%" PRIx64, member->advertised_id));
     } else {
@@ -129,9 +127,13 @@ static void gather_new_connections(const struct gathering *on)
     enum model_trouble trouble = page->asked && !page->good ? page->trouble : MODEL_ANSWERS;
     int late = __builtin_popcount(member->late_pages);
     bool has_stood_still = gather_stalls(on, 15, 0.5).count > 0;
+    bool is_forwarded =
+        on->local == NULL && (is_balanced(on) || !model_same_endpoint(member->endpoint, member->client_url));
     if (late == 1) ADD_FACT(on, AWAIT_SAMPLES, .value = PATIENCE_MOST);
 
-    if (trouble == MODEL_TLS || trouble == MODEL_EXPIRED) {
+    if (is_forwarded && member->good_pages != 0 && member->rejected_pages != 0) {
+        ADD_FACT(on, BACKEND_FAILS, .text = member->rejection);
+    } else if (trouble == MODEL_TLS || trouble == MODEL_EXPIRED) {
         gather_tls(on, page);
     } else if (trouble != MODEL_ANSWERS && page->sign == SIGN_OWN_LIMIT) {
         ADD_FACT(on, OWN_LIMIT, .text = page->why);
@@ -179,7 +181,7 @@ static void gather_listed(const struct gathering *on, const struct peer_view *sa
     double age = member->down_since == 0 ? 0 : (double)(on->model->wall - member->down_since) / 1e9;
     if (age == 0 && member->last_report != NULL && !runs) age = on->report_age;
 
-    if (is_hidden && member->is_connected) {
+    if (is_hidden && (member->is_connected || runs)) {
         ADD_FACT(on, RUNS);
     } else if (runs && (is_replaced || (!member->from_user && trouble != MODEL_HANGS))) {
         gather_advertised(on, &member->status);
@@ -205,10 +207,13 @@ static void gather_listed(const struct gathering *on, const struct peer_view *sa
 static void gather_peer_view(const struct gathering *on, const struct peer_view *said)
 {
     const struct model_member *member = on->member;
-    if (is_heard(on, said)) ADD_FACT(on, RUNS);
+    /* If it has served us though its own row has never had an answer, a load balancer has led there. */
+    bool serves = member->status.answered == 0 && member->own.served != 0 && !said->is_lost &&
+                  on->model->now - member->own.served < MODEL_WINDOW * on->model->interval;
+    if (serves || is_heard(on, said)) ADD_FACT(on, RUNS);
     if (HAS(on, RUNS) && member->trouble == MODEL_HANGS && said->receivers != 0)
         ADD_FACT(on, SENDS, .others = said->receivers);
-    if (member->is_connected && member->trouble != MODEL_HANGS) ADD_FACT(on, CONNECTED);
+    if (serves || (member->is_connected && member->trouble != MODEL_HANGS)) ADD_FACT(on, CONNECTED);
     if (said->is_lost && !said->is_reached) ADD_FACT(on, DEAD, .text = said->error);
     if (said->host_is_silent == MODEL_YES) ADD_FACT(on, HOST_SILENT);
 
@@ -396,29 +401,48 @@ static void gather_strays(const struct gathering *on)
     }
 }
 
-/* If at most one member can be reached at its address, the reason is where this program runs, as behind a tunnel.
- * A member is still at fault if its own flags show it, or its peers have lost it. Where nobody tells of the peers,
- * reads that succeed prove that a majority runs. */
+/* Whether this program runs outside the network for which the members advertise their URLs, as behind a tunnel or a
+ * load balancer. It does if it reaches nothing but the way in that the user gave. On a member's host it is inside,
+ * unless that member's own URL has no route there, as with a container. */
+static bool is_outside(const struct gathering *on)
+{
+    uint64_t listed = MEMBERS_WITH(on, LISTED),
+             direct = listed & MEMBERS_WITH(on, ANSWERS) & ~MEMBERS_WITH(on, URL_ASTRAY);
+    EACH_MEMBER (each, on)
+        if (each->local != NULL && each->member->advertised.trouble != MODEL_UNREACHABLE) return false;
+    return (direct & ~MEMBERS_WITH(on, GIVEN)) == 0 && mask_count(direct) <= (mask_count(listed) > 2);
+}
+
+/* Whether anything but our own failure to reach the member speaks against it: the user expects it to answer, its own
+ * flags are wrong, or its other clients are cut off. */
+static bool is_at_fault(const struct gathering *on)
+{
+    return (HAS(on, GIVEN) && !HAS(on, ANSWERS)) || HAS(on, LISTENS_NOT) || HAS(on, URL_OF_COPY) ||
+           HAS(on, CLIENTS_GONE) || HAS(on, CLIENTS_DEAF);
+}
+
+/* Decides what a failure to reach a member means. It is a fault, unless this program is outside. Then the member is
+ * vouched for by its peers, or has served us through a load balancer, or else nothing is known of it. */
 static void gather_position(const struct gathering *on)
 {
-    uint64_t listed = MEMBERS_WITH(on, LISTED), answering = listed & MEMBERS_WITH(on, ANSWERS);
-    if (mask_count(answering & ~MEMBERS_WITH(on, URL_ASTRAY)) > (mask_count(listed) > 2)) return;
+    if (!is_outside(on)) return;
     bool reads_succeed = false;
     EACH_MEMBER (each, on) reads_succeed |= each->member->is_up && each->member->read.good;
-    bool has_hidden_majority = reads_succeed && 2 * (size_t)mask_count(answering) <= on->model->voters;
 
     EACH_MEMBER (each, on) {
-        bool is_untold = has_hidden_majority && (HAS(each, DOWN) || HAS(each, SILENT)) && !HAS(each, DEAD) &&
-                         !HAS(each, SERVES_METRICS) && !each->member->from_user;
+        bool is_untold = reads_succeed && (HAS(each, DOWN) || HAS(each, SILENT)) && !HAS(each, DEAD) &&
+                         !HAS(each, SERVES_METRICS);
         const struct fact *error =
             is_untold || HAS(each, NOT_FOR_US) ? FACT_OF(each, ERROR) : FACT_OF(each, URL_ERROR);
-        if (error == NULL || HAS(each, LISTENS_NOT) || HAS(each, URL_OF_COPY)) continue;
+        if (error == NULL || is_at_fault(each)) continue;
         ADD_FACT(each, OUT_OF_REACH, .text = TEXT("%s: %s", each->member->client_url, error->text));
         ADD_FACT(on, OUTSIDE);
-        if (!is_untold) continue;
-        ADD_FACT(each, RUNS);
-        ADD_FACT(each, CONNECTED);
+        if (is_untold) ADD_FACT(each, UNVOUCHED);
     }
+    /* Each new connection through a load balancer tries another of its backends. */
+    if (HAS(on, OUTSIDE))
+        ADD_FACT(on, AWAIT_BACKENDS,
+                 .value = MEMBERS_WITH(on, UNVOUCHED) != 0 ? PATIENCE_MOST : PATIENCE_LOAD);
 }
 
 static bool reaches_nobody(const struct scrape *scrape)

@@ -122,6 +122,10 @@ void gather_disk(const struct gathering *on)
 
     if (now == NULL) return;
     if (member->is_up && !HAS(on, DISK_HANGS)) gather_speed(on);
+    /* Without a report or a log, only the counts since its start show the stalls between two looks. */
+    double stalls = histogram_above(NULL, &now->fsync, 1);
+    if (stalls >= RECURRENCE_TIMES && on->recent == on->cluster->recent)
+        ADD_FACT(on, HAS_STALLED, .value = stalls, .text = gather_age(on, model_uptime(on->model, member)));
     /* cetcd members serve while they defragment, so it matters only if their clients suffer. */
     if ((now->defragmenting > 0 || RATE(on, defragmented) >= BUSY_SHARE) && !member->disk_hangs &&
         (!member->is_up || HAS(on, SLOW)))

@@ -324,11 +324,12 @@ static void write_findings(struct judge_state *state, struct judgement *judgemen
 
 /* ---- The final judgement ---- */
 
-/* Whether any warning is the cluster's fault. A missing login of this tool is not. */
+/* Whether any warning is the cluster's fault. A missing login of this tool is not, nor is its position. */
 static bool blames_cluster(const struct judge_state *state)
 {
     EACH_OF (match, state->matches, state->count)
-        if (!match->is_explained && match->severity > MODEL_NOTE && match->row->needs[0] != F_LOGIN_NEEDED)
+        if (!match->is_explained && match->severity > MODEL_NOTE && match->row->needs[0] != F_LOGIN_NEEDED &&
+            match->row->needs[0] != F_OUT_OF_REACH)
             return true;
     return false;
 }
@@ -373,5 +374,6 @@ void judge(struct facts *facts, struct judgement *judgement)
     write_findings(&state, judgement);
     conclude(&state, judgement);
     judgement->broken = invariants_enforce(facts, judgement);
+    verdict_limit(facts, &judgement->verdict);
     free(state.matches);
 }

@@ -115,7 +115,7 @@ struct tolerance_answer tolerance_may_stop(const struct facts *facts, const stru
                                            uint64_t stopped, double watched, struct arena *arena)
 {
     struct tolerance_answer answer = {
-        .may_stop = verdict->reads == MODEL_NO || verdict_is_split(facts) ? MODEL_NO : MODEL_NOT_KNOWN};
+        .may_stop = HOLDS(NO_QUORUM) || verdict_is_split(facts) ? MODEL_NO : MODEL_NOT_KNOWN};
     if (verdict->reads != MODEL_YES || verdict_is_split(facts) || !HOLDS(MEMBERS_KNOWN)) return answer;
 
     /* Of a member that neither answers nor reports, nobody knows whether it has caught up. */

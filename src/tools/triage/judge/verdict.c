@@ -5,6 +5,7 @@
 
 #include <math.h>
 #include <stdio.h>
+#include <sys/param.h>
 
 #define CONCLUDE(name, ...)                                                                                  \
     facts_add(facts, (struct fact){.kind = F_##name, .subject = FACTS_CLUSTER, __VA_ARGS__})
@@ -91,6 +92,18 @@ static void conclude_quorum(struct facts *facts, int quorum)
     const struct fact *url = facts_own(facts, mask_first(missing), F_PEER_URL);
     if ((missing & ~(HAVING(UNSTARTED) & ~HAVING(FOUNDER))) == 0 && url != NULL)
         CONCLUDE(NEVER_STARTED, .text = url->text);
+}
+
+void verdict_limit(const struct facts *facts, struct model_verdict *verdict)
+{
+    uint64_t seen = HAVING(ANSWERS) | HAVING(KNOWS_NO_LEADER) | HAVING(WAITING) | HAVING(HOST_WAITS) |
+                    (HAVING(HANGS) & ~HAVING(RUNS)) | HAVING(REFUSES) | HAVING(DOWN) | HAVING(UNSTARTED);
+    int voters = HOLDS(MEMBERS_KNOWN) ? mask_count(HAVING(VOTER)) : MAX(3, mask_count(HAVING(VOTER)));
+    if (verdict->reads != MODEL_NO || 2 * mask_count(seen & HAVING(VOTER)) >= voters ||
+        (HAVING(LEADER) & HAVING(ANSWERS)) != 0)
+        return;
+    verdict->reads = MODEL_NOT_KNOWN;
+    if (verdict->writes == MODEL_NO && !HOLDS(ALARMED)) verdict->writes = MODEL_NOT_KNOWN;
 }
 
 struct model_verdict verdict_of(struct facts *facts)
