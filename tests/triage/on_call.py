@@ -1,6 +1,6 @@
-"""Somebody on call who knows nothing about etcd. They read the first finding with its further steps, and run its
-commands and edit its settings in the printed order. They repair a thing outside etcd only if the finding names that
-thing and its member. One finding is one step."""
+"""Somebody on call who knows nothing about etcd. They read only `do` and `next` of the first finding, and its further
+steps only if `do` sends them there. They run its commands, edit its settings and start its member, in the printed order.
+They repair a thing outside etcd only if the step names that thing and the finding its member. One finding is one step."""
 import contextlib
 import json
 import re
@@ -12,15 +12,22 @@ from harness.programs import run
 from hosts import Host
 
 # The words with which advice names a thing outside etcd.
-OUTSIDE = {"link": "network|firewall|nft |mtr |ping ", "disk": "disk|volume|iostat", "processor": "CPU|cpu.stat", "memory": "memory",
-           "descriptors": "LimitNOFILE", "clock": "timedatectl", "certificates": "--peer-cert-file|issue it again", "process": "liveness probe|dmesg",
+OUTSIDE = {"link": "network|firewall|nft |mtr |ping ", "disk": "disk|volume|iostat", "processor": "CPU|cpu.stat|pauses", "memory": "memory",
+           "descriptors": "connections", "clock": "timedatectl", "certificates": "--peer-cert-file|issue it again", "process": "liveness probe|dmesg",
            "clients": "client"}
 ONLY_SHOWS = re.compile(r"\b(endpoint|list|du|slowlog|get|timetolive|status|snapshot|dry-run|diagnose)\b")
 INSTRUCTION = re.compile("|".join([
     r"`(?P<quoted>.*?)`", r"(?P<bare>systemctl restart \S+service|kill -(CONT|KILL) \d+)",
     r"it needs (?P<state>--\S+) and --initial-cluster=(?P<members>\S+)[,;] ", r"take (?P<unwanted>--\S+) out",
     r"\bset (?P<flags>--[\w-]+=\w+( --[\w-]+=\w+)*)",
-    r"add (?P<url>\S+) to its (?P<urls>--[\w-]+)", r"(unset|without) (?P<variables>\w+_PROXY and \w+)"]))
+    r"add (?P<url>\S+) to its (?P<urls>--[\w-]+)", r"(unset|without) (?P<variables>\w+_PROXY and \w+)",
+    r"\b(?P<start>(re)?start) (it|each)\b(?! with `| does| by itself| if `| once `| without)"]))
+# A step that cannot be taken at a desk.
+ON_ITS_HOST = re.compile(r"diagnose`? (or ls |without it |as root )?(on|there)|`etcdctl diagnose`;|\bset --.* at m\d")
+
+
+def steps_of(finding):
+    return finding["advice"] if "further steps" in finding["do"] else finding["do"]
 
 
 class Machine(Host):
@@ -71,12 +78,12 @@ class OnCall:
         found = {member: re.search(rf"\b({member.name}|{re.escape(member.host)})\b", text) for member in self.cluster}
         return sorted(filter(found.get, found), key=lambda member: found[member].start())
 
-    def next_host(self, finding, at, done):
+    def next_host(self, finding, at):
         """Where to run diagnose next; None is the desk."""
-        if listed := re.search(r"\bset --.* at (m\d(, m\d)*)", finding["advice"]):
+        if listed := re.search(r"\bset --.* at (m\d(, m\d)*)", steps_of(finding)):
             hosts = [member for member in self.named(listed[1]) if member is not at]
         else:
-            is_sent = at is None and (not done or re.search("diagnose`? on its host", finding["advice"]))
+            is_sent = at is None and ON_ITS_HOST.search(steps_of(finding))
             hosts = self.named(f"{finding['member']} {finding['text']}") if is_sent else []
         return next(iter(hosts), None)
 
@@ -124,29 +131,29 @@ class OnCall:
         named = self.named(f"{finding['member']} {finding['text']}")
         for thing in broken:
             is_named = thing.resource == "clients" or thing.member in named
-            if thing.repairs and is_named and re.search(OUTSIDE[thing.resource], finding["advice"]):
+            if thing.repairs and is_named and re.search(OUTSIDE[thing.resource], steps_of(finding)):
                 self.done.append(f"repaired: {thing.resource}")
                 while thing.repairs:
                     thing.repairs.pop(0)()
 
     def follow(self, finding, at, broken):
         """Takes one step, and returns what was done. A command that fails ends it."""
-        self.done, command, advice = [], finding["next"] or "", finding["advice"]
-        if command:
-            self.type(at, f"etcdctl {command}")
-        if re.search("rule (cap|throttle)", command):  # a rule must end the trouble without the client's help, and without more room
-            advice = advice.partition("if that is intended")[0]
-        else:
-            self.repair_outside(finding, broken)
-        if at is None:
-            advice = " ".join(re.findall("`etcdctl (?:config|client) .*?`", advice))
+        self.done, advice = [], steps_of(finding)
+        if finding["next"]:
+            self.type(at, f"etcdctl {finding['next']}")
+        self.repair_outside(finding, broken)
+        if at is None and ON_ITS_HOST.search(advice):
+            return self.done
 
+        member = at or next(iter(self.named(f"{finding['member']} {finding['text']}")), None)
         for found in INSTRUCTION.finditer(advice):
-            if not (line := found["quoted"] or found["bare"]):
-                self.edit(at, found)
-                continue
-            other = re.search(r"n the host of ([^,]+), (run )?$", advice[:found.start()])
-            where = [*self.named(other[1]), *self.cluster.others(at)][0] if other else at
-            if not all(self.type(where, part) for part in line.split(" && ")):
-                break
+            if line := found["quoted"] or found["bare"]:
+                other = re.search(r"n the host of ([^,]+), (run )?$", advice[:found.start()])
+                where = [*self.named(other[1]), *self.cluster.others(at)][0] if other else at
+                if not all(self.type(where, part) for part in line.split(" && ")):
+                    break
+            elif found["start"] and member:
+                self.type(member, f"systemctl {found['start']} etcd")
+            elif member:
+                self.edit(member, found)
         return self.done

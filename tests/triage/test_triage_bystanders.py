@@ -42,19 +42,33 @@ def test_a_stray_write_that_a_rule_refuses_is_a_note(member, is_idle):
 
 @pytest.mark.timed
 @pytest.mark.parametrize("rule", [("block",), ("throttle", "--requests=1"), ("cap", "--keys=1")], ids=lambda rule: rule[0])
-def test_a_rule_for_one_client_is_a_note_until_no_other_writes(member, rule):
-    member.ctl("rule", *rule, f"address:{NOISY}")
-    polite = Outsider(member, POLITE).repeat(lambda client, _: client.put("/app/key"), 0.2)
-    noisy = [Outsider(member, NOISY).repeat(lambda client, turn: client.put(f"/noise/{turn}"), 0.1) for _ in range(4)]
-    wait_for("most writes are refused", lambda: sum(one.refused for one in noisy) > polite.served + 10)
+def test_a_rule_for_one_client_is_judged_by_its_share_of_the_writes(member, rule):
+    member.ctl("rule", *rule, f"address:{NOISY}", "--name=it")
+    Outsider(member, POLITE).repeat(lambda client, _: client.put("/beat"), 0.5)
+    busy = Outsider(member, POLITE).repeat(lambda client, _: client.put("/app/key"), 0.005)
+    noisy = [Outsider(member, NOISY).repeat(lambda client, turn: client.put(f"/noise/{turn}"), 0.2) for _ in range(4)]
+    wait_for("it is refused", lambda: sum(one.refused for one in noisy) > 10)
     coded(member, "rules-active.refusing")
     assert verdict(member) == (0, True, ["rules-active.refusing"])
 
-    polite.leave()
-    coded(member, "rules-active.writes")
-    status, can_write, codes = verdict(member)
+    busy.leave()
+    assert "`rule remove it`" in coded(member, "rules-active.writes")["do"]
+    status, _, codes = verdict(member)
     assert (status, codes) == (1, ["rules-active.writes"])
-    assert can_write is None or rule[0] == "throttle", "which lets a write through now and then"
+    assert "can write: partly" in member.ctl("diagnose", status=1).stdout
+
+
+@pytest.mark.timed
+def test_a_throttle_is_a_warning_if_it_delays_most_writes(member):
+    member.ctl("rule", "throttle", "prefix:/batch/", "--requests=2", "--name=it")
+    batch = Outsider(member, NOISY).repeat(lambda client, _: client.put("/batch/key"))
+    busy = Outsider(member, NOISY).repeat(lambda client, _: client.put("/app/key"), 0.01)
+    wait_for("it is delayed", lambda: batch.served > 8)
+    assert verdict(member) == (0, True, ["rules-active"])
+
+    busy.leave()
+    assert "`rule remove it`" in coded(member, "rules-active.delays")["do"]
+    assert verdict(member) == (1, True, ["rules-active.delays"])
 
 
 def test_a_forgotten_cap_is_in_the_first_lines_and_in_the_timeline(sandbox):

@@ -323,7 +323,7 @@ def calls_for_action(finding):
 
 
 def end_incident(person, fault, victim, overload, innocents):
-    """A diagnosis that repeats advice which was already followed is waited out, and is no step."""
+    """A diagnosis that repeats advice which was already followed is waited out. If it stays, the advice is a loop: not ended."""
     scene = person.scene
     scene.outside = []
     blamed = fault.harm(scene, victim)
@@ -365,7 +365,7 @@ def end_incident(person, fault, victim, overload, innocents):
         before = try_clients(person)
         done = person.follow(first, at, [broken])
         result["steps"].append([at and at.name, first["code"], *done])
-        at = person.next_host(first, at, done)
+        at = person.next_host(first, at)
         if done:
             time.sleep(2 * SETTLE if at is None else 0)  # findings look back ten seconds
             result["harmless"] &= not is_worse(person, before, victim)

@@ -7,6 +7,7 @@
 #include "tools/triage/report/manual.h"
 
 #include <glob.h>
+#include <regex.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -174,6 +175,15 @@ static void check_step(const struct model_finding *finding)
     if (strstr(finding->command, words) == NULL && judgement.verdict.reads == MODEL_YES)
         fail_msg("%s advises \"%s\", but its command is \"%s\"", finding->code, finding->advice,
                  finding->command);
+}
+
+static bool says(const char *step, const char *pattern)
+{
+    regex_t regex;
+    assert_int_equal(regcomp(&regex, pattern, REG_EXTENDED | REG_NOSUB), 0);
+    bool matches = regexec(&regex, step, 0, NULL, 0) == 0;
+    regfree(&regex);
+    return matches;
 }
 
 static void judge_scene(const struct scene *scene, const struct row *first, const struct row *second)
@@ -457,8 +467,6 @@ static void describe_host(struct scene *scene, size_t member)
         {F_HOST_READ_LOG, "journalctl -e -u etcd.service"},
         {F_HOST_RESTART, "mv a b && sleep 30 && mv b a"},
         {F_HOST_STOP, "mv a b"},
-        {F_START_HINT,
-         "systemctl start kubelet: no kubelet runs that would start it, and journalctl -u kubelet tells why"},
         {F_HOST_WRONG_IN,
          "the files that `systemctl cat etcd.service` shows (then run `systemctl daemon-reload`)"},
         {F_HOST_REPLACE, "etcdctl --local member replace m3"},
@@ -475,8 +483,46 @@ static void describe_host(struct scene *scene, size_t member)
             fact->text = "run `cd d && cp a b && openssl x509 -in b -signkey k -days 3650 -out a`";
 }
 
+/* Whoever reads only the step and its command must get further. */
+static void check_progress(const struct model_finding *finding)
+{
+    static const struct {
+        const char *lacks, *trouble, *step; /* trouble: in the state, the cause, or any step */
+    } rules[] = {
+        {"a start",
+         "^down: ", "\\<start(s| it| each)\\>|systemctl (start|enable)|etcdctl diagnose|etcdutl doctor|sudo"},
+        {"a restart", "[Tt]hen restart it|on each of those hosts says how", "restart"},
+        {"the test for an MTU", ": [^|]*MTU", "ping -M do"},
+        {"the end of a pause", "something that pauses", "pauses"},
+    };
+    char all[sizeof(finding->cause) + sizeof(finding->advice) + sizeof(finding->more) + 32];
+    snprintf(all, sizeof(all), "%s: %s | %s", finding->state != NULL ? finding->state : "", finding->cause,
+             all_steps(finding));
+    if (says(finding->advice, "further steps")) {
+        assert_string_not_equal(finding->more, "");
+        return;
+    }
+    if (says(finding->advice, "^first |it is not safe|move the leadership"))
+        return; /* the next diagnosis goes on */
+
+    for (size_t i = 0; i < sizeof(rules) / sizeof(rules[0]); i++)
+        if (says(all, rules[i].trouble) && !says(finding->advice, rules[i].step))
+            fail_msg("%s lacks %s: %s", finding->code, rules[i].lacks, finding->advice);
+    /* In a scene, a member's endpoint and id are its name. */
+    if (catalogue_find(finding->code)->per_member && finding->member == 2 && finding->command[0] != 0 &&
+        !says(finding->command, "m2|^member list"))
+        fail_msg("%s is about m2, but its command is %s", finding->code, finding->command);
+}
+
+/* The signs that the error of a member that has ended can get. */
+static bool can_end_a_run(enum sign sign)
+{
+    return (sign_entry(sign)->places & (AT_SYSTEM | AT_END | AT_EXIT | AT_UNIT)) != 0 ||
+           sign == SIGN_PRINTED || sign == SIGN_SILENT_END;
+}
+
 /* judge_scene checks the steps. Each row gets each remedy, at a desk and on the host, with two, three and five voters. */
-static void each_advice_is_one_short_step(void **state)
+static void each_advice_is_one_short_step_that_leads_on(void **state)
 {
     (void)state;
     for (size_t i = 0; i < catalogue_size(); i++)
@@ -485,11 +531,20 @@ static void each_advice_is_one_short_step(void **state)
             const struct row *row = catalogue_row(i);
             const size_t voters = (size_t[]){2, 3, 5}[turn % 3];
             struct scene scene = {.voters = voters, .size = voters, .is_original = turn % 6 >= 3};
+            const enum sign sign = (enum sign)(turn / 12);
+            const bool has_ended = row->state != NULL && strcmp(row->state, "down") == 0;
+            if (has_ended && strstr(row->advice, "{remedy") != NULL && !can_end_a_run(sign)) continue;
             draw(&scene, row, 1);
-            for (size_t k = 0; k < scene.note_count; k++) scene.notes[k].sign = (enum sign)(turn / 12);
+            for (size_t k = 0; k < scene.note_count; k++) scene.notes[k].sign = sign;
             if (turn % 12 >= 6) describe_host(&scene, 1);
+            if (has_ended && (sign_entry(sign)->effects & NO_START) == 0) {
+                note(&scene, 1, F_START_HINT);
+                scene.notes[scene.note_count - 1].text =
+                    turn % 12 >= 6 ? "systemctl start kubelet, as no kubelet runs" : "start it again";
+            }
             if (i < present_rows()) {
                 judge_scene(&scene, row, row);
+                for (size_t k = 0; k < judgement.finding_count; k++) check_progress(&judgement.findings[k]);
                 continue;
             }
 
@@ -706,7 +761,7 @@ int main(void)
         cmocka_unit_test(a_load_explains_only_the_refusals_that_it_provokes),
         cmocka_unit_test(no_step_is_advised_that_would_fail_or_surprise),
         cmocka_unit_test(each_step_has_words_and_none_starts_a_member_without_data),
-        cmocka_unit_test(each_advice_is_one_short_step),
+        cmocka_unit_test(each_advice_is_one_short_step_that_leads_on),
         cmocka_unit_test(a_step_that_must_wait_gives_way_to_what_it_waits_for),
         cmocka_unit_test(the_advice_fits_the_role_and_the_server),
         cmocka_unit_test(only_the_ending_of_a_file_name_counts),

@@ -1032,9 +1032,9 @@ static void large_reads_count_by_their_bytes(void **state)
 {
     (void)state;
     struct arena *arena = arena_new();
-    assert_has(report_on_receiver(new_cluster(), API_METHOD_RANGE, 1, arena),
-               "note  a client reads everything");
     assert_has(report_on_receiver(new_cluster(), API_METHOD_RANGE, 2, arena),
+               "note  a client reads everything");
+    assert_has(report_on_receiver(new_cluster(), API_METHOD_RANGE, 3, arena),
                "warning  a client reads everything");
 
     /* The original etcd has only totals, in which small reads outnumber the one list. */

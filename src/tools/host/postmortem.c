@@ -277,8 +277,7 @@ static const char *how_to_start(const struct check *check)
     if (!member->is_pod || installer_is_parked(check->host, member) || installer_of(member) == HOST_BY_RKE2)
         return restart[0] != 0 ? restart : "start it again";
     if (installer_of(member) != HOST_BY_HAND && !host_runs(check->host, check->arena, "kubelet"))
-        return "systemctl start kubelet: no kubelet runs that would start it, and journalctl -u kubelet "
-               "tells why";
+        return "systemctl start kubelet, as no kubelet runs";
     return "the kubelet starts it by itself";
 }
 

@@ -65,6 +65,17 @@ bool suspect_is_under(const Cetcdpb__Client *client, const Cetcdpb__Rule *rule)
     return uses_prefix && rule_matches_client(rule, &names);
 }
 
+double suspect_share_of_writes(const Cetcdpb__ClientListResponse *list, const Cetcdpb__Rule *rule)
+{
+    double writes = 0;
+    EACH_LISTED (client, list, clients)
+        EACH_LISTED (kind, client, requests)
+            if (suspect_is_under(client, rule) && (rule->prefix.len == 0 || touches(rule, kind)) &&
+                (rule->method[0] == 0 || strcmp(rule->method, kind->method) == 0))
+                writes += measure_of(kind->load, MEASURE_WRITES);
+    return writes > 0 ? writes / measure_of(list->load, MEASURE_WRITES) : 0;
+}
+
 /* ---- Groups ---- */
 
 enum grouping { ALONE, API_SERVERS, BY_HOST, BY_NAME, BY_KEYS, ALL };

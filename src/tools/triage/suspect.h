@@ -31,5 +31,7 @@ bool suspect_is_dashboard(const Cetcdpb__Client *client);
 bool suspect_speaks_for_others(const Cetcdpb__Client *client);
 /* Whether the rule names the client, and a prefix that it uses. */
 bool suspect_is_under(const Cetcdpb__Client *client, const Cetcdpb__Rule *rule);
+/* Returns the share of the recent writes that the rule may apply to. `list` may be NULL. */
+double suspect_share_of_writes(const Cetcdpb__ClientListResponse *list, const Cetcdpb__Rule *rule);
 
 #endif

@@ -6,6 +6,8 @@
 #include "base/array.h"
 #include "tools/triage/collect/model.h"
 
+#include <math.h>
+
 void clients_apply(struct model *model, uint64_t serial, const Cetcdpb__ClientListResponse *response,
                    int64_t now)
 {
@@ -74,6 +76,15 @@ double clients_sent_to_dashboards(const struct model_member *member)
         if (client->caller != NULL && caller_is_dashboard(bytes_from_string(client->caller->agent)))
             per_minute += load_of_message(client->load).per_minute.of[COST_BYTES_OUT];
     return (double)per_minute / 60;
+}
+
+double clients_delayed(const struct model_member *member)
+{
+    double calls = member->rules == NULL ? NAN : 0;
+    EACH_LISTED (status, member->rules, rules)
+        if (status->rule != NULL && !status->rule->built_in && !status->rule->observe)
+            calls += (double)status->delayed;
+    return calls;
 }
 
 void clients_derive(struct model *model)

@@ -31,6 +31,8 @@ void clients_apply_rules(struct model *model, uint64_t serial, const Cetcdpb__Ru
 uint64_t clients_not_enforcing(const struct model *model, const Cetcdpb__Rule *rule);
 /* Returns the bytes per second that the member sends to etcdtop and diagnose; 0 if it does not report them. */
 double clients_sent_to_dashboards(const struct model_member *member);
+/* Returns how many calls the operator's rules have delayed at the member; NAN if it has not listed them. */
+double clients_delayed(const struct model_member *member);
 /* Recomputes model->clients. model_derive calls it. */
 void clients_derive(struct model *model);
 

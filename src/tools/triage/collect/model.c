@@ -560,6 +560,7 @@ void model_apply_metrics(struct model *model, uint64_t serial, const struct scra
     kept->own_reads = (double)(member->experience.asked + member->own.ranges - member->own.keyless_reads);
     kept->own_failures = (double)(member->experience.refused + member->own.refusals);
     kept->own_sent = (double)member->own.range_bytes;
+    kept->rule_delays = clients_delayed(member);
     kept->own_events = (double)member->own.events;
     if (member->own.is_watching && kept->watchers >= 1 && kept->watch_streams >= 1) {
         kept->watchers--;

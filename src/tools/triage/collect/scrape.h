@@ -39,11 +39,12 @@ struct scrape {
     double apply_seconds;              /* counter */
     double own_reads, own_failures, own_events; /* counters: the collector's among those; set by the model */
     double own_sent;                            /* the same for `sent` */
-    double defragmenting, defragmented;         /* 1: at the moment; counter: seconds */
-    double rpc_failures;                        /* counter: RPCs that did not end with OK */
-    double proposals_committed;                 /* counter */
-    double proposals_applied;                   /* counter */
-    double proposals_failed;                    /* counter */
+    double rule_delays; /* counter: calls that the operator's rules have delayed; set by the model */
+    double defragmenting, defragmented; /* 1: at the moment; counter: seconds */
+    double rpc_failures;                /* counter: RPCs that did not end with OK */
+    double proposals_committed;         /* counter */
+    double proposals_applied;           /* counter */
+    double proposals_failed;            /* counter */
     double proposals_pending;
     double has_leader;
     double leader_changes;                  /* counter */

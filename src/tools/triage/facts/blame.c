@@ -53,49 +53,53 @@ static void gather_wide_block(const struct gathering *on, const Cetcdpb__RuleSta
         ADD_FACT(on, BLOCKS_ALL, .value = blocked / all, .text = status->rule->name);
 }
 
-/* Whether the rule names the few clients that it is meant for, and at least as many others write. Then it does its
- * job, however often those few try again. */
-static bool singles_out(const struct gathering *on, const Cetcdpb__Rule *rule)
+/* The rules that may be holding writes back. */
+struct holders {
+    const char *refusing, *delaying; /* their names */
+    double refused;                  /* calls, since the rules were set */
+    double throttled;                /* the share of the cluster's writes that falls under those that delay */
+};
+
+/* The calls that rules have delayed at the member while we have watched. The first scrapes may lack the count. */
+static double calls_delayed(const struct gathering *on)
 {
-    const Cetcdpb__ClientListResponse *list = on->model->clients.now;
-    size_t named = 0, others = 0;
-    EACH_LISTED (client, list, clients) {
-        if (suspect_is_dashboard(client) || client->idle_seconds > RECENT_SECONDS) continue;
-        if (suspect_is_under(client, rule))
-            named++;
-        else
-            others += client->load->total->writes > 0 && client->idle_seconds <= METER_SECONDS;
-    }
-    return rule_names_client(rule) && others > 0 && others >= named;
+    double least = NAN;
+    for (size_t age = 0; age < on->member->scrape_count; age++)
+        least = fmin(least, model_scrape(on->member, age)->rule_delays);
+    return fmax(0, on->now->rule_delays - least);
 }
 
-/* Decides whether the rules `names`, which have refused so many calls since they were set, refuse most writes now.
- * Only the members' counters tell writes from reads. A stray write does not count, even if there is no other. */
-static void gather_refused_writes(const struct gathering *on, const char *names, double refused)
+/* Decides whether rules refuse or delay most of the cluster's writes now, whomever they were meant for. A rule's own
+ * counts include reads, so they are only upper bounds. A stray write does not count, even if there is no other. */
+static void gather_held_writes(const struct gathering *on, const struct holders *rules)
 {
     enum { STRAYS_EVER = 3, STRAYS_NOW = 1 };
-    double all = 0, failed = 0;
-    if (refused <= STRAYS_EVER) return;
+    double all = 0, failed = 0, delayed = 0;
+    if (rules->refused <= STRAYS_EVER && rules->delaying == NULL) return;
     EACH_MEMBER (each, on) {
         if (each->now == NULL) continue;
         const struct call_count before = call_counts_with(&each->first->calls, API_WRITES_KEYS),
                                 now = call_counts_with(&each->now->calls, API_WRITES_KEYS);
         all += now.ended - before.ended;
         failed += (now.ended - now.succeeded) - (before.ended - before.succeeded);
+        delayed += calls_delayed(each);
     }
 
-    failed = fmin(failed, refused);
-    if (failed > STRAYS_NOW && failed > all / 2)
-        ADD_FACT(on, RULES_STOP_WRITES, .value = failed / all, .text = names);
-    else if (failed >= all / 2)
+    failed = fmin(failed, rules->refused);
+    delayed = fmin(delayed, rules->throttled * (all - failed));
+    if (failed > fmax(STRAYS_NOW, all / 2))
+        ADD_FACT(on, RULES_STOP_WRITES, .value = failed / all, .text = rules->refusing);
+    else if (failed + delayed > fmax(STRAYS_EVER, all / 2))
+        ADD_FACT(on, RULES_SLOW_WRITES, .value = (failed + delayed) / all, .text = rules->delaying);
+    else if (failed + rules->throttled * all >= all / 2)
         ADD_FACT(on, AWAIT_LOAD, .value = PATIENCE_MOST); /* too few writes to tell */
 }
 
 void gather_rules(const struct gathering *on)
 {
     const struct model_clients *clients = &on->model->clients;
-    const char *rules = NULL, *refusing = NULL, *wide = NULL;
-    double refused = 0; /* by the wide ones */
+    const char *rules = NULL;
+    struct holders holders = {0};
     uint64_t lacking = 0;
     EACH_OF (status, clients->rules, clients->rule_count) {
         rules = gather_join(on, rules, "; ",
@@ -103,14 +107,18 @@ void gather_rules(const struct gathering *on)
                                  rule_text(status->rule, on->arena), status->refused, status->delayed));
         lacking |= clients_not_enforcing(on->model, status->rule);
         gather_wide_block(on, status);
+
+        double share = suspect_share_of_writes(clients->now, status->rule);
+        if (status->delayed > 0 && !status->rule->observe && share > 0) {
+            holders.delaying = gather_join(on, holders.delaying, ", ", status->rule->name);
+            holders.throttled = fmin(1, holders.throttled + share);
+        }
         if (!status->refuses) continue;
-        refusing = gather_join(on, refusing, ", ", status->rule->name);
-        if (singles_out(on, status->rule)) continue;
-        wide = gather_join(on, wide, ", ", status->rule->name);
-        refused += (double)status->refused;
+        holders.refusing = gather_join(on, holders.refusing, ", ", status->rule->name);
+        holders.refused += (double)status->refused;
     }
-    gather_refused_writes(on, wide, refused);
-    if (refusing != NULL) ADD_FACT(on, RULES_REFUSE, .text = refusing);
+    gather_held_writes(on, &holders);
+    if (holders.refusing != NULL) ADD_FACT(on, RULES_REFUSE, .text = holders.refusing);
     if (rules != NULL)
         ADD_FACT(on, RULES, .value = (double)clients->rule_count, .text = rules, .others = lacking);
     if (lacking != 0) ADD_FACT(on, RULES_UNEVEN);

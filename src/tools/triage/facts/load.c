@@ -395,20 +395,20 @@ static bool pauses_between_large_calls(const Cetcdpb__Client *client)
             (double)total->node_nanoseconds / 1e9 >= calls * BUSY_SHARE * METER_SECONDS);
 }
 
-/* Large reads count by their bytes and time, however few they are. A first list, as before a watch, is normal, and a
- * throttled reader's load comes in bursts. So those two are notes, unless others suffer. */
+/* Large reads count by their bytes and time, however few they are. One list or two, as before a watch, are no
+ * fault (recurrence.h), and a throttled reader's load comes in bursts. So those are notes, unless others suffer. */
 static void gather_large_reads(const struct gathering *on, const Cetcdpb__Client *client)
 {
     const struct reads reads = large_reads(client->requests, client->n_requests);
     if (reads.bytes >= READ_HIGH || reads.time >= BUSY_SHARE)
         blame(on, client, MEASURE_OUT,
-              (struct fact){.kind = F_LARGE_READS,
-                            .value = reads.bytes,
-                            .degree = reads.calls_ever == 1 || gather_is_throttled(on, client) ? -1 : 0,
-                            .text = TEXT("%s range requests/s, with answers of %s each",
-                                         units_count(reads.calls).text,
-                                         units_bytes(reads.bytes / reads.calls).text)});
-    else if (measure_of(client->load, MEASURE_CALLS) == 0 && pauses_between_large_calls(client))
+              (struct fact){
+                  .kind = F_LARGE_READS,
+                  .value = reads.bytes,
+                  .degree = reads.calls_ever < RECURRENCE_TIMES || gather_is_throttled(on, client) ? -1 : 0,
+                  .text = TEXT("%s range requests/s, with answers of %s each", units_count(reads.calls).text,
+                               units_bytes(reads.bytes / reads.calls).text)});
+    if (reads.calls_ever < RECURRENCE_TIMES && pauses_between_large_calls(client)) /* 0 during a pause */
         ADD_FACT(on, AWAIT_LOAD, .value = PATIENCE_MOST);
 }
 

@@ -53,7 +53,8 @@ static void gather_last_words(const struct gathering *on, const char *words)
     if (!is_closed && !is_locked_out && (dead == NULL || sign_of(AT_PEER, dead->text) != SIGN_PEER_REFUSES))
         return;
     ADD_FACT(on, LAST_WORDS, .value = on->report_age, .age = on->report_age, .text = words, .sign = sign);
-    if ((sign_entry(sign)->effects & NO_START) == 0) ADD_FACT(on, START_HINT, .text = "start it again");
+    if ((sign_entry(sign)->effects & NO_START) == 0 && !HAS(on, START_HINT)) /* its host knows better */
+        ADD_FACT(on, START_HINT, .text = "start it again");
     const char *list = sign == SIGN_WRONG_PEERS ? gather_initial_cluster(on, "ITS-NAME") : NULL;
     if (list != NULL) ADD_FACT(on, INITIAL_CLUSTER, .text = list);
 }
@@ -283,7 +284,7 @@ void gather_process(const struct gathering *on)
         ADD_FACT(on, THROTTLED, .value = report->throttled_percent / 100.0);
     if (is_starved(on))
         ADD_FACT(on, STARVED, .value = gather_stalls(on, FREEZES_WINDOW, 0).longest,
-                 .text = units_percent(gather_stalls(on, STALLS_WINDOW, 0).share).text);
+                 .text = units_percent(gather_stalls(on, FREEZES_WINDOW, 0).share).text);
 }
 
 /* ---- Settings ---- */

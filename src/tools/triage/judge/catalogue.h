@@ -27,7 +27,9 @@
  * What to do.
  *
  *   advice     one step, printed after "do": at most 25 words once the placeholders are filled. It must be safe for
- *              somebody who reads nothing else. A {>STEP} or {remedy} goes at its end.
+ *              somebody who reads nothing else, and must end the trouble or change what the next diagnosis says.
+ *              What the tool cannot see done comes with its sequel: "free space; then start it". A guess's step
+ *              tells the candidates apart. A {>STEP} or {remedy} goes at its end.
  *   next       that step's command (judge/commands.def). Leave it out if the step has none.
  *   more       later steps and alternatives, with \n between them. --verbose, --explain and etcdtop's details show it.
  *   effects    what the advice takes: STOPS_MEMBER, NEEDS_QUORUM or LOSES_DATA. While that is not safe, the report

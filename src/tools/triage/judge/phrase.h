@@ -8,8 +8,8 @@
  *     {$a}       `a` in a command: empty unless it is one plain word          {>NAME}    a step of steps.def
  *     {a|words}  the words if `a` is empty                  [...]      left out if a placeholder in it is empty
  *
- * Advice has one step on each line. "\t " also begins a step, but that stays on the line before it if the two fit
- * into PHRASE_STEP_WORDS.
+ * Advice has one step on each line. "\t " begins a detail that the step can do without: it stays on the step's line
+ * if the two fit into PHRASE_STEP_WORDS.
  */
 #ifndef TOOLS_TRIAGE_JUDGE_PHRASE_H
 #define TOOLS_TRIAGE_JUDGE_PHRASE_H
