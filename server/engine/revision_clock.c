@@ -226,7 +226,7 @@ static int64_t date_of(const char *path)
 }
 
 /* Returns a number for this boot of the host, or 0. */
-static uint64_t read_boot(void)
+static uint32_t read_boot(void)
 {
     char id[40];
     FILE *file = fopen(BOOT_ID, "re");

@@ -2,6 +2,7 @@
 
 #include "archive/ship/shipper.h"
 #include "archive/write/member_archive.h"
+#include "base/clock.h"
 #include "base/container.h"
 #include "base/detached_thread.h"
 #include "base/memory.h"
@@ -38,6 +39,8 @@ struct archiver {
     struct loop_timer timer;
     int64_t reminded_at; /* only the loop's thread uses it */
     struct archive_health health;
+    int64_t suspended; /* how long the host has been suspended in all; only the archiver's thread uses it */
+    metric_gauge skipped; /* what the archive's clock is ahead of the monotonic one */
 
     pthread_mutex_t fresh_mutex; /* guards `fresh`; the node takes it for each row */
     struct backlog fresh;
@@ -127,6 +130,17 @@ bool archiver_is_member_corrupt(struct engine *engine, uint64_t member_id)
     return false;
 }
 
+/* The monotonic clock stands still while the host is suspended, which would look like a step of the wall clock. So the
+ * archive's clock skips enough for a pause. It does not skip it all, because files would expire. */
+static int64_t read_clock(struct archiver *archiver)
+{
+    int64_t suspended = clock_read(CLOCK_BOOTTIME) - clock_read(CLOCK_MONOTONIC);
+    if (suspended - archiver->suspended > TIME_TOLERANCE)
+        metric_set(&archiver->skipped, metric_gauge_read(&archiver->skipped) + TIME_BREAK);
+    archiver->suspended = suspended;
+    return clock_monotonic() + metric_gauge_read(&archiver->skipped);
+}
+
 static bool look(void *context, struct backlog *backlog, struct member_archive_view *view)
 {
     struct archiver *archiver = context;
@@ -134,7 +148,7 @@ static bool look(void *context, struct backlog *backlog, struct member_archive_v
     struct node_metrics *node = engine_node_metrics(archiver->config.engine);
     uint64_t size = (uint64_t)metric_gauge_read(&node->db_size);
     *view = (struct member_archive_view){
-        .clock = clock_monotonic(),
+        .clock = read_clock(archiver),
         .time = clock_wall(),
         .is_leader = metric_gauge_read(&node->is_leader) != 0,
         .is_current = revision_clock_is_current(archiver->config.clock),
@@ -393,7 +407,7 @@ struct error *archiver_new(const struct archiver_config *config, struct archiver
                                                  config->member_directory),
                                     config->member_id, archiver->directory};
     archiver->note_path = arena_printf(archiver->arena, "%s/" SERIES_LOST_NOTE, archiver->directory);
-    metric_set(&archiver->health.fresh_at, clock_monotonic());
+    metric_set(&archiver->health.fresh_at, read_clock(archiver));
     archiver->seen_at = clock_monotonic();
     archiver->timer.run = watch_thread;
     pthread_mutex_init(&archiver->fresh_mutex, NULL);
@@ -435,6 +449,7 @@ void archiver_write_metrics(struct archiver *archiver, struct health_backups bac
                             struct metrics_writer *writer)
 {
     if (archiver == NULL) return;
-    health_write_metrics(&archiver->health, archiver->archive != NULL, clock_monotonic(), backups, writer);
+    int64_t clock = clock_monotonic() + metric_gauge_read(&archiver->skipped);
+    health_write_metrics(&archiver->health, archiver->archive != NULL, clock, backups, writer);
     shipper_write_metrics(archiver->shipper, writer);
 }

@@ -13,7 +13,8 @@ from harness.waiting import wait_for
 from history import crc32c
 from test_archive import ALONE, FAST, now, wait_until_archived
 
-# Moves the wall clock by the size of the file SHIFT_FILE, in seconds, less a day.
+# Moves the wall clock by the size of the file SHIFT_FILE, in seconds, less a day. With SUSPENDS, the time since the boot
+# moves too, as when a host wakes up.
 MOVABLE_CLOCK = """
 #define _GNU_SOURCE
 #include <sys/stat.h>
@@ -24,7 +25,7 @@ int clock_gettime(clockid_t id, struct timespec *now)
 {
     struct stat file;
     int status = (int)syscall(SYS_clock_gettime, id, now);
-    if (id == CLOCK_REALTIME && stat(SHIFT_FILE, &file) == 0) now->tv_sec += file.st_size - 86400;
+    if ((id == CLOCK_REALTIME || (SUSPENDS && id == CLOCK_BOOTTIME)) && stat(SHIFT_FILE, &file) == 0) now->tv_sec += file.st_size - 86400;
     return status;
 }
 """
@@ -78,10 +79,11 @@ def check_choice(sandbox, member, backups, moment, bounds, differing):
             assert result_of(sandbox, offered) == result_of(sandbox, [*words, f"--rev={revision}"])
 
 
-def movable_clock(sandbox):
+def movable_clock(sandbox, suspends=False):
     """Returns the file that moves the clock, and the environment of a member that has this clock."""
     shift, library = sandbox.path("shift"), sandbox.path("clock.so")
-    run(installed("cc"), "-shared", "-fPIC", f'-DSHIFT_FILE="{shift}"', "-x", "c", "-", "-o", library, input=MOVABLE_CLOCK)
+    run(installed("cc"), "-shared", "-fPIC", f'-DSHIFT_FILE="{shift}"', f"-DSUSPENDS={int(suspends)}", "-x", "c", "-",
+        "-o", library, input=MOVABLE_CLOCK)
     return shift, {"LD_PRELOAD": str(library), "ASAN_OPTIONS": "verify_asan_link_order=0"}
 
 
@@ -250,6 +252,28 @@ def test_an_entry_that_waited_for_the_restart_is_not_dated_before_the_outage(san
 
     refusal = run(*leader.ctl_command(), "get", "/k", "--at", moment, status=1).stderr
     assert re.findall(r"--rev=(\d+)", refusal) == [str(kept), str(kept + 1)]
+
+
+def test_a_host_that_was_suspended_keeps_its_times_exact(sandbox):
+    backups = sandbox.path("backups")
+    shift, environment = movable_clock(sandbox, suspends=True)
+    member = sandbox.member(*ALONE, f"--backup-dir={backups}", env=environment).start()
+    wait_until_archived(member)
+    time.sleep(1.5)
+    kept = member.client.put(b"/k", b"kept").header.revision
+    wait_until_archived(member)
+    time.sleep(1.5)
+    asleep = time.time()
+    sized = sandbox.path("sized")
+    with open(sized, "wb") as file:
+        file.truncate(86400 + 8)
+    os.rename(sized, shift)
+    time.sleep(1.5)
+    later = member.client.put(b"/k", b"later").header.revision
+    wait_for("it is archived", lambda: member.metric("etcd_server_archive_last_revision") >= later)
+
+    # A step of the clock would leave it open whether this is before the first write.
+    check_exact(sandbox, member, backups, f"@{asleep + 5}", kept)
 
 
 @pytest.mark.parametrize("error", [-7200, 7200])

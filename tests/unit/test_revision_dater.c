@@ -38,7 +38,7 @@ struct life {
 
     struct revision_dater dater;
     int64_t applied;
-    uint64_t boot;
+    uint32_t boot;
     struct files cached, durable;
     int64_t saved_at, synced_at;
 };
@@ -116,7 +116,7 @@ static void start(struct life *life, int64_t waiting)
     save(life);
 }
 
-/* The member dies just after a write, which may follow a quiet time. Returns when it will be known to be down. */
+/* The member dies just after a write, which may follow a quiet time. Returns from when it is known to be down. */
 static int64_t crash(struct life *life, bool loses_power)
 {
     run_for(life, draw(life, 0, 2 * MINUTE), false);
@@ -125,9 +125,17 @@ static int64_t crash(struct life *life, bool loses_power)
     apply(life);
     if (!loses_power) return life->now;
 
+    /* The disk may have the newest header without the periods that came with it. */
+    uint8_t header[2 * REVISION_TIMES_RECORD_SIZE];
+    bool is_torn = rng_chance(&life->rng, 1, 3);
+    memcpy(header, life->cached.times.data, sizeof(header));
     copy_files(&life->cached, &life->durable);
+    if (is_torn) {
+        memcpy(life->cached.times.data, header, sizeof(header));
+        life->calm_count = 0; /* the file no longer says that nothing followed its last change */
+    }
     life->boot++;
-    return life->now + DATER_LOSS_MAX;
+    return is_torn ? INT64_MAX : life->now + DATER_LOSS_MAX;
 }
 
 static void have_outage(struct life *life)

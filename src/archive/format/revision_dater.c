@@ -2,7 +2,7 @@
 
 #include "base/number.h"
 
-void revision_dater_start(struct revision_dater *dater, struct dater_log log, uint64_t boot,
+void revision_dater_start(struct revision_dater *dater, struct dater_log log, uint32_t boot,
                           int64_t election_timeout)
 {
     dater->boot = boot;
@@ -13,8 +13,10 @@ void revision_dater_start(struct revision_dater *dater, struct dater_log log, ui
 
     /* The log is synced without its date. After a reboot the date may be that of any earlier write, and all that is
      * known is that the member stopped soon after it last saved its times. */
-    dater->committed_by =
-        boot == dater->times.boot ? log.date : max_int64(log.date, dater->times.reading) + DATER_LOSS_MAX;
+    if (boot == dater->times.boot)
+        dater->committed_by = log.date;
+    else if (dater->times.was_whole)
+        dater->committed_by = max_int64(log.date, dater->times.reading) + DATER_LOSS_MAX;
 }
 
 void revision_dater_fall_behind(struct revision_dater *dater)

@@ -34,7 +34,8 @@ struct revision_dater {
     enum { DATER_STARTING, DATER_CURRENT, DATER_LEADERLESS, DATER_BEHIND } state;
 
     /* These are private. */
-    uint64_t boot, committed;
+    uint32_t boot;
+    uint64_t committed;
     int64_t committed_by; /* 0: unknown */
     int64_t election_timeout, looked_at;
     int64_t stamped;   /* the revision that was applied last */
@@ -42,7 +43,7 @@ struct revision_dater {
 };
 
 /* `boot` tells this boot of this host from all others, or is 0. */
-void revision_dater_start(struct revision_dater *dater, struct dater_log log, uint64_t boot,
+void revision_dater_start(struct revision_dater *dater, struct dater_log log, uint32_t boot,
                           int64_t election_timeout);
 /* Call this several times a second. Returns whether the member is current. */
 bool revision_dater_look(struct revision_dater *dater, struct dater_view view);

@@ -19,6 +19,9 @@
 /* Periods up to this age stay precise, however busy the cluster is. */
 #define PRECISE_AGE (8 * HOUR)
 
+/* Keeps the record of the boot in the order of a period, so that any reader goes on after it. */
+#define BOOT_BIAS (UINT64_C(1) << 62)
+
 enum { STORED_PAUSE = 0, STORED_STEP = -1, STORED_BOOT = -2 }; /* in place of a revision */
 enum { AGE_PER_LENGTH = 1000, CHECKED_SIZE = REVISION_TIMES_RECORD_SIZE - 4 };
 
@@ -222,7 +225,7 @@ static bool is_intact(struct bytes file, size_t offset)
 void revision_times_write_header(const struct revision_times *times, uint64_t cluster, struct buf *out)
 {
     write_record(out, le64_get((const uint8_t *)FORMAT), cluster, (uint64_t)times->known_until);
-    write_record(out, (uint64_t)STORED_BOOT, 0, times->boot);
+    write_record(out, (uint64_t)STORED_BOOT, (uint64_t)revision_times_newest(times), BOOT_BIAS + times->boot);
 }
 
 void revision_times_write(const struct revision_times *times, int64_t revision, struct buf *out)
@@ -242,26 +245,29 @@ void revision_times_read(struct revision_times *times, uint64_t cluster, struct 
         (cluster != 0 && le64_get(file.data + 8) != cluster))
         return;
     size_t offset = REVISION_TIMES_RECORD_SIZE;
+    int64_t newest = 0; /* when the header was written */
     for (; is_intact(file, offset); offset += REVISION_TIMES_RECORD_SIZE) {
         const uint8_t *at = file.data + offset;
         struct revision_period period = {(int64_t)le64_get(at), (int64_t)le64_get(at + 8),
                                          .latest = (int64_t)le64_get(at + 16)};
         bool is_break = period.revision == STORED_PAUSE || period.revision == STORED_STEP;
         if (period.earliest < 0 || period.latest < (is_break ? 0 : period.earliest)) break;
-        if (period.revision == STORED_BOOT)
-            times->boot = (uint64_t)period.latest;
-        else if (is_break)
+        if (period.revision == STORED_BOOT) {
+            newest = period.earliest;
+            times->boot = (uint32_t)period.latest;
+        } else if (is_break) {
             add_break(times, period.revision == STORED_STEP ? TIME_AFTER_STEP : TIME_AFTER_PAUSE,
                       period.earliest, period.latest);
-        else
+        } else {
             revision_times_add(times, period);
+        }
     }
-    if (times->count == 0 || offset != file.size) times->boot = 0;
     if (times->count == 0) return;
 
     /* The header counts only with all periods. It may be older than the last, if a write was interrupted. */
     const struct revision_period *last = &times->periods[times->count - 1];
-    int64_t until = offset == file.size ? (int64_t)le64_get(file.data + 16) : 0;
+    times->was_whole = offset == file.size && last->revision >= newest;
+    int64_t until = times->was_whole ? (int64_t)le64_get(file.data + 16) : 0;
     bool is_current = until >= last->latest && (last->link == TIME_FOLLOWS || until != last->earliest);
     int64_t changed = revision_times_find(times, last->revision).latest;
     times->reading = is_current ? until : last->latest;

@@ -10,7 +10,7 @@
  *
  * A break is stored with the revision 0 for a pause, or -1 for a step. A reader that knows no breaks skips those that go
  * forwards, and stops at the first that goes back, so it never sees times out of order. It also skips the first record,
- * which has the revision -2, and the boot in place of `latest`.
+ * which has the revision -2, and then the newest revision in the file and the boot.
  *
  * etcd ignores the file, and it may be missing. It is never synced: what is lost of it becomes a long period.
  */
@@ -50,8 +50,8 @@ struct revision_times {
     int64_t known_until; /* the cluster has made no further revision before this time */
     int64_t reading;     /* the last reading of the wall clock */
     int64_t steady;      /* the monotonic clock at that reading; 0: an earlier process took it */
-    uint64_t
-        boot; /* in which the member last wrote its log; below 2^63; 0: unknown, or the file was not whole */
+    uint32_t boot;       /* in which the member last wrote its log; 0: unknown */
+    bool was_whole;      /* the file had all periods that its header knew of */
 };
 
 void revision_times_deinit(struct revision_times *times);
