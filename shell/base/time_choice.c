@@ -113,8 +113,8 @@ static void write_differences(const struct time_choice *choice, struct buf *out)
 
 /* ---- the command line ---- */
 
-static void write_command(struct shell *shell, const struct invocation *line, const char *time_flag,
-                          struct time_option option, struct buf *out)
+void time_choice_write_command(struct shell *shell, const struct invocation *line, const char *time_flag,
+                               struct time_option option, struct buf *out)
 {
     /* The environment, a context and the command itself have changed the flags of `line` by now. */
     struct invocation offer;
@@ -204,7 +204,7 @@ struct error *time_choice_refuse(struct shell *shell, const struct invocation *l
         if (bounds[i].revision == 0) continue;
         buf_printf(&text, "\n  revision %" PRId64 ", as of %s", bounds[i].revision,
                    moment_text(bounds[i].time).text);
-        write_command(shell, line, choice->time_flag, choice->options[i], &text);
+        time_choice_write_command(shell, line, choice->time_flag, choice->options[i], &text);
     }
     if (has_both && choice->source_count > 0 && is_stored(choice) &&
         has_other_members(&choice->sources[0], shell->arena))

@@ -30,6 +30,9 @@ struct time_choice {
 
 /* Whether the time has no answer because it has not come yet. */
 bool time_choice_is_future(const struct time_answer *answer, int64_t now);
+/* Appends, on a new line, the user's command with `option` in place of the flag `time_flag`. */
+void time_choice_write_command(struct shell *shell, const struct invocation *line, const char *time_flag,
+                               struct time_option option, struct buf *out);
 /* Returns ERROR_NOT_FOUND with a text of several lines. */
 struct error *time_choice_refuse(struct shell *shell, const struct invocation *line,
                                  const struct time_choice *choice)

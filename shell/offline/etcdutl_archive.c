@@ -12,6 +12,7 @@
 #include "base/text.h"
 #include "net/loop.h"
 #include "shell/base/progress.h"
+#include "shell/base/time_choice.h"
 #include "shell/base/time_flag.h"
 #include "shell/offline/etcdutl.h"
 #include "shell/offline/remote_copy.h"
@@ -138,13 +139,26 @@ int etcdutl_read_target(struct shell *shell, const struct invocation *line, cons
     return SHELL_OK;
 }
 
+/* Offers the user's own command with the point, if it takes one. */
+static void offer_point(void *context, struct archive_point point, struct buf *text)
+{
+    const struct restoring *restoring = context;
+    const struct invocation *line = restoring->steps.line;
+    if (flag_find(&line->flags, "point") == NULL) return;
+    time_choice_write_command(restoring->steps.shell, line, flag_changed(&line->flags, "at") ? "at" : "rev",
+                              (struct time_option){"point", arena_strdup(restoring->steps.shell->arena,
+                                                                         point_text(point).text)},
+                              text);
+}
+
 static struct error *make_database(struct restoring *restoring, const char *path)
 {
     const struct flag_value *skip = flag_find(&restoring->steps.line->flags, "skip-hash-check");
     if (skip != NULL && skip->boolean) restoring->accepted |= ARCHIVE_DOUBT_HASH;
     restoring->restore.target.takes_unhashed = skip != NULL && skip->boolean;
     restoring->restore.output = path;
-    struct error *error = archive_restore_checked(&restoring->restore, restoring->accepted,
+    const struct archive_advisor advisor = {offer_point, restoring};
+    struct error *error = archive_restore_checked(&restoring->restore, restoring->accepted, &advisor,
                                                   restoring->steps.shell->arena, &restoring->restored);
     end_steps(&restoring->steps);
     if (restoring->restored.passed != NULL)
@@ -512,6 +526,11 @@ static void report_simple(struct print_target *target, const void *response)
                    "  revisions %" PRId64 " to %" PRId64 " can be restored, from %s to %s\n    in %s\n",
                    span->first_revision, span->last_revision, moment_text(span->first_time).text,
                    moment_text(span->last_time).text, span->folder);
+        for (size_t k = 0; k < span->partial_count; k++)
+            buf_printf(target->out,
+                       "    KEYS ONLY at revisions %" PRId64 " to %" PRId64
+                       ": leases, users and the compaction are from an earlier time\n",
+                       span->partial[k].first, span->partial[k].last);
     }
     for (size_t i = 0; i < report->undated_count; i++) {
         const struct time_answer *bounds = &report->undated[i].bounds;
@@ -551,6 +570,14 @@ static void span_json(struct buf *out, const struct archive_span *span)
         json_add_string(out, "gapAfterTime", moment_text(span->gap_after_time).text);
     }
     json_add_go_string(out, "folder", span->folder);
+    json_open(out, "keysOnly", '[');
+    for (size_t i = 0; i < span->partial_count; i++) {
+        json_open(out, NULL, '{');
+        json_add_int(out, "firstRevision", span->partial[i].first);
+        json_add_int(out, "lastRevision", span->partial[i].last);
+        json_close(out, '}');
+    }
+    json_close(out, ']');
     json_close(out, '}');
 }
 

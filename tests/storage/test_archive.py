@@ -363,7 +363,7 @@ def test_an_unmounted_volume_is_a_warning_and_its_gap_is_filled(sandbox, restart
 
     run("umount", "--lazy", directory)
     member.wait_for_log("has lost its archive series")
-    member.client.put(b"leased", lease=member.client.grant(1000).ID)
+    leased = member.client.put(b"leased", lease=member.client.grant(1000).ID).header.revision
     moment, expected = now(), state_of(member)
     member.client.delete(b"leased")
     if restarts:
@@ -380,6 +380,14 @@ def test_an_unmounted_volume_is_a_warning_and_its_gap_is_filled(sandbox, restart
     assert run(OURS.etcdctl, "--from", directory, "get", "leased", "--at", moment, "--keys-only").stdout.split() == ["leased"]
     if not restarts:
         assert restored_state(spare, directory, f"--at={moment}") == expected
+        assert verify(directory)["spans"][0]["keysOnly"] == []
+        return
+
+    # The restart has lost the lease, which both commands say.
+    assert verify(directory)["spans"][0]["keysOnly"] == [{"firstRevision": leased, "lastRevision": leased}]
+    refusal = run(OURS.etcdutl, "restore", directory, f"--at={moment}", "--dry-run", status=1).stderr
+    _, *offered = shlex.split(refusal.splitlines()[-1])
+    assert f"revision {leased}" in run(OURS.etcdutl, *offered).stdout
 
 
 @pytest.mark.parametrize("follows", [False, True], ids=["member", "follow"])

@@ -4,16 +4,19 @@
 
 #include <inttypes.h>
 
-static void list_state(struct buf *text, const struct archive_restored *state)
+static void list_state(struct buf *text, const struct archive_restored *state,
+                       const struct archive_advisor *advisor)
 {
     buf_printf(text, "\n  --point %s  %" PRIu64 " key%s, revision %" PRId64 ", as of %s",
                point_text(state->point).text, state->keys, state->keys == 1 ? "" : "s", state->revision,
                moment_text(state->time).text);
     if (state->series == NULL) buf_printf(text, ", in %s", state->base);
+    advisor->advise(advisor->context, state->point, text);
 }
 
 static void list_rivals(struct buf *text, const struct archive_restore *restore,
-                        const struct archive_rivals *rivals, struct arena *arena)
+                        const struct archive_rivals *rivals, const struct archive_advisor *advisor,
+                        struct arena *arena)
 {
     for (size_t i = 0; i < rivals->count; i++) {
         struct archive_restore trial = *restore;
@@ -24,7 +27,7 @@ static void list_rivals(struct buf *text, const struct archive_restore *restore,
 
         struct error *error = archive_restore(&trial, arena, &state);
         if (error == NULL)
-            list_state(text, &state);
+            list_state(text, &state, advisor);
         else
             buf_printf(text, "\n  (revision %" PRId64 " cannot be restored: %s)",
                        rivals->points[i].position.revision,
@@ -37,7 +40,7 @@ static void list_rivals(struct buf *text, const struct archive_restore *restore,
  * the restore succeeded. */
 static struct error *ask_for_choice(const struct archive_restore *restore,
                                     const struct archive_restored *restored, struct error *failure,
-                                    struct arena *arena)
+                                    const struct archive_advisor *advisor, struct arena *arena)
 {
     struct buf text = {0};
     buf_append_string(&text, failure != NULL ? failure->text : "this may not be the state that you mean:");
@@ -52,8 +55,8 @@ static struct error *ask_for_choice(const struct archive_restore *restore,
                restore->target.time != 0       ? " instead of the time"
                : restore->target.revision != 0 ? " instead of the revision"
                                                : "");
-    if (failure == NULL) list_state(&text, restored);
-    list_rivals(&text, restore, &restored->rivals, arena);
+    if (failure == NULL) list_state(&text, restored, advisor);
+    list_rivals(&text, restore, &restored->rivals, advisor, arena);
 
     struct error *error = error_new(failure != NULL ? failure->kind : ERROR_INVALID, "%s", buf_string(&text));
     error_free(failure);
@@ -69,13 +72,14 @@ static bool leaves_choice(const struct archive_notes *notes, unsigned accepted)
 }
 
 struct error *archive_restore_checked(const struct archive_restore *restore, unsigned accepted,
-                                      struct arena *arena, struct archive_restored *restored)
+                                      const struct archive_advisor *advisor, struct arena *arena,
+                                      struct archive_restored *restored)
 {
     struct error *error = archive_restore(restore, arena, restored);
     if (error != NULL) {
         bool offers_choice =
             restored->rivals.count > 0 && (error_is(error, ERROR_INVALID) || error_is(error, ERROR_CORRUPT));
-        if (offers_choice) error = ask_for_choice(restore, restored, error, arena);
+        if (offers_choice) error = ask_for_choice(restore, restored, error, advisor, arena);
     } else if ((accepted & ARCHIVE_DOUBT_HASH) == 0 &&
                archive_find_note(&restored->notes, ARCHIVE_DOUBT_HASH) != NULL) {
         error = error_new(
@@ -84,7 +88,7 @@ struct error *archive_restore_checked(const struct archive_restore *restore, uns
             "takes this data as it is",
             archive_find_note(&restored->notes, ARCHIVE_DOUBT_HASH));
     } else if (restore->target.point.position.revision == 0 && leaves_choice(&restored->notes, accepted)) {
-        error = ask_for_choice(restore, restored, NULL, arena);
+        error = ask_for_choice(restore, restored, NULL, advisor, arena);
     }
 
     if (error != NULL) error_free(fs_remove(restore->place.fs, restore->output));

@@ -9,12 +9,18 @@
 
 #include "archive/restore/restore.h"
 
+/* Adds to the description of a candidate how to choose it. */
+struct archive_advisor {
+    void (*advise)(void *context, struct archive_point point, struct buf *text);
+    void *context;
+};
+
 /* Like archive_restore, but returns ERROR_INVALID if the result is in doubt, and ERROR_CORRUPT if its hash
  * differs from the cluster's. Doubts of the `accepted` kinds (archive_doubt) are allowed. Each rival is
  * restored to the output path to count its keys. */
 struct error *archive_restore_checked(const struct archive_restore *restore, unsigned accepted,
-                                      struct arena *arena, struct archive_restored *restored)
-    __attribute__((warn_unused_result));
+                                      const struct archive_advisor *advisor, struct arena *arena,
+                                      struct archive_restored *restored) __attribute__((warn_unused_result));
 /* Like archive_restore, for commands that only read: it takes what can be read, and refuses only to pass over a loose
  * snapshot or a data directory that may be newer. */
 struct error *archive_restore_to_read(struct archive_restore restore, struct arena *arena,

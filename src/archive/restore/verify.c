@@ -24,6 +24,8 @@ struct verification {
     uint32_t *digests; /* the digest of each base */
     size_t next_base;  /* the first base that the replay has not passed */
     const char *flaw;
+    struct archive_revisions *partial;
+    size_t partial_count;
 };
 
 /* Records an error as a problem, frees it and returns false. A file that retention has just removed is not recorded. */
@@ -140,6 +142,17 @@ static bool has_valid_rows(const struct changes_entry *entry)
     return true;
 }
 
+static void add_partial(struct verification *verification, int64_t revision)
+{
+    size_t count = verification->partial_count;
+    if (count > 0 && verification->partial[count - 1].last + 1 >= revision) {
+        verification->partial[count - 1].last = revision;
+        return;
+    }
+    const struct archive_revisions range = {revision, revision};
+    ARRAY_ADD_IN(verification->inventory.arena, verification->partial, verification->partial_count, range);
+}
+
 static bool check_entry(void *context, const struct changes_entry *entry)
 {
     struct verification *verification = context;
@@ -150,6 +163,9 @@ static bool check_entry(void *context, const struct changes_entry *entry)
         if (changes_digests_differ(verification->digests[*i], replay->at.digest))
             verification->flaw = "the changes do not match the base snapshot";
     if (!has_valid_rows(entry)) verification->flaw = "a key is malformed";
+    /* An entry of the same revision may still complete the state before it. */
+    if (changes_is_partial(replay->at.position) && entry->position.revision > replay->at.position.revision)
+        add_partial(verification, replay->at.position.revision);
     verification->report->entries++;
     return verification->flaw == NULL;
 }
@@ -164,6 +180,8 @@ static size_t find_span(struct verification *verification, const struct archive_
         (struct series_replay){verification->inventory.fs, series, check_entry, .context = verification};
     verification->next_base = first + 1;
     verification->flaw = NULL;
+    verification->partial = NULL;
+    verification->partial_count = 0;
     check(verification, series_replay_run(&verification->replay, base));
     if (verification->replay.foreign_file != NULL)
         check(verification,
@@ -173,6 +191,7 @@ static size_t find_span(struct verification *verification, const struct archive_
         check(verification, error_new(ERROR_CORRUPT, "%s: %s near revision %" PRId64, series->path,
                                       verification->flaw, at->position.revision));
 
+    if (changes_is_partial(at->position)) add_partial(verification, at->position.revision);
     const struct archive_span span = {
         .folder = series->path,
         .cluster = series->cluster,
@@ -180,6 +199,8 @@ static size_t find_span(struct verification *verification, const struct archive_
         .last_revision = at->position.revision,
         .first_time = base->time,
         .last_time = at->time,
+        .partial = verification->partial,
+        .partial_count = verification->partial_count,
     };
     ARRAY_ADD_IN(verification->inventory.arena, verification->report->spans, verification->report->span_count,
                  span);

@@ -11,6 +11,10 @@ struct archive_undated {
     struct time_answer bounds;
 };
 
+struct archive_revisions {
+    int64_t first, last;
+};
+
 /* A period in which every revision can be restored. */
 struct archive_span {
     const char *folder;
@@ -18,6 +22,9 @@ struct archive_span {
     int64_t first_revision, last_revision, first_time, last_time;
     /* If a gap precedes this span, where the cluster's earlier spans end; otherwise 0. */
     int64_t gap_after_revision, gap_after_time;
+    /* The revisions that a writer has filled in later, of which only the keys are exact. */
+    struct archive_revisions *partial;
+    size_t partial_count;
 };
 
 struct archive_report {
