@@ -57,7 +57,7 @@ def test_an_empty_start_is_named_and_keeps_the_former_data_until_it_is_accepted(
     (member.data / "member/former").unlink()
     member.wait_for_log("empty start was accepted")
     assert "started-empty" not in findings(member)
-    wait_for("the former series has expired", lambda: len(list(directory.glob("archive/*"))) == 1, pause=0.2)
+    wait_for("the former series has expired", lambda: len(list(directory.glob("archive/*Z-*"))) == 1, pause=0.2)
 
 
 def test_a_late_founder_is_no_alarm_but_a_cluster_that_lost_all_its_volumes_is(sandbox):
@@ -102,13 +102,13 @@ def test_a_restored_cluster_lets_its_source_expire_but_not_its_neighbour(sandbox
     neighbour.client.put(b"theirs")
     wait_for_backup(neighbour, directory, "theirs")
     neighbour.stop()
-    theirs = {*directory.glob("*.db"), *directory.glob("archive/*")}
+    theirs = {*directory.glob("*.db"), *directory.glob("archive/*Z-*")}
     member, _ = archiving(sandbox, *BRISK)
     member.client.put(b"theirs")
     member.client.put(b"ours")
     wait_for_backup(member, directory, "ours")
     member.stop()
-    (source,) = set(directory.glob("archive/*")) - theirs
+    (source,) = set(directory.glob("archive/*Z-*")) - theirs
 
     run(OURS.etcdutl, "restore", source, f"--data-dir={member.data}")
     member.start()
