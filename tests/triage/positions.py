@@ -24,9 +24,9 @@ class Desk:
     def new_place(self):
         return self.cluster.network.place()
 
-    def shut_out(self, members):
+    def shut_out(self, members, may_refuse=True):
         """Connections to them time out, find no route, or are refused."""
-        way, self.hidden = self.rng.randrange(3), list(members)
+        way, self.hidden = self.rng.randrange(2 + may_refuse), list(members)
         for member in members:
             if way == 0:
                 run(*self.place.command, "ip", "neigh", "add", member.host, "lladdr", "02:00:00:00:00:ff", "dev", "e0")
@@ -117,7 +117,7 @@ class OneEndpoint(Desk):
         super().__init__(cluster, rng)
         self.in_sight = [rng.choice(cluster.members)]
         self.endpoints = self.in_sight[0].endpoint
-        self.shut_out(cluster.others(*self.in_sight))
+        self.shut_out(cluster.others(*self.in_sight), may_refuse=False)  # that would be the same as closed ports
         for member in cluster if rng.random() < 0.5 else ():
             member.flags.append(f"--advertise-client-urls=http://{member.name}.invalid:{member.port}")
 

@@ -836,21 +836,21 @@ static struct model *new_cluster_behind_m1(void)
     struct model *model = new_cluster();
     refresh(model);
     model->members[1]->from_user = model->members[2]->from_user = false;
-    told[1].failure = MODEL_UNREACHABLE;
-    told[2].failure = MODEL_REFUSED;
+    told[1].failure = told[2].failure = MODEL_UNREACHABLE;
     return model;
 }
 
 static void only_a_program_that_is_outside_excuses_a_member(void **state)
 {
     (void)state;
-    enum { OUTSIDE, GIVEN, ANOTHER_ANSWERS, ON_HOST, WAYS };
+    enum { OUTSIDE, GIVEN, ANOTHER_ANSWERS, ANOTHER_REFUSES, ON_HOST, WAYS };
     for (int way = OUTSIDE; way < WAYS; way++) {
         struct model *model = new_cluster_behind_m1();
         struct mesh mesh;
         mesh_init(&mesh);
         model->members[1]->from_user = model->members[2]->from_user = way == GIVEN;
         if (way == ANOTHER_ANSWERS) told[2].failure = MODEL_ANSWERS;
+        if (way == ANOTHER_REFUSES) told[2].failure = MODEL_REFUSED;
         if (way == ON_HOST) model_apply_local(model, 0, "member\t1\n");
         tell_mesh(model, &mesh);
         assert_int_equal(strcmp(model->findings[0].code, "client-path.outside") == 0, way == OUTSIDE);

@@ -402,15 +402,18 @@ static void gather_strays(const struct gathering *on)
 }
 
 /* Whether this program runs outside the network for which the members advertise their URLs, as behind a tunnel or a
- * load balancer. It does if it reaches nothing but the way in that the user gave. On a member's host it is inside,
- * unless that member's own URL has no route there, as with a container. */
+ * load balancer. It does if it reaches nothing but the way in that the user gave. If that is an advertised URL, the
+ * other hosts must be out of reach, and not refuse us. On a member's host it is inside, unless that member's own URL
+ * has no route there, as with a container. */
 static bool is_outside(const struct gathering *on)
 {
     uint64_t listed = MEMBERS_WITH(on, LISTED),
              direct = listed & MEMBERS_WITH(on, ANSWERS) & ~MEMBERS_WITH(on, URL_ASTRAY);
     EACH_MEMBER (each, on)
         if (each->local != NULL && each->member->advertised.trouble != MODEL_UNREACHABLE) return false;
-    return (direct & ~MEMBERS_WITH(on, GIVEN)) == 0 && mask_count(direct) <= (mask_count(listed) > 2);
+    return direct == 0 ||
+           (mask_count(direct) == 1 && mask_count(listed) > 2 && (direct & MEMBERS_WITH(on, GIVEN)) != 0 &&
+            (listed & MEMBERS_WITH(on, REFUSES)) == 0);
 }
 
 /* Whether anything but our own failure to reach the member speaks against it: the user expects it to answer, its own
@@ -426,12 +429,9 @@ static bool is_at_fault(const struct gathering *on)
 static void gather_position(const struct gathering *on)
 {
     if (!is_outside(on)) return;
-    bool reads_succeed = false;
-    EACH_MEMBER (each, on) reads_succeed |= each->member->is_up && each->member->read.good;
-
     EACH_MEMBER (each, on) {
-        bool is_untold = reads_succeed && (HAS(each, DOWN) || HAS(each, SILENT)) && !HAS(each, DEAD) &&
-                         !HAS(each, SERVES_METRICS);
+        bool is_untold = on->model->leader != 0 && (HAS(each, DOWN) || HAS(each, SILENT)) &&
+                         !HAS(each, DEAD) && !HAS(each, SERVES_METRICS);
         const struct fact *error =
             is_untold || HAS(each, NOT_FOR_US) ? FACT_OF(each, ERROR) : FACT_OF(each, URL_ERROR);
         if (error == NULL || is_at_fault(each)) continue;
