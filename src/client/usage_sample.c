@@ -4,6 +4,7 @@
 #include "api/message.h"
 #include "base/array.h"
 #include "base/memory.h"
+#include "base/number.h"
 
 #include <math.h>
 #include <stdlib.h>
@@ -11,11 +12,25 @@
 #define BYTES_LEAST   (2.0 * 1024 * 1024)
 #define PAGE_BYTES    (256.0 * 1024)
 #define VALUE_LARGEST (1.5 * 1024 * 1024) /* etcd's default for --max-request-bytes */
-enum { RECORD_OVERHEAD = 64, BOLT_PAGE = 4096, BLIND_PAGE_KEYS = 2 };
+enum { RECORD_OVERHEAD = 64, BOLT_PAGE = 4096, BLIND_PAGE_KEYS = 2, OLD_READS = 3 };
+#define HISTORY_IGNORED 0.125 /* the share of the database that keys with little history may hold together */
 
 /* What keys take in the file: their current versions, and their older ones. */
 struct weight {
     double live, history;
+};
+
+static const struct weight no_page = {0};
+
+/* A key of the last page whose old versions are to be read. */
+struct rewritten {
+    struct bytes key;
+    int64_t version;
+    int64_t oldest, newest; /* the revisions at which it has an old version */
+    /* What the reads have shown so far. */
+    int reads;
+    int64_t first_version;
+    double lightest;
 };
 
 /* A range of keys that have not been read. */
@@ -23,7 +38,7 @@ struct gap {
     struct bytes after, end; /* both are excluded; `after` is a key, or empty before the first page */
     size_t depth;            /* shorter prefixes of `after` do not divide it */
     double count;
-    struct weight left, right; /* the means of the pages on both sides; NAN: there is none */
+    const struct weight *left, *right; /* the means of the pages on both sides, or no_page */
 };
 
 struct usage_sample {
@@ -34,7 +49,12 @@ struct usage_sample {
     struct weight read;
     struct gap *gaps;
     size_t gap_count, asked; /* `asked` is the gap of the open request */
-    Etcdserverpb__RangeRequest request;
+    Etcdserverpb__RangeRequest request, old_request;
+
+    /* The last page. The next one is read when `rewritten` is empty. */
+    struct weight *mean;
+    size_t page_keys, rewritten_count;
+    struct rewritten rewritten[USAGE_SAMPLE_PAGE_KEYS];
 };
 
 struct usage_sample *usage_sample_new(uint64_t in_use, int64_t compacted)
@@ -45,8 +65,10 @@ struct usage_sample *usage_sample_new(uint64_t in_use, int64_t compacted)
                                     .compacted = compacted,
                                     .request = ETCDSERVERPB__RANGE_REQUEST__INIT};
     sample->request.serializable = true;
+    sample->old_request = sample->request;
+    sample->old_request.limit = 1;
     const struct gap all = {
-        .end = KEY_OPEN_END, .depth = 1, .count = INFINITY, .left = {NAN, NAN}, .right = {NAN, NAN}};
+        .end = KEY_OPEN_END, .depth = 1, .count = INFINITY, .left = &no_page, .right = &no_page};
     ARRAY_ADD(sample->gaps, sample->gap_count, all);
     return sample;
 }
@@ -59,12 +81,72 @@ void usage_sample_free(struct usage_sample *sample)
     free(sample);
 }
 
+static double bytes_allowed(const struct usage_sample *sample)
+{
+    return fmin(USAGE_SAMPLE_BYTES_MAX, fmax(BYTES_LEAST, sample->in_use / 4));
+}
+
+/* Counts the record as read, and returns what it takes in the file. bbolt leaves a tenth of each page empty. Records of
+ * about half a page waste the most. */
+static double weigh(struct usage_sample *sample, const Mvccpb__KeyValue *kv)
+{
+    sample->bytes_read += (double)(kv->key.len + kv->value.len);
+    double size = (double)(kv->key.len + kv->value.len + RECORD_OVERHEAD);
+    return size + fmin(BOLT_PAGE / 2.0, size * (0.15 + size / (BOLT_PAGE / 2.0)));
+}
+
+/* ---- Old versions ---- */
+
+/* Queues the key if its history may be worth the requests. Its current size is only a hint of that. */
+static void consider_history(struct usage_sample *sample, const Mvccpb__KeyValue *kv, double live)
+{
+    int64_t oldest = max_int64(kv->create_revision, sample->compacted);
+    if (oldest >= kv->mod_revision || sample->rewritten_count == ARRAY_COUNT(sample->rewritten) ||
+        live * ((double)kv->version - 1) < HISTORY_IGNORED * sample->in_use / sample->keys)
+        return;
+    sample->rewritten[sample->rewritten_count++] =
+        (struct rewritten){.key = arena_copy(sample->arena, message_bytes(kv->key)),
+                           .version = kv->version,
+                           .oldest = oldest,
+                           .newest = kv->mod_revision - 1,
+                           .lightest = INFINITY};
+}
+
+static const Etcdserverpb__RangeRequest *ask_old_version(struct usage_sample *sample)
+{
+    const struct rewritten *key = &sample->rewritten[sample->rewritten_count - 1];
+    const int64_t revisions[OLD_READS] = {key->oldest, key->newest,
+                                          key->oldest + (key->newest - key->oldest) / 2};
+    sample->old_request.key = message_binary(key->key);
+    sample->old_request.revision = revisions[key->reads];
+    return &sample->old_request;
+}
+
+/* The first read tells how many old versions are left. Each of them counts as the lightest one that was read. */
+static void take_old_version(struct usage_sample *sample, const Etcdserverpb__RangeResponse *answer)
+{
+    struct rewritten *key = &sample->rewritten[sample->rewritten_count - 1];
+    if (answer->n_kvs == 0) {
+        sample->rewritten_count--;
+        return;
+    }
+
+    if (key->reads++ == 0) key->first_version = answer->kvs[0]->version;
+    key->lightest = fmin(key->lightest, weigh(sample, answer->kvs[0]));
+    double versions = fmax(0, (double)key->version - (double)key->first_version);
+    if (key->reads < OLD_READS && versions > 1) return;
+
+    sample->read.history += versions * key->lightest;
+    sample->mean->history += versions * key->lightest / (double)sample->page_keys;
+    sample->rewritten_count--;
+}
+
 /* ---- Choosing a page ---- */
 
 /* How much the gap may hold. What the neighbors do not explain could be in any key. */
 static double promise_of(const struct usage_sample *sample, const struct gap *gap)
 {
-    return gap->count * fmax(sample->in_use / fmax(1, sample->keys), fmax(gap->left.live, gap->right.live));
+    return gap->count * fmax(sample->in_use / fmax(1, sample->keys), fmax(gap->left->live, gap->right->live));
 }
 
 /* Returns where the next page begins: at the end of the shortest prefix of `after` that ends within the gap. If there is
@@ -87,56 +169,52 @@ static struct bytes start_of_page(struct usage_sample *sample, struct gap *gap)
     return bytes_of(next, gap->after.size + 1);
 }
 
-const Etcdserverpb__RangeRequest *usage_sample_next(struct usage_sample *sample)
+static const Etcdserverpb__RangeRequest *ask_page(struct usage_sample *sample)
 {
-    if (sample->gap_count == 0 || sample->requests >= USAGE_SAMPLE_REQUESTS_MAX ||
-        sample->bytes_read >= fmin(USAGE_SAMPLE_BYTES_MAX, fmax(BYTES_LEAST, sample->in_use / 4)))
-        return NULL;
-
     sample->asked = 0;
     for (size_t i = 1; i < sample->gap_count; i++)
         if (promise_of(sample, &sample->gaps[i]) > promise_of(sample, &sample->gaps[sample->asked]))
             sample->asked = i;
 
     struct gap *gap = &sample->gaps[sample->asked];
-    double fitting = fmin(PAGE_BYTES / fmax(gap->left.live, gap->right.live),
-                          isnan(gap->right.live) ? BLIND_PAGE_KEYS : USAGE_SAMPLE_PAGE_KEYS);
+    double fitting = fmin(PAGE_BYTES / fmax(1, fmax(gap->left->live, gap->right->live)),
+                          gap->right == &no_page ? BLIND_PAGE_KEYS : USAGE_SAMPLE_PAGE_KEYS);
     sample->request.limit = (int64_t)fmax(1, fitting);
     sample->request.key = message_binary(start_of_page(sample, gap));
     sample->request.range_end = message_binary(gap->end);
-    sample->requests++;
     return &sample->request;
+}
+
+const Etcdserverpb__RangeRequest *usage_sample_next(struct usage_sample *sample)
+{
+    if (sample->gap_count + sample->rewritten_count == 0 || sample->requests >= USAGE_SAMPLE_REQUESTS_MAX ||
+        sample->bytes_read >= bytes_allowed(sample))
+        return NULL;
+
+    sample->requests++;
+    return sample->rewritten_count > 0 ? ask_old_version(sample) : ask_page(sample);
 }
 
 /* ---- Taking a page ---- */
 
-/* bbolt leaves a tenth of each page empty. Records of about half a page waste the most. */
-static struct weight weight_of(const struct usage_sample *sample, const Mvccpb__KeyValue *kv)
+/* Counts the keys as read, and returns their mean. Its history is added as their old versions are read. */
+static const struct weight *read_page(struct usage_sample *sample, const Etcdserverpb__RangeResponse *page)
 {
-    double size = (double)(kv->key.len + kv->value.len + RECORD_OVERHEAD);
-    double live = size + fmin(BOLT_PAGE / 2.0, size * (0.15 + size / (BOLT_PAGE / 2.0)));
-    /* Of a key from before the compaction, only one old version is certain. */
-    double versions = kv->create_revision > sample->compacted ? (double)kv->version - 1
-                                                              : kv->mod_revision > sample->compacted;
-    return (struct weight){live, live * fmax(0, versions)};
-}
-
-/* Counts the keys as read, and returns their mean. */
-static struct weight read_page(struct usage_sample *sample, const Etcdserverpb__RangeResponse *page)
-{
-    struct weight sum = {0};
+    double sum = 0;
     for (size_t i = 0; i < page->n_kvs; i++) {
-        const struct weight weight = weight_of(sample, page->kvs[i]);
-        sum.live += weight.live;
-        sum.history += weight.history;
-        sample->bytes_read += (double)(page->kvs[i]->key.len + page->kvs[i]->value.len);
+        double live = weigh(sample, page->kvs[i]);
+        consider_history(sample, page->kvs[i], live);
+        sum += live;
     }
-    sample->read.live += sum.live;
-    sample->read.history += sum.history;
-    return (struct weight){sum.live / (double)page->n_kvs, sum.history / (double)page->n_kvs};
+
+    sample->read.live += sum;
+    sample->page_keys = page->n_kvs;
+    sample->mean = arena_alloc(sample->arena, sizeof(*sample->mean));
+    *sample->mean = (struct weight){.live = sum / (double)page->n_kvs};
+    return sample->mean;
 }
 
-void usage_sample_take(struct usage_sample *sample, const Etcdserverpb__RangeResponse *page)
+static void take_page(struct usage_sample *sample, const Etcdserverpb__RangeResponse *page)
 {
     struct gap before = sample->gaps[sample->asked], behind = before;
     sample->gaps[sample->asked] = sample->gaps[--sample->gap_count];
@@ -155,6 +233,17 @@ void usage_sample_take(struct usage_sample *sample, const Etcdserverpb__RangeRes
         if (behind.count > 0) ARRAY_ADD(sample->gaps, sample->gap_count, behind);
     }
     if (before.count > 0) ARRAY_ADD(sample->gaps, sample->gap_count, before);
+
+    /* While it seems that all keys can be read, that is the cheaper proof, and it covers deleted keys, too. */
+    if ((double)usage_sample_result(sample).bytes <= bytes_allowed(sample)) sample->rewritten_count = 0;
+}
+
+void usage_sample_take(struct usage_sample *sample, const Etcdserverpb__RangeResponse *page)
+{
+    if (sample->rewritten_count > 0)
+        take_old_version(sample, page);
+    else
+        take_page(sample, page);
 }
 
 /* ---- The result ---- */
@@ -166,9 +255,9 @@ struct usage usage_sample_result(const struct usage_sample *sample)
     /* The lighter side counts, so that one huge or busy key does not stand for a whole gap. */
     for (const struct gap *gap = sample->gaps; gap < sample->gaps + sample->gap_count; gap++) {
         if (gap->count == INFINITY) return (struct usage){0};
-        sum.live += gap->count * fmin(gap->left.live, gap->right.live);
-        sum.history += gap->count * fmin(gap->left.history, gap->right.history);
-        live_most += gap->count * fmax(VALUE_LARGEST, fmax(gap->left.live, gap->right.live));
+        sum.live += gap->count * fmin(gap->left->live, gap->right->live);
+        sum.history += gap->count * fmin(gap->left->history, gap->right->history);
+        live_most += gap->count * fmax(VALUE_LARGEST, fmax(gap->left->live, gap->right->live));
     }
 
     double live = fmin(sum.live, sample->in_use);

@@ -4,8 +4,9 @@
  * divides the unread range that may hold the most, at a boundary of prefixes. So a small key space is read whole, and a
  * large one in all its major prefixes.
  *
- * A sample can miss a few huge values. So what it does not explain is not taken for history: only old versions of the
- * keys that it has seen count, and what the unread keys could not hold even at the largest size of a request.
+ * A sample can miss a few huge values, and a key's size says nothing about its old versions. So history is only what
+ * was read at old revisions of the sampled keys, or what the unread keys could not hold even at the largest size of a
+ * request.
  *
  * The reads are serializable, so they need no quorum. There is no I/O here, and the caller may stop at any time:
  *

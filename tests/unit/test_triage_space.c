@@ -2,17 +2,25 @@
 #include "api/keys.h"
 #include "api/message.h"
 #include "base/array.h"
+#include "base/number.h"
 #include "base/rng.h"
 #include "client/usage_sample.h"
 #include "tests/unit/triage_cluster.h"
 #include "tools/triage/facts/facts.h"
 
-enum { SEEDS = 150, KEYS_MAX = 40000, MIB = 1 << 20, FILE_MIB = 101, VALUE_MAX = MIB };
+enum { SEEDS = 400, KEYS_MAX = 40000, MIB = 1 << 20, FILE_MIB = 101, VALUE_MAX = MIB };
+
+/* How the old versions of a key compare with its current one. */
+enum past { SAME, GROWN, GROWN_EARLIER, SHRUNK, DIPPED, PASTS };
+
+/* Version N of every key was written at revision N * STRIDE. */
+enum { STRIDE = 10, PLACEHOLDER = 1 };
 
 struct key {
     char name[48];
     size_t size;
     int64_t version;
+    enum past past;
 };
 
 static struct store {
@@ -20,12 +28,30 @@ static struct store {
     struct key keys[KEYS_MAX]; /* sorted */
     size_t count;
     double live, history; /* bytes in the file */
+    int64_t compacted;
     bool is_skewed;
 } store;
 
-static double file_bytes(const struct key *key)
+static size_t size_at(const struct key *key, int64_t version)
 {
-    double size = (double)(strlen(key->name) + key->size + 50);
+    if (version == key->version) return key->size;
+    switch (key->past) {
+    case GROWN:
+        return PLACEHOLDER;
+    case GROWN_EARLIER:
+        return version > 1 && version == key->version - 1 ? key->size : PLACEHOLDER;
+    case SHRUNK:
+        return 4 * key->size < VALUE_MAX ? 4 * key->size : VALUE_MAX;
+    case DIPPED:
+        return version == 1 ? key->size : PLACEHOLDER;
+    default:
+        return key->size;
+    }
+}
+
+static double file_bytes(const struct key *key, int64_t version)
+{
+    double size = (double)(strlen(key->name) + size_at(key, version) + 50);
     return size < 1000 ? size / 0.85 : size + 1000;
 }
 
@@ -42,7 +68,37 @@ static void add_group(const char *prefix, size_t size, double bytes, size_t most
         *key = (struct key){.size = size - rng_below(&store.rng, size / 4), .version = 1};
         snprintf(key->name, sizeof(key->name), "%s%09u-%zu", prefix,
                  (unsigned)rng_below(&store.rng, 1000000000), store.count);
-        store.live += file_bytes(key);
+        store.live += file_bytes(key, 1);
+    }
+}
+
+/* The first version that the compaction has left. */
+static int64_t oldest_version(const struct key *key)
+{
+    return clamp_int64(store.compacted / STRIDE, 1, key->version);
+}
+
+static double history_of(const struct key *key)
+{
+    double bytes = 0;
+    for (int64_t version = oldest_version(key); version < key->version; version++)
+        bytes += file_bytes(key, version);
+    return bytes;
+}
+
+/* Gives keys old versions of other sizes than their current ones, as long as these fit into so many bytes. */
+static void add_changed_values(double bytes)
+{
+    enum past past = (enum past)rng_below(&store.rng, PASTS);
+    bool is_mixed = rng_chance(&store.rng, 1, 4);
+    int64_t versions = 3 + (int64_t)rng_below(&store.rng, 30);
+    for (struct key *key = store.keys; key < store.keys + store.count; key++) {
+        struct key changed = *key;
+        changed.past = is_mixed ? (enum past)rng_below(&store.rng, PASTS) : past;
+        changed.version = versions;
+        if (store.history + history_of(&changed) > bytes) continue;
+        *key = changed;
+        store.history += history_of(key);
     }
 }
 
@@ -60,13 +116,16 @@ static void draw_store(double live, double history)
               live - store.live, KEYS_MAX);
     qsort(store.keys, store.count, sizeof(*store.keys), compare_keys);
 
-    /* The history is of deleted keys, or of rewrites of one key or of any. */
+    store.compacted = rng_chance(rng, 1, 4) ? 2 * STRIDE : 0;
+    if (rng_chance(rng, 1, 2)) add_changed_values(history);
+
+    /* The rest of the history is of deleted keys, or of rewrites of one key or of any. */
     bool has_deleted = rng_chance(rng, 1, 3);
     size_t hot = rng_chance(rng, 1, 2) ? rng_below(rng, store.count) : SIZE_MAX;
     while (store.history < history) {
         struct key *key = &store.keys[hot != SIZE_MAX ? hot : rng_below(rng, store.count)];
-        key->version += !has_deleted;
-        store.history += file_bytes(key);
+        key->version += !has_deleted && key->past == SAME;
+        store.history += file_bytes(key, key->version);
     }
 }
 
@@ -94,17 +153,21 @@ static size_t serve(struct usage_sample *sample, const Etcdserverpb__RangeReques
     assert_in_range(request->limit, 1, USAGE_SAMPLE_PAGE_KEYS);
     assert_true(request->serializable);
 
-    page.count = (int64_t)((key_is_open_end(end) ? store.count : position_of(end)) - first);
+    assert_true(request->revision == 0 || request->revision >= store.compacted);
+
+    page.count =
+        end.size == 0 ? 1 : (int64_t)((key_is_open_end(end) ? store.count : position_of(end)) - first);
     page.kvs = list;
     for (; (int64_t)page.n_kvs < page.count && (int64_t)page.n_kvs < request->limit; page.n_kvs++) {
         const struct key *key = &store.keys[first + page.n_kvs];
         Mvccpb__KeyValue *kv = list[page.n_kvs] = &kvs[page.n_kvs];
         mvccpb__key_value__init(kv);
         kv->key = message_binary(bytes_from_string(key->name));
-        kv->value.len = key->size;
-        kv->create_revision = kv->mod_revision = 2;
-        kv->version = key->version;
-        bytes += key->size;
+        kv->version =
+            request->revision == 0 ? key->version : min_int64(key->version, request->revision / STRIDE);
+        kv->create_revision = STRIDE;
+        kv->mod_revision = kv->version * STRIDE;
+        bytes += kv->value.len = size_at(key, kv->version);
     }
     usage_sample_take(sample, &page);
     return bytes;
@@ -121,7 +184,7 @@ static struct model_finding diagnose(size_t requests)
     refresh(model);
     assert_true(model->wants_usage);
 
-    struct usage_sample *sample = usage_sample_new((uint64_t)told[0].in_use * MIB, 0);
+    struct usage_sample *sample = usage_sample_new((uint64_t)told[0].in_use * MIB, store.compacted);
     size_t bytes = 0, last = 0;
     for (const Etcdserverpb__RangeRequest *request;
          requests-- > 0 && (request = usage_sample_next(sample)) != NULL;)
@@ -224,6 +287,22 @@ static void an_alarm_is_judged_by_the_member_that_holds_it(void **state)
     }
 }
 
+static void history_is_read_where_the_live_keys_are_too_many_to_read(void **state)
+{
+    (void)state;
+    rng_init(&store.rng, 1);
+    store.count = 0;
+    store.live = store.history = 0;
+    store.compacted = 0;
+    add_group("/pods/", 3000, 30.0 * MIB, KEYS_MAX);
+    for (struct key *key = store.keys; key < store.keys + store.count; key++) {
+        key->version = 3;
+        store.history += history_of(key);
+    }
+    const struct model_finding finding = diagnose(1000);
+    assert_string_equal(finding.code, "no-space.history");
+}
+
 static void hashes_are_compared_at_one_revision_while_clients_write(void **state)
 {
     (void)state;
@@ -243,6 +322,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_cause_of_a_full_quota_is_measured_or_left_open),
         cmocka_unit_test(an_alarm_is_judged_by_the_member_that_holds_it),
+        cmocka_unit_test(history_is_read_where_the_live_keys_are_too_many_to_read),
         cmocka_unit_test(hashes_are_compared_at_one_revision_while_clients_write),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
