@@ -23,7 +23,8 @@ struct side {
     struct arena *arena;      /* holds the current page */
     struct size *sizes;
     size_t count, at;
-    bool is_fenced; /* the request ends before `part` does */
+    bool is_fenced;         /* the request ends before `part` does */
+    int64_t limit_at_fence; /* if the request begins at a fence, the limit before it; else 0 */
 };
 
 struct usage_pages {
@@ -83,18 +84,55 @@ const Etcdserverpb__RangeRequest *usage_pages_next(struct usage_pages *pages)
     return pages->asked == NULL ? NULL : &pages->asked->pager.request;
 }
 
-/* Small values in one directory say nothing about the next one, where a long page could take gigabytes. So the next
- * page ends with the directory that holds the second half of this one. */
-static void fence_next_page(struct side *side)
+static size_t shared_size(struct bytes a, struct bytes b)
 {
-    const struct bytes middle = side->sizes[side->count / 2].key, last = side->sizes[side->count - 1].key;
-    size_t directory = 0;
-    for (size_t i = 0; i < middle.size && i < last.size && middle.data[i] == last.data[i]; i++)
-        if (last.data[i] == '/') directory = i + 1;
+    size_t size = 0;
+    while (size < a.size && size < b.size && a.data[size] == b.data[size]) size++;
+    return size;
+}
 
-    const struct bytes fence = key_prefix_end(bytes_of(last.data, directory), side->arena);
+/* Small values under one prefix say nothing about the next one, where a long page could take gigabytes. So a long page
+ * ends at a fence: the end of the prefix that the last key shares with `earlier`. */
+static void fence_next_page(struct side *side, struct bytes earlier)
+{
+    const struct bytes last = side->sizes[side->count - 1].key;
+    const struct bytes fence = key_prefix_end(bytes_of(last.data, shared_size(earlier, last)), side->arena);
     side->is_fenced = side->pager.request.limit > LIMIT_UNFENCED && key_in_range(fence, last, side->part.end);
     side->pager.request.range_end = message_binary(side->is_fenced ? fence : side->part.end);
+}
+
+/* Prepares the request that follows `page`, whose last accepted key is in `accepted`.
+ *
+ * Behind a fence, the pages start small again. But if only the prefix's last byte has changed, as in a series of
+ * numbers, the fence was too close, and they go on at their former length. */
+static void plan_next_page(struct usage_pages *pages, struct side *side,
+                           const Etcdserverpb__RangeResponse *page,
+                           const Etcdserverpb__RangeResponse *accepted)
+{
+    Etcdserverpb__RangeRequest *request = &side->pager.request;
+    const struct bytes start = arena_copy(side->arena, message_bytes(request->key));
+    bool was_fenced = side->is_fenced;
+    bool continues_series = side->limit_at_fence > 0 && side->count > 0 &&
+                            shared_size(start, side->sizes[side->count - 1].key) + 1 >= start.size;
+    if (continues_series) request->limit = side->limit_at_fence;
+    side->is_fenced = false;
+    side->limit_at_fence = 0;
+
+    key_pager_advance(&side->pager, accepted);
+    if (side->pager.has_more) {
+        key_pager_fit_limit(&side->pager, page, LIMIT_MAX);
+        fence_next_page(side, continues_series ? bytes_of(start.data, start.size - 1)
+                                               : side->sizes[side->count / 2].key);
+        return;
+    }
+
+    if (was_fenced) {
+        side->limit_at_fence = request->limit;
+        key_pager_seek(&side->pager, message_bytes(request->range_end), side->part.end);
+    } else if (access_next_readable(&pages->access, pages->end, &side->part)) {
+        key_pager_seek(&side->pager, side->part.key, side->part.end);
+    }
+    request->limit = LIMIT_FIRST;
 }
 
 /* Merges the sorted pages of both revisions into the tally, until one of them needs its next page. */
@@ -138,17 +176,7 @@ void usage_pages_take(struct usage_pages *pages, const Etcdserverpb__RangeRespon
         last_accepted.n_kvs = 1;
     }
 
-    key_pager_advance(&side->pager, &last_accepted);
-    key_pager_fit_limit(&side->pager, page, LIMIT_MAX);
-    side->is_fenced = false;
-    if (side->pager.has_more) {
-        fence_next_page(side);
-    } else if (was_fenced) {
-        key_pager_seek(&side->pager, message_bytes(side->pager.request.range_end), side->part.end);
-        side->pager.request.limit = LIMIT_FIRST;
-    } else if (access_next_readable(&pages->access, pages->end, &side->part)) {
-        key_pager_seek(&side->pager, side->part.key, side->part.end);
-    }
+    plan_next_page(pages, side, page, &last_accepted);
     arena_free(previous);
 
     if (side == &pages->now && !was_fenced) pages->total = pages->done + (uint64_t)page->count;

@@ -72,9 +72,24 @@ def test_without_the_permission_to_measure_the_step_is_to_measure(sandbox, relea
     assert first_finding(member, "--user=root:pw")["code"] == "no-space.history"
 
 
-def test_du_reads_no_huge_page_where_large_values_follow_small_ones(sandbox):
+def test_placeholders_are_not_taken_for_a_large_history(sandbox):
     member = start(sandbox, ETCD35)
-    for first in range(0, 3000, 100):
-        member.client.txn(success=[put_op(b"/events/%d" % number) for number in range(first, first + 100)])
-    member.client.fill((b"/secrets/%d" % number, bytes(200_000)) for number in range(100))
-    assert re.search(r" 3,?100 +100.0%", member.ctl("du", f"--max-recv-bytes={6 * MIB}").stdout)
+    keys = [b"/jobs/%05d" % number for number in range(3000)]
+    for first in [*range(0, len(keys), 100)] * 4:
+        member.client.txn(success=[put_op(key, b"p") for key in keys[first:first + 100]])
+    member.client.fill((key, bytes(100_000)) for key in random.Random(1).sample(keys, 340))
+    member.client.defragment()
+    member.stop()
+    assert "database space exceeded" in refusal(member.start(f"--quota-backend-bytes={QUOTA}").client.put, b"one more").details()
+    assert first_finding(member)["code"] in ("no-space", "no-space.unmeasured")
+
+
+@pytest.mark.parametrize(("small", "large"), [(b"/events/%d", b"/secrets/%d"), (b"event:%05d", b"image:%05d"), (b"log%x", b"pic%x")])
+def test_du_reads_few_pages_and_no_huge_one_where_large_values_follow_small_ones(sandbox, small, large):
+    member = start(sandbox, ETCD35)
+    for first in range(0, 8000, 100):
+        member.client.txn(success=[put_op(small % number) for number in range(first, first + 100)])
+    member.client.fill((large % number, bytes(90_000)) for number in range(200))
+    before = member.metric("etcd_mvcc_range_total")
+    assert re.search(r" 8,?200 +100.0%", member.ctl("du", f"--max-recv-bytes={6 * MIB}").stdout)
+    assert member.metric("etcd_mvcc_range_total") - before < 50
