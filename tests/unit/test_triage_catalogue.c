@@ -1,5 +1,6 @@
 /* The judge on facts alone. A generator draws each row of the catalogue and each pair of rows, in clusters of several
  * shapes, and the facts of real faults are replayed. */
+#include "base/array.h"
 #include "tests/unit/expect.h"
 #include "tools/triage/judge/catalogue.h"
 #include "tools/triage/judge/judge.h"
@@ -707,27 +708,16 @@ static void every_code_is_explained_and_listed(void **state)
 }
 
 /* Scripts match these. */
-static void the_ids_of_the_releases_remain(void **state)
+static void the_codes_of_the_releases_are_explained(void **state)
 {
     (void)state;
-    char ids[] =
-        "two-clusters twins same-name two-leaders member-removed own-limit large-answers-lost "
-        "local-member token-refused login-needed login-blocked login-slow certificate-expired "
-        "certificate-refused members-unknown quorum-lost nothing-reachable corrupt hashes-differ "
-        "alarm-left no-space member-failed restarts descriptors-short memory-short processor-short "
-        "defragmenting disk-hangs member-joining other-cluster peer-certificate peer-name partition "
-        "peer-url-wrong link-lossy link-slow client-url-wrong member-unstarted client-path "
-        "member-unreachable member-hangs member-down client-link timers-short no-leader left-out "
-        "endpoint-dead settings-differ syncs-off disk-full quota-high disks-slow disk-slow hot-key "
-        "reads-everything slow-watchers watch-ahead watch-leak connection-leak lease-storm slow-requests "
-        "login-storm calls-refused http-refused client-fails leader-flaps behind certificate-expires "
-        "clock-off no-compaction learner-ready even-voters versions-mixed version-held-back backup-late "
-        "archive-late backup-unshipped archive-gap errors-reported fragmented metrics-unread "
-        "members-dropped unexplained slow-spells probe-refused";
-    for (char *rest = ids; rest != NULL;) {
+    static const char *const codes[] = {
+#include "tests/unit/released_codes.def"
+    };
+    for (size_t i = 0; i < ARRAY_COUNT(codes); i++) {
         struct buf text = {0};
-        const char *id = strsep(&rest, " ");
-        if (!manual_explain(id, &text)) fail_msg("%s is gone", id);
+        if (!manual_explain(codes[i], &text))
+            fail_msg("%s is gone: add it to merged_codes in manual.c", codes[i]);
         buf_deinit(&text);
     }
 }
@@ -769,7 +759,7 @@ int main(void)
         cmocka_unit_test(facts_are_read_as_they_were_written),
         cmocka_unit_test(recorded_faults_are_judged_as_their_files_say),
         cmocka_unit_test(every_code_is_explained_and_listed),
-        cmocka_unit_test(the_ids_of_the_releases_remain),
+        cmocka_unit_test(the_codes_of_the_releases_are_explained),
         cmocka_unit_test(a_cause_explains_nothing_that_was_there_before_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
