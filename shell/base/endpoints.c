@@ -15,11 +15,15 @@ static int endpoints_of_cluster(struct shell *shell, const struct invocation *li
     size_t count = 0;
     for (size_t i = 0; i < members->n_members; i++) count += members->members[i]->n_clienturls;
     const char **items = arena_alloc(shell->arena, (count + 1) * sizeof(*items));
+    uint64_t *ids = arena_alloc(shell->arena, (count + 1) * sizeof(*ids));
     count = 0;
-    for (size_t i = 0; i < members->n_members; i++)
-        for (size_t j = 0; j < members->members[i]->n_clienturls; j++)
+    for (size_t i = 0; i < members->n_members; i++) {
+        for (size_t j = 0; j < members->members[i]->n_clienturls; j++) {
+            ids[count] = members->members[i]->id;
             items[count++] = members->members[i]->clienturls[j];
-    *list = (struct endpoint_list){items, count};
+        }
+    }
+    *list = (struct endpoint_list){items, count, ids};
     return SHELL_OK;
 }
 
@@ -29,9 +33,9 @@ int endpoints_read(struct shell *shell, const struct invocation *line, struct en
     int status = shell_prepare(shell, line);
     if (status != SHELL_OK) return status;
     const struct flag_value *typed = flag_find(&line->flags, "endpoints");
-    *list = (struct endpoint_list){typed->list, typed->list_size};
+    *list = (struct endpoint_list){typed->list, typed->list_size, NULL};
     /* The result of DNS discovery replaces the typed endpoints. */
     if (flag_string(&line->flags, "discovery-srv")[0] != 0)
-        *list = (struct endpoint_list){shell->options.endpoints, shell->options.endpoint_count};
+        *list = (struct endpoint_list){shell->options.endpoints, shell->options.endpoint_count, NULL};
     return SHELL_OK;
 }

@@ -7,6 +7,7 @@
 struct endpoint_list {
     const char *const *items;
     size_t count;
+    const uint64_t *member_ids; /* of the members that advertise them; NULL: they were typed */
 };
 
 /* Returns the endpoints as typed or, with --cluster, all client URLs of the member list, which opens the

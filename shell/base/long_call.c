@@ -6,6 +6,11 @@ static bool has_given_timeout(const struct shell *shell, const struct invocation
     return flag_changed(&line->flags, "command-timeout") || shell->command_timeout != 5 * SECOND;
 }
 
+int64_t long_call_limit(const struct shell *shell, const struct invocation *line)
+{
+    return has_given_timeout(shell, line) ? shell->command_timeout : LONG_CALL_LIMIT;
+}
+
 struct client_error *long_call(struct shell *shell, const struct invocation *line, enum client_rpc rpc,
                                const ProtobufCMessage *request, const char *endpoint, void *response)
 {

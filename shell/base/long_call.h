@@ -11,6 +11,8 @@
 /* The limit if the user has given none. Only a member that hangs should reach it. */
 #define LONG_CALL_LIMIT (15 * MINUTE)
 
+/* The timeout that the user has given, or else LONG_CALL_LIMIT. */
+int64_t long_call_limit(const struct shell *shell, const struct invocation *line);
 /* Like shell_call. */
 struct client_error *long_call(struct shell *shell, const struct invocation *line, enum client_rpc rpc,
                                const ProtobufCMessage *request, const char *endpoint, void *response)

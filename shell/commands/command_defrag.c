@@ -1,140 +1,35 @@
-/* defrag: defragments members one at a time, and the leader last.
- *
- * The original etcd serves nobody while it defragments, and it goes on when the call has ended early: by a timeout, a
- * proxy or Ctrl-C. So the end of a call proves nothing. Instead, all endpoints are probed before each call. A member
- * that is blocked still gives its member list, but not its status, which needs the database. */
+/* defrag: defragments members one at a time, and the leader last. Before each one, it waits until no member of the
+ * cluster is blocked (blockage.h). */
 #include "base/arena_text.h"
-#include "base/cstring.h"
 #include "base/number.h"
 #include "base/text.h"
 #include "shell/base/endpoints.h"
 #include "shell/base/long_call.h"
 #include "shell/base/progress.h"
+#include "shell/commands/blockage.h"
 #include "shell/commands/commands.h"
-#include "shell/commands/load.h"
 
-#define PROBE_TIMEOUT (2 * SECOND)
-#define PROBE_PAUSE   (250 * MILLISECOND)
-#define LOST_PATIENCE (20 * SECOND)
-enum { SLOW_BYTES_PER_SECOND = 20 * 1000 * 1000, SLOW_SECONDS_MAX = 400 };
+#include <inttypes.h>
 
-/* In the order in which they are defragmented. Those that are down come last, so that they hold up nobody. */
-enum target_state { TARGET_SERVES, TARGET_LEADS, TARGET_DOWN, TARGET_BLOCKED };
+#define PROBE_PAUSE (250 * MILLISECOND)
+#define QUIET_WAIT  SECOND /* a shorter wait is not worth a line */
 
 struct target {
-    const char *endpoint;
-    enum target_state state;
-    const Etcdserverpb__StatusResponse *status; /* of the last probe; NULL: it gave none */
-    int64_t blocked_until;                      /* see presume_blocked */
-    uint64_t
-        backlog_end; /* the log index that it must apply before it counts as serving again; 0: not known yet */
+    const struct blockage_member *at;
+    uint64_t member_id; /* of the member that is meant; 0: whichever answers there */
 
-    /* The defragmentation, once it has been asked for. */
-    const Etcdserverpb__StatusResponse *before; /* of the member that answered here at that time; or NULL */
-    bool has_succeeded;
+    const Etcdserverpb__StatusResponse *done; /* of the member that was defragmented there; or NULL */
     int64_t took;
 };
 
 struct defrag {
     struct shell *shell;
     const struct invocation *line;
+    struct blockage *blockage;
     struct target *targets; /* those before `current` are done */
     const char **titles;    /* of the steps, one for each target */
     size_t count, current;
 };
-
-/* ---- Probes ---- */
-
-static bool is_same_member(const Etcdserverpb__StatusResponse *a, const Etcdserverpb__StatusResponse *b)
-{
-    return a != NULL && b != NULL && a->header != NULL && b->header != NULL &&
-           a->header->member_id == b->header->member_id && a->header->cluster_id == b->header->cluster_id;
-}
-
-/* A refusal by the member counts as an answer. A timeout does not, nor an error that a proxy has made up. */
-static bool is_answer(const struct client_error *error)
-{
-    if (error == NULL || client_error_is_refusal(error) || error->code == GRPC_UNIMPLEMENTED) return true;
-    return error->known != API_OK && error->known != API_ERROR_DEADLINE_EXCEEDED &&
-           error->known != API_ERROR_CONTEXT_CANCELED && error->known != API_ERROR_CANCELED;
-}
-
-/* `token` is as in client_call_options. */
-static bool answers(struct shell *shell, const char *endpoint, const char *token, enum client_rpc rpc,
-                    void *response)
-{
-    const struct client_call_options options = {.endpoint = endpoint,
-                                                .token = token,
-                                                .deadline = client_deadline_after(PROBE_TIMEOUT),
-                                                .fails_fast = true};
-    struct client_error *error =
-        blocking_call(shell->client, rpc, EMPTY_REQUEST, &options, shell->arena, response);
-    bool has_answered = is_answer(error);
-    client_error_free(error);
-    return has_answered;
-}
-
-/* A blocked member has not applied a recent login, so its token waits, too. Without one, the refusal comes at once. */
-static bool is_running(struct shell *shell, const char *endpoint)
-{
-    return answers(shell, endpoint, NULL, CLIENT_MEMBER_LIST, NULL) ||
-           (string_is_set(shell->options.user) && answers(shell, endpoint, "", CLIENT_MEMBER_LIST, NULL));
-}
-
-/* Our members serve while they defragment, but slowly if their disks are. Only the metrics tell, if they can be read. */
-static bool is_defragmenting(const struct shell *shell, const char *endpoint)
-{
-    struct client_options options = shell->options;
-    double running = 0;
-    options.endpoints = &endpoint;
-    if (shell->source == NULL)
-        error_free(load_read_metric(&options, "etcd_disk_defrag_inflight", PROBE_TIMEOUT, &running));
-    return running > 0;
-}
-
-/* Takes the member for blocked until its status shows otherwise. If it can no longer be reached, it may be down, or at
- * work behind a proxy that has given it up. So it keeps this state for as long as a slow disk would need. */
-static void presume_blocked(struct target *target)
-{
-    int64_t seconds = target->before == NULL ? 0 : target->before->dbsizeinuse / SLOW_BYTES_PER_SECOND;
-    target->state = TARGET_BLOCKED;
-    target->blocked_until = client_now() + LOST_PATIENCE + clamp_int64(seconds, 0, SLOW_SECONDS_MAX) * SECOND;
-    target->backlog_end = 0;
-}
-
-static void probe(struct shell *shell, struct target *target)
-{
-    target->status = NULL;
-    bool is_up = is_running(shell, target->endpoint);
-    if (is_up && (!answers(shell, target->endpoint, NULL, CLIENT_STATUS, &target->status) ||
-                  is_defragmenting(shell, target->endpoint))) {
-        presume_blocked(target);
-        return;
-    }
-
-    const Etcdserverpb__StatusResponse *status = target->status;
-    if (target->state == TARGET_BLOCKED && status != NULL &&
-        (target->before == NULL || is_same_member(status, target->before))) {
-        /* It still has to apply what was written meanwhile. */
-        if (target->backlog_end == 0) target->backlog_end = status->raftindex;
-        if (status->raftappliedindex < target->backlog_end) return;
-        target->blocked_until = 0;
-    }
-    if (client_now() < target->blocked_until) return;
-
-    bool leads = status != NULL && status->header != NULL && status->header->member_id == status->leader;
-    target->state = !is_up ? TARGET_DOWN : leads ? TARGET_LEADS : TARGET_SERVES;
-}
-
-/* Probes the targets, and returns the first one that is blocked, or NULL. */
-static const struct target *find_blocked(struct defrag *defrag)
-{
-    for (size_t i = 0; i < defrag->count && !defrag->shell->interrupted; i++) {
-        probe(defrag->shell, &defrag->targets[i]);
-        if (defrag->targets[i].state == TARGET_BLOCKED) return &defrag->targets[i];
-    }
-    return NULL;
-}
 
 /* ---- Steps ---- */
 
@@ -144,29 +39,42 @@ static void show_steps(const struct defrag *defrag, const char *detail)
                      &(struct shell_steps){defrag->titles, defrag->count, defrag->current, .detail = detail});
 }
 
-/* Waits until no target is blocked. Returns NULL then, or else why the wait has ended. */
+/* Waits while `awaited` is the first blocked member, at most until `end`. Returns the one that is blocked then. */
+static const struct blockage_member *wait_for(struct defrag *defrag, const struct blockage_member *awaited,
+                                              int64_t end)
+{
+    const struct blockage_member *blocked = awaited;
+    while (blocked == awaited && client_now() < end && shell_sleep(defrag->shell, PROBE_PAUSE))
+        blocked = blockage_find(defrag->blockage);
+    return blocked;
+}
+
+/* Waits until no member is blocked, for as long as a call may take. Returns NULL then, or else why the wait has ended. */
 static const char *wait_for_all(struct defrag *defrag)
 {
     struct shell *shell = defrag->shell;
-    int64_t end = client_now() + LONG_CALL_LIMIT;
     show_steps(defrag, "checking that no member is blocked");
-    const struct target *blocked = find_blocked(defrag);
+    const struct blockage_member *blocked = blockage_find(defrag->blockage);
+    int64_t start = client_now(), end = start + long_call_limit(shell, defrag->line);
+    if (blocked != NULL) blocked = wait_for(defrag, blocked, min_int64(end, start + QUIET_WAIT));
+
     while (blocked != NULL && client_now() < end && !shell->interrupted) {
-        const struct target *awaited = blocked;
-        const char *detail = arena_printf(shell->arena, "waiting until %s has finished", awaited->endpoint);
+        const char *detail = arena_printf(shell->arena, "waiting until %s has finished", blocked->endpoint);
         struct progress progress;
+        shell_print_error(shell, "Waiting for etcd member[%s], which is defragmenting or blocked\n",
+                          blocked->endpoint);
         show_steps(defrag, detail);
         progress_begin(&progress, shell, defrag->line, detail, PROGRESS_BYTES);
-        while (blocked == awaited && client_now() < end && shell_sleep(shell, PROBE_PAUSE))
-            blocked = find_blocked(defrag);
+        blocked = wait_for(defrag, blocked, end);
         progress_end(&progress);
     }
 
     if (shell->interrupted) return client_error_take_text(client_error_canceled(), shell->arena);
-    return blocked == NULL
-               ? NULL
-               : arena_printf(shell->arena, "not started, because %s is still blocked; try etcdctl diagnose",
-                              blocked->endpoint);
+    return blocked == NULL ? NULL
+                           : arena_printf(shell->arena,
+                                          "not started, because %s is still blocked; give a longer "
+                                          "--command-timeout, or try etcdctl diagnose",
+                                          blocked->endpoint);
 }
 
 /* Makes the best of the remaining targets the current one. The leader may have changed since the last step. */
@@ -175,7 +83,7 @@ static void choose_next(struct defrag *defrag)
     struct target *targets = defrag->targets;
     size_t best = defrag->current;
     for (size_t i = best + 1; i < defrag->count; i++)
-        if (targets[i].state < targets[best].state) best = i;
+        if (targets[i].at->state < targets[best].at->state) best = i;
 
     const struct target chosen = targets[best];
     const char *title = defrag->titles[best];
@@ -192,9 +100,18 @@ static const char *defragment(struct defrag *defrag)
 {
     struct shell *shell = defrag->shell;
     struct target *target = &defrag->targets[defrag->current];
-    for (const struct target *done = defrag->targets; done < target; done++) {
-        if (!done->has_succeeded || !is_same_member(done->before, target->status)) continue;
-        target->took = done->took;
+    const Etcdserverpb__StatusResponse *status = target->at->status;
+    const char *endpoint = target->at->endpoint;
+    if (target->member_id != 0 && status != NULL && status->header != NULL &&
+        status->header->member_id != target->member_id)
+        return arena_printf(shell->arena,
+                            "this URL of member %" PRIx64 " leads to member %" PRIx64
+                            "; give the member's own address in --endpoints, without --cluster",
+                            target->member_id, status->header->member_id);
+
+    for (const struct target *earlier = defrag->targets; earlier < target; earlier++) {
+        if (!blockage_is_same_member(earlier->done, status)) continue;
+        target->took = earlier->took;
         return NULL;
     }
 
@@ -204,21 +121,16 @@ static const char *defragment(struct defrag *defrag)
                            : arena_printf(shell->arena, " (%zu of %zu)", defrag->current + 1, defrag->count);
     show_steps(defrag, NULL);
     progress_begin(&progress, shell, defrag->line,
-                   arena_printf(shell->arena, "defragmenting %s%s", target->endpoint, position),
-                   PROGRESS_BYTES);
+                   arena_printf(shell->arena, "defragmenting %s%s", endpoint, position), PROGRESS_BYTES);
     int64_t start = client_now();
     struct client_error *error =
-        long_call(shell, defrag->line, CLIENT_DEFRAGMENT, EMPTY_REQUEST, target->endpoint, NULL);
+        long_call(shell, defrag->line, CLIENT_DEFRAGMENT, EMPTY_REQUEST, endpoint, NULL);
     progress_end(&progress);
 
     target->took = client_now() - start;
-    target->before = target->status;
-    target->has_succeeded = error == NULL;
-    if (target->before != NULL) presume_blocked(target);
-    if (error != NULL) return client_error_take_text(error, shell->arena);
-
-    target->blocked_until = 0; /* only its backlog is left to wait for */
-    return NULL;
+    target->done = error == NULL ? status : NULL;
+    blockage_note_call(defrag->blockage, endpoint, error == NULL);
+    return error == NULL ? NULL : client_error_take_text(error, shell->arena);
 }
 
 static void report(struct defrag *defrag, const char *failure)
@@ -229,68 +141,76 @@ static void report(struct defrag *defrag, const char *failure)
     struct buf took = {0};
     text_go_duration(&took, target->took);
     if (failure == NULL) {
-        shell_print(shell, "Finished defragmenting etcd member[%s]. took %s\n", target->endpoint,
+        shell_print(shell, "Finished defragmenting etcd member[%s]. took %s\n", target->at->endpoint,
                     buf_string(&took));
     } else {
         *title = arena_printf(shell->arena, "%s: FAILED", *title);
-        shell_print_error(shell, "Failed to defragment etcd member[%s]. took %s. (%s)\n", target->endpoint,
-                          buf_string(&took), failure);
+        shell_print_error(shell, "Failed to defragment etcd member[%s]. took %s. (%s)\n",
+                          target->at->endpoint, buf_string(&took), failure);
     }
     buf_deinit(&took);
 }
 
 /* ---- The command ---- */
 
-static struct defrag defrag_of(struct shell *shell, const struct invocation *line,
-                               struct endpoint_list endpoints)
+static void set_targets(struct defrag *defrag, struct endpoint_list endpoints)
 {
-    struct defrag defrag = {.shell = shell,
-                            .line = line,
-                            .targets = arena_alloc(shell->arena, endpoints.count * sizeof(*defrag.targets)),
-                            .titles = arena_alloc(shell->arena, endpoints.count * sizeof(*defrag.titles)),
-                            .count = endpoints.count};
+    struct arena *arena = defrag->shell->arena;
+    defrag->targets = arena_alloc(arena, endpoints.count * sizeof(*defrag->targets));
+    defrag->titles = arena_alloc(arena, endpoints.count * sizeof(*defrag->titles));
+    defrag->count = endpoints.count;
     for (size_t i = 0; i < endpoints.count; i++) {
-        defrag.targets[i] = (struct target){.endpoint = endpoints.items[i]};
-        defrag.titles[i] = arena_printf(shell->arena, "defragment %s", endpoints.items[i]);
+        defrag->targets[i] =
+            (struct target){.at = blockage_add(defrag->blockage, endpoints.items[i]),
+                            .member_id = endpoints.member_ids == NULL ? 0 : endpoints.member_ids[i]};
+        defrag->titles[i] = arena_printf(arena, "defragment %s", endpoints.items[i]);
     }
-    return defrag;
 }
 
 /* The member list is read through the quorum, which times out at a member that an earlier run has left blocked. */
-static int wait_for_given(struct shell *shell, const struct invocation *line)
+static int wait_for_given(struct defrag *defrag)
 {
-    int status = shell_open(shell, line);
+    struct shell *shell = defrag->shell;
+    int status = shell_open(shell, defrag->line);
     if (status != SHELL_OK) return status;
 
-    struct defrag given =
-        defrag_of(shell, line,
-                  (struct endpoint_list){shell->options.endpoints, shell->options.endpoint_count});
-    const char *obstacle = wait_for_all(&given);
+    set_targets(defrag,
+                (struct endpoint_list){shell->options.endpoints, shell->options.endpoint_count, NULL});
+    const char *obstacle = wait_for_all(defrag);
     return obstacle == NULL ? SHELL_OK : shell_fail(shell, SHELL_FAILED, "%s", obstacle);
 }
 
-static int run_defrag(struct shell *shell, const struct invocation *line)
+static int defragment_all(struct defrag *defrag)
 {
+    struct shell *shell = defrag->shell;
     struct endpoint_list endpoints;
-    int status = flag_bool(&line->flags, "cluster") ? wait_for_given(shell, line) : SHELL_OK;
-    if (status == SHELL_OK) status = endpoints_read(shell, line, &endpoints);
+    int status = flag_bool(&defrag->line->flags, "cluster") ? wait_for_given(defrag) : SHELL_OK;
+    if (status == SHELL_OK) status = endpoints_read(shell, defrag->line, &endpoints);
     if (status != SHELL_OK) return status;
     const char *all = arena_join(shell->arena, endpoints.items, endpoints.count, ", ");
     if (!shell_confirm(shell, "Defragment %s? %s may pause while it runs.", all,
                        endpoints.count == 1 ? "It" : "Each"))
         return SHELL_FAILED;
-    status = shell_open(shell, line);
+    status = shell_open(shell, defrag->line);
     if (status != SHELL_OK) return status;
 
-    struct defrag defrag = defrag_of(shell, line, endpoints);
-    for (const char *obstacle = NULL; defrag.current < defrag.count; defrag.current++) {
-        if (obstacle == NULL && defrag.count > 1) obstacle = wait_for_all(&defrag);
-        if (obstacle == NULL) choose_next(&defrag);
+    set_targets(defrag, endpoints);
+    for (const char *obstacle = NULL; defrag->current < defrag->count; defrag->current++) {
+        if (obstacle == NULL) obstacle = wait_for_all(defrag);
+        if (obstacle == NULL) choose_next(defrag);
 
-        const char *failure = obstacle != NULL ? obstacle : defragment(&defrag);
-        report(&defrag, failure);
+        const char *failure = obstacle != NULL ? obstacle : defragment(defrag);
+        report(defrag, failure);
         if (failure != NULL) status = SHELL_FAILED;
     }
+    return status;
+}
+
+static int run_defrag(struct shell *shell, const struct invocation *line)
+{
+    struct defrag defrag = {.shell = shell, .line = line, .blockage = blockage_new(shell)};
+    int status = defragment_all(&defrag);
+    blockage_free(defrag.blockage);
     return status;
 }
 
@@ -307,8 +227,9 @@ const struct command command_defrag = {
     .surplus = SURPLUS_WARNS,
     .summary = "Returns the database's free space to the disk",
     .examples = "defrag --cluster",
-    .description = "It takes one member at a time, the leader last, and waits while any of them is blocked. "
-                   "Each may take 15 minutes, or the --command-timeout that you give.",
+    .description = "It takes one member at a time, the leader last, and waits while any member of the "
+                   "cluster is blocked. "
+                   "Each member and each wait may take 15 minutes, or the --command-timeout that you give.",
     .flags = defrag_flags,
     .run = run_defrag,
     .properties = COMMAND_TAKES_LONG,

@@ -63,16 +63,52 @@ def test_the_default_timeout_does_not_end_a_slow_defragmentation(etcd):
 def test_a_given_timeout_ends_the_call_but_the_next_member_waits(etcd):
     slow = etcd.followers()[0]
     slow_down(slow, 4)
-    done = defrag([etcd[0].address], "--cluster", "--command-timeout=2s", status=1)
-    assert re.search(rf"Failed to defragment etcd member\[{slow.endpoint}\]\. took 2\.\d+s\. \(context deadline exceeded\)", done.stderr)
+    done = defrag([etcd[0].address], "--cluster", "--command-timeout=3s", status=1)
+    assert re.search(rf"Failed to defragment etcd member\[{slow.endpoint}\]\. took 3\.\d+s\. \(context deadline exceeded\)", done.stderr)
     assert len(finished(done)) == 2
     assert len(turns(etcd)) == 3
 
 
+def test_a_given_timeout_also_ends_the_wait_and_a_separate_call_starts_no_second_member(etcd):
+    stuck, other = etcd.followers()
+    tracer = slow_down(stuck, 600)
+    for endpoints in [stuck.address, other.address], [other.address]:
+        done = defrag(endpoints, "--command-timeout=2s", status=1, timeout=20)
+        assert re.search(rf"member\[{other.address}\]\. took 0s\. \(not started, because .*{stuck.address} is still blocked", done.stderr)
+    assert not begun(other)
+
+    patient = etcd[0].sandbox.spawn(*other.ctl_command("defrag"))
+    patient.wait_for_log("Waiting for etcd member")
+    tracer.kill()
+    patient.wait_for_log("Finished defragmenting")
+    assert turns(etcd) == [stuck.name, other.name]
+
+
+def test_a_member_behind_a_shared_url_is_not_reported_as_done(sandbox):
+    cluster = sandbox.cluster([ETCD35] * 3)
+    for member in cluster:
+        member.flags.append(f"--advertise-client-urls={cluster[0].endpoint}")
+    cluster.start()
+    done = defrag([cluster[0].address], "--cluster", status=1)
+    assert len(finished(done)) == 1 and done.stderr.count("leads to member") == 2
+    assert turns(cluster) == [cluster[0].name]
+    assert len(finished(defrag([member.address for member in cluster]))) == 3
+
+
+@pytest.mark.parametrize("fault", ["kill", "freeze"])
+def test_one_endpoint_needs_neither_the_other_members_nor_a_quorum(etcd, fault):
+    for member in etcd[1], etcd[2]:
+        getattr(member, fault)()
+    done = defrag([etcd[0].address], "--command-timeout=2s", timeout=10)
+    assert finished(done) == [etcd[0].address] and done.stderr == ""
+    for member in (etcd[1], etcd[2]) if fault == "freeze" else ():
+        member.thaw()
+
+
 def test_one_of_ours_is_waited_for_although_it_serves_meanwhile(cluster):
     slow, other = cluster.followers()
-    slow_down(slow, 3)
-    assert finished(defrag([slow.address, other.address], "--command-timeout=1s", status=1)) == [other.address]
+    slow_down(slow, 4)
+    assert finished(defrag([slow.address, other.address], "--command-timeout=3s", status=1)) == [other.address]
     assert slow.metric("etcd_disk_defrag_inflight") == 0
 
 
@@ -130,8 +166,9 @@ def test_without_a_given_timeout_a_dead_endpoint_fails_as_soon_as_other_commands
 
 def test_a_terminal_shows_the_progress(sandbox, etcd):
     slow = etcd.followers()[0]
-    slow_down(slow, 4)
-    screen = sandbox.terminal(OURS.etcdctl, f"--endpoints={slow.address},{etcd.leader().address}", "defrag", "--command-timeout=1500ms")
+    tracer = slow_down(slow, 600)
+    screen = sandbox.terminal(OURS.etcdctl, f"--endpoints={slow.address},{etcd.leader().address}", "defrag", "--command-timeout=3s")
     screen.expect(rf"defragmenting {slow.address} \(1 of 2\)")
     screen.expect(f"waiting until {slow.address} has finished")
+    tracer.kill()
     screen.expect("Finished defragmenting")
