@@ -12,7 +12,7 @@
 #define BYTES_LEAST   (2.0 * 1024 * 1024)
 #define PAGE_BYTES    (256.0 * 1024)
 #define VALUE_LARGEST (1.5 * 1024 * 1024) /* etcd's default for --max-request-bytes */
-enum { RECORD_OVERHEAD = 64, BOLT_PAGE = 4096, BLIND_PAGE_KEYS = 2, OLD_READS = 3 };
+enum { RECORD_OVERHEAD = 64, BOLT_PAGE = 4096, BLIND_PAGE_KEYS = 2, WITNESSES = 2, OLD_READS = 3 };
 #define HISTORY_IGNORED 0.125 /* the share of the database that keys with little history may hold together */
 
 /* What keys take in the file: their current versions, and their older ones. */
@@ -22,8 +22,8 @@ struct weight {
 
 static const struct weight no_page = {0};
 
-/* A key of the last page whose old versions are to be read. */
-struct rewritten {
+/* A rewritten key whose old versions are read, to stand for all such keys of its page. */
+struct witness {
     struct bytes key;
     int64_t version;
     int64_t oldest, newest; /* the revisions at which it has an old version */
@@ -51,10 +51,11 @@ struct usage_sample {
     size_t gap_count, asked; /* `asked` is the gap of the open request */
     Etcdserverpb__RangeRequest request, old_request;
 
-    /* The last page. The next one is read when `rewritten` is empty. */
+    /* The last page. The next one is read when no witness is left. */
     struct weight *mean;
-    size_t page_keys, rewritten_count;
-    struct rewritten rewritten[USAGE_SAMPLE_PAGE_KEYS];
+    size_t page_keys, rewritten_keys, witness_count;
+    struct witness witnesses[WITNESSES];
+    double least_history; /* of its witnesses so far */
 };
 
 struct usage_sample *usage_sample_new(uint64_t in_use, int64_t compacted)
@@ -97,24 +98,28 @@ static double weigh(struct usage_sample *sample, const Mvccpb__KeyValue *kv)
 
 /* ---- Old versions ---- */
 
-/* Queues the key if its history may be worth the requests. Its current size is only a hint of that. */
+/* Counts the key as rewritten if its history may be worth the requests; its current size is only a hint of that. The
+ * first and the last such key of a page are its witnesses. */
 static void consider_history(struct usage_sample *sample, const Mvccpb__KeyValue *kv, double live)
 {
     int64_t oldest = max_int64(kv->create_revision, sample->compacted);
-    if (oldest >= kv->mod_revision || sample->rewritten_count == ARRAY_COUNT(sample->rewritten) ||
+    if (oldest >= kv->mod_revision ||
         live * ((double)kv->version - 1) < HISTORY_IGNORED * sample->in_use / sample->keys)
         return;
-    sample->rewritten[sample->rewritten_count++] =
-        (struct rewritten){.key = arena_copy(sample->arena, message_bytes(kv->key)),
-                           .version = kv->version,
-                           .oldest = oldest,
-                           .newest = kv->mod_revision - 1,
-                           .lightest = INFINITY};
+
+    sample->rewritten_keys++;
+    if (sample->witness_count < WITNESSES) sample->witness_count++;
+    sample->witnesses[sample->witness_count - 1] =
+        (struct witness){.key = arena_copy(sample->arena, message_bytes(kv->key)),
+                         .version = kv->version,
+                         .oldest = oldest,
+                         .newest = kv->mod_revision - 1,
+                         .lightest = INFINITY};
 }
 
 static const Etcdserverpb__RangeRequest *ask_old_version(struct usage_sample *sample)
 {
-    const struct rewritten *key = &sample->rewritten[sample->rewritten_count - 1];
+    const struct witness *key = &sample->witnesses[sample->witness_count - 1];
     const int64_t revisions[OLD_READS] = {key->oldest, key->newest,
                                           key->oldest + (key->newest - key->oldest) / 2};
     sample->old_request.key = message_binary(key->key);
@@ -122,23 +127,23 @@ static const Etcdserverpb__RangeRequest *ask_old_version(struct usage_sample *sa
     return &sample->old_request;
 }
 
-/* The first read tells how many old versions are left. Each of them counts as the lightest one that was read. */
+/* The first read tells how many old versions are left. Each of them counts as the lightest one that was read, and each
+ * rewritten key as the lightest witness. */
 static void take_old_version(struct usage_sample *sample, const Etcdserverpb__RangeResponse *answer)
 {
-    struct rewritten *key = &sample->rewritten[sample->rewritten_count - 1];
-    if (answer->n_kvs == 0) {
-        sample->rewritten_count--;
-        return;
-    }
-
-    if (key->reads++ == 0) key->first_version = answer->kvs[0]->version;
-    key->lightest = fmin(key->lightest, weigh(sample, answer->kvs[0]));
+    struct witness *key = &sample->witnesses[sample->witness_count - 1];
+    const Mvccpb__KeyValue *old = answer->n_kvs > 0 ? answer->kvs[0] : NULL;
+    if (key->reads++ == 0) key->first_version = old == NULL ? key->version : old->version;
+    key->lightest = fmin(key->lightest, old == NULL ? 0 : weigh(sample, old));
     double versions = fmax(0, (double)key->version - (double)key->first_version);
     if (key->reads < OLD_READS && versions > 1) return;
 
-    sample->read.history += versions * key->lightest;
-    sample->mean->history += versions * key->lightest / (double)sample->page_keys;
-    sample->rewritten_count--;
+    sample->least_history = fmin(sample->least_history, versions * key->lightest);
+    if (--sample->witness_count > 0) return;
+
+    double history = sample->least_history * (double)sample->rewritten_keys;
+    sample->read.history += history;
+    sample->mean->history = history / (double)sample->page_keys;
 }
 
 /* ---- Choosing a page ---- */
@@ -187,20 +192,22 @@ static const Etcdserverpb__RangeRequest *ask_page(struct usage_sample *sample)
 
 const Etcdserverpb__RangeRequest *usage_sample_next(struct usage_sample *sample)
 {
-    if (sample->gap_count + sample->rewritten_count == 0 || sample->requests >= USAGE_SAMPLE_REQUESTS_MAX ||
+    if (sample->gap_count + sample->witness_count == 0 || sample->requests >= USAGE_SAMPLE_REQUESTS_MAX ||
         sample->bytes_read >= bytes_allowed(sample))
         return NULL;
 
     sample->requests++;
-    return sample->rewritten_count > 0 ? ask_old_version(sample) : ask_page(sample);
+    return sample->witness_count > 0 ? ask_old_version(sample) : ask_page(sample);
 }
 
 /* ---- Taking a page ---- */
 
-/* Counts the keys as read, and returns their mean. Its history is added as their old versions are read. */
+/* Counts the keys as read, and returns their mean. Its history is set once old versions are read. */
 static const struct weight *read_page(struct usage_sample *sample, const Etcdserverpb__RangeResponse *page)
 {
     double sum = 0;
+    sample->rewritten_keys = 0;
+    sample->least_history = INFINITY;
     for (size_t i = 0; i < page->n_kvs; i++) {
         double live = weigh(sample, page->kvs[i]);
         consider_history(sample, page->kvs[i], live);
@@ -235,12 +242,12 @@ static void take_page(struct usage_sample *sample, const Etcdserverpb__RangeResp
     if (before.count > 0) ARRAY_ADD(sample->gaps, sample->gap_count, before);
 
     /* While it seems that all keys can be read, that is the cheaper proof, and it covers deleted keys, too. */
-    if ((double)usage_sample_result(sample).bytes <= bytes_allowed(sample)) sample->rewritten_count = 0;
+    if ((double)usage_sample_result(sample).bytes <= bytes_allowed(sample)) sample->witness_count = 0;
 }
 
 void usage_sample_take(struct usage_sample *sample, const Etcdserverpb__RangeResponse *page)
 {
-    if (sample->rewritten_count > 0)
+    if (sample->witness_count > 0)
         take_old_version(sample, page);
     else
         take_page(sample, page);

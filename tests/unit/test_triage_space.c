@@ -90,13 +90,14 @@ static double history_of(const struct key *key)
 static void add_changed_values(double bytes)
 {
     enum past past = (enum past)rng_below(&store.rng, PASTS);
+    size_t least_size = rng_chance(&store.rng, 1, 2) ? 0 : 1000;
     bool is_mixed = rng_chance(&store.rng, 1, 4);
     int64_t versions = 3 + (int64_t)rng_below(&store.rng, 30);
     for (struct key *key = store.keys; key < store.keys + store.count; key++) {
         struct key changed = *key;
         changed.past = is_mixed ? (enum past)rng_below(&store.rng, PASTS) : past;
         changed.version = versions;
-        if (store.history + history_of(&changed) > bytes) continue;
+        if (key->size < least_size || store.history + history_of(&changed) > bytes) continue;
         *key = changed;
         store.history += history_of(key);
     }
@@ -110,10 +111,12 @@ static void draw_store(double live, double history)
     store.count = 0;
     store.live = store.history = 0;
     store.is_skewed = rng_chance(rng, 1, 2);
+    const char *first = prefixes[rng_below(rng, 4)];
     if (store.is_skewed)
-        add_group(prefixes[rng_below(rng, 4)], 100, live / 2, 1 + rng_below(rng, KEYS_MAX / 2));
-    add_group(prefixes[rng_below(rng, 4)], sizes[store.is_skewed ? 2 + rng_below(rng, 2) : rng_below(rng, 4)],
-              live - store.live, KEYS_MAX);
+        add_group(first, 100, live / 2, 1 + rng_below(rng, (KEYS_MAX / 2) >> rng_below(rng, 5)));
+    add_group(rng_chance(rng, 1, 2) ? first : prefixes[rng_below(rng, 4)],
+              sizes[store.is_skewed ? 2 + rng_below(rng, 2) : rng_below(rng, 4)], live - store.live,
+              KEYS_MAX);
     qsort(store.keys, store.count, sizeof(*store.keys), compare_keys);
 
     store.compacted = rng_chance(rng, 1, 4) ? 2 * STRIDE : 0;
@@ -295,6 +298,7 @@ static void history_is_read_where_the_live_keys_are_too_many_to_read(void **stat
     store.live = store.history = 0;
     store.compacted = 0;
     add_group("/pods/", 3000, 30.0 * MIB, KEYS_MAX);
+    qsort(store.keys, store.count, sizeof(*store.keys), compare_keys);
     for (struct key *key = store.keys; key < store.keys + store.count; key++) {
         key->version = 3;
         store.history += history_of(key);
