@@ -53,11 +53,13 @@ static const struct blockage_member *wait_for(struct defrag *defrag, const struc
 static const char *wait_for_all(struct defrag *defrag)
 {
     struct shell *shell = defrag->shell;
+    int64_t quiet_end = client_now() + QUIET_WAIT;
     show_steps(defrag, "checking that no member is blocked");
     const struct blockage_member *blocked = blockage_find(defrag->blockage);
-    int64_t start = client_now(), end = start + long_call_limit(shell, defrag->line);
-    if (blocked != NULL) blocked = wait_for(defrag, blocked, min_int64(end, start + QUIET_WAIT));
 
+    /* The limit starts only now, since a member that is down may have used it up in the first round. */
+    int64_t end = client_now() + long_call_limit(shell, defrag->line);
+    if (blocked != NULL) blocked = wait_for(defrag, blocked, min_int64(end, quiet_end));
     while (blocked != NULL && client_now() < end && !shell->interrupted) {
         const char *detail = arena_printf(shell->arena, "waiting until %s has finished", blocked->endpoint);
         struct progress progress;

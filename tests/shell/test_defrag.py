@@ -167,8 +167,20 @@ def test_without_a_given_timeout_a_dead_endpoint_fails_as_soon_as_other_commands
 def test_a_terminal_shows_the_progress(sandbox, etcd):
     slow = etcd.followers()[0]
     tracer = slow_down(slow, 600)
-    screen = sandbox.terminal(OURS.etcdctl, f"--endpoints={slow.address},{etcd.leader().address}", "defrag", "--command-timeout=3s")
+    screen = sandbox.terminal(OURS.etcdctl, f"--endpoints={slow.address},{etcd.leader().address}", "defrag")
     screen.expect(rf"defragmenting {slow.address} \(1 of 2\)")
+    screen = sandbox.terminal(OURS.etcdctl, f"--endpoints={slow.address}", "defrag")
     screen.expect(f"waiting until {slow.address} has finished")
     tracer.kill()
     screen.expect("Finished defragmenting")
+
+
+def test_a_member_that_is_cut_off_from_the_login_is_not_taken_for_blocked(sandbox):
+    cluster = sandbox.cluster([ETCD35] * 3, "--bcrypt-cost=4", network=sandbox.network()).start()
+    leader, (away, _) = cluster.leader(), cluster.followers()
+    for words in "user add root:pw", "role add root", "user grant-role root root", "auth enable":
+        leader.ctl(*words.split())
+    away.ctl("get", "applied", "--user=root:pw")
+    cluster.cut(away)
+    leader.ctl("put", "k", "v", "--user=root:pw")
+    assert finished(defrag([leader.address], "--user=root:pw", "--command-timeout=3s")) == [leader.address]
