@@ -408,7 +408,9 @@ static void gather_large_reads(const struct gathering *on, const Cetcdpb__Client
                   .degree = reads.calls_ever < RECURRENCE_TIMES || gather_is_throttled(on, client) ? -1 : 0,
                   .text = TEXT("%s range requests/s, with answers of %s each", units_count(reads.calls).text,
                                units_bytes(reads.bytes / reads.calls).text)});
-    if (reads.calls_ever < RECURRENCE_TIMES && pauses_between_large_calls(client)) /* 0 during a pause */
+    /* The next call may make it a fault. */
+    if (reads.calls_ever == RECURRENCE_TIMES - 1 ||
+        (measure_of(client->load, MEASURE_CALLS) == 0 && pauses_between_large_calls(client)))
         ADD_FACT(on, AWAIT_LOAD, .value = PATIENCE_MOST);
 }
 
