@@ -483,8 +483,7 @@ static struct error *make_engine(struct server *server)
     log_info(server->logger, "starting etcd server", LOG_HEX("local-member-id", server->member.id),
              LOG_STRING("local-server-version", server->version),
              LOG_STRING("cluster-version", "to_be_decided"));
-    if (config.recovery.log != NULL)
-        server->former_log.committed = revision_clock_committed(config.recovery.log, server->member.backend);
+    if (config.recovery.log != NULL) server->former_log.committed = member_known_committed(&server->member);
     struct error *error = engine_new(&config, &server->engine);
     server->member.recovery.log = NULL;
     server->member.recovery.keys = NULL;

@@ -7,7 +7,6 @@
 #include "base/crc32c.h"
 #include "base/memory.h"
 #include "base/number.h"
-#include "cluster/cluster.h"
 #include "member/datadir.h"
 #include "mvcc/revision.h"
 #include "server/engine/rpc.h"
@@ -252,19 +251,6 @@ int64_t revision_clock_last_write(const char *data_directory, const char *wal_di
     fs_names_free(names, count);
     datadir_deinit(&directory);
     return count == 0 ? 0 : date;
-}
-
-uint64_t revision_clock_committed(const struct raft_memory_storage *log, struct backend *backend)
-{
-    struct cluster *cluster = cluster_new(&(const struct cluster_options){.logger = NULL});
-    struct error *error = cluster_load(cluster, backend);
-    bool is_alone = error == NULL && cluster_voter_count(cluster) == 1;
-    error_free(error);
-    cluster_free(cluster);
-
-    uint64_t applied = backend_consistent_index(backend);
-    uint64_t committed = is_alone ? raft_memory_storage_last_index(log) : log->hard_state.commit;
-    return committed > applied ? committed : applied;
 }
 
 struct error *revision_clock_new(const struct revision_clock_config *config, struct revision_clock **out)

@@ -5,15 +5,12 @@
 
 #include "archive/format/changes.h"
 #include "archive/format/revision_dater.h"
-#include "raft/memory_storage.h"
 #include "server/engine/engine.h"
 
 struct revision_clock;
 
 /* Returns dater_log.date. Call it before the log and the database are opened. */
 int64_t revision_clock_last_write(const char *data_directory, const char *wal_directory);
-/* Returns dater_log.committed. Call it before the node takes the log. */
-uint64_t revision_clock_committed(const struct raft_memory_storage *log, struct backend *backend);
 
 struct revision_clock_config {
     struct loop *loop;

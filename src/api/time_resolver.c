@@ -278,6 +278,9 @@ static struct range find_stretches(const struct time_resolver *resolver, int64_t
         int64_t from = min_int64(shown_at(resolver, first), resolver->places[first].made.latest);
         int64_t until = bound_of(resolver, end - 1, time).time;
         if (first == 0) nearest = (struct range){first, end};
+        /* After a jump backwards, a change whose start is unknown reaches back before the stretch. */
+        for (size_t i = first; first > 0 && i < end; i++)
+            from = min_int64(from, resolver->places[i].made.earliest);
         if (from > time) continue;
 
         if (time - until <= (end == resolver->count ? TIME_TOLERANCE : 0)) {

@@ -680,6 +680,20 @@ struct error *member_purge(const struct member *member, uint64_t max_wals, uint6
     return release_databases(member, applied);
 }
 
+uint64_t member_known_committed(const struct member *member)
+{
+    const struct raft_memory_storage *log = member->recovery.log;
+    struct cluster *cluster = cluster_new(&(const struct cluster_options){.logger = NULL});
+    struct error *error = cluster_load(cluster, member->backend);
+    bool is_alone = error == NULL && cluster_voter_count(cluster) == 1;
+    error_free(error);
+    cluster_free(cluster);
+
+    uint64_t applied = backend_consistent_index(member->backend);
+    uint64_t committed = is_alone ? raft_memory_storage_last_index(log) : log->hard_state.commit;
+    return committed > applied ? committed : applied;
+}
+
 struct error *member_close(struct member *member)
 {
     struct error *error = wal_close(member->wal);

@@ -128,6 +128,9 @@ struct error *member_find_snapshot(const struct member *member, struct raft_snap
  * at a time. */
 struct error *member_purge(const struct member *member, uint64_t max_wals, uint64_t max_snapshots,
                            uint64_t saved_snapshot, uint64_t applied) __attribute__((warn_unused_result));
+/* Returns the last index that an earlier process has certainly committed: a sole voter commits all that it logs. Call it
+ * before another owner takes the log. */
+uint64_t member_known_committed(const struct member *member);
 /* Closes the backend, and log and recovery unless another owner has taken them. */
 struct error *member_close(struct member *member) __attribute__((warn_unused_result));
 

@@ -22,7 +22,7 @@ struct run {
     struct arena *arena;
     struct phase *phases;
     size_t phase_count;
-    int64_t set_at[2]; /* when the last right reading was taken, and the first one after the correction */
+    int64_t set_at[3]; /* the last right reading, the last wrong one, and the first after the correction */
     const char *directories;
     struct archive_place place;
     struct archive_report report;
@@ -112,9 +112,10 @@ static void have_wrong_clock(struct run *run)
     run->set_at[0] = run->world->now;
     move_clocks(run, first, rng_chance(&run->rng, 1, 2) ? error : -error, rng_chance(&run->rng, 1, 2));
     pass(run, (3 + rng_below(&run->rng, 20)) * STEPS_IN_SECOND, false);
+    run->set_at[1] = run->world->now + run->world->writers[first].skew;
     /* An outage would hide a small correction, as it would one that followed at once. */
     move_clocks(run, first, 0, !is_small && rng_chance(&run->rng, 1, 2));
-    run->set_at[1] = run->world->now;
+    run->set_at[2] = run->world->now;
     if (is_small) pass(run, (uint64_t)(error / MEMBER_ARCHIVE_INTERVAL), false);
 }
 
@@ -250,8 +251,9 @@ static void check_time(struct run *run)
     const struct time_answer live = ask_members(run, time);
     check_answer(run, "the cluster", live, phase->must_be_exact);
     /* A member reads its clock more often than it marks its archive. */
-    bool is_near_step =
-        llabs(time - run->set_at[0]) < TIME_TOLERANCE || llabs(time - run->set_at[1]) < TIME_TOLERANCE;
+    bool is_near_step = false;
+    for (size_t i = 0; i < ARRAY_COUNT(run->set_at); i++)
+        is_near_step = is_near_step || llabs(time - run->set_at[i]) < TIME_TOLERANCE;
     if (setup->writers == 1 && !is_near_step && !are_same(read, live))
         archive_fail("a member and its archive give different answers");
 }
