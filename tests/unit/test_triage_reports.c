@@ -855,6 +855,7 @@ static void only_a_program_that_is_outside_excuses_a_member(void **state)
         tell_mesh(model, &mesh);
         assert_int_equal(strcmp(model->findings[0].code, "client-path.outside") == 0, way == OUTSIDE);
         assert_int_equal(model->verdict.health, way == OUTSIDE ? MODEL_HEALTHY : MODEL_DEGRADED);
+        if (way == GIVEN) assert_int_equal(model->verdict.spare, 0);
         model_free(model);
     }
 }

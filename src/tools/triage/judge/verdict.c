@@ -58,7 +58,10 @@ static void judge_service(const struct facts *facts, int quorum, struct model_ve
     verdict->writes =
         has_quorum && !HOLDS(ALARMED) && (!is_stuck || HAVING(WRITES_COMMIT) != 0) ? MODEL_YES : MODEL_NO;
     verdict->health = verdict->writes == MODEL_NO ? MODEL_CRITICAL : MODEL_HEALTHY;
-    if (HOLDS(MEMBERS_KNOWN)) verdict->spare = tolerance_spare(facts);
+    /* Besides the quorum, clients need one member that they can reach. */
+    uint64_t closed = (HAVING(NOT_FOR_US) | HAVING(URL_ASTRAY)) & ~HAVING(ANSWERS);
+    if (HOLDS(MEMBERS_KNOWN))
+        verdict->spare = MIN(tolerance_spare(facts), MAX(0, mask_count(voters & ~closed) - 1));
 }
 
 /* Adds the facts about a lost quorum. Members that wait, or that their peers refuse, are already running, so they
