@@ -149,8 +149,10 @@ class OnCall:
         for found in INSTRUCTION.finditer(advice):
             if line := found["quoted"] or found["bare"]:
                 other = re.search(r"n the host of ([^,]+), (run )?$", advice[:found.start()])
-                where = [*self.named(other[1]), *self.cluster.others(at)][0] if other else at
-                if not all(self.type(where, part) for part in line.split(" && ")):
+                places = [[*self.named(other[1]), *self.cluster.others(at)][0] if other else at]
+                if several := re.match(r" on the hosts of ([^;]+)", advice[found.end():]):
+                    places = self.named(several[1])
+                if not all(self.type(where, part) for where in places for part in line.split(" && ")):
                     break
             elif found["start"] and member:
                 self.type(member, f"systemctl {found['start']} etcd")

@@ -290,6 +290,22 @@ def test_the_certificates_with_which_a_member_connects_are_checked(sandbox):
     assert troubles(site.diagnose()) == {"client": "expired", "peer": "expired"}
 
 
+@pytest.mark.parametrize(("hosts", "expected"), [(["127.0.0.2"], {"server": "wrong-name"}), (["127.0.0.2", "127.0.0.1"], {}),
+                                                 (["192.0.2.1"], {})], ids=["none named", "one named", "a proxy's"])
+def test_the_server_certificate_must_name_an_advertised_url_of_this_host(sandbox, hosts, expected):
+    site = Installation(sandbox, "systemd")
+    unit = site.host.path("/etc/systemd/system/etcd.service")
+    urls = ",".join(f"https://{host}:{site.member.port}" for host in hosts)
+    unit.write_text(f"{unit.read_text().rstrip()} --advertise-client-urls={urls}\n")
+    assert troubles(site.diagnose()) == expected
+
+
+def test_a_member_that_is_alone_needs_no_certificate_for_dialing(sandbox):
+    site = Installation(sandbox, "systemd")
+    site.pair("peer").replace(site.authority.issue("peer", None, "IP:192.0.2.1", usage=["extendedKeyUsage=serverAuth"]))
+    assert troubles(site.diagnose()) == {}
+
+
 def test_an_expired_intermediate_in_a_chain_is_found(sandbox):
     site = Installation(sandbox, "systemd")
     middle = Authority(sandbox.path("middle"), "middle", signer=site.authority)

@@ -26,7 +26,7 @@ from harness.client import Client, grpc
 from harness.programs import ETCD35, ETCD37, OPTIMIZED, OURS, Release, run
 from harness.sandbox import Sandbox
 from on_call import OnCall
-from positions import POSITIONS, Desk, OnHost
+from positions import POSITIONS, Desk, OneEndpoint, OnHost
 
 SETTLE = 7  # seconds between the fault and the diagnosis; etcd takes five to give up a connection
 SLOW = 0.5  # well above the 0.2 s of triage, so that a busy machine does not put the two on different sides
@@ -417,6 +417,13 @@ def test_the_advice_brings_back_a_first_member():
 @pytest.mark.parametrize("fault", FAULTS + ADVISED, ids=lambda fault: fault.harm.__name__)
 def test_the_advice_ends_each_fault(fault):
     check(follow_advice(options.first_seed() + (FAULTS + ADVISED).index(fault), Setup(), [fault]), ["harmless", "honest", "truthful", "ended"])
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize("release", [OPTIMIZED, ETCD35], ids=str)
+def test_the_advice_ends_a_full_quota_through_a_tunnel(release):
+    fault = next(fault for fault in ADVISED if fault.harm.__name__ == "full_of_history")
+    check(follow_advice(options.first_seed(), Setup(release, OneEndpoint), [fault]), ["harmless", "ended"])
 
 
 @pytest.mark.soak
