@@ -468,8 +468,6 @@ static void describe_host(struct scene *scene, size_t member)
         {F_HOST_READ_LOG, "journalctl -e -u etcd.service"},
         {F_HOST_RESTART, "mv a b && sleep 30 && mv b a"},
         {F_HOST_STOP, "mv a b"},
-        {F_HOST_WRONG_IN,
-         "the files that `systemctl cat etcd.service` shows (then run `systemctl daemon-reload`)"},
         {F_HOST_REPLACE, "etcdctl --local member replace m3"},
         {F_REPLACE_AT, "m1"},
         {F_HOST_RENEW,
@@ -522,6 +520,22 @@ static bool can_end_a_run(enum sign sign)
            sign == SIGN_PRINTED || sign == SIGN_SILENT_END;
 }
 
+/* What the gatherers add about a member that has ended, in the longest words that one host can have. */
+static void describe_end(struct scene *scene, size_t member, enum sign sign, bool is_on_host)
+{
+    const char *hint = is_on_host ? "systemctl start kubelet, as no kubelet runs" : "start it again";
+    if ((sign_entry(sign)->effects & NO_START) != 0) return;
+    if (is_on_host && (sign == SIGN_WRONG_FLAGS || sign == SIGN_FLAGS_REFUSED || sign == SIGN_WRONG_PEERS ||
+                       sign == SIGN_PORT_TWICE)) {
+        note(scene, member, F_HOST_WRONG_IN);
+        scene->notes[scene->note_count - 1].text =
+            "the files that `systemctl cat etcd.service` shows (then run `systemctl daemon-reload`)";
+        hint = "systemctl restart etcd.service";
+    }
+    note(scene, member, F_START_HINT);
+    scene->notes[scene->note_count - 1].text = hint;
+}
+
 /* judge_scene checks the steps. Each row gets each remedy, at a desk and on the host, with two, three and five voters. */
 static void each_advice_is_one_short_step_that_leads_on(void **state)
 {
@@ -538,11 +552,7 @@ static void each_advice_is_one_short_step_that_leads_on(void **state)
             draw(&scene, row, 1);
             for (size_t k = 0; k < scene.note_count; k++) scene.notes[k].sign = sign;
             if (turn % 12 >= 6) describe_host(&scene, 1);
-            if (has_ended && (sign_entry(sign)->effects & NO_START) == 0) {
-                note(&scene, 1, F_START_HINT);
-                scene.notes[scene.note_count - 1].text =
-                    turn % 12 >= 6 ? "systemctl start kubelet, as no kubelet runs" : "start it again";
-            }
+            if (has_ended) describe_end(&scene, 1, sign, turn % 12 >= 6);
             if (i < present_rows()) {
                 judge_scene(&scene, row, row);
                 for (size_t k = 0; k < judgement.finding_count; k++) check_progress(&judgement.findings[k]);
