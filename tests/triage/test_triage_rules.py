@@ -95,7 +95,7 @@ def test_a_job_that_has_left_is_named_and_after_a_restart_nobody(sandbox):
         assert job.put(f"/import/{number}", 500_000)
     job.leave()
     found = finding(member, "quota-high", "du")
-    assert re.search(f"{RUDE} has stored .* 17 live keys .* under /import/, and has left", found["evidence"][0])
+    assert re.search(f"{RUDE} has stored .* 17 live keys .* under /import/, and has left", found["evidence"][1])
     assert f"`etcdctl config set quota-backend-bytes={20 * MIB}`" in found["advice"]
     member.stop()
     assert "127.0.0" not in str(finding(member.start(), "quota-high"))

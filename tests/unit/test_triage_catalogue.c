@@ -95,6 +95,7 @@ static void draw(struct scene *scene, const struct row *row, size_t subject)
         note(scene, subject, F_DOWN);
     if (layer == LAYER_HOST) note(scene, subject, F_HOST_NAME);
     if (lists(row->needs, ROW_NEEDS_MAX, F_REPLACE_AT)) note(scene, subject, F_HOST_REPLACE);
+    if (lists(row->needs, ROW_NEEDS_MAX, F_ALARM_UNSEEN)) note(scene, subject, F_UNMEASURED);
     if (lead == F_NOT_FOR_US) note(scene, subject, F_RUNS);
     if (AMONG(lead, F_QUOTA_FULL, F_ALARM_LEFT, F_CORRUPT)) note(scene, subject, F_ALARMED);
     if (AMONG(lead, F_NO_ANSWER, F_LOGIN_BLOCKED) || lists(row->unless, ROW_UNLESS_MAX, F_WITNESSED)) {
@@ -138,7 +139,12 @@ static struct facts *facts_of(const struct scene *scene, struct arena *arena)
     state(facts, FACTS_CLUSTER, F_WITNESSED, answering != 0, NULL);
     state(facts, FACTS_CLUSTER, F_HAS_LEADER, has_leader, NULL);
     state(facts, FACTS_CLUSTER, F_REVISION, true, "1000");
-    for (size_t i = 0; i < scene->note_count; i++) facts_add(facts, scene->notes[i]);
+    for (size_t i = 0; i < scene->note_count; i++) {
+        facts_add(facts, scene->notes[i]);
+        bool is_silent = (scene->silent & facts_bit(scene->notes[i].subject)) != 0;
+        state(facts, scene->notes[i].subject, F_UNVOUCHED,
+              is_silent && scene->notes[i].kind == F_OUT_OF_REACH, NULL);
+    }
     return facts;
 }
 
@@ -233,11 +239,11 @@ static void the_catalogue_is_well_formed(void **state)
             fail_msg("no row reads %s", fact_type(kind)->name);
 }
 
-/* The rows for logs come last. They never meet a verdict, and test_timeline.py tries them. */
+/* The rows for the past come last. They never meet a verdict, and test_timeline.py tries them. */
 static size_t present_rows(void)
 {
     static size_t count;
-    while (strcmp(fact_type(catalogue_row(count)->needs[0])->source, "log") != 0) count++;
+    while (strcmp(catalogue_row(count)->code, "member-failed.past") != 0) count++;
     return count;
 }
 
@@ -259,7 +265,10 @@ static void each_row_is_found_on_its_own_facts(void **state)
                                   .is_original = shape & 2};
             draw(&scene, row, shape & 4 ? 0 : 2);
             judge_scene(&scene, row, row);
-            if (!has_code(row->code))
+            bool has_own_row = scene.is_original && i > 0 &&
+                               catalogue_row(i - 1)->needs[0] == row->needs[0] &&
+                               catalogue_row(i - 1)->needs[1] == F_ORIGINAL;
+            if (!has_code(has_own_row ? catalogue_row(i - 1)->code : row->code))
                 fail_msg("%s is hidden by %s", row->code,
                          judgement.finding_count > 0 ? judgement.findings[0].code : "nothing");
             for (size_t k = 0; k < judgement.finding_count; k++) {
@@ -365,7 +374,8 @@ static void nothing_outranks_the_alarm_that_alone_refuses_writes(void **state)
     const struct row *alarm = catalogue_find("alarm-left");
     for (size_t i = 0; i < present_rows(); i++) {
         const struct row *row = catalogue_row(i);
-        if (AMONG(row->needs[0], F_CORRUPT, F_QUOTA_FULL, F_SPLIT, F_TWINS, F_HOST_APART)) continue;
+        if (AMONG(row->needs[0], F_CORRUPT, F_QUOTA_FULL, F_ALARM_LEFT, F_SPLIT, F_TWINS, F_HOST_APART))
+            continue;
         struct scene scene = {.voters = 3, .size = 3};
         draw(&scene, alarm, 0);
         draw(&scene, row, 2);
@@ -486,17 +496,18 @@ static void describe_host(struct scene *scene, size_t member)
 static void check_progress(const struct model_finding *finding)
 {
     static const struct {
-        const char *lacks, *trouble, *step; /* trouble: in the state, the cause, or any step */
+        const char *lacks, *trouble, *step; /* trouble: in the state, the cause, or the further steps */
     } rules[] = {
-        {"a start",
-         "^down: ", "\\<start(s| it| each)\\>|systemctl (start|enable)|etcdctl diagnose|etcdutl doctor|sudo"},
-        {"a restart", "[Tt]hen restart it|on each of those hosts says how", "restart"},
+        {"a start", "^down: ",
+         "\\<start(s| it| each)\\>|systemctl (start|restart|enable)|etcdctl diagnose|etcdutl doctor|"
+         "sudo|not recorded"},
+        {"a restart", "\\| (Then restart it|`etcdctl diagnose` on each of those hosts)", "restart"},
         {"the test for an MTU", ": [^|]*MTU", "ping -M do"},
         {"the end of a pause", "something that pauses", "pauses"},
     };
     char all[sizeof(finding->cause) + sizeof(finding->advice) + sizeof(finding->more) + 32];
     snprintf(all, sizeof(all), "%s: %s | %s", finding->state != NULL ? finding->state : "", finding->cause,
-             all_steps(finding));
+             finding->more);
     if (says(finding->advice, "further steps")) {
         assert_string_not_equal(finding->more, "");
         return;

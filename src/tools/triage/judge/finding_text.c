@@ -48,7 +48,6 @@ static void write_evidence(const struct facts *facts, const struct match *match,
     if (match->subject != FACTS_CLUSTER || finding->evidence_count > 0)
         show(finding, facts, match->symptoms[0]);
     if (client != NULL) {
-        if (finding->evidence_count == 0) show(finding, facts, match->lead);
         snprintf(line, sizeof(line), "client%s%s: %s%s%s", client->id[0] != 0 ? " " : "", client->id,
                  client->name, client->requests[0] != 0 ? "; its requests: " : "", client->requests);
         add_evidence(finding, line);
