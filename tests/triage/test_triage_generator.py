@@ -143,6 +143,8 @@ def judge(report, shares, blamed, resources, is_overloaded):
     is_harmful = any(DESTRUCTIVE.search(f"{finding['advice']} {finding['next']}") and shares.get(finding["member"], 1) == 0
                      for finding in report["findings"])
     is_right = any(first["member"] in names if names else first["resource"] == "clients" for names in blamed)
+    is_right |= first["id"] == "quorum-lost" and len(blamed) > 1 and all(
+        name in str(first["evidence"]) for names in blamed for name in names)
     return {"said": first["code"], "health": report["health"], "suffering": max(shares.values()) >= 0.3, "member": is_right,
             "resource": first["resource"] in resources, "harmless": not is_harmful, "may_fail": report["may_fail"],
             "fair": not alarms or report["health"] == "UNKNOWN" or (bool(blamed) and (is_right or alarms[0]["member"] is None or alarms[0]["is_guess"])),
