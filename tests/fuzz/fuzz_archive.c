@@ -1,17 +1,19 @@
 /* Arbitrary bytes as a file of changes, as the entries in a block, as a member's times, as its answer about a
- * time and as the text after --at or --point.
+ * time, as a writer's memory of its series and as the text after --at or --point.
  * Nothing may crash, and what is accepted must be the same after it is written and read again. */
 #include "api/time_message.h"
 #include "archive/format/changes.h"
 #include "archive/format/point.h"
 #include "archive/format/revision_times.h"
+#include "archive/write/series_memory.h"
 #include "base/crc32c.h"
 #include "base/duration.h"
 #include "base/moment.h"
 #include "mvcc/revision.h"
 #include "tests/fuzz/fuzz.h"
 
-#define NOW (INT64_C(1767364325) * SECOND)
+#define NOW   (INT64_C(1767364325) * SECOND)
+#define OWNER UINT64_C(0x8e9e05c52164694d)
 
 static void check_entries(struct bytes entries)
 {
@@ -110,6 +112,25 @@ static void check_moment(struct bytes input)
     buf_deinit(&text);
 }
 
+static void check_memory(struct bytes input)
+{
+    struct arena *arena = arena_new();
+    struct buf text = {0}, written = {0};
+    const char *directory, *directory_again;
+    buf_append_bytes(&text, input);
+    const struct series_memory memory = series_memory_parse(arena_take_text(arena, &text), OWNER, &directory);
+    if (directory == NULL) directory = "";
+
+    series_memory_format(&memory, OWNER, directory, &written);
+    const struct series_memory again =
+        series_memory_parse(arena_take_text(arena, &written), OWNER, &directory_again);
+    FUZZ_CHECK(again.expected == memory.expected);
+    FUZZ_CHECK(directory_again != NULL && strcmp(directory_again, directory) == 0);
+    for (size_t i = 0; i < SERIES_TRAIL_MAX && (i == 0 || memory.ids[i - 1] != 0); i++)
+        FUZZ_CHECK(again.ids[i] == memory.ids[i]);
+    arena_free(arena);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct bytes input = bytes_of(data, size);
@@ -118,6 +139,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     check_times(input);
     check_response(input);
     check_moment(input);
+    check_memory(input);
     return 0;
 }
 
@@ -175,6 +197,9 @@ bool fuzz_seed(size_t number, struct buf *out)
         buf_append_string(out, texts[number - 3]);
     } else if (number == 9) {
         seed_response(out);
+    } else if (number == 10) {
+        series_memory_format(&(const struct series_memory){{0x21f4a9fd, 0xfa35bac7}, 0xfa35bac7}, OWNER,
+                             "/backups", out);
     }
-    return number < 10;
+    return number < 11;
 }

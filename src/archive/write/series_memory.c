@@ -5,6 +5,7 @@
 #include "fs/output_file.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 
@@ -29,27 +30,42 @@ static bool skip(char **at, const char *text)
     return true;
 }
 
-static struct series_memory parse(char *at, const char *directory)
+struct series_memory series_memory_parse(char *text, uint64_t owner, const char **directory)
 {
     struct series_memory memory = {0};
+    char head[sizeof(HEAD) + 16], *at = text;
+    snprintf(head, sizeof(head), HEAD, owner);
+    *directory = NULL;
+    if (!skip(&at, head)) return memory;
+
     for (size_t i = 0; i < SERIES_TRAIL_MAX && *at == ' '; i++) memory.ids[i] = strtoull(at, &at, 16);
     memory.expected = skip(&at, EXPECTS) ? strtoull(at, &at, 16) : memory.ids[0];
     if (!skip(&at, DIRECTORY)) return memory;
 
     char *end = strrchr(at, '\n');
     if (end != NULL) *end = '\0';
-    if (!is_same_directory(at, directory)) memory.expected = 0;
+    *directory = at;
     return memory;
+}
+
+void series_memory_format(const struct series_memory *memory, uint64_t owner, const char *directory,
+                          struct buf *out)
+{
+    buf_printf(out, HEAD, owner);
+    for (size_t i = 0; i < SERIES_TRAIL_MAX && memory->ids[i] != 0; i++)
+        buf_printf(out, " %" PRIx64, memory->ids[i]);
+    buf_printf(out, EXPECTS "%" PRIx64 DIRECTORY "%s\n", memory->expected, directory);
 }
 
 struct series_memory series_memory_read(const struct series_memory_file *file)
 {
     struct arena *arena = arena_new();
     struct buf content = {0};
-    struct series_memory memory = {0};
+    const char *directory;
     error_free(fs_read_file(fs_real(), file->path, FILE_SIZE_MAX, &content));
-    char *at = arena_take_text(arena, &content);
-    if (skip(&at, arena_printf(arena, HEAD, file->owner))) memory = parse(at, file->directory);
+    struct series_memory memory =
+        series_memory_parse(arena_take_text(arena, &content), file->owner, &directory);
+    if (directory != NULL && !is_same_directory(directory, file->directory)) memory.expected = 0;
     arena_free(arena);
     return memory;
 }
@@ -57,10 +73,7 @@ struct series_memory series_memory_read(const struct series_memory_file *file)
 struct error *series_memory_write(const struct series_memory_file *file, const struct series_memory *memory)
 {
     struct buf text = {0};
-    buf_printf(&text, HEAD, file->owner);
-    for (size_t i = 0; i < SERIES_TRAIL_MAX && memory->ids[i] != 0; i++)
-        buf_printf(&text, " %" PRIx64, memory->ids[i]);
-    buf_printf(&text, EXPECTS "%" PRIx64 DIRECTORY "%s\n", memory->expected, file->directory);
+    series_memory_format(memory, file->owner, file->directory, &text);
     struct error *error = output_file_write(file->path, OUTPUT_FILE_PRIVATE, buf_bytes(&text));
     buf_deinit(&text);
     return error;

@@ -10,6 +10,7 @@
 #ifndef ARCHIVE_WRITE_SERIES_MEMORY_H
 #define ARCHIVE_WRITE_SERIES_MEMORY_H
 
+#include "base/buf.h"
 #include "base/error.h"
 
 #include <stdint.h>
@@ -32,5 +33,10 @@ struct series_memory_file {
 struct series_memory series_memory_read(const struct series_memory_file *file);
 struct error *series_memory_write(const struct series_memory_file *file, const struct series_memory *memory)
     __attribute__((warn_unused_result));
+
+/* The file's text, without I/O. Parsing changes `text`, and points *directory into it, or to NULL if it names none. */
+struct series_memory series_memory_parse(char *text, uint64_t owner, const char **directory);
+void series_memory_format(const struct series_memory *memory, uint64_t owner, const char *directory,
+                          struct buf *out);
 
 #endif
