@@ -268,7 +268,7 @@ static bool has_changes(const struct time_reading *reading)
 }
 
 /* Returns the stretches from the first to the last that pass `time`. If none does, returns the one that ends nearest
- * before it, or else the first. */
+ * before it, or else the first. A clock runs on for up to TIME_TOLERANCE after the last reading of a stretch. */
 static struct range find_stretches(const struct time_resolver *resolver, int64_t time)
 {
     struct range passing = {0}, nearest = {0};
@@ -283,7 +283,7 @@ static struct range find_stretches(const struct time_resolver *resolver, int64_t
             from = min_int64(from, resolver->places[i].made.earliest);
         if (from > time) continue;
 
-        if (time - until <= (end == resolver->count ? TIME_TOLERANCE : 0)) {
+        if (time - until <= TIME_TOLERANCE) {
             passing = (struct range){passing.end == 0 ? first : passing.first, end};
         } else if (until >= nearest_end) {
             nearest = (struct range){first, end};
@@ -329,7 +329,9 @@ struct time_answer time_resolve(const struct time_resolver *resolver, int64_t ti
     if (resolver->count == 0) return (struct time_answer){.time = time};
     const struct range range = find_stretches(resolver, time);
     size_t next = range.first;
-    while (next < range.end && bound_of(resolver, next, time).time <= time) next++;
+    while (next < range.end && bound_of(resolver, next, time).time <= time &&
+           (next == range.first || !resolver->places[next].goes_back))
+        next++;
 
     if (next == 0 || bound_of(resolver, next - 1, time).time > time) {
         while (resolver->places[next].is_set_aside) next++;
@@ -343,7 +345,8 @@ struct time_answer time_resolve(const struct time_resolver *resolver, int64_t ti
         return (struct time_answer){time, TIME_AFTER_END, lower, .is_single = next < resolver->count};
 
     struct time_answer answer = {time, TIME_EXACT, lower, lower, .soon = revision_soon(resolver, next, time)};
-    if (time > lower.time && resolver->readings[next].link != TIME_FOLLOWS)
+    if (time > lower.time && resolver->readings[next].link != TIME_FOLLOWS &&
+        !resolver->places[next].goes_back)
         answer.pause = (struct time_period){lower.time, resolver->places[next].made.latest};
     add_possible_changes(resolver, (struct range){next, range.end}, &answer);
     return answer;
@@ -425,7 +428,8 @@ static bool is_undated(const struct time_answer *answer)
 static struct time_period suspect_period(const struct time_resolver *resolver, size_t i)
 {
     const struct place *place = &resolver->places[i];
-    if (place->goes_back) return (struct time_period){place->made.earliest, place[-1].made.latest};
+    if (place->goes_back)
+        return (struct time_period){place->made.earliest, place[-1].made.latest + TIME_TOLERANCE};
     return resolver->readings[i].revision != resolver->readings[i - 1].revision ? place->made
                                                                                 : (struct time_period){0};
 }

@@ -11,7 +11,7 @@
  *   between the readings on both sides.
  * - Any other setting of a clock may have corrected an error, which began at an earlier break. The periods since then grow by
  *   that error, unless the clock ran for so long that drift or a suspended host explains the setting better.
- * - A time that a clock showed twice is bounded by both places.
+ * - A time that a clock showed twice is bounded by both places. It may have run on for TIME_TOLERANCE after its last reading.
  * - A time that is no more than TIME_TOLERANCE after the end of all records gets their last revision.
  */
 #ifndef API_TIME_RESOLVER_H

@@ -22,7 +22,8 @@ struct run {
     struct arena *arena;
     struct phase *phases;
     size_t phase_count;
-    int64_t set_at[3]; /* the last right reading, the last wrong one, and the first after the correction */
+    int64_t set_at[2]; /* when the last right reading was taken, and the first one after the correction */
+    struct time_period unread; /* where a recorder's last wrong reading decides which times have bounds */
     const char *directories;
     struct archive_place place;
     struct archive_report report;
@@ -112,10 +113,12 @@ static void have_wrong_clock(struct run *run)
     run->set_at[0] = run->world->now;
     move_clocks(run, first, rng_chance(&run->rng, 1, 2) ? error : -error, rng_chance(&run->rng, 1, 2));
     pass(run, (3 + rng_below(&run->rng, 20)) * STEPS_IN_SECOND, false);
-    run->set_at[1] = run->world->now + run->world->writers[first].skew;
+    int64_t skew = run->world->writers[first].skew, last = run->world->now + skew;
+    run->unread = skew > 0 ? (struct time_period){last, last + TIME_TOLERANCE}
+                           : (struct time_period){last - TIME_TOLERANCE, last};
     /* An outage would hide a small correction, as it would one that followed at once. */
     move_clocks(run, first, 0, !is_small && rng_chance(&run->rng, 1, 2));
-    run->set_at[2] = run->world->now;
+    run->set_at[1] = run->world->now;
     if (is_small) pass(run, (uint64_t)(error / MEMBER_ARCHIVE_INTERVAL), false);
 }
 
@@ -250,8 +253,8 @@ static void check_time(struct run *run)
 
     const struct time_answer live = ask_members(run, time);
     check_answer(run, "the cluster", live, phase->must_be_exact);
-    /* A member reads its clock more often than it marks its archive. */
-    bool is_near_step = false;
+    /* A member reads its clock more often than it marks its archive, so their bounds end at different times. */
+    bool is_near_step = run->unread.earliest < time && time <= run->unread.latest;
     for (size_t i = 0; i < ARRAY_COUNT(run->set_at); i++)
         is_near_step = is_near_step || llabs(time - run->set_at[i]) < TIME_TOLERANCE;
     if (setup->writers == 1 && !is_near_step && !are_same(read, live))
@@ -294,6 +297,8 @@ void archive_times_run(uint64_t seed, bool tells, struct archive_times_totals *t
     struct run run = {.arena = arena_new(), .totals = totals};
     struct archive_setup setup = {.policy = {DAY, .bytes_max = UINT64_MAX}};
     rng_init(&run.rng, seed * 5);
+    /* Files for shipping are short, so clocks are often set between two of them. */
+    setup.policy.awaits_shipping = seed % 3 == 0;
     setup.follows = rng_chance(&run.rng, 1, 5);
     setup.writers = setup.follows || rng_chance(&run.rng, 1, 2) ? 1 : WORLD_WRITERS_MAX;
     setup.shares_directory = setup.writers == 1 || rng_chance(&run.rng, 1, 2);

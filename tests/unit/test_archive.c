@@ -271,6 +271,40 @@ static void a_time_that_a_clock_showed_twice_is_refused_with_both_points(void **
     archive_world_free(world);
 }
 
+/* Sets the clock by `step` after `steps` steps of the world, and asks for the time `offset` after its last reading. */
+static void expect_wrong_clock(bool follows, int steps, uint64_t load, int64_t step, int64_t offset)
+{
+    const struct archive_setup setup = {1,
+                                        true,
+                                        follows,
+                                        {DAY, .bytes_max = UINT64_MAX, .awaits_shipping = true}};
+    struct archive_world *world = archive_world_new((uint64_t)steps, &setup);
+    world->model.compacts = false;
+    archive_world_pass(world, 40, 1);
+    archive_world_pass(world, steps, load);
+    const struct archive_target target = {.time = world->now + offset};
+    world->writers[0].skew = step;
+    archive_world_pass(world, 60, 1);
+
+    struct archive_result result;
+    must_fail(archive_world_restore(world, directory, target, &result, NULL), ERROR_NOT_FOUND,
+              "is not known");
+    assert_int_equal(result.restored.bounds.answer.doubt, TIME_WRONG_CLOCK);
+    archive_world_free(world);
+}
+
+/* Files for shipping end every second or so, and an idle writer marks its file once a second. */
+static void a_step_of_the_clock_is_noticed_wherever_it_falls_among_files_and_marks(void **unused)
+{
+    (void)unused;
+    for (int follows = 0; follows < 2; follows++)
+        for (int steps = 1; steps <= 8; steps++)
+            for (uint64_t load = 0; load < 2; load++) {
+                expect_wrong_clock(follows, steps, load, MINUTE, 55 * SECOND);
+                expect_wrong_clock(follows, steps, load, -7 * SECOND, -MILLISECOND);
+            }
+}
+
 static void of_two_copies_of_a_host_the_one_that_was_written_last_counts(void **unused)
 {
     (void)unused;
@@ -405,6 +439,7 @@ int main(void)
         cmocka_unit_test(a_change_that_the_archive_never_saw_shows_in_the_hash),
         cmocka_unit_test(of_two_copies_of_a_host_the_one_that_was_written_last_counts),
         cmocka_unit_test(a_time_that_a_clock_showed_twice_is_refused_with_both_points),
+        cmocka_unit_test(a_step_of_the_clock_is_noticed_wherever_it_falls_among_files_and_marks),
         cmocka_unit_test(redundant_backups_make_room_before_any_restore_point_does),
         cmocka_unit_test(no_backup_is_redundant_beside_a_damaged_base),
         cmocka_unit_test(entries_from_just_before_the_first_mark_are_no_sign_of_a_wrong_clock),

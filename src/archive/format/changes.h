@@ -73,6 +73,14 @@ struct changes_mark {
     struct changes_checksum checksum; /* the newest hash of the cluster so far */
 };
 
+/* Whether `mark` is `last` again, one tick later. A writer that changes its file while it runs begins the new one so.
+ * A file that begins otherwise may follow a restart, whose length the steady clock does not show. */
+static inline bool changes_repeats(const struct changes_mark *last, const struct changes_mark *mark)
+{
+    return changes_compare(mark->position, last->position) == 0 && mark->time == last->time &&
+           mark->steady - 1 == last->steady;
+}
+
 uint32_t changes_digest(struct bytes row_key, struct bytes row_value);
 static inline bool changes_digests_differ(uint32_t a, uint32_t b)
 {

@@ -40,7 +40,7 @@ int64_t revision_times_newest(const struct revision_times *times)
 
 static bool join(struct revision_period *period, struct revision_period next, int64_t length_max)
 {
-    if (period->link != TIME_FOLLOWS || next.link != TIME_FOLLOWS ||
+    if (period->link != TIME_FOLLOWS || next.link != TIME_FOLLOWS || next.latest < period->earliest ||
         next.latest - period->earliest > length_max)
         return false;
     period->revision = next.revision;

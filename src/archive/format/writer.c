@@ -410,6 +410,22 @@ static struct changes_mark stamp(struct writer *writer, struct changes_mark mark
     return mark;
 }
 
+/* Whether the series ends with a mark that this process wrote. */
+static bool has_run_on(const struct writer *writer)
+{
+    return writer->has_tail && writer->tail.steady == writer->marked_at;
+}
+
+/* Begins a file that goes on from our own with a repeat of the last mark; see changes_repeats. */
+static struct error *continue_file(struct writer *writer)
+{
+    struct changes_mark repeat = writer->tail;
+    repeat.steady++;
+    struct error *error = open_file(writer, repeat.steady);
+    changes_write_block(&writer->open->content, BYTES_EMPTY, &repeat, &writer->open->end.at);
+    return error;
+}
+
 struct error *writer_append(struct writer *writer, struct bytes entries, const struct changes_mark *unstamped)
 {
     if (entries.size > UINT32_MAX) return error_new(ERROR_LIMIT, "a single change is larger than 4 GiB");
@@ -419,9 +435,12 @@ struct error *writer_append(struct writer *writer, struct bytes entries, const s
         finish_or_leave(writer);
     if (writer->open == NULL) TRY(require_reached(writer, writer->tail.position));
 
-    const struct changes_mark mark = stamp(writer, *unstamped);
     size_t offset = writer->open == NULL ? 0 : writer->open->content.size;
-    struct error *error = offset == 0 ? open_file(writer, mark.steady) : NULL;
+    bool continues = offset == 0 && has_run_on(writer);
+    if (continues) writer->steady++; /* the repeat takes one tick */
+    const struct changes_mark mark = stamp(writer, *unstamped);
+    struct error *error = NULL;
+    if (offset == 0) error = continues ? continue_file(writer) : open_file(writer, mark.steady);
     struct writer_file *open = writer->open;
     const struct series_end before = open->end;
     changes_write_block(&open->content, entries, &mark, &open->end.at);
@@ -436,6 +455,7 @@ struct error *writer_append(struct writer *writer, struct bytes entries, const s
     if (open->changed_at == 0 && entries.size > 0) open->changed_at = mark.steady;
     writer->written += open->content.size - offset;
     writer->tail = open->end.mark = mark;
+    writer->marked_at = mark.steady;
     writer->has_tail = true;
     writer->is_tail_torn = false;
     return is_in_place(writer) ? NULL : writer_finish(writer);

@@ -35,6 +35,7 @@ struct writer {
     bool has_tail;                /* this writer wrote the tail; on a tie, the lowest id counts */
     bool is_tail_torn;            /* unreadable bytes follow the tail, as after a power failure */
     int64_t steady;               /* the series' clock, as of the last writer_refresh */
+    int64_t marked_at;            /* that clock at the last mark which this process wrote; 0: none */
     uint64_t written;             /* the bytes appended so far */
     /* The owner may set these. */
     struct changes_checksum checksum; /* recorded in the marks once they reach its position */

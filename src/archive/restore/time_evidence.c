@@ -24,6 +24,7 @@ struct scan {
     struct changes_mark mark;
     const struct series_file *mark_file;
     bool is_mark_live; /* it shows the time at which it was written, unlike one of a writer that catches up */
+    int64_t lag;       /* of the marks behind the steady clock, since one last proved to be live */
     size_t break_at;
 };
 
@@ -74,10 +75,16 @@ static bool take_entry(void *context, const struct changes_entry *entry)
     return true;
 }
 
-/* A writer begins a new file when it starts. So within a file, the steady clock tells a step from a pause. */
+/* A writer begins a new file when it starts. So within a file, the steady clock tells a step from a pause. A repeat
+ * carries the previous mark over into the next file. */
 static void take_mark(void *context, const struct changes_mark *mark)
 {
     struct scan *scan = context;
+    if (scan->mark_file != NULL && changes_repeats(&scan->mark, mark)) {
+        scan->mark_file = scan->replay.file;
+        return;
+    }
+
     bool has_own_time = mark->time != scan->replay.at.time;
     add_reading(scan, mark->position, (struct time_period){mark->time, mark->time}, false);
 
@@ -90,8 +97,12 @@ static void take_mark(void *context, const struct changes_mark *mark)
         after->elapsed = after->at.latest - after[-1].at.latest - (shown - elapsed);
     }
 
-    bool keeps_pace = has_run_on && shown > elapsed / 2 && shown < 2 * elapsed;
-    scan->is_mark_live = !changes_is_partial(mark->position) && (has_own_time || keeps_pace);
+    /* A mark with the time of its last entry is a little late, by another amount each time. */
+    bool proves_live = has_own_time || (has_run_on && shown > elapsed / 2 && shown < 2 * elapsed);
+    bool may_stay_live = !proves_live && has_run_on && scan->is_mark_live && llabs(shown) < TIME_BREAK;
+    scan->lag = may_stay_live ? scan->lag + elapsed - shown : 0;
+    scan->is_mark_live = !changes_is_partial(mark->position) &&
+                         (proves_live || (may_stay_live && llabs(scan->lag) <= TIME_PRECISION));
     scan->mark = *mark;
     scan->mark_file = scan->replay.file;
     scan->break_at = 0;
