@@ -16,7 +16,7 @@ FOR_ONE_MEMBER = [page for page in PAGES if page not in WITH_OWN_TEST and blocks
 # These also name options of the build, the tests and other programs.
 FOR_DEVELOPERS = {"doc/ARCHITECTURE.md", "doc/CONTRIBUTING.md", "doc/install.md", "doc/performance.md"}
 OF_OTHER_PROGRAMS = {"--previous", "--etcd-servers", "--replicas", "--timeout", "--token", "--etcd-s", "--cluster-reset",
-                     "--cluster-reset-restore-path",
+                     "--cluster-reset-restore-path", "--bind",
                      "--disable-hardening", "--encryption-provider-config", "--env-file", "--exclude", "--from-file", "--no-block",
                      "--now", "--rm", "--wait"}
 
