@@ -5,6 +5,7 @@ alone; an empty list means that no member is at fault. `needs` tells what the cl
 what is in `repairs`, and all changes to the members' settings and links. A repair outside etcd is in `outside`, too."""
 import collections
 import contextlib
+import functools
 import os
 import resource
 import shutil
@@ -15,15 +16,17 @@ import time
 
 from diagnosis import CLOCK_SHIFT, MIB
 from harness.client import grpc, put_op
-from harness.programs import installed, run
+from harness.network import Outpost
+from harness.programs import OURS, installed, run
 
 Fault = collections.namedtuple("Fault", "resource way harm needs")
 FAULTS = []
 
 
 def fault(resource_name, way, *needs):
-    """needs: "delay", "tls", "quota", "volume", "all members" to set it up, and "ours" for what cannot be done to etcd.
-    "plain" marks a fault that shows from every position, since the member no longer takes part."""
+    """needs: "delay", "tls", "client tls", "quota", "volume", "all members" to set it up, and "ours" for what cannot be done to etcd.
+    "plain" marks a fault that shows from every position, since the member no longer takes part; "reported" one that does
+    so with our members, which tell of it; "measurable" one that etcd shows even if no client suffers; "harmless" no fault."""
     def register(harm):
         FAULTS.append(Fault(resource_name, way, harm, set(needs)))
         return harm
@@ -39,6 +42,7 @@ class Scene:
         self.ids = {member: member.id() for member in cluster}
         self.settings = {member: (list(member.flags), dict(member.env), list(member.wrapper)) for member in cluster}
         self.repairs, self.outside = [], []
+        self.way_in = None  # the endpoint of a balancer that passes connections on, if clients use one
 
     def needs_repair(self, repair):
         self.repairs.append(repair)
@@ -147,8 +151,8 @@ def packets_lost(scene, victim):
 def large_packets_lost(scene, victim):
     others = scene.cluster.others(victim)
     scene.needs_repair(firewall(victim, "input", f"ip saddr {addresses(others)} meta length > 1400 drop"))
-    client = others[0].connect(timeout=2)
-    scene.repeat((lambda: client.put(b"large", bytes(6000)), 1))
+    for client in [other.connect(timeout=2) for other in others]:  # a link that carries no large packet has no fault
+        scene.repeat((functools.partial(client.put, b"large", bytes(6000)), 1))
 
 
 @fault("link", "now and then")
@@ -454,6 +458,36 @@ def bad_requests(scene, victim):
     client = victim.connect(timeout=2)
     scene.repeat((scene.rng.choice([lambda: client.get(b"key", revision=1 << 40), lambda: client.put(b"key", lease=7),
                                     lambda: client.put(b"")]), 0.03))
+
+
+# ---- Drawn only where the first report is judged ----
+
+def link_a_little_slow(scene, victim):
+    """Most calls are still quick enough. The round trips grow by 120 to 220 ms."""
+    victim.place.delay(scene.rng.randint(60, 110))
+
+
+def paused_seldom(scene, victim):
+    """Often enough for one pause to fall into the five seconds for which etcd is watched."""
+    pause_now_and_then(scene, victim, scene.rng.uniform(1.8, 2), scene.rng.uniform(3, 4))
+
+
+def distant_client(scene, victim):
+    place = Outpost(scene.cluster.network)
+    place.delay(scene.rng.randint(100, 200))
+    scene.sandbox.spawn(*place.command, *victim.ctl_command("watch", "--prefix", ""))
+
+
+def client_certificate_expired(scene, victim):
+    pair = WRONG_CERTIFICATES["expired"][1](scene, "")
+    words = OURS.etcdctl, f"--endpoints={scene.way_in or victim.endpoint}", *victim.security.tool_flags(pair), "--dial-timeout=1s"
+    scene.repeat((lambda: run(*words, "--command-timeout=1s", "get", "key", status=None), 0.5))
+    return list(scene.cluster) if scene.way_in else None
+
+
+OBSERVED = [Fault("link", "slow", link_a_little_slow, {"delay", "measurable"}), Fault("clients", "slow", distant_client, {"harmless"}),
+            Fault("processor", "now and then", paused_seldom, {"measurable"}),
+            Fault("certificates", "wrong", client_certificate_expired, {"client tls", "reported"})]
 
 
 # ---- Drawn only where the advice is followed ----

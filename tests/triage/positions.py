@@ -18,6 +18,9 @@ class Desk:
     def __init__(self, cluster, rng):
         self.cluster, self.rng, self.endpoints = cluster, rng, cluster.endpoints
         self.place, self.env = self.new_place(), Host(cluster.sandbox.path("position")).env
+        self.security = cluster[0].security if cluster[0].endpoint.startswith("https") else None
+        self.flags = self.security.tool_flags() if self.security else []
+        self.way_in = None  # see Scene
         self.in_sight = list(cluster)  # the members that it can surely ask
         self.hidden = []  # those whose client ports it cannot tell from its own path, and whose clients may suffer unseen
 
@@ -37,7 +40,7 @@ class Desk:
 
     def ctl(self, *words):
         where = [] if words[0].startswith("--endpoints") else [f"--endpoints={self.endpoints}"]
-        return run(*self.place.command, OURS.etcdctl, *where, *words, env=self.env, status=None)
+        return run(*self.place.command, OURS.etcdctl, *where, *self.flags, *words, env=self.env, status=None)
 
 
 class OnHost(Desk):
@@ -73,7 +76,8 @@ class BehindBalancer(Desk):
     def __init__(self, cluster, rng):
         super().__init__(cluster, rng)
         sandbox, address = cluster.sandbox, f"{cluster.network.prefix}.1:{cluster.sandbox.port()}"
-        self.endpoints, self.in_sight = f"http://{address}", []
+        self.endpoints = self.way_in = cluster[0].endpoint.replace(cluster[0].address, address)
+        self.in_sight = []
         self.shut_out(cluster)
         for member in cluster if rng.random() < 0.5 else ():
             member.flags.append(f"--advertise-client-urls={self.endpoints}")
@@ -88,7 +92,9 @@ class BehindCallBalancer(Desk, grpc.GenericRpcHandler):
         super().__init__(cluster, rng)
         address = f"{cluster.network.prefix}.1:{cluster.sandbox.port()}"
         self.endpoints, self.in_sight, self.turns = f"http://{address}", [], itertools.count()
-        self.channels = [grpc.insecure_channel(member.address, [("grpc.max_reconnect_backoff_ms", 1000)]) for member in cluster]
+        self.flags, options = [], [("grpc.max_reconnect_backoff_ms", 1000)]  # TLS begins only behind it
+        self.channels = [grpc.secure_channel(member.address, self.security.credentials(), options) if self.security else
+                         grpc.insecure_channel(member.address, options) for member in cluster]
         self.shut_out(cluster if rng.random() < 0.5 else ())
         server = grpc.server(concurrent.futures.ThreadPoolExecutor(20), [self])
         server.add_insecure_port(address)
@@ -119,7 +125,7 @@ class OneEndpoint(Desk):
         self.endpoints = self.in_sight[0].endpoint
         self.shut_out(cluster.others(*self.in_sight), may_refuse=False)  # that would be the same as closed ports
         for member in cluster if rng.random() < 0.5 else ():
-            member.flags.append(f"--advertise-client-urls=http://{member.name}.invalid:{member.port}")
+            member.flags.append(f"--advertise-client-urls={member.endpoint.replace(member.host, f'{member.name}.invalid')}")
 
 
 POSITIONS = Desk, OnHost, FarAway, LossyTunnel, BehindBalancer, BehindCallBalancer, OneEndpoint

@@ -9,6 +9,7 @@ import concurrent.futures
 import functools
 import itertools
 import json
+import math
 import os
 import random
 import re
@@ -19,19 +20,21 @@ from pathlib import Path
 
 import pytest
 from diagnosis import BUSY, Overload, diagnose_starved
-from faults import ADVISED, FAULTS, TRAPS, Scene
+from faults import ADVISED, FAULTS, OBSERVED, TRAPS, Scene
 from harness import options
 from harness.certificates import Authority, Security
 from harness.client import Client, grpc
 from harness.programs import ETCD35, ETCD37, OPTIMIZED, OURS, Release, run
 from harness.sandbox import Sandbox
 from on_call import OnCall
-from positions import POSITIONS, Desk, OneEndpoint, OnHost
+from positions import POSITIONS, BehindBalancer, BehindCallBalancer, Desk, FarAway, OneEndpoint, OnHost
 
 SETTLE = 7  # seconds between the fault and the diagnosis; etcd takes five to give up a connection
 SLOW = 0.5  # well above the 0.2 s of triage, so that a busy machine does not put the two on different sides
+CALL_LIMIT = 2  # seconds after which a bystander gives up
 DESTRUCTIVE = re.compile(r"member remove|force-new-cluster|replace the member|stop the member|restore the|data directory away")
 CHANGES = re.compile(r"compaction|defrag|alarm|member (remove|promote)|snapshot|downgrade|rule ")  # other tests run these
+ALWAYS = "honest", "decided", "quiet", "measured", "no_false_disk", "harmless", "proved"  # what no draw may miss
 # apart: the round trip between two members, in milliseconds; size: 0 draws one
 Setup = collections.namedtuple("Setup", "release where apart size", defaults=(OPTIMIZED, Desk, 0, 0))
 
@@ -47,7 +50,7 @@ class Bystander(threading.Thread):
         self.start()
 
     def run(self):
-        with Client(self.member, timeout=2) as client:
+        with Client(self.member, timeout=CALL_LIMIT) as client:
             while not self.over.wait(0.25):
                 for call in lambda: client.put(next(self.keys), b"x" * 200), lambda: client.get(b"w"):
                     begun = time.monotonic()
@@ -57,14 +60,28 @@ class Bystander(threading.Thread):
                         succeeded = False
                     self.calls.append((begun, time.monotonic() - begun, succeeded))
 
+    @property
+    def has_just_failed(self):
+        _, took, succeeded = self.calls[-1]
+        return took > SLOW or not succeeded
+
+    def bad_calls(self, begin, end):
+        """How long each took, of those in that time."""
+        return [took for begun, took, succeeded in self.calls if begun < end and begun + took > begin and (took > SLOW or not succeeded)]
+
     def bad_share(self, begin, end):
-        """Of the calls in that time; 0 if only one was bad."""
-        bad = [took > SLOW or not succeeded for begun, took, succeeded in self.calls if begun < end and begun + took > begin]
-        return sum(bad) / len(bad) if sum(bad) > 1 else 0
+        """Of the calls or of the time, since a call that waits keeps others from being made; 0 if only one was bad."""
+        bad, count = self.bad_calls(begin, end), sum(begun < end and begun + took > begin for begun, took, _ in self.calls)
+        return max(len(bad) / count, min(1, sum(bad) / (end - begin))) if len(bad) > 1 else 0
 
 
 def faults_of(release, among=FAULTS):
     return [fault for fault in among if release.ours or "ours" not in fault.needs]
+
+
+def faults_named(names):
+    by_name = {fault.harm.__name__: fault for fault in FAULTS + ADVISED + OBSERVED}
+    return [by_name[name] for name in names.split()]
 
 
 def draw_setup(rng, positions=POSITIONS):
@@ -73,7 +90,7 @@ def draw_setup(rng, positions=POSITIONS):
 
 
 def draw_faults(rng, release):
-    usable = faults_of(release)
+    usable = faults_of(release, FAULTS + OBSERVED)
 
     def one():
         resource = rng.choice(sorted({fault.resource for fault in usable} | {"link"}) + ["link", "link", "disk"])
@@ -87,11 +104,11 @@ def draw_faults(rng, release):
 def new_cluster(sandbox, release, size, needs, apart=0):
     """It is not started yet."""
     network, authority, settings = sandbox.network(slow="delay" in needs or apart > 0), None, {}
-    if "tls" in needs:
+    if needs & {"tls", "client tls"}:
         authority = Authority(sandbox.path("ca"), "authority")
-        prefix = network.peer_prefix if network.slow else network.prefix
-        pair = authority.issue("peer", names=",".join(f"IP:{prefix}.{number + 2}" for number in range(size)))
-        settings["security"] = Security(authority, pair, clients=False, peers=True)
+        prefixes = [network.prefix, *([network.peer_prefix] if network.slow else [])]
+        pair = authority.issue("member", names=",".join(f"IP:{prefix}.{number + 1}" for prefix in prefixes for number in range(size + 1)))
+        settings["security"] = Security(authority, pair, authority.issue("root"), clients="client tls" in needs, peers="tls" in needs)
     flags = ["--quota-backend-bytes=60000000"] * ("quota" in needs)
     cluster = sandbox.cluster([release] * size, *flags, network=network, **settings)
     for member in cluster if "volume" in needs else ():
@@ -148,6 +165,8 @@ def judge(report, shares, blamed, resources, is_overloaded):
     return {"said": first["code"], "health": report["health"], "suffering": max(shares.values()) >= 0.3, "member": is_right,
             "resource": first["resource"] in resources, "harmless": not is_harmful, "may_fail": report["may_fail"],
             "fair": not alarms or report["health"] == "UNKNOWN" or (bool(blamed) and (is_right or alarms[0]["member"] is None or alarms[0]["is_guess"])),
+            "no_false_disk": "disk" in resources or not any(
+                alarm["resource"] == "disk" and not alarm["is_guess"] for alarm in alarms),
             "passed_over": found[:1] != report["findings"][:1]}
 
 
@@ -169,8 +188,10 @@ def play(sandbox, seed, setup=None, faults=None, starved=False):
     position = where(cluster, rng)
     cluster.start()
     scene = Scene(cluster, rng, authority)
-    scene.leader = cluster.leader()
+    scene.leader, scene.way_in = cluster.leader(), position.way_in
     victims = [scene.leader if rng.random() < 0.4 else rng.choice(cluster.followers())]
+    if where is OnHost and rng.random() < 0.7:  # people go to the host that is in trouble
+        victims = list(position.in_sight)
     victims.append(rng.choice(cluster.others(victims[0])))
     bystanders = [Bystander(member, scene.over) for member in cluster]
     overload = Overload(scene.over)
@@ -183,7 +204,8 @@ def play(sandbox, seed, setup=None, faults=None, starved=False):
         for fault, victim in sorted(pairs, key=lambda pair: ("all members" not in pair[0].needs,
                                                              pair[0].resource in ("link", "disk", "processor", "process"))):
             named = fault.harm(scene, victim)
-            blamed.append([member.name for member in ([victim] if named is None else named)])
+            if "harmless" not in fault.needs:
+                blamed.append([member.name for member in ([victim] if named is None else named)])
         time.sleep(SETTLE)
         begin = time.monotonic()
         if starved:
@@ -199,6 +221,8 @@ def play(sandbox, seed, setup=None, faults=None, starved=False):
         time.sleep(max(0, end + 1 - time.monotonic()))
         shares = {bystander.member.name: bystander.bad_share(begin - 3, end) for bystander in bystanders}
         result = judge(report, shares, blamed, {fault.resource for fault in faults}, overload.since(begin - SETTLE))
+        is_all_down = report["can_write"] is False or (report["health"] == "CRITICAL" and not report["can_write"])
+        result["measured"] = not is_all_down or all(bystander.bad_calls(begin - 3, end) for bystander in bystanders)
         result["proved"] = not result["may_fail"] or prove_may_fail(scene, result["may_fail"], victims[:len(faults)])
     finally:
         clear_away(scene)
@@ -206,19 +230,22 @@ def play(sandbox, seed, setup=None, faults=None, starved=False):
     # What the position hides may be missed, but then the report must say so.
     hidden = {member.name for member in position.hidden}
     is_unseen = all(share < 0.3 or name in hidden for name, share in shares.items()) and "do not answer here" in str(report["not_known"])
-    is_plain = any("plain" in fault.needs for fault in faults)
+    is_plain = any("plain" in fault.needs or ("reported" in fault.needs and release.ours) for fault in faults)
     result["honest"] = result["health"] != "HEALTHY" or not (is_plain or (result["suffering"] and not is_unseen))
-    result["quiet"] = bool(faults) or (result["fair"] and result["health"] != "UNKNOWN")
+    result["decided"] = result["health"] != "UNKNOWN" or result["suffering"] or is_plain or bool(hidden)
+    if all("harmless" in fault.needs for fault in faults):
+        result["quiet"] = result["fair"] and result["health"] != "UNKNOWN"
     result["named"] = result["member"] if faults else None
-    if not faults or len(position.in_sight) < size:
+    if "quiet" in result or len(position.in_sight) < size:
         del result["member"], result["resource"]
-    elif not release.ours:  # etcd does not tell why it has ended or lost a link, and its calls must suffer to show a fault
+    elif not release.ours:  # etcd does not tell why it has ended or lost a link
         del result["resource"]
-        result["member"] |= not result["suffering"]
+        if not result["suffering"] and (apart or not any("measurable" in fault.needs for fault in faults)):
+            del result["member"]
     print("\ndraw", json.dumps({"seed": seed, "release": release.name, "position": where.__name__, "apart": apart,
                                 "faults": [fault.harm.__name__ for fault in faults], "blamed": blamed,
                                 "leader": scene.leader.name, "size": size, "starved": starved, **result}))
-    if result["passed_over"] or not all(result.get(part, True) for part in ("honest", "fair", "member", "resource", "harmless", "proved")):
+    if result["passed_over"] or not all(result.get(part, True) for part in (*ALWAYS, "fair", "member", "resource")):
         print(shares, json.dumps(report["findings"][:3], indent=1), victims[0].log()[-1500:])
     return result
 
@@ -229,16 +256,17 @@ def draw(seed, setup=None, faults=None, starved=False):
 
 
 def check(results, parts, least=1.0):
+    """A draw lacks the parts that do not apply to it."""
     for part in parts:
         judged = [result[part] for result in results if part in result]
-        assert sum(judged) >= int(least * len(judged)), f"{part}: see the draws that were printed"
+        assert sum(judged) >= math.ceil(least * len(judged)), f"{part}: see the draws that were printed"
 
 
 @pytest.mark.timed
 def test_drawn_faults():
     with concurrent.futures.ThreadPoolExecutor(3) as pool:  # a draw mostly waits; the soak's seeds come with the time
         results = list(options.scale(pool.map, in_soak=map)(draw, options.seeds([3, 7, 18])))
-    check(results, ["honest", "quiet", "harmless", "proved"])
+    check(results, ALWAYS)
     check(results, ["fair", "member"], 0.95)
     check(results, ["resource"], 0.8)
 
@@ -248,14 +276,23 @@ def test_drawn_faults():
 @pytest.mark.parametrize("harms", ["", "ended", "client_port_blocked client_port_blocked"], ids=["healthy", "ended", "two-ports"])
 @pytest.mark.parametrize("server", [OPTIMIZED, ETCD35], ids=["ours", "etcd"])
 def test_each_position(server, harms, where):
-    faults = [fault for name in harms.split() for fault in FAULTS if fault.harm.__name__ == name]
-    check([draw(options.first_seed(), Setup(server, where, size=3), faults)], ["honest", "quiet", "harmless"])
+    check([draw(options.first_seed(), Setup(server, where, size=3), faults_named(harms))], ALWAYS)
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize(("harm", "where"), [
+    ("link_a_little_slow", Desk), ("distant_client", Desk), ("large_packets_lost", Desk), ("host_gone", OnHost), ("cut", OnHost),
+    ("client_certificate_expired", BehindBalancer), ("client_certificate_expired", BehindCallBalancer),
+    ("paused", FarAway), ("paused_seldom", FarAway), ("link_flaps", FarAway), ("interface_flaps", FarAway)], ids=lambda part: getattr(part, "__name__", part))
+@pytest.mark.parametrize("server", [OPTIMIZED, ETCD35], ids=["ours", "etcd"])
+def test_what_a_position_must_not_hide(server, harm, where):
+    check([draw(options.first_seed(), Setup(server, where, size=3), faults_named(harm))], [*ALWAYS, "member"])
 
 
 @pytest.mark.soak
 def test_drawn_faults_with_a_starved_tool():
     results = [draw(seed, Setup(), starved=True) for seed in options.seeds([2])]
-    check(results, ["honest", "harmless", "proved"])
+    check(results, ["honest", "measured", "harmless", "proved"])
     check(results, ["member"], 0.9)
 
 
@@ -269,9 +306,9 @@ def test_a_starved_tool_blames_no_healthy_member(cluster):
 
 
 @pytest.mark.soak
-@pytest.mark.parametrize("fault", FAULTS, ids=lambda fault: fault.harm.__name__)
+@pytest.mark.parametrize("fault", FAULTS + OBSERVED, ids=lambda fault: fault.harm.__name__)
 def test_each_fault(fault):
-    check([draw(options.first_seed(), Setup(), [fault])], ["honest", "member", "harmless", "proved"])
+    check([draw(options.first_seed(), Setup(), [fault])], [*ALWAYS, "member"])
 
 
 @pytest.mark.soak
@@ -314,9 +351,10 @@ def is_worse(person, before, victim):
     return True
 
 
-def failing(innocents, seconds=3):
+def failing(innocents):
+    """A call counts once it has ended, so this looks back for as long as two can take."""
     now = time.monotonic()
-    return {client for client in innocents if client.bad_share(now - seconds, now) >= 0.3}
+    return {client for client in innocents if client.bad_share(now - 2 * CALL_LIMIT - 0.5, now) >= 0.3}
 
 
 def calls_for_action(finding):
@@ -338,7 +376,7 @@ def end_incident(person, fault, victim, overload, innocents):
         report = person.diagnose(at)
         hidden = person.desk.hidden if at is None and "plain" not in fault.needs else []
         in_sight = {client for client, member in zip(innocents, scene.cluster, strict=True) if member not in hidden}
-        if report["health"] == "HEALTHY" and failed & failing(innocents, 1) & in_sight:
+        if report["health"] == "HEALTHY" and any(client.has_just_failed for client in failed & in_sight):
             result["truthful"] = False
         is_busy = overload.since(time.monotonic() - 60)
         found = [each for each in report["findings"] if calls_for_action(each) and not (
@@ -424,8 +462,7 @@ def test_the_advice_ends_each_fault(fault):
 @pytest.mark.soak
 @pytest.mark.parametrize("release", [OPTIMIZED, ETCD35], ids=str)
 def test_the_advice_ends_a_full_quota_through_a_tunnel(release):
-    fault = next(fault for fault in ADVISED if fault.harm.__name__ == "full_of_history")
-    check(follow_advice(options.first_seed(), Setup(release, OneEndpoint), [fault]), ["harmless", "ended"])
+    check(follow_advice(options.first_seed(), Setup(release, OneEndpoint), faults_named("full_of_history")), ["harmless", "ended"])
 
 
 @pytest.mark.soak

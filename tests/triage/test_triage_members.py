@@ -93,9 +93,11 @@ def test_forced_start_behind_a_cut(sandbox, release):
 
 
 def test_added_and_never_started(cluster, sandbox):
-    """The suggested removal must pass --strict-reconfig-check, which is on by default."""
+    """The step is to start it. The alternative, its removal, must pass --strict-reconfig-check, which is on by default."""
     cluster.add(f"http://127.0.0.1:{sandbox.port()}")
-    run_next(first_is("member-unstarted", cluster, health="DEGRADED"), cluster[0])
+    finding = first_is("member-unstarted", cluster, health="DEGRADED")
+    assert finding["next"] is None and "remove" not in finding["do"]
+    cluster[0].ctl(*finding["advice"].split("`")[1].split()[1:])
     goes("member-unstarted", cluster)
 
 

@@ -341,7 +341,7 @@ static void the_network_ends_no_process(void **state)
     }
 }
 
-static void only_an_unstarted_member_that_matters_is_offered_for_removal(void **state)
+static void removing_an_unstarted_member_is_only_an_alternative(void **state)
 {
     (void)state;
     for (size_t voters = 3; voters <= 4; voters++) {
@@ -351,7 +351,8 @@ static void only_an_unstarted_member_that_matters_is_offered_for_removal(void **
         scene.notes[0].degree = voters == 3 ? -1 : 0;
         judge_scene(&scene, catalogue_row(0), catalogue_row(0));
         assert_string_equal(judgement.findings[0].id, "member-unstarted");
-        assert_int_equal(strstr(judgement.findings[0].command, "member remove") != NULL, voters == 4);
+        assert_string_equal(judgement.findings[0].command, "");
+        assert_non_null(strstr(judgement.findings[0].more, "member remove"));
     }
 }
 
@@ -765,7 +766,7 @@ int main(void)
         cmocka_unit_test(no_pair_of_rows_breaks_an_invariant),
         cmocka_unit_test(a_cause_takes_the_symptoms_that_it_can_have),
         cmocka_unit_test(the_network_ends_no_process),
-        cmocka_unit_test(only_an_unstarted_member_that_matters_is_offered_for_removal),
+        cmocka_unit_test(removing_an_unstarted_member_is_only_an_alternative),
         cmocka_unit_test(a_proved_cause_ranks_above_a_guess),
         cmocka_unit_test(nothing_outranks_the_alarm_that_alone_refuses_writes),
         cmocka_unit_test(no_forecast_outranks_harm_and_no_contradicted_cause_is_named),

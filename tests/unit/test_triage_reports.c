@@ -784,6 +784,65 @@ static void a_distance_is_quiet_if_it_is_intended(void **state)
     }
 }
 
+static void etcds_slow_links_show_in_our_reads(void **state)
+{
+    (void)state;
+    for (int64_t delay = 120 * MILLISECOND; delay <= 220 * MILLISECOND; delay += 50 * MILLISECOND)
+        for (size_t slow = 0; slow < MEMBERS; slow++) {
+            struct model *model = new_cluster();
+            for (size_t i = 0; i < MEMBERS; i++)
+                told[i].read = MILLISECOND + delay * ((slow == 0) + (i != 0 && (slow == 0 || slow == i)));
+            told[0].cpu = told[1].cpu = told[2].cpu = 0.05;
+            for (int i = 0; i < 5; i++) refresh(model);
+            assert_first(model, "link-slow.untold");
+            assert_int_equal(model->findings[0].member, slow + 1);
+            model_free(model);
+        }
+}
+
+static void first_pages_from_far_away_are_not_late(void **state)
+{
+    (void)state;
+    struct model *model = new_cluster();
+    model_refresh(model, now, WALL + now); /* no answer has arrived yet */
+    for (size_t i = 0; i < MEMBERS; i++) {
+        told[i].status = 150 * MILLISECOND;
+        tell_status(model, i);
+        model_time_metrics(model, i + 1, 5 * told[i].status);
+    }
+    refresh(model);
+    refresh(model);
+    assert_first(model, "none");
+    model_free(model);
+}
+
+static void a_late_first_status_of_etcd_prolongs_the_watch(void **state)
+{
+    (void)state;
+    unsigned patience[2];
+    for (int is_late = 0; is_late < 2; is_late++) {
+        struct model *model = new_cluster();
+        for (int i = 0; i < 3; i++) {
+            told[1].status = is_late && i == 0 ? 700 * MILLISECOND : MILLISECOND;
+            refresh(model);
+        }
+        patience[is_late] = model->patience;
+        model_free(model);
+    }
+    assert_true(patience[1] > patience[0]);
+}
+
+static void one_long_wait_at_etcd_is_a_note(void **state)
+{
+    (void)state;
+    struct model *model = new_cluster();
+    for (int i = 0; i < 4; i++) {
+        told[1].read = i == 2 ? 1900 * MILLISECOND : MILLISECOND;
+        refresh(model);
+    }
+    finds(model, "slow-spells.once", 2);
+}
+
 /* Each member has the same round trip to the others, and to this program. Returns the verdict for reads of that time. */
 static enum model_health health_at(uint32_t apart_ms, int64_t path, int64_t read)
 {
@@ -1135,6 +1194,10 @@ int main(void)
         cmocka_unit_test(the_commonest_error_of_the_calls_is_the_cause),
         cmocka_unit_test(syncs_that_are_off_are_a_finding),
         cmocka_unit_test(a_distance_is_quiet_if_it_is_intended),
+        cmocka_unit_test(etcds_slow_links_show_in_our_reads),
+        cmocka_unit_test(first_pages_from_far_away_are_not_late),
+        cmocka_unit_test(a_late_first_status_of_etcd_prolongs_the_watch),
+        cmocka_unit_test(one_long_wait_at_etcd_is_a_note),
         cmocka_unit_test(limits_on_time_start_from_the_round_trips),
         cmocka_unit_test(late_answers_from_all_members_are_the_paths),
         cmocka_unit_test(only_a_program_that_is_outside_excuses_a_member),

@@ -45,7 +45,7 @@ static struct told {
     bool is_closed;         /* its certificate has expired, and only old connections still work */
     double clock_ahead, certificate_days, started, leader_changes, sent, ranges, slow_watchers, disk_space,
         log_wait, leader_moves, keys, defragmenting, puts, logins, locked, compactions, grants, snapshots,
-        committed;
+        committed, cpu;
 } told[MEMBERS];
 
 static struct histogram syncs[MEMBERS]; /* counted since the start, as in a member's metrics */
@@ -140,6 +140,8 @@ static inline void tell_metrics(struct model *model, size_t i)
             scrape.peers[scrape.peer_count++] =
                 (struct scrape_peer){.id = k + 1,
                                      .active = told[i].active[k],
+                                     .probes = 100,
+                                     .probe_seconds = 0.02,
                                      .sent_failures = told[i].unsent[k],
                                      .received = told[i].received[k] * rounds};
     double wall = (double)(WALL + now) / 1e9;
@@ -157,6 +159,7 @@ static inline void tell_metrics(struct model *model, size_t i)
     scrape.defragmenting = told[i].defragmenting;
     scrape.puts = told[i].puts > 0 ? told[i].puts * rounds : NAN;
     scrape.leases_granted = told[i].grants > 0 ? told[i].grants * rounds : NAN;
+    scrape.cpu = told[i].cpu > 0 ? told[i].cpu * rounds : NAN;
     scrape.keys = told[i].keys;
     if (told[i].committed > 0) scrape.proposals_committed = told[i].committed;
     scrape.calls.of[API_CLASS_LOGIN] =

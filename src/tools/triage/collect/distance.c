@@ -12,6 +12,7 @@
 #define TRIP_LONGEST    0.25 /* between continents; the default election timeout allows for little more */
 #define RETRANSMISSIONS 1.5  /* what a packet costs that is lost three times */
 #define STALLS_WINDOW   15
+#define READS_LEAST     4
 /* etcd's average of its probes starts at zero, and at first shows only a small part of the two round trips of a call. */
 #define PROBES_UNDERSTATE 20
 
@@ -64,15 +65,33 @@ static double quickest_inside(const struct model_member *member)
     return experience_quickest(&member->experience) - member->experience.distance.path;
 }
 
-/* A call goes to the leader, and from there to a majority. The original etcd's own measure of both is too rough, so
- * our quickest reads count, as far as that measure bears them out. */
+/* Whether only the network is left to explain a delay of the member's reads: it has shown in many reads, and in all
+ * alike, and the member has no such delay of its own. A read that waits for the one before it takes twice as long. */
+static bool is_delayed_on_the_way(const struct model_member *member, double delay)
+{
+    const struct experience *experience = &member->experience;
+    return member->is_up && experience->reads >= READS_LEAST && experience->reads_failed == 0 &&
+           experience->read_typical < 2 * experience_quickest(experience) + delay / 2 &&
+           member->late_answers == 0 && member->cpu < MODEL_CPU_HIGH && !(member->fsync > delay / 2);
+}
+
+/* Returns the part of a measured round trip that distance explains, which is at most `known`. */
+static double explained_part(const struct model *model, const struct model_member *a,
+                             const struct model_member *b, double measured, double known)
+{
+    return distance_is_excessive(model, a, b, measured) ? 0 : fmax(0, fmin(measured, known));
+}
+
+/* A call goes to the leader, and from there to a majority. The original etcd's own measure of both is a rough average
+ * since its start, and misses a link that has become slow. So our quickest reads measure them there. */
 static void derive_inside(const struct model *model, struct model_member *member,
                           const struct model_member *leader)
 {
     struct distance *distance = &member->experience.distance;
-    double to_leader = member == leader ? 0 : trip_between(model, member, leader),
-           to_quorum = quorum_trip(model, leader), quickest = fmax(0, quickest_inside(member));
-    bool is_probed = member->report == NULL && !isnan(to_leader);
+    double told_leader = member == leader ? 0 : trip_between(model, member, leader),
+           told_quorum = quorum_trip(model, leader), quickest = fmax(0, quickest_inside(member));
+    double to_leader = told_leader, to_quorum = told_quorum;
+    distance->excess = 0;
     if (member->report == NULL) {
         /* Without metrics, this may be a balancer of calls: its quickest read is the leader's, and others take twice
          * as long. */
@@ -80,16 +99,16 @@ static void derive_inside(const struct model *model, struct model_member *member
             distance->inside = quickest < 2 * TRIP_LONGEST ? 2 * fmin(quickest, TRIP_LONGEST) : 0;
             return;
         }
-        double at_leader =
-            leader->is_up ? quickest_inside(leader) : fmin(quickest / 2, quorum_trip(model, member));
-        to_quorum = fmin(to_quorum, at_leader);
-        to_leader = fmin(to_leader, quickest - fmax(0, at_leader));
-    }
+        to_quorum = leader->is_up ? quickest_inside(leader) : fmin(quickest / 2, quorum_trip(model, member));
+        to_leader = quickest - fmax(0, to_quorum);
 
-    bool is_excessive = distance_is_excessive(model, member, leader, to_leader);
-    distance->excess = is_excessive && is_probed ? to_leader : 0;
-    distance->inside = (is_excessive ? 0 : fmax(0, to_leader)) +
-                       (distance_is_excessive(model, leader, leader, to_quorum) ? 0 : fmax(0, to_quorum));
+        /* The link is to blame if etcd's measure bears that out, or if nothing else explains the delay. */
+        bool is_link = is_delayed_on_the_way(member, to_leader) && is_delayed_on_the_way(leader, to_leader);
+        double proved = is_link || told_leader > to_leader ? to_leader : told_leader;
+        if (distance_is_excessive(model, member, leader, proved)) distance->excess = proved;
+    }
+    distance->inside = explained_part(model, member, leader, to_leader, told_leader) +
+                       explained_part(model, leader, leader, to_quorum, told_quorum);
 }
 
 /* ---- From here ---- */
@@ -165,6 +184,7 @@ void distance_derive(struct model *model)
         distance->jitter = is_strained(member) ? 0 : jitter;
     }
     if (leader == NULL) return;
-    if (leader->report == NULL) model->spacing = fmin(model->spacing, quickest_inside(leader));
+    /* With etcd, the spacing so far is a bound for two round trips. */
+    if (leader->report == NULL) model->spacing = fmin(model->spacing / 2, quickest_inside(leader));
     EACH_ROW (member, model) derive_inside(model, member, leader);
 }

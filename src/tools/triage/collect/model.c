@@ -388,8 +388,9 @@ static bool is_impostor(const struct model_member *member, uint64_t id)
 /* Notes whether an answer that needs so many round trips was late. Returns the seconds beyond those round trips. */
 static double time_answer(struct model_member *member, int64_t took, int trips)
 {
-    double path = member->round_trip_history.count == 0 ? (double)member->round_trip / 1e9
-                                                        : member->experience.distance.path;
+    /* The distance is known only after a refresh that has had a status. From far away, the first has none. */
+    double path = isnan(ring_at(&member->round_trip_history, 0)) ? (double)member->round_trip / 1e9
+                                                                 : member->experience.distance.path;
     double excess = (double)took / 1e9 - trips * path;
     member->late_answers = (uint16_t)(member->late_answers << 1 | (excess >= EXPERIENCE_SLOW));
     return excess;

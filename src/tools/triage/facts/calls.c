@@ -3,6 +3,7 @@
 
 #define CALLS_SLOW  0.3 /* seconds beyond the limit of one call, on average */
 #define SHARE_LARGE 0.4 /* a large share of the calls' total time */
+#define WAIT_LONG   1.0 /* seconds */
 #define CPU_LOW     0.3 /* as a fraction of one core */
 
 /* Returns the second slowest of the recent Status calls, since the slowest may be chance. Status needs neither a
@@ -34,6 +35,10 @@ static void gather_symptoms(const struct gathering *on)
     bool has_mean =
         member->waits.source == WAITS_MEASURED && member->waits.calls >= 1 && !gather_is_throttled(on, NULL);
     double mean = has_mean ? waits_service(&member->waits) / member->waits.calls : 0;
+    /* Our members remember such waits themselves, and count them. */
+    if (on->report == NULL && !experience->is_bad &&
+        experience->read_worst > fmax(WAIT_LONG, experience_limit(experience, EXPERIENCE_READ)))
+        ADD_FACT(on, WAITED, .value = experience->read_worst);
     if (member->has_lapsed && member->is_up) ADD_FACT(on, LAPSED);
 
     if (experience->is_bad)
@@ -43,7 +48,10 @@ static void gather_symptoms(const struct gathering *on)
         ADD_FACT(on, SLOW,
                  .text = TEXT("calls at %s take %s on average", LABEL(member), units_seconds(mean).text));
 
-    if (experience->is_doubtful)
+    /* A pause of etcd's that ends before our first read shows only in the first status, with its handshakes. */
+    bool was_late = HAS(on, ORIGINAL) && ring_max(&member->round_trip_history, MODEL_WINDOW) >
+                                             EXPERIENCE_SLOW + (double)on->model->detour / 1e9;
+    if (experience->is_doubtful || (was_late && !experience->is_bad))
         ADD_FACT(on, AWAIT_SAMPLES, .value = PATIENCE_MOST);
     else if (experience->is_bad || HAS(on, SLOW))
         ADD_FACT(on, AWAIT_SAMPLES, .value = HAS(on, ORIGINAL) ? PATIENCE_LOAD : PATIENCE_SOME);

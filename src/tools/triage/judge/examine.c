@@ -159,8 +159,11 @@ void examine_look(struct examination *examination, const struct examine_hooks *h
         int64_t own = collector_clock(examination->collector), lost = clock_monotonic() - own;
         /* Scripts take HEALTHY as leave to stop the next member, so a restart is watched to its end. */
         bool awaits_return = facts_having(model->facts, F_AWAIT_RETURN) != 0 && next - begun < MINUTE;
+        /* Only a second long wait tells a recurring fault from a single event. */
+        bool awaits_repeat = facts_having(model->facts, F_WAITED) != 0 && !model->is_decided &&
+                             next - begun < 2 * WATCH_LONGEST;
         bool is_late = next - begun > time_limit(examination, informed, lost);
-        if (!awaits_return && is_enough(examination, informed, first, is_late)) return;
+        if (!awaits_return && !awaits_repeat && is_enough(examination, informed, first, is_late)) return;
 
         if (!has_told && next - begun > WAIT_UNTOLD - ROUND_LONGEST && hooks->tell != NULL) {
             hooks->tell(hooks->context, model->awaited[0] != 0 ? model->awaited : "the members' answers");

@@ -96,7 +96,8 @@ const char *report_limit(const struct model *model, size_t index)
         model->own_delay > 0 ? "short waits at the members, since this program was itself kept from running"
                              : NULL,
         has_original ? "etcd itself does not tell why a link fails, how a run has ended, its free disk "
-                       "space, its timers, whether it gets the CPU, or whether it refuses watches"
+                       "space, its timers, whether it gets the CPU, or whether it refuses watches or "
+                       "clients' certificates"
                      : NULL,
         is_idle ? "nothing was written just now, so a slow or hanging disk would not show" : NULL,
         has_hidden || text_of_any(model, F_OUT_OF_REACH) != NULL
