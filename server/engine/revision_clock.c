@@ -20,9 +20,9 @@
 #include "rpc.pb-c.h"
 
 #define LOOK_INTERVAL (200 * MILLISECOND)
-/* How often the file is saved while there are no new revisions, to advance its known_until. */
-#define IDLE_SAVE_INTERVAL (10 * SECOND)
-#define BOOT_ID            "/proc/sys/kernel/random/boot_id"
+/* How long to wait after a save has failed. */
+#define RETRY_INTERVAL (10 * SECOND)
+#define BOOT_ID        "/proc/sys/kernel/random/boot_id"
 
 /* The state of a write to member/times, which runs on libuv's thread pool. */
 struct saving {
@@ -118,8 +118,9 @@ static bool prepare_saving(struct revision_clock *clock, bool is_last)
     if (clock->dater.needs_rewrite || saving->offset > REVISION_TIMES_FILE_SIZE) saving->offset = 0;
     if (saving->offset == 0 && !saving->has_failed) saving->revision = 0;
 
-    bool is_due = is_last || clock_monotonic() - saving->at >= IDLE_SAVE_INTERVAL ||
-                  (revision_times_newest(&clock->dater.times) > saving->revision && !saving->has_failed);
+    bool has_news = revision_times_newest(&clock->dater.times) > saving->revision;
+    int64_t interval = saving->has_failed ? RETRY_INTERVAL : has_news ? 0 : DATER_SAVE_INTERVAL;
+    bool is_due = is_last || clock_monotonic() - saving->at >= interval;
     if (is_due) {
         buf_clear(&saving->header);
         buf_clear(&saving->periods);

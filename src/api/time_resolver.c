@@ -40,9 +40,22 @@ static int64_t shown_at(const struct time_resolver *resolver, size_t i)
     return resolver->readings[i].at.latest;
 }
 
+/* Returns what the clock had reached for certain before reading `i`. The last changes before a pause may have been dated
+ * after it. Their period then ends at an estimate, which no clock has shown. */
+static int64_t shown_before(const struct time_resolver *resolver, size_t i)
+{
+    int64_t last = shown_at(resolver, i - 1), reached = last;
+    if (resolver->readings[i].link != TIME_AFTER_PAUSE) return last;
+
+    while (i-- > 0 && shown_at(resolver, i) == last)
+        if (resolver->readings[i].at.earliest != 0)
+            reached = min_int64(reached, resolver->readings[i].at.earliest);
+    return reached;
+}
+
 static int64_t jump_to(const struct time_resolver *resolver, size_t i)
 {
-    return shown_at(resolver, i) - shown_at(resolver, i - 1) - resolver->readings[i].elapsed;
+    return shown_at(resolver, i) - shown_before(resolver, i) - resolver->readings[i].elapsed;
 }
 
 static bool is_step(const struct time_resolver *resolver, size_t i)
@@ -74,7 +87,7 @@ static struct range find_ahead(const struct time_resolver *resolver, size_t back
 {
     size_t first = back;
     while (first > 0 && (resolver->places[first - 1].is_set_aside ||
-                         shown_at(resolver, first - 1) > shown_at(resolver, back)))
+                         shown_before(resolver, first) > shown_at(resolver, back)))
         first--;
     bool has_jumped =
         first > 0 ? can_move(resolver, first, -jump_to(resolver, back)) : is_step(resolver, back);
@@ -85,7 +98,8 @@ static struct range find_ahead(const struct time_resolver *resolver, size_t back
 static struct range find_behind(const struct time_resolver *resolver, size_t back)
 {
     size_t end = back;
-    while (end < resolver->count && shown_at(resolver, end) < shown_at(resolver, back - 1)) end++;
+    int64_t left = shown_before(resolver, back);
+    while (end < resolver->count && shown_at(resolver, end) < left) end++;
     bool jumps = end < resolver->count && can_move(resolver, end, -jump_to(resolver, back));
     return jumps ? (struct range){back, end} : (struct range){0};
 }
@@ -134,13 +148,39 @@ static void date_as_shown(struct time_resolver *resolver)
     }
 }
 
-/* Gives readings that are set aside the period between their neighbours. */
+/* Whole seconds make recorders agree. */
+static int64_t whole_seconds(int64_t length)
+{
+    return (length + (length < 0 ? -SECOND : SECOND) / 2) / SECOND * SECOND;
+}
+
+/* Returns the first reading in `range` whose changes the clock saw being made, and after which it ran on until a step
+ * corrected it. Returns range.end if there is none. */
+static size_t find_first_seen(const struct time_resolver *resolver, struct range range)
+{
+    size_t seen = range.end;
+    for (size_t i = range.end; is_step(resolver, range.end) && i-- > range.first;) {
+        const struct time_reading *reading = &resolver->readings[i];
+        if (reading->skips_changes || (reading->is_change && time_period_is_precise(reading->at))) seen = i;
+        if (reading->link != TIME_FOLLOWS) break;
+    }
+    return seen;
+}
+
+/* Gives readings that are set aside the period between their neighbours. A step that ends them tells the error, so the
+ * changes that the clock saw do not reach back into an outage. */
 static void date_between(struct time_resolver *resolver, struct range range)
 {
     struct place *places = resolver->places;
     int64_t until = shown_at(resolver, range.end);
-    int64_t since = range.first > 0 ? min_int64(shown_at(resolver, range.first - 1), until) : 0;
+    int64_t since = range.first > 0 ? min_int64(shown_before(resolver, range.first), until) : 0;
+    size_t seen = find_first_seen(resolver, range);
     for (size_t i = range.first; i < range.end; i++) {
+        if (i == seen) {
+            int64_t shown = shown_at(resolver, i > 0 && resolver->readings[i].skips_changes ? i - 1 : i);
+            int64_t corrected = shown + whole_seconds(jump_to(resolver, range.end)) - TIME_PRECISION;
+            since = min_int64(max_int64(since, corrected), until);
+        }
         places[i].made = (struct time_period){since, until};
         places[i].is_suspect = true;
     }
@@ -167,11 +207,11 @@ static struct range find_corrected(const struct time_resolver *resolver, size_t 
 }
 
 /* Returns the most by which the clock can have been wrong in `range`. A pause hides a part of the correction, but the
- * error is no larger than the jump that began it. Whole seconds make recorders agree. */
+ * error is no larger than the jump that began it. */
 static int64_t largest_error(const struct time_resolver *resolver, struct range range)
 {
     int64_t jump = llabs(jump_to(resolver, is_step(resolver, range.end) ? range.end : range.first));
-    return (jump + SECOND / 2) / SECOND * SECOND + TIME_PRECISION;
+    return whole_seconds(jump) + TIME_PRECISION;
 }
 
 /* Widens the periods of readings to hold both the time that was shown and the corrected one. They stay between their
@@ -180,7 +220,7 @@ static void allow_for_error(struct time_resolver *resolver, struct range range)
 {
     struct place *places = resolver->places;
     int64_t error = largest_error(resolver, range), until = shown_at(resolver, range.end);
-    int64_t since = range.first > 0 ? places[range.first - 1].made.latest : 0;
+    int64_t since = range.first > 0 ? shown_before(resolver, range.first) : 0;
     bool was_behind = jump_to(resolver, range.end) > 0;
     bool was_set_back = was_behind && places[range.first].goes_back && since <= until;
 

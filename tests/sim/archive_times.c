@@ -16,6 +16,11 @@ struct phase {
     bool must_be_exact;
 };
 
+/* The member lost the times of the changes from one revision to another, while its archive kept them. */
+struct loss {
+    int64_t saved, reached;
+};
+
 struct run {
     struct archive_world *world;
     struct rng rng;
@@ -24,6 +29,8 @@ struct run {
     size_t phase_count;
     int64_t set_at[2]; /* when the last right reading was taken, and the first one after the correction */
     struct time_period unread; /* where a recorder's last wrong reading decides which times have bounds */
+    struct loss *losses;
+    size_t loss_count;
     const char *directories;
     struct archive_place place;
     struct archive_report report;
@@ -59,21 +66,74 @@ static void set_clocks(struct run *run, size_t first, int64_t skew)
     for (size_t i = first; i < run->world->setup.writers; i++) run->world->writers[i].skew = skew;
 }
 
-/* All hosts lose their power under load, and boot with these clocks. */
-static void cut_power(struct run *run, size_t first, int64_t skew, bool must_be_exact)
+/* The hosts lose their power, and with it the last saves of their times. */
+static void lose_saves(struct run *run)
 {
     struct archive_world *world = run->world;
-    archive_world_commit(world, rng_below(&run->rng, 8));
+    struct buf synced[WORLD_WRITERS_MAX] = {0};
+    int64_t saved = world->writers[0].saved_revision;
+    for (size_t i = 0; i < world->setup.writers; i++)
+        buf_append_bytes(&synced[i], buf_bytes(&world->writers[i].times_file));
+    pass(run, 1 + rng_below(&run->rng, 8), false);
+
+    for (size_t i = 0; i < world->setup.writers; i++) {
+        buf_deinit(&world->writers[i].times_file);
+        world->writers[i].times_file = synced[i];
+        world->writers[i].boot++;
+    }
+    int64_t reached = archive_model_last(&world->model)->content.revision;
+    ARRAY_ADD_IN(run->arena, run->losses, run->loss_count, (struct loss){saved, reached});
+}
+
+static bool is_any_starting(const struct archive_world *world)
+{
+    for (size_t i = 0; i < world->setup.writers; i++)
+        if (world->writers[i].is_starting) return true;
+    return false;
+}
+
+/* The databases lack the last entries, and the archive is written while those are replayed. */
+static void start_all(struct run *run)
+{
+    struct archive_world *world = run->world;
+    for (struct archive_writer *writer = world->writers; writer < world->writers + world->setup.writers;
+         writer++) {
+        writer->is_starting = !world->setup.follows;
+        if (writer->is_starting)
+            writer->applied -= rng_below(&run->rng, writer->applied < 12 ? writer->applied : 12);
+        archive_writer_start(writer);
+    }
+    do archive_world_pass(world, 1, 0);
+    while (is_any_starting(world));
+}
+
+/* All members die just after a write, and start with these clocks. */
+static void have_outage(struct run *run, size_t first, int64_t skew, bool must_be_exact)
+{
+    struct archive_world *world = run->world;
+    bool loses_power = rng_chance(&run->rng, 1, 2);
+    if (loses_power) {
+        lose_saves(run);
+    } else if (rng_chance(&run->rng, 1, 2)) {
+        int64_t quiet_from = world->now;
+        archive_world_pass(world, 1 + (int)rng_below(&run->rng, 8 * STEPS_IN_SECOND), 0);
+        add_phase(run, quiet_from, must_be_exact && !world->setup.follows);
+    }
+    archive_world_commit(world, rng_below(&run->rng, 4));
+    for (size_t i = 0; i < world->setup.writers && !loses_power; i++)
+        if (rng_chance(&run->rng, 1, 2)) archive_writer_save_times(&world->writers[i]);
+    archive_world_commit(world, rng_below(&run->rng, 4));
     for (size_t i = 0; i < world->setup.writers; i++) archive_writer_stop(&world->writers[i], false);
-    int64_t from = world->now;
+
+    int64_t from = world->now, known_from = loses_power ? from + DATER_LOSS_MAX + SECOND : from;
     world->now +=
         6 * SECOND + (int64_t)rng_below(&run->rng, rng_chance(&run->rng, 1, 2) ? MINUTE : 20 * MINUTE);
     /* A wrong clock must not hide the outage, or it would cast doubt on all that came before. */
     if (skew < 0 && llabs(world->now + skew - from) < 2 * TIME_BREAK) world->now += 4 * TIME_BREAK;
-    add_phase(run, from, must_be_exact && !world->setup.follows);
+    add_phase(run, from, false);
+    if (known_from < world->now) add_phase(run, known_from, must_be_exact && !world->setup.follows);
     set_clocks(run, first, skew);
-    for (size_t i = 0; i < world->setup.writers; i++) archive_writer_start(&world->writers[i]);
-    archive_world_pass(world, 1, 0);
+    start_all(run);
 }
 
 /* The cluster goes on without one writer. */
@@ -97,7 +157,7 @@ static void remount(struct run *run)
 static void move_clocks(struct run *run, size_t first, int64_t skew, bool is_boot)
 {
     if (is_boot)
-        cut_power(run, first, skew, false);
+        have_outage(run, first, skew, false);
     else
         set_clocks(run, first, skew);
 }
@@ -108,11 +168,17 @@ static void have_wrong_clock(struct run *run)
     static const int64_t errors[] = {7 * SECOND, 12 * SECOND, 2 * HOUR, 400 * DAY};
     size_t first = rng_below(&run->rng, run->world->setup.writers);
     int64_t error = errors[rng_below(&run->rng, ARRAY_COUNT(errors))];
-    bool is_small = error < MINUTE;
+    bool is_small = error < MINUTE, is_boot = rng_chance(&run->rng, 1, 2);
 
+    /* With these writes the leader takes over the archive. A step passes for an outage if the writer changes at it. */
+    archive_world_pass(run->world, 2, 3);
     run->set_at[0] = run->world->now;
-    move_clocks(run, first, rng_chance(&run->rng, 1, 2) ? error : -error, rng_chance(&run->rng, 1, 2));
+    move_clocks(run, first, rng_chance(&run->rng, 1, 2) ? error : -error, is_boot);
+    int64_t started = run->world->now;
     pass(run, (3 + rng_below(&run->rng, 20)) * STEPS_IN_SECOND, false);
+    /* Whether the clock then returns to a time that it has shown would depend on each recorder's first reading. */
+    if (is_boot && llabs(run->world->now - started - error) < 2 * TIME_TOLERANCE)
+        pass(run, 8 * STEPS_IN_SECOND, false);
     int64_t skew = run->world->writers[first].skew, last = run->world->now + skew;
     run->unread = skew > 0 ? (struct time_period){last, last + TIME_TOLERANCE}
                            : (struct time_period){last - TIME_TOLERANCE, last};
@@ -131,7 +197,7 @@ static void live(struct run *run)
         if (i == wrong_in)
             have_wrong_clock(run);
         else if (rng_chance(&run->rng, 1, 3))
-            cut_power(run, 0, 0, true);
+            have_outage(run, 0, 0, true);
         else if ((setup->writers > 1 || setup->follows) && rng_chance(&run->rng, 1, 2))
             crash_writer(run);
         else if (!setup->follows && rng_chance(&run->rng, 1, 2))
@@ -234,6 +300,20 @@ static void check_is_listed(const struct run *run, int64_t time)
     archive_fail("a time has only bounds, but the verification does not list it");
 }
 
+/* Whether the member gives wider bounds than its archive, around changes whose times it has lost. */
+static bool is_wider_by_loss(const struct run *run, struct time_answer live, struct time_answer read)
+{
+    int64_t read_upper = time_answer_is_exact(&read) ? read.lower.revision : read.upper.revision;
+    if (time_answer_is_exact(&live) || live.lower.revision > read.lower.revision ||
+        live.upper.revision < read_upper)
+        return false;
+
+    for (size_t i = 0; i < run->loss_count; i++)
+        if (live.lower.revision <= run->losses[i].reached && live.upper.revision >= run->losses[i].saved)
+            return true;
+    return false;
+}
+
 static void check_time(struct run *run)
 {
     const struct archive_setup *setup = &run->world->setup;
@@ -257,7 +337,7 @@ static void check_time(struct run *run)
     bool is_near_step = run->unread.earliest < time && time <= run->unread.latest;
     for (size_t i = 0; i < ARRAY_COUNT(run->set_at); i++)
         is_near_step = is_near_step || llabs(time - run->set_at[i]) < TIME_TOLERANCE;
-    if (setup->writers == 1 && !is_near_step && !are_same(read, live))
+    if (setup->writers == 1 && !is_near_step && !are_same(read, live) && !is_wider_by_loss(run, live, read))
         archive_fail("a member and its archive give different answers");
 }
 
@@ -304,6 +384,7 @@ void archive_times_run(uint64_t seed, bool tells, struct archive_times_totals *t
     setup.shares_directory = setup.writers == 1 || rng_chance(&run.rng, 1, 2);
     run.world = archive_world_new(seed, &setup);
     run.world->tells = tells;
+    run.world->has_real_starts = true;
     run.world->model.compacts = false;
     archive_world_tell(run.world, "times: %zu %s", setup.writers, setup.follows ? "client" : "members");
     live(&run);

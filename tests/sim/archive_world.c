@@ -36,7 +36,7 @@ static bool look(void *context, struct backlog *backlog, struct member_archive_v
         .clock = world->now,
         .time = world->now + writer->skew,
         .is_leader = writer == &world->writers[world->leader],
-        .is_current = true,
+        .is_current = !writer->is_starting,
         .is_stopping = writer->is_stopping,
         .database = size,
         .reserve = backup_room(size),
@@ -56,15 +56,6 @@ static struct error *read_database(void *context,
 static void end_reading(void *context)
 {
     backend_read_end(&((struct archive_writer *)context)->reader);
-}
-
-static struct revision_period period_of(void *context, int64_t revision)
-{
-    const struct archive_writer *writer = context;
-    const struct archive_model *model = &writer->world->model;
-    size_t i = model->first;
-    while (model->states[i].content.revision < revision) i++;
-    return (struct revision_period){revision, writer->times[i][0], .latest = writer->times[i][1]};
 }
 
 static void remember(void *context, const struct archive_series *series, const struct series_memory *memory)
@@ -98,31 +89,68 @@ static struct dater_view view_of(const struct archive_writer *writer, bool is_pu
     return (struct dater_view){now + writer->skew, now, is_published, .has_leader = true};
 }
 
+void archive_writer_save_times(struct archive_writer *writer)
+{
+    buf_clear(&writer->times_file);
+    revision_times_write_header(&writer->dater.times, 0, &writer->times_file);
+    revision_times_write(&writer->dater.times, 0, &writer->times_file);
+    writer->saved_at = writer->world->now;
+    writer->saved_revision = revision_times_newest(&writer->dater.times);
+}
+
+static void apply_next(struct archive_writer *writer)
+{
+    const struct archive_model *model = &writer->world->model;
+    const struct model_state *state = &model->states[writer->applied];
+    int64_t *times = writer->times[writer->applied++];
+    struct bytes rest = bytes_of(model->operations.data + state->operations, state->size);
+    const struct dater_view view = view_of(writer, false);
+    const struct revision_period period =
+        revision_dater_stamp(&writer->dater, view, state->content.revision, state->index);
+    times[0] = period.earliest;
+    times[1] = period.latest;
+    if (state->index > writer->log.committed) writer->log = (struct dater_log){state->index, view.now};
+
+    for (struct changes_operation operation; changes_next_operation(&rest, &operation);)
+        backlog_add_operation(&writer->fresh, &operation);
+    backlog_end_entry(&writer->fresh, &(const struct changes_entry){{state->content.revision, state->index},
+                                                                    times[0],
+                                                                    .time = times[1]});
+}
+
+static struct revision_period period_of(void *context, int64_t revision)
+{
+    struct archive_writer *writer = context;
+    const struct archive_model *model = &writer->world->model;
+    size_t i = model->first;
+    while (model->states[i].content.revision < revision) i++;
+    if (!writer->world->has_real_starts)
+        return (struct revision_period){revision, writer->times[i][0], .latest = writer->times[i][1]};
+
+    /* All members read one database, which is ahead of a member that is still replaying. */
+    while (writer->applied <= i) apply_next(writer);
+    return revision_times_find(&writer->dater.times, revision);
+}
+
 void archive_writer_apply(struct archive_writer *writer)
 {
     const struct archive_model *model = &writer->world->model;
     const struct dater_view view = view_of(writer, true);
     if (writer->archive == NULL) return;
+    if (writer->is_starting && writer->applied < model->count) {
+        do apply_next(writer);
+        while (writer->applied < model->count && rng_chance(&writer->world->rng, 2, 3));
+        return;
+    }
+
+    if (writer->is_starting) writer->log.date = view.now; /* an election writes to the log */
+    writer->is_starting = false;
     if (writer->applied + 1 == model->count && archive_model_last(model)->time == writer->world->now)
         revision_dater_has_read(&writer->dater, view, view.now);
     else if (writer->applied < model->count)
         revision_dater_fall_behind(&writer->dater);
 
-    for (; writer->applied < model->count; writer->applied++) {
-        const struct model_state *state = &model->states[writer->applied];
-        int64_t *times = writer->times[writer->applied];
-        struct bytes rest = bytes_of(model->operations.data + state->operations, state->size);
-        const struct revision_period period = revision_dater_stamp(&writer->dater, view_of(writer, false),
-                                                                   state->content.revision, state->index);
-        times[0] = period.earliest;
-        times[1] = period.latest;
-        for (struct changes_operation operation; changes_next_operation(&rest, &operation);)
-            backlog_add_operation(&writer->fresh, &operation);
-        backlog_end_entry(&writer->fresh,
-                          &(const struct changes_entry){{state->content.revision, state->index},
-                                                        times[0],
-                                                        .time = times[1]});
-    }
+    while (writer->applied < model->count) apply_next(writer);
     revision_dater_has_read(&writer->dater, view, view.now);
 }
 
@@ -130,15 +158,13 @@ void archive_writer_apply(struct archive_writer *writer)
 static void start_dater(struct archive_writer *writer, struct changes_position position)
 {
     struct revision_dater *dater = &writer->dater;
-    struct buf file = {0};
-    revision_times_write_header(&dater->times, 0, &file);
-    revision_times_write(&dater->times, 0, &file);
+    if (!writer->world->has_real_starts) archive_writer_save_times(writer);
     revision_times_deinit(&dater->times);
     *dater = (struct revision_dater){0};
-    revision_times_read(&dater->times, 0, buf_bytes(&file));
-    buf_deinit(&file);
+    revision_times_read(&dater->times, 0, buf_bytes(&writer->times_file));
 
-    revision_dater_start(dater, (struct dater_log){0}, 0, SECOND);
+    revision_dater_start(dater, writer->world->has_real_starts ? writer->log : (struct dater_log){0},
+                         writer->boot, SECOND);
     revision_dater_stamp(dater, view_of(writer, false), position.revision, position.index);
 }
 
@@ -208,6 +234,10 @@ struct error *archive_writer_step(struct archive_writer *writer)
 {
     writer->world->now += 1 + (int64_t)rng_below(&writer->world->rng, MILLISECOND);
     archive_writer_apply(writer);
+    if (writer->world->has_real_starts &&
+        (writer->saved_revision < revision_times_newest(&writer->dater.times) ||
+         writer->world->now - writer->saved_at >= DATER_SAVE_INTERVAL))
+        archive_writer_save_times(writer);
     return writer->archive != NULL ? member_archive_step(writer->archive) : archive_client_step(writer);
 }
 
@@ -228,6 +258,7 @@ struct archive_world *archive_world_new(uint64_t seed, const struct archive_setu
         struct archive_writer *writer = &world->writers[i];
         writer->world = world;
         writer->id = i + 1;
+        writer->boot = 1;
         snprintf(writer->directory, sizeof(writer->directory), "/dir%d",
                  setup->shares_directory ? 0 : (int)(i % 10));
         archive_must(datadir_make_folder(world->fs, writer->directory));
@@ -239,7 +270,10 @@ struct archive_world *archive_world_new(uint64_t seed, const struct archive_setu
 void archive_world_free(struct archive_world *world)
 {
     for (size_t i = 0; i < world->setup.writers; i++) archive_writer_stop(&world->writers[i], false);
-    for (size_t i = 0; i < world->setup.writers; i++) revision_times_deinit(&world->writers[i].dater.times);
+    for (size_t i = 0; i < world->setup.writers; i++) {
+        revision_times_deinit(&world->writers[i].dater.times);
+        buf_deinit(&world->writers[i].times_file);
+    }
     archive_model_deinit(&world->model);
     fs_sim_free(world->volume);
     free(world);

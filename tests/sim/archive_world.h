@@ -26,6 +26,11 @@ struct archive_writer {
     size_t applied;                     /* states of the model */
     int64_t times[MODEL_STATES_MAX][2]; /* between which it knows that each state began */
     struct revision_dater dater;        /* the same, as the member keeps it for --at */
+    struct dater_log log;               /* with has_real_starts, these are what its next start finds */
+    struct buf times_file;
+    uint32_t boot;
+    int64_t saved_at, saved_revision;
+    bool is_starting; /* it replays a few entries in each step, and is not current */
     struct backlog fresh;
     struct backend_reader reader;
     /* A client. */
@@ -56,6 +61,7 @@ struct archive_world {
     struct archive_writer writers[WORLD_WRITERS_MAX];
     size_t leader;
     bool fails_snapshots, tells;
+    bool has_real_starts; /* a member saves its times only now and then, and replays its log when it starts */
     void (*meddle)(struct archive_world *world); /* called in the middle of steps; may be NULL */
 };
 
@@ -71,6 +77,7 @@ void archive_world_pass(struct archive_world *world, int steps, uint64_t entries
 
 void archive_writer_start(struct archive_writer *writer);
 void archive_writer_stop(struct archive_writer *writer, bool is_orderly);
+void archive_writer_save_times(struct archive_writer *writer);
 /* Takes the new entries at once. A member that has not called this since the last ones doubts their times. */
 void archive_writer_apply(struct archive_writer *writer);
 struct error *archive_writer_step(struct archive_writer *writer) __attribute__((warn_unused_result));

@@ -212,6 +212,22 @@ def test_a_time_in_an_outage_has_the_last_write_before_it(sandbox):
     check_exact(sandbox, member, backups, moment, acknowledged)
 
 
+def test_a_crash_just_after_a_change_leaves_the_quiet_seconds_before_it_exact(sandbox):
+    backups = sandbox.path("backups")
+    member = sandbox.member(*ALONE, f"--backup-dir={backups}").start()
+    kept = member.client.put(b"/k", b"kept").header.revision
+    wait_until_archived(member)
+    time.sleep(1.5)
+    moment = now()
+    time.sleep(3)
+    saved = (member.data / "member/times").read_bytes()
+    member.client.delete(b"/k")
+    member.kill()
+    (member.data / "member/times").write_bytes(saved)  # as if the kill always came before the next save
+    wait_until_archived(member.start())
+    check_exact(sandbox, member, backups, moment, kept)
+
+
 def test_an_outage_of_three_members_under_load_has_every_acknowledged_write(sandbox):
     backups = sandbox.path("backups")
     cluster = sandbox.cluster(3, *FAST, f"--backup-dir={backups}").start()

@@ -67,6 +67,14 @@ void revision_dater_has_read(struct revision_dater *dater, struct dater_view vie
     revision_dater_look(dater, view);
 }
 
+/* The period of a replayed entry that came after `revision`, and before the next one. */
+static struct revision_period between_revisions(const struct revision_times *times, int64_t revision)
+{
+    const struct time_period made = time_period_since(revision_times_find(times, revision).earliest,
+                                                      revision_times_find(times, revision + 1).latest);
+    return (struct revision_period){revision, made.earliest, .latest = made.latest};
+}
+
 struct revision_period revision_dater_stamp(struct revision_dater *dater, struct dater_view view,
                                             int64_t revision, uint64_t index)
 {
@@ -74,19 +82,20 @@ struct revision_period revision_dater_stamp(struct revision_dater *dater, struct
     /* A date before the recorded times cannot be that of a new revision: it is stale, or from another clock. */
     bool is_new = revision > revision_times_newest(times);
     if (is_new && dater->committed_by < times->known_until - TIME_TOLERANCE) dater->committed_by = 0;
-    dater->is_replaying =
-        dater->state == DATER_STARTING && dater->committed_by != 0 && index <= dater->committed;
-    revision_dater_look(dater, view);
-    dater->stamped = revision;
-    if (revision < revision_times_newest(times)) return revision_times_find(times, revision);
 
-    int64_t latest = view.now;
-    if (dater->is_replaying) {
-        int64_t committed_by = max_int64(dater->committed_by, times->known_until);
-        bool was_set_back = view.now < times->known_until;
-        latest = was_set_back ? committed_by : min_int64(committed_by, view.now);
-        if (is_new) times->reading = latest;
-    }
+    /* The outage can be left out only if it is over by this clock, or if the clock was set back in it. */
+    int64_t committed_by = max_int64(dater->committed_by, times->known_until);
+    dater->is_replaying = dater->state == DATER_STARTING && dater->committed_by != 0 &&
+                          index <= dater->committed &&
+                          (committed_by <= view.now || view.now < times->known_until);
+    revision_dater_look(dater, view);
+    bool makes_revision = revision > dater->stamped;
+    dater->stamped = revision;
+    if (!is_new && makes_revision) return revision_times_find(times, revision);
+    if (revision < revision_times_newest(times)) return between_revisions(times, revision);
+
+    int64_t latest = dater->is_replaying ? committed_by : view.now;
+    if (dater->is_replaying && is_new) times->reading = latest;
     const struct revision_period period = {revision, time_period_since(times->known_until, latest).earliest,
                                            .latest = latest};
     revision_times_add(times, period);

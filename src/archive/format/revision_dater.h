@@ -13,6 +13,8 @@
 
 /* A power cut loses no more than this of what was written without a sync. */
 #define DATER_LOSS_MAX MINUTE
+/* The times are saved this often even without new revisions, so that a change just before a crash is dated precisely. */
+#define DATER_SAVE_INTERVAL (TIME_PRECISION / 2)
 
 /* What an earlier process has left. */
 struct dater_log {

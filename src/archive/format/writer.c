@@ -416,6 +416,12 @@ static bool has_run_on(const struct writer *writer)
     return writer->has_tail && writer->tail.steady == writer->marked_at;
 }
 
+void writer_pause(struct writer *writer)
+{
+    if (writer->open != NULL) finish_or_leave(writer);
+    writer->marked_at = 0;
+}
+
 /* Begins a file that goes on from our own with a repeat of the last mark; see changes_repeats. */
 static struct error *continue_file(struct writer *writer)
 {

@@ -74,6 +74,8 @@ struct error *writer_append(struct writer *writer, struct bytes entries, const s
 size_t writer_block_size(const struct writer *writer);
 /* Finishes the writer's open file now. */
 struct error *writer_finish(struct writer *writer) __attribute__((warn_unused_result));
+/* Makes the next mark begin a file as after a restart, so that readers take a jump of the time for a pause. */
+void writer_pause(struct writer *writer);
 /* Finishes one open file that nobody writes any more, if there is one. Call it after writer_refresh. */
 struct error *writer_finish_orphan(struct writer *writer) __attribute__((warn_unused_result));
 

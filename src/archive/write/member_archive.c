@@ -31,6 +31,7 @@ struct member_archive {
     int64_t lost_after;
     uint64_t left_series; /* the id of the last series that could not be continued */
     bool fits;            /* in this step, the series' tail was a state of this member */
+    bool marked_behind;   /* it was not current when it last appended */
     /* A newer series, which another member may be writing, and its tail when it was first seen. */
     struct writer *candidate;
     struct changes_mark candidate_tail;
@@ -225,7 +226,11 @@ static struct error *append(struct member_archive *archive, struct bytes entries
     struct writer *writer = archive->writer;
     const struct series_manager_view view = manager_view_of(archive);
     if (entries.size > 0) TRY(series_manager_room_for_changes(archive->manager, writer, &view, entries.size));
+
+    /* The marks of a member that catches up show when changes were made, so their jump is no step of its clock. */
+    if (archive->marked_behind && time_is_break(writer->tail.time, mark->time)) writer_pause(writer);
     TRY(writer_append(writer, entries, mark));
+    archive->marked_behind = !archive->view.is_current;
     archive->seen_tail = writer->tail;
     archive->moved_at = archive->marked_at = archive->view.clock;
     return NULL;
