@@ -107,9 +107,10 @@ def test_one_endpoint_needs_neither_the_other_members_nor_a_quorum(etcd, fault):
 
 def test_one_of_ours_is_waited_for_although_it_serves_meanwhile(cluster):
     slow, other = cluster.followers()
-    slow_down(slow, 4)
+    tracer = slow_down(slow, 4)
     assert finished(defrag([slow.address, other.address], "--command-timeout=3s", status=1)) == [other.address]
     assert slow.metric("etcd_disk_defrag_inflight") == 0
+    tracer.kill()  # the check for leaks at the member's exit does not work while it is traced
 
 
 @pytest.mark.parametrize("stays_away", [False, True], ids=["cuts_the_call", "gives_the_member_up"])

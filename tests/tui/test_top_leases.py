@@ -180,7 +180,7 @@ def test_a_finding_says_what_to_do_on_a_small_screen_and_leads_to_its_member(etc
     top = etcdtop(on=cluster[0].address)
     top.wait("● HEALTHY")
     cluster[2].kill()
-    top.send("t").wait(like("what +m3 is down"), like("do +start it"), like("member +→ m3"))
+    top.send("t").wait(like("what +m3 is down"), like(r"do +(.*\n)?.*start it"), like("member +→ m3"))
     top.send(TAB)
     follow(top, "member  ").wait(cluster[2].peer_url)
 
