@@ -170,6 +170,13 @@ def judge(report, shares, blamed, resources, is_overloaded):
             "passed_over": found[:1] != report["findings"][:1]}
 
 
+def members_called_down(report, position):
+    """Where the report says that writes fail. CRITICAL with an unknown `can_write` speaks of the tool's side of a partition."""
+    if report["health"] == "CRITICAL" and report["can_write"] is None:
+        return position.in_sight or list(position.cluster)
+    return list(position.cluster) if report["can_write"] is False else []
+
+
 def clear_away(scene):
     scene.end()
     for process in reversed(scene.sandbox.processes):
@@ -221,8 +228,8 @@ def play(sandbox, seed, setup=None, faults=None, starved=False):
         time.sleep(max(0, end + 1 - time.monotonic()))
         shares = {bystander.member.name: bystander.bad_share(begin - 3, end) for bystander in bystanders}
         result = judge(report, shares, blamed, {fault.resource for fault in faults}, overload.since(begin - SETTLE))
-        is_all_down = report["can_write"] is False or (report["health"] == "CRITICAL" and not report["can_write"])
-        result["measured"] = not is_all_down or all(bystander.bad_calls(begin - 3, end) for bystander in bystanders)
+        called_down = members_called_down(report, position)
+        result["measured"] = all(bystander.bad_calls(begin - 3, end) for bystander in bystanders if bystander.member in called_down)
         result["proved"] = not result["may_fail"] or prove_may_fail(scene, result["may_fail"], victims[:len(faults)])
     finally:
         clear_away(scene)
