@@ -217,7 +217,7 @@ def test_a_crash_just_after_a_change_leaves_the_quiet_seconds_before_it_exact(sa
     member = sandbox.member(*ALONE, f"--backup-dir={backups}").start()
     kept = member.client.put(b"/k", b"kept").header.revision
     wait_until_archived(member)
-    time.sleep(1.5)
+    time.sleep(1.5)  # only time has to pass: the moment lies in a quiet period, well away from both changes
     moment = now()
     time.sleep(3)
     saved = (member.data / "member/times").read_bytes()
