@@ -338,6 +338,7 @@ void vitals_measure(struct server *server)
     report.inodes_available = vitals->disks.inodes.available;
     report.inodes_total = vitals->disks.inodes.total;
     report.log_wait = conditions_milliseconds(metric_gauge_read(&server->metrics.node->log_waits));
+    report.stored_index = (uint64_t)metric_gauge_read(&server->metrics.node->stored_index);
 
     run_history_report(&vitals->runs, &report, arena);
     const struct options current = overrides_current(rules_overrides(server->metrics.rules));

@@ -15,7 +15,7 @@ static const struct policy {
 } policies[] = {
     {&cetcdpb__report__descriptor,
      "member_id name age started uptime runs conditions links settings stalls log_wait is_serving "
-     "is_stopping is_fenced configured_quota "
+     "is_stopping is_fenced configured_quota stored_index "
      "refusals has_authentication slow_calls fitness never_heals heals advertise_client_urls "
      "advertise_peer_urls "
      "disk_available descriptors_used descriptors_limit", /* these three are in /metrics, too */

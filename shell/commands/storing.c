@@ -3,9 +3,10 @@
 #include "base/duration.h"
 
 #define PAUSE (100 * MILLISECOND)
-/* An entry is taken to reach a member with sound links within half of this time. */
-#define REPORT_EARLIEST SECOND
+/* A member measures once a second and reports once a second, so a new report may hold figures of that age. */
 #define REPORT_INTERVAL SECOND
+/* Where no index proves it: the time after which a member is taken to have received an entry. */
+#define ARRIVAL_TIME SECOND
 
 /* A member answers once it has applied the entry. The original etcd may do that while it still writes the entry, but
  * it takes up no later one until that write has finished. */
@@ -74,11 +75,13 @@ static void test_directly(struct bulk_client bulk, struct storing_member *member
 
 /* ---- Members that are only heard of ---- */
 
-bool storing_is_reported(const Cetcdpb__Report *report, int64_t elapsed)
+bool storing_is_reported(const Cetcdpb__Report *report, uint64_t index, int64_t elapsed)
 {
+    if (index != 0 && report->stored_index != 0) return report->stored_index >= index;
+
     /* A log that hangs has been waiting at least since the entry arrived. */
-    int64_t made_after = elapsed - report->age * MILLISECOND;
-    return made_after >= REPORT_EARLIEST && report->log_wait * MILLISECOND < made_after / 2;
+    int64_t measured_after = elapsed - report->age * MILLISECOND - REPORT_INTERVAL;
+    return measured_after >= ARRIVAL_TIME && report->log_wait * MILLISECOND < measured_after / 2;
 }
 
 static bool awaits_report(const struct storing_member *member)
@@ -93,9 +96,15 @@ static bool awaits_reports(const struct storing_member *members, size_t count)
     return false;
 }
 
+/* An entry that was committed after the test began. */
+struct test_entry {
+    uint64_t index; /* 0: unknown */
+    int64_t committed_at;
+};
+
 /* Asks at `endpoint` for the last report of a member. */
 static void read_report(struct bulk_client bulk, const char *endpoint, struct storing_member *member,
-                        int64_t committed, struct arena *arena)
+                        struct test_entry entry, struct arena *arena)
 {
     const struct client_call_options options = {.endpoint = endpoint,
                                                 .deadline = client_deadline_after(bulk.timeout)};
@@ -103,12 +112,12 @@ static void read_report(struct bulk_client bulk, const char *endpoint, struct st
     Cetcdpb__ConditionsResponse *response;
     request.n_others = 1;
     request.others = &member->id;
-    int64_t elapsed = client_now() - committed;
+    int64_t elapsed = client_now() - entry.committed_at;
     client_error_free(
         blocking_call(bulk.client, CLIENT_CONDITIONS, &request.base, &options, arena, &response));
     for (size_t i = 0; response != NULL && i < response->n_others; i++)
         if (response->others[i]->member_id == member->id)
-            member->stores = storing_is_reported(response->others[i], elapsed);
+            member->stores = storing_is_reported(response->others[i], entry.index, elapsed);
 }
 
 /* Makes sure that an entry has been committed since the test began. */
@@ -120,17 +129,36 @@ static bool commit_entry(struct bulk_client bulk, const struct storing_member *m
     return call_succeeds(bulk_error(bulk_call(bulk, CLIENT_ALARM, &list_alarms.base, arena, NULL)));
 }
 
+/* Returns the commit index of a member that has applied a test entry, or 0 if none tells it. */
+static uint64_t committed_index(struct bulk_client bulk, const struct storing_member *members, size_t count,
+                                struct arena *arena)
+{
+    static const Etcdserverpb__StatusRequest request = ETCDSERVERPB__STATUS_REQUEST__INIT;
+    for (size_t i = 0; i < count; i++) {
+        if (!members[i].stores) continue;
+        const struct client_call_options options = {.endpoint = members[i].endpoint,
+                                                    .deadline = client_deadline_after(bulk.timeout)};
+        Etcdserverpb__StatusResponse *status;
+        client_error_free(blocking_call(bulk.client, CLIENT_STATUS, &request.base, &options, arena, &status));
+        if (status != NULL && status->header != NULL && status->header->member_id == members[i].id)
+            return status->raftindex;
+    }
+    return 0;
+}
+
 static void test_by_reports(struct bulk_client bulk, struct storing_member *members, size_t count,
                             struct arena *arena)
 {
     if (!awaits_reports(members, count) || !commit_entry(bulk, members, count, arena)) return;
-    int64_t committed = client_now(), end = committed + REPORT_EARLIEST + REPORT_INTERVAL + bulk.timeout;
+    struct test_entry entry = {.committed_at = client_now()};
+    entry.index = committed_index(bulk, members, count, arena);
+    int64_t end = client_now() + ARRIVAL_TIME + 2 * REPORT_INTERVAL + bulk.timeout;
 
     while (awaits_reports(members, count) && client_now() < end && bulk_pause(bulk, 2 * PAUSE))
         for (size_t i = 0; i < count; i++)
             for (size_t asked = 0; asked < count && awaits_report(&members[i]); asked++)
                 if (members[asked].endpoint != NULL)
-                    read_report(bulk, members[asked].endpoint, &members[i], committed, arena);
+                    read_report(bulk, members[asked].endpoint, &members[i], entry, arena);
 }
 
 void storing_test(struct bulk_client bulk, struct storing_member *members, size_t count, struct arena *arena)

@@ -18,11 +18,12 @@ struct storing_member {
 };
 
 /* Tests the members at the same time, and sets `stores`. One that hangs costs the client's timeout, and those without
- * an endpoint up to two seconds. */
+ * an endpoint up to three seconds. */
 void storing_test(struct bulk_client bulk, struct storing_member *members, size_t count, struct arena *arena);
 
 /* Whether a report shows that its member has stored an entry. The report was asked for `elapsed` nanoseconds after the
- * entry was committed. No I/O. */
-bool storing_is_reported(const Cetcdpb__Report *report, int64_t elapsed);
+ * entry was committed. If both the entry's `index` (0: unknown) and the member's are known, they decide. Otherwise
+ * it is inferred from how long the member's log has been waiting. No I/O. */
+bool storing_is_reported(const Cetcdpb__Report *report, uint64_t index, int64_t elapsed);
 
 #endif

@@ -686,6 +686,7 @@ struct node_metrics {
     metric_gauge saved_snapshot; /* index of the newest one that is durable and recorded in the log */
     /* Nanoseconds since the log's disk last finished a write, while others wait; 0: none waits. */
     metric_gauge log_waits;
+    metric_gauge stored_index;  /* of the last committed entry that is durable here */
     metric_gauge disk_hangs;    /* writes would time out on it, even if no other member does better */
     metric_gauge needs_restart; /* its disk hangs, and the cluster can do without it */
     metric_gauge auth_enabled, auth_revision;

@@ -90,6 +90,7 @@ void node_update_gauges(struct node *node)
 
     metric_set(&metrics->applying_snapshot, node_is_installing(node));
     metric_set(&metrics->log_waits, node_log_waits(node));
+    metric_set(&metrics->stored_index, (int64_t)node->log->hard_state.commit);
     metric_set(&metrics->auth_enabled, status.auth_enabled);
     metric_set(&metrics->auth_revision, (int64_t)status.auth_revision);
     metric_set(&metrics->published, node->published);
