@@ -129,10 +129,17 @@ static uint32_t multiply(uint32_t a, uint32_t b)
     return product;
 }
 
-/* Each further byte multiplies the previous checksum by x^8. */
+/* Each further byte multiplies the previous checksum by x^8. after_bytes[i] is the factor for 2^i bytes. */
+static uint32_t after_bytes[64];
+
+static void __attribute__((constructor)) after_bytes_fill(void)
+{
+    after_bytes[0] = UINT32_C(1) << (31 - 8);
+    for (size_t i = 1; i < 64; i++) after_bytes[i] = multiply(after_bytes[i - 1], after_bytes[i - 1]);
+}
+
 uint32_t crc32c_combine(uint32_t previous, uint32_t of_data, size_t size)
 {
-    for (uint32_t power = UINT32_C(1) << (31 - 8); size != 0; size /= 2, power = multiply(power, power))
-        if (size % 2 != 0) previous = multiply(previous, power);
+    for (; size != 0; size &= size - 1) previous = multiply(previous, after_bytes[__builtin_ctzll(size)]);
     return previous ^ of_data;
 }

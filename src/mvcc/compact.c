@@ -5,8 +5,9 @@
 #include <assert.h>
 #include <stdlib.h>
 
-/* Compaction scans the rows in order of revision, removes those that nobody may read any more, and computes a
- * hash of the rest. When a row shows that its key has old revisions, that key is compacted in the index too.
+/* Compaction passes over the rows in order of revision, removes those that nobody may read any more, and computes a
+ * hash of the rest. It reads only the chunks that hold garbage (row_chunks.h). When a row shows that its key has old
+ * revisions, that key is compacted in the index too.
  * The time of this does not matter, because reads below the compact revision are refused from the start. Two
  * rows in the bucket meta make a compaction resumable:
  *
@@ -40,6 +41,7 @@ static void enqueue(struct mvcc_store *store, int64_t revision, bool store_hash)
     struct compaction *compaction = mem_zalloc(1, sizeof(*compaction));
     compaction->revision = revision;
     compaction->store_hash = store_hash;
+    compaction->pass = row_chunks_begin(&store->chunks, revision);
     row_hasher_init(&compaction->hasher, revision, store->compact_revision, true);
     struct compaction **end = &store->compactions;
     while (*end != NULL) end = &(*end)->queued;
@@ -99,30 +101,83 @@ bool mvcc_compact_pending(const struct mvcc_store *store)
     return true;
 }
 
-enum { SLICE_BYTES = 1 << 20 }; /* all of them are read for the hash */
+/* Besides its rows, a slice has limits on the bytes that it reads, and on the steps of its pass. */
+enum { SLICE_BYTES = 1 << 20, SLICE_STEPS = 1024 };
 
-/* One slice of the scan. Rows to remove are collected first, because the scan does not allow changes. */
+/* One slice of a compaction. Rows to remove are collected first, because a scan does not allow changes. */
 struct slice {
     struct mvcc_store *store;
     struct compaction *compaction;
-    size_t left;
+    size_t left;  /* rows */
     size_t bytes; /* of the visited rows */
     struct mvcc_row_key *removed;
     size_t removed_count;
 };
 
+/* Decides about a row, and compacts its key in the index if the row may be garbage. */
+static bool is_kept(struct mvcc_store *store, const struct mvcc_row *row, int64_t at)
+{
+    int64_t garbage_at = mvcc_index_garbage_at(store->index, row->key, row->revision);
+    if (garbage_at <= at && !mvcc_index_compact(store->index, row->key, at, row->revision)) return false;
+    if (garbage_at != INT64_MAX) row_chunks_mark(&store->chunks, row->revision, garbage_at);
+    return true;
+}
+
 static bool visit_compacted(void *context, const struct mvcc_row *row)
 {
     struct slice *slice = context;
     struct compaction *compaction = slice->compaction;
-    bool kept = mvcc_index_compact(slice->store->index, row->key, compaction->revision, row->revision);
-    row_hasher_add(&compaction->hasher, row, kept);
-    if (!kept && !row->deleted) slice->store->digest -= digest_of(backend_checksum(row->key_value));
-    if (!kept) slice->removed[slice->removed_count++] = mvcc_row_key_of(row->revision, row->deleted);
-    compaction->next = (struct mvcc_revision){row->revision.main, row->revision.sub + 1};
+    struct chunk_scan *scan = &compaction->scan;
+    struct mvcc_row_key key = mvcc_row_key_of(row->revision, row->deleted);
+
+    bool kept = is_kept(slice->store, row, compaction->revision);
+    if (row->revision.main <= compaction->revision) row_hasher_add(&compaction->hasher, row, kept);
+    if (kept) {
+        row_sum_add(&scan->kept, row, 0);
+    } else {
+        if (!row->deleted) slice->store->digest -= digest_of(backend_checksum(row->key_value));
+        slice->removed[slice->removed_count++] = key;
+    }
+
+    scan->next = (struct mvcc_revision){row->revision.main, row->revision.sub + 1};
+    uint64_t size = key.size + row->key_value.size;
+    scan->unread = size < scan->unread ? scan->unread - size : 0;
     slice->bytes += row->key_value.size;
     slice->left = slice->bytes < SLICE_BYTES ? slice->left - 1 : 0;
-    return slice->left > 0;
+    return slice->left > 0 && scan->unread > 0;
+}
+
+/* Goes on with the chunk that is being read, until it or the slice ends. */
+static struct error *read_chunk(struct slice *slice)
+{
+    struct mvcc_store *store = slice->store;
+    struct compaction *compaction = slice->compaction;
+    struct chunk_scan *scan = &compaction->scan;
+    TRY(mvcc_scan(store, scan->next, store->revision, visit_compacted, slice));
+    if (scan->unread == 0) row_chunks_replace(&store->chunks, &compaction->pass, scan->kept);
+    if (scan->unread == 0 || slice->left == 0) return NULL;
+    return error_new(ERROR_CORRUPT, "bucket key: rows are missing before revision %lld",
+                     (long long)scan->next.main);
+}
+
+static struct error *run_slice(struct slice *slice, bool *is_done)
+{
+    struct compaction *compaction = slice->compaction;
+    struct row_chunks *chunks = &slice->store->chunks;
+    for (int steps = 0; steps < SLICE_STEPS && slice->left > 0 && !*is_done; steps++) {
+        if (compaction->scan.unread > 0) {
+            TRY(read_chunk(slice));
+            continue;
+        }
+        struct row_step step = row_chunks_next(chunks, &compaction->pass);
+        if (step.kind == ROWS_KEPT)
+            compaction->hasher.hash = crc32c_combine(compaction->hasher.hash, step.sum.crc, step.sum.size);
+        else if (step.kind == ROWS_TO_READ)
+            compaction->scan = (struct chunk_scan){.unread = step.sum.size, .next = step.from};
+        else
+            *is_done = true;
+    }
+    return NULL;
 }
 
 static void finish(struct mvcc_store *store, struct compaction *compaction)
@@ -147,13 +202,14 @@ struct error *mvcc_compact_step(struct mvcc_store *store, size_t max_rows, int64
         return NULL;
     struct slice slice = {store, compaction, max_rows, 0, NULL, 0};
     slice.removed = mem_alloc(max_rows * sizeof(slice.removed[0]));
-    struct error *error = mvcc_scan(store, compaction->next, compaction->revision, visit_compacted, &slice);
+    bool is_done = false;
+    struct error *error = run_slice(&slice, &is_done);
     for (size_t i = 0; i < slice.removed_count; i++)
         backend_delete(store->backend, BUCKET_KEY, mvcc_row_key_bytes(&slice.removed[i]));
     free(slice.removed);
     store->compacted_rows += slice.removed_count;
     if (error != NULL) return error; /* only now, because the index has already lost these rows */
-    if (slice.left > 0) {
+    if (is_done) {
         *finished = compaction->revision;
         finish(store, compaction);
     }

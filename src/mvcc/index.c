@@ -3,6 +3,7 @@
 #include "base/memory.h"
 #include "base/number.h"
 #include "mvcc/key_record.h"
+#include "mvcc/row_chunks.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -79,6 +80,7 @@ struct mvcc_index {
     uint64_t keys;
     uint64_t live;
     uint64_t revisions;
+    struct row_chunks *chunks; /* may be NULL */
 };
 
 _Static_assert(LEAF_SLOTS <= 64, "one bit of `alive` per slot");
@@ -523,6 +525,11 @@ struct mvcc_index *mvcc_index_new(void)
     return index;
 }
 
+void mvcc_index_mark_garbage_in(struct mvcc_index *index, struct row_chunks *chunks)
+{
+    index->chunks = chunks;
+}
+
 static void node_free(struct node *node)
 {
     for (unsigned i = 0; i < node->count; i++) {
@@ -548,6 +555,8 @@ static void append(struct mvcc_index *index, struct mvcc_index_leaf *leaf, unsig
                    struct mvcc_revision revision, bool tombstone)
 {
     bool was_alive = key_record_alive(leaf->slots[slot]);
+    if (was_alive && index->chunks != NULL)
+        row_chunks_mark(index->chunks, key_record_newest(leaf->slots[slot]), revision.main);
     key_record_append(&leaf->slots[slot], revision, tombstone);
     leaf->has_summary = false;
     index->revisions++;
@@ -631,16 +640,32 @@ bool mvcc_index_compact(struct mvcc_index *index, struct bytes key, int64_t at, 
     return kept;
 }
 
-bool mvcc_index_has(const struct mvcc_index *index, struct bytes key, struct mvcc_revision revision)
+/* Returns the moment of `revision` in the key's *past, or NULL. */
+static const struct key_moment *find_moment(const struct mvcc_index *index, struct bytes key,
+                                            struct mvcc_revision revision, struct key_past *past)
 {
     const struct key_record *record = find_record(index, key);
-    if (record == NULL) return false;
+    if (record == NULL) return NULL;
+    key_record_past(record, past);
+    for (uint32_t i = key_past_until(past, revision.main);
+         i > 0 && past->moments[i - 1].main == revision.main; i--)
+        if (key_moment_is(&past->moments[i - 1], revision)) return &past->moments[i - 1];
+    return NULL;
+}
+
+bool mvcc_index_has(const struct mvcc_index *index, struct bytes key, struct mvcc_revision revision)
+{
     struct key_past past;
-    key_record_past(record, &past);
-    for (uint32_t i = key_past_until(&past, revision.main);
-         i > 0 && past.moments[i - 1].main == revision.main; i--)
-        if (key_moment_is(&past.moments[i - 1], revision)) return true;
-    return false;
+    return find_moment(index, key, revision, &past) != NULL;
+}
+
+int64_t mvcc_index_garbage_at(const struct mvcc_index *index, struct bytes key, struct mvcc_revision revision)
+{
+    struct key_past past;
+    const struct key_moment *moment = find_moment(index, key, revision, &past);
+    if (moment == NULL) return 0;
+    if (key_moment_tombstone(moment)) return moment->main;
+    return moment + 1 < past.moments + past.count ? moment[1].main : INT64_MAX;
 }
 
 bool mvcc_index_keeps(const struct mvcc_index *index, struct bytes key, struct mvcc_revision revision,

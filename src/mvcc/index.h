@@ -26,6 +26,7 @@ enum { MVCC_KEY_MAX = (1 << 30) - 1 };
 struct mvcc_index;
 struct mvcc_index_leaf;
 struct key_record;
+struct row_chunks;
 
 /* A live key, as of some revision. */
 struct mvcc_entry {
@@ -48,6 +49,9 @@ struct mvcc_index *mvcc_index_new(void) __attribute__((returns_nonnull, warn_unu
 /* Accepts NULL. */
 void mvcc_index_free(struct mvcc_index *index);
 
+/* From now on, a revision that supersedes a put marks that put's row (row_chunks_mark). */
+void mvcc_index_mark_garbage_in(struct mvcc_index *index, struct row_chunks *chunks);
+
 /* ---- changes ---- */
 
 /* Adds a put of `key` at `revision`. Sets *entry to the key's new state; entry->key points into the index.
@@ -69,6 +73,9 @@ bool mvcc_index_compact(struct mvcc_index *index, struct bytes key, int64_t at,
                         struct mvcc_revision revision);
 /* Whether the index has this revision of `key`. */
 bool mvcc_index_has(const struct mvcc_index *index, struct bytes key, struct mvcc_revision revision);
+/* The first compaction that may remove `revision` of `key`. INT64_MAX: it is the live put; 0: it is removed already. */
+int64_t mvcc_index_garbage_at(const struct mvcc_index *index, struct bytes key,
+                              struct mvcc_revision revision);
 /* Whether a compaction at `at` keeps `revision` of `key`: it must be the newest one <= `at` and not a
  * tombstone below `at`. If keep_tombstone is false, a tombstone at `at` is not kept either. */
 bool mvcc_index_keeps(const struct mvcc_index *index, struct bytes key, struct mvcc_revision revision,

@@ -54,6 +54,7 @@ void mvcc_close(struct mvcc_store *store)
     mvcc_compact_deinit(store);
     drop_changes(store);
     mvcc_index_free(store->index);
+    row_chunks_deinit(&store->chunks);
     free(store->changes);
     free(store->pins);
     free(store);
@@ -230,6 +231,8 @@ static uint32_t add_change(struct mvcc_store *store, struct mvcc_revision revisi
     /* The key is the first field: a tag of one byte, the size, then the key. */
     struct bytes key = bytes_of(blob->data + 1 + wire_varint_size(key_size), key_size);
     store->changes[store->change_count++] = (struct mvcc_change){revision, deleted, key, created, blob};
+    row_chunks_append(&store->chunks, &(struct mvcc_row){revision, deleted, key, bytes_of(blob->data, size)},
+                      checksum);
     return checksum;
 }
 

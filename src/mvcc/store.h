@@ -175,7 +175,7 @@ const struct mvcc_change *mvcc_txn_end(struct mvcc_store *store, size_t *count);
 enum mvcc_status mvcc_compact_start(struct mvcc_store *store, int64_t revision);
 /* Whether rows can be removed now: some are left and no pin prevents it. */
 bool mvcc_compact_pending(const struct mvcc_store *store);
-/* Visits up to `max_rows` rows, or fewer if they are large. Sets *finished to the revision of the compaction
+/* Reads up to `max_rows` rows, or fewer if they are large; only rows near garbage are read at all. Sets *finished to the revision of the compaction
  * that this call finished, or to 0. */
 struct error *mvcc_compact_step(struct mvcc_store *store, size_t max_rows, int64_t *finished)
     __attribute__((warn_unused_result));

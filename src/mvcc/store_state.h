@@ -4,6 +4,7 @@
 
 #include "base/buf.h"
 #include "base/digest.h"
+#include "mvcc/row_chunks.h"
 #include "mvcc/store.h"
 
 /* Finds out, in slices, whether a compaction at a revision keeps anything at all. If it keeps nothing, etcd
@@ -28,7 +29,12 @@ struct compaction {
     int64_t revision;
     /* False if it was started by an earlier process, or before the previous compaction was finished. */
     bool store_hash;
-    struct mvcc_revision next;
+    struct row_pass pass;
+    struct chunk_scan {
+        uint64_t unread; /* bytes; 0: no chunk is being read */
+        struct mvcc_revision next;
+        struct row_sum kept;
+    } scan;
     struct row_hasher hasher;
     struct compaction *queued; /* the next compaction in the queue */
 };
@@ -38,6 +44,7 @@ struct mvcc_store {
     struct mvcc_leases leases;
     const struct logger *logger;
     struct mvcc_index *index;
+    struct row_chunks chunks;
     int64_t revision;
     int64_t compact_revision;
     uint64_t digest; /* of the rows of all puts */
@@ -76,7 +83,7 @@ void mvcc_remember_hash(struct mvcc_store *store, const struct mvcc_hash *hash);
 struct error *mvcc_compact_recover(struct mvcc_store *store) __attribute__((warn_unused_result));
 void mvcc_compact_deinit(struct mvcc_store *store);
 
-/* Gives a new store its index and revision, and attaches the keys to their leases. */
+/* Gives a new store its index, chunks and revision, and attaches the keys to their leases. */
 void mvcc_stored_keys_move(struct mvcc_stored_keys *keys, struct mvcc_store *store);
 
 #endif

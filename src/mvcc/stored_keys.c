@@ -20,6 +20,7 @@ struct mvcc_stored_keys {
     uint64_t consistent_index; /* the backend's consistent index when the keys were read */
     int64_t revision;          /* the revision of the last row; 0: there are no rows */
     struct mvcc_index *index;
+    struct row_chunks chunks;
     uint64_t digest;
     struct arena *arena; /* holds the `leased` list */
     struct leased_key *leased, **leased_end;
@@ -28,6 +29,7 @@ struct mvcc_stored_keys {
 /* One thread's part of the rows. */
 struct restore {
     struct index_rows rows;
+    struct row_chunks chunks;
     struct mvcc_revision first, last;
     uint64_t digest;
     struct error *error;
@@ -53,6 +55,8 @@ static struct error *restore_row(struct restore *restore, struct bytes row, stru
     if (!tombstone) restore->digest += digest_of(checksum);
     index_rows_add(&restore->rows, key_value.key, revision, tombstone, key_value.created, key_value.version,
                    key_value.lease, checksum);
+    row_chunks_append(&restore->chunks, &(struct mvcc_row){revision, tombstone, key_value.key, value},
+                      checksum);
     if (restore->last.main == 0) restore->first = revision;
     restore->last = revision;
     return NULL;
@@ -79,6 +83,7 @@ static struct error *join(struct restore parts[BACKEND_PARTS_MAX])
         if (part->rows.count > 0) all->last = part->last;
         all->digest += part->digest;
         index_rows_join(&all->rows, &part->rows);
+        row_chunks_join(&all->chunks, &part->chunks);
     }
     return error;
 }
@@ -104,6 +109,8 @@ static struct mvcc_stored_keys *build(struct restore *all, uint64_t consistent_i
         .arena = arena_new(),
         .leased_end = &keys->leased,
     };
+    row_chunks_join(&keys->chunks, &all->chunks);
+    mvcc_index_mark_garbage_in(keys->index, &keys->chunks);
     index_rows_load(&all->rows, keys->index,
                     &(const struct mvcc_leases){.context = keys, .attach = attach_later});
     return keys;
@@ -118,6 +125,7 @@ struct error *mvcc_stored_keys_read(struct backend *backend, struct mvcc_stored_
     error = error_first(error, join(parts));
     if (error == NULL) *keys = build(&parts[0], backend_consistent_index(backend));
     index_rows_deinit(&parts[0].rows);
+    row_chunks_deinit(&parts[0].chunks);
     return error;
 }
 
@@ -127,6 +135,8 @@ void mvcc_stored_keys_move(struct mvcc_stored_keys *keys, struct mvcc_store *sto
     store->index = keys->index;
     store->digest = keys->digest;
     keys->index = NULL;
+    row_chunks_join(&store->chunks, &keys->chunks);
+    mvcc_index_mark_garbage_in(store->index, &store->chunks);
     if (keys->revision > store->revision) store->revision = keys->revision;
     if (store->leases.attach == NULL) return;
     for (const struct leased_key *leased = keys->leased; leased != NULL; leased = leased->next)
@@ -137,6 +147,7 @@ void mvcc_stored_keys_free(struct mvcc_stored_keys *keys)
 {
     if (keys == NULL) return;
     mvcc_index_free(keys->index);
+    row_chunks_deinit(&keys->chunks);
     arena_free(keys->arena);
     free(keys);
 }
