@@ -8,7 +8,7 @@ from harness import users
 from harness.certificates import Authority, Security
 from harness.client import rpc
 from harness.guides import Reader, blocks_of
-from harness.programs import ETCD35, OURS, RELEASES, run
+from harness.programs import ETCD35, OURS, releases_since, run
 from harness.waiting import wait_for
 
 
@@ -79,7 +79,8 @@ def test_on_etcd_an_early_finding_does_not_end_the_watch_of_the_links(sandbox):
 
 
 @pytest.mark.soak
-def test_going_back_to_the_last_release(sandbox):
+@pytest.mark.parametrize("release", releases_since("0.5.0"), ids=str)
+def test_going_back_to_a_release(sandbox, release):
     cluster = sandbox.cluster([OURS] * 3, "--snapshot-count=10").start()
     prepare, each = blocks_of("doc/upgrade.md")
     ask(cluster[0], "m1", "--wait=1m", status=0)
@@ -90,7 +91,7 @@ def test_going_back_to_the_last_release(sandbox):
             member.client.put(f"{member}/{number}".encode(), b"value")
         Reader(sandbox, ETCDCTL_ENDPOINTS=cluster.endpoints, NAME=member.name).follow([each])
         member.stop()
-        member.release = RELEASES["0.5.0"]
+        member.release = release
         member.start()
     assert cluster.catch_up() == 91
 

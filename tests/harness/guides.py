@@ -15,7 +15,7 @@ from .waiting import wait_for
 # These only look, and a reader repeats them until the cluster has settled.
 POLLS = re.compile(r"^(etcdctl diagnose|etcdutl snapshot verify).*\n\Z", re.M)
 # These report what they have found in their exit status.
-FINDINGS = re.compile(r"^(etcdutl doctor .*: 2|etcdctl .*\bdiff .*: 1)\n", re.M)
+FINDINGS = re.compile(r"^(etcdutl doctor .*: 2|etcdctl (.*\bdiff .*|diagnose): 1)\n", re.M)
 
 
 @dataclasses.dataclass
