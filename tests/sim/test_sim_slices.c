@@ -383,6 +383,8 @@ static void a_compaction_removes_small_slices(void **state)
     struct world *world = *state;
     put_keys(world, KEYS, VALUE_SIZE);
     assert_in_range(largest_removal(world), 1, SLICE_MAX);
+    put_keys(world, 1, LARGE_SIZE);
+    assert_int_equal(largest_removal(world), 1); /* the key's small value */
     for (int i = 0; i < 20; i++) put_keys(world, 1, LARGE_SIZE);
     assert_in_range(largest_removal(world), 1, 4);
 }
