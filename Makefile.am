@@ -15,6 +15,7 @@ CLEANFILES =
 EXTRA_DIST = .clang-format quickstart .ci/run .ci/expected-skips .github/workflows/ci.yml COPYING README README.md
 dist_man_MANS =
 # Tests are programs (cmocka) and scripts that read the source. The tests that start processes are found by pytest.
+EXTRA_LIBRARIES =
 UNIT_TESTS =
 SOURCE_TESTS =
 # Programs that only pytest starts.

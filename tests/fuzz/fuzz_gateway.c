@@ -5,11 +5,11 @@
  * Nothing may crash, and a long response goes on until it is complete. After the connection has ended, all calls must have ended and all slots must be free. */
 #include "base/duration.h"
 #include "grpc/port.h"
-#include "net/transport_memory.h"
 #include "server/http/gateway.h"
 #include "server/http/gateway_limit.h"
 #include "server/http/gateway_websocket.h"
 #include "tests/fuzz/fuzz.h"
+#include "tests/unit/transport_memory.h"
 
 enum { SLOTS = 2, MESSAGES_MAX = 50, PIECES = 3, PIECE_SIZE = 1 << 16, QUIET_TURNS = 4 };
 

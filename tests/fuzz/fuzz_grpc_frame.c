@@ -5,9 +5,9 @@
 #include "base/duration.h"
 #include "grpc/grpc_server.h"
 #include "http/http.h"
-#include "net/transport_memory.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/fuzz/grpc_seeds.h"
+#include "tests/unit/transport_memory.h"
 
 #include <nghttp2/nghttp2.h>
 

@@ -2,8 +2,8 @@
  * crash, and every exchange whose handler was called must be closed after the connection has ended. */
 #include "base/duration.h"
 #include "grpc/port.h"
-#include "net/transport_memory.h"
 #include "tests/fuzz/fuzz.h"
+#include "tests/unit/transport_memory.h"
 
 static size_t opened, closed, received;
 

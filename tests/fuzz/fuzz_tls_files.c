@@ -2,7 +2,7 @@
  * list must be accepted as a whole or refused with a reason. */
 #include "base/memory.h"
 #include "tests/fuzz/fuzz.h"
-#include "tests/net/certificates.h"
+#include "tests/unit/certificates.h"
 #include "tls/tls_ciphers.h"
 #include "tls/tls_files.h"
 

@@ -3,7 +3,7 @@
  * names matches. */
 #include "base/memory.h"
 #include "tests/fuzz/fuzz.h"
-#include "tests/net/certificates.h"
+#include "tests/unit/certificates.h"
 #include "tls/tls_names.h"
 
 #include <ctype.h>

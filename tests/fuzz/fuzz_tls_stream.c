@@ -2,9 +2,9 @@
  * Nothing may crash, and the server must be notified of the end exactly once. It may receive less than the
  * client has sent, but nothing else. */
 #include "base/memory.h"
-#include "net/transport_memory.h"
 #include "tests/fuzz/fuzz.h"
-#include "tests/net/certificates.h"
+#include "tests/unit/certificates.h"
+#include "tests/unit/transport_memory.h"
 #include "tls/tls.h"
 
 #include <unistd.h>

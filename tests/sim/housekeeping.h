@@ -13,8 +13,8 @@
 #define TESTS_SIM_HOUSEKEEPING_H
 
 #include "base/rng.h"
-#include "sim/checker.h"
-#include "sim/sim_maintainer.h"
+#include "tests/sim/checker.h"
+#include "tests/sim/sim_maintainer.h"
 
 struct world;
 

@@ -1,7 +1,7 @@
 #include "workload_internal.h"
 
 #include "base/duration.h"
-#include "sim/answer.h"
+#include "tests/sim/answer.h"
 
 #include <assert.h>
 #include <stdio.h>

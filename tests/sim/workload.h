@@ -12,7 +12,7 @@
 #define TESTS_SIM_WORKLOAD_H
 
 #include "base/rng.h"
-#include "sim/checker.h"
+#include "tests/sim/checker.h"
 
 struct workload;
 struct world;

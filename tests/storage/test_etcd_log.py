@@ -18,7 +18,7 @@ def etcd(sandbox, release):
 def wal_tool(verb, member, *more):
     """Returns the fields of the lines of the output, by their first word."""
     found = collections.defaultdict(list)
-    for line in run(built("tests/wal/wal_tool"), verb, member.data / "member/wal", *more).stdout.splitlines():
+    for line in run(built("tests/storage/wal_tool"), verb, member.data / "member/wal", *more).stdout.splitlines():
         word, *fields = line.split(" ")
         found[word].append({name: text if name == "hex" else int(text) for name, text in (field.split("=") for field in fields)})
     return found

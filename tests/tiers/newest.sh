@@ -38,7 +38,7 @@ each_library() {
 # shellcheck disable=SC2086 # a list of words
 build_in() {
     make -s -C "$1" -j"$(nproc)" all
-    make -s -C "$1" -j"$(nproc)" $unit_tests tests/harness/slow_link tests/net/echo_server tests/net/grpc_call
+    make -s -C "$1" -j"$(nproc)" $unit_tests tests/harness/slow_link tests/harness/echo_server tests/harness/grpc_call
 }
 
 # test_in FOLDER

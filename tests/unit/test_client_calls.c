@@ -2,7 +2,7 @@
  * retried, and how they end. */
 #include "base/duration.h"
 #include "client/client.h"
-#include "tests/client/fake_net.h"
+#include "tests/unit/fake_net.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -5,8 +5,8 @@
 #include "base/rng.h"
 #include "http/http1.h"
 #include "net/listener.h"
-#include "net/transport_memory.h"
-#include "tests/net/certificates.h"
+#include "tests/unit/certificates.h"
+#include "tests/unit/transport_memory.h"
 #include "tls/tls.h"
 
 #include <setjmp.h>

@@ -4,7 +4,7 @@
 #include "grpc/port.h"
 #include "http/http1.h"
 #include "net/listener.h"
-#include "net/transport_memory.h"
+#include "tests/unit/transport_memory.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

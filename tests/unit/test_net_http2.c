@@ -6,7 +6,7 @@
 #include "grpc/port.h"
 #include "http/http.h"
 #include "http/http2_output.h"
-#include "net/transport_memory.h"
+#include "tests/unit/transport_memory.h"
 
 #include <nghttp2/nghttp2.h>
 

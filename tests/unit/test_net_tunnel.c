@@ -1,7 +1,7 @@
 /* What a proxy is asked, and what follows from its answers, whole and byte by byte. */
 #include "base/buf.h"
-#include "net/transport_memory.h"
 #include "net/tunnel.h"
+#include "tests/unit/transport_memory.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

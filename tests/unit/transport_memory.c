@@ -1,4 +1,4 @@
-#include "net/transport_memory.h"
+#include "tests/unit/transport_memory.h"
 
 #include "base/container.h"
 #include "base/memory.h"

@@ -1,10 +1,10 @@
-#include "sim/contents.h"
+#include "tests/sim/contents.h"
 
 #include "backend/backend.h"
 #include "base/error_combine.h"
 #include "mvcc/revision.h"
 #include "mvcc/store.h"
-#include "sim/answer.h"
+#include "tests/sim/answer.h"
 
 enum { KEYS_MAX = 256, MAP_SIZE = 1 << 20 };
 

@@ -10,8 +10,8 @@
  * if requested. Headers are included only inside transactions: otherwise the checker compares their
  * revisions separately.
  */
-#ifndef SIM_ANSWER_H
-#define SIM_ANSWER_H
+#ifndef TESTS_SIM_ANSWER_H
+#define TESTS_SIM_ANSWER_H
 
 #include "base/buf.h"
 

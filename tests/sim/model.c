@@ -1,4 +1,4 @@
-#include "sim/model.h"
+#include "tests/sim/model.h"
 
 #include "api/message.h"
 #include "base/arena.h"
@@ -7,7 +7,7 @@
 #include "base/memory.h"
 #include "base/number.h"
 #include "base/search.h"
-#include "sim/answer.h"
+#include "tests/sim/answer.h"
 
 #include <assert.h>
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-#include "tests/net/certificates.h"
+#include "tests/unit/certificates.h"
 
 #include <assert.h>
 #include <openssl/pem.h>

@@ -1,8 +1,8 @@
 /* transport_memory: a transport whose other end is the caller, for tests and fuzzing. transport_memory_feed()
  * provides the input, and a buffer receives the output.
  */
-#ifndef NET_TRANSPORT_MEMORY_H
-#define NET_TRANSPORT_MEMORY_H
+#ifndef TESTS_UNIT_TRANSPORT_MEMORY_H
+#define TESTS_UNIT_TRANSPORT_MEMORY_H
 
 #include "base/buf.h"
 #include "net/transport.h"

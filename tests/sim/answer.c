@@ -1,4 +1,4 @@
-#include "sim/answer.h"
+#include "tests/sim/answer.h"
 
 #include "api/message.h"
 #include "base/crc32c.h"

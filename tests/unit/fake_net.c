@@ -1,4 +1,4 @@
-#include "tests/client/fake_net.h"
+#include "tests/unit/fake_net.h"
 
 #include "base/duration.h"
 #include "base/list.h"

@@ -1,7 +1,7 @@
 /* contents: reads the keys of a database file, such as a backup, so that the simulator can compare them with its
  * model. */
-#ifndef SIM_CONTENTS_H
-#define SIM_CONTENTS_H
+#ifndef TESTS_SIM_CONTENTS_H
+#define TESTS_SIM_CONTENTS_H
 
 #include "base/buf.h"
 #include "base/error.h"

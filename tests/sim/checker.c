@@ -1,10 +1,10 @@
-#include "sim/checker.h"
+#include "tests/sim/checker.h"
 
 #include "api/message.h"
 #include "base/crc32c.h"
 #include "base/memory.h"
-#include "sim/answer.h"
-#include "sim/contents.h"
+#include "tests/sim/answer.h"
+#include "tests/sim/contents.h"
 
 #include <assert.h>
 #include <stdio.h>

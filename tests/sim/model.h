@@ -6,8 +6,8 @@
  *
  * Ranges are supported in key order and without filters. Memory grows with the length of the run.
  */
-#ifndef SIM_MODEL_H
-#define SIM_MODEL_H
+#ifndef TESTS_SIM_MODEL_H
+#define TESTS_SIM_MODEL_H
 
 #include "api/errors.h"
 #include "base/buf.h"

@@ -1,6 +1,6 @@
 /* certificates: creates authorities and certificates for tests. */
-#ifndef TESTS_NET_CERTIFICATES_H
-#define TESTS_NET_CERTIFICATES_H
+#ifndef TESTS_UNIT_CERTIFICATES_H
+#define TESTS_UNIT_CERTIFICATES_H
 
 #include <openssl/x509.h>
 

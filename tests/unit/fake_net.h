@@ -2,8 +2,8 @@
  *
  * The time only changes in fake_advance. Channels are disconnected until fake_up. The test acts as the
  * server: it finds a call with fake_open_call, reads the messages that were sent, answers and closes it. */
-#ifndef TESTS_CLIENT_FAKE_NET_H
-#define TESTS_CLIENT_FAKE_NET_H
+#ifndef TESTS_UNIT_FAKE_NET_H
+#define TESTS_UNIT_FAKE_NET_H
 
 #include "api/message.h"
 #include "grpc/grpc_client.h"

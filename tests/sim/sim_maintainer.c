@@ -1,4 +1,4 @@
-#include "sim/sim_maintainer.h"
+#include "tests/sim/sim_maintainer.h"
 
 #include "backend/backend.h"
 #include "base/duration.h"

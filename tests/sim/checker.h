@@ -27,11 +27,11 @@
  *
  * Only the first violation is recorded; after it nothing is checked. Times are simulated.
  */
-#ifndef SIM_CHECKER_H
-#define SIM_CHECKER_H
+#ifndef TESTS_SIM_CHECKER_H
+#define TESTS_SIM_CHECKER_H
 
-#include "sim/model.h"
 #include "sim/sim_cluster.h"
+#include "tests/sim/model.h"
 
 #include "rpc.pb-c.h"
 

@@ -7,8 +7,8 @@
  * started after the question was sent. But a message can arrive very late: when its receiver is no longer
  * paused, or when the link works again.
  */
-#ifndef SIM_SIM_MAINTAINER_H
-#define SIM_SIM_MAINTAINER_H
+#ifndef TESTS_SIM_SIM_MAINTAINER_H
+#define TESTS_SIM_SIM_MAINTAINER_H
 
 #include "cluster/maintainer.h"
 #include "member/backup.h"
