@@ -94,7 +94,7 @@ static void try_row(struct judge_state *state, const struct row *row, size_t sub
 
 /* Whether a fault at any member may affect all clients. Normally a follower's fault cannot, because the other
  * members form a quorum. */
-static bool is_shaky(const struct judge_state *state)
+static bool any_fault_spreads(const struct judge_state *state)
 {
     const struct facts *facts = state->facts;
     uint64_t faulty = 0;
@@ -139,7 +139,7 @@ static bool explains(const struct judge_roles *roles, const struct match *cause,
     if ((layer & SPREADING) == 0 || (roles->learners & here) != 0) return false;
     if (effect->subject == FACTS_CLUSTER) return cause->severity > MODEL_NOTE;
     /* A link fault affects its other end, too, unless that is the leader, which waits for no single follower. */
-    return (roles->leaders & here) != 0 || (roles->is_shaky && layer_of(cause) < LAYER_SPACE) ||
+    return (roles->leaders & here) != 0 || (roles->any_fault_spreads && layer_of(cause) < LAYER_SPACE) ||
            (is_partner && (roles->leaders & there) == 0);
 }
 
@@ -184,7 +184,7 @@ static void explain(struct judge_state *state)
     struct match *end = state->matches + state->count;
     if (state->count > 1) qsort(state->matches, state->count, sizeof(state->matches[0]), compare_depths);
     const struct judge_roles roles = {facts_having(state->facts, F_LEADER),
-                                      facts_having(state->facts, F_LEARNER), is_shaky(state)};
+                                      facts_having(state->facts, F_LEARNER), any_fault_spreads(state)};
 
     for (struct match *effect = state->matches; effect < end; effect++)
         for (struct match *cause = effect + 1; cause < end; cause++) {

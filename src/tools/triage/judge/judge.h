@@ -35,7 +35,7 @@ struct row;
 /* The members' roles, which decide how far one member's fault can spread. */
 struct judge_roles {
     uint64_t leaders, learners;
-    bool is_shaky; /* the fault of any member may reach all clients */
+    bool any_fault_spreads; /* the fault of any member may reach all clients */
 };
 
 /* Returns the first row of the catalogue that applies to a fact, which must be the lead fact of some row. */

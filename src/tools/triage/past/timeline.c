@@ -142,10 +142,10 @@ static bool explains(const struct builder *builder, const struct node *cause, co
     uint64_t leaders = facts_bit(leaders_at(builder->history, began)) |
                        facts_bit(leaders_at(builder->history, began - NOTICED_LATE));
     uint64_t down = downtime_voters(builder->history, began) & ~facts_bit(fact_of(cause)->subject);
-    bool is_shaky = down != 0 || began < cause->timed->span.begin + ONSET ||
-                    (layer_of(effect) == LAYER_LAG && !is_mild(effect)) ||
-                    (layer_of(cause) < LAYER_PEERS && layer_of(cause) > LAYER_RUNS);
-    const struct judge_roles roles = {.leaders = leaders, .is_shaky = is_shaky};
+    bool any_fault_spreads = down != 0 || began < cause->timed->span.begin + ONSET ||
+                             (layer_of(effect) == LAYER_LAG && !is_mild(effect)) ||
+                             (layer_of(cause) < LAYER_PEERS && layer_of(cause) > LAYER_RUNS);
+    const struct judge_roles roles = {.leaders = leaders, .any_fault_spreads = any_fault_spreads};
     return judge_explains(&roles, cause->row, fact_of(cause), fact_of(effect));
 }
 
