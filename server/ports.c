@@ -35,7 +35,7 @@ static void on_accept(void *context, size_t index, struct transport *transport)
     }
     if (bound->traffic != TRAFFIC_PEER)
         accounting_accept(server->accounting, transport,
-                          seats_taken(server->seats) >= server->connection_limit);
+                          connection_slots_used(server->connection_slots) >= server->connection_limit);
     port_accept(bound->traffic == TRAFFIC_PEER ? &server->peer.ports[bound->protection]
                                                : &server->io[index].ports[bound->traffic][bound->protection],
                 transport);
@@ -93,7 +93,7 @@ static struct error *bind_address(struct server *server, struct bound *bound)
         .address = bound->address,
         .loops = for_peers ? &server->peer.loop : loops,
         .loop_count = for_peers ? 1 : server->io_count,
-        .seats = server->seats,
+        .slots = server->connection_slots,
         .is_for_peers = for_peers,
         .reuse_port = server->options->socket_reuse_port,
         .on_accept = on_accept,
@@ -172,7 +172,8 @@ struct error *ports_limit(struct server *server)
         return error_new(ERROR_LIMIT,
                          "file descriptor limit of etcd process is too low; please set higher (more than %d)",
                          RESERVED_DESCRIPTORS);
-    server->seats = seats_new(server->connection_limit, server->connection_limit + RESERVED_DESCRIPTORS);
+    server->connection_slots =
+        connection_slots_new(server->connection_limit, server->connection_limit + RESERVED_DESCRIPTORS);
     return NULL;
 }
 

@@ -104,7 +104,7 @@ struct server {
     struct bound bound[LISTENERS_MAX];
     size_t bound_count;
     size_t connection_limit; /* for all of them together */
-    struct seats *seats;
+    struct connection_slots *connection_slots;
     struct vitals vitals;
     struct sampler *sampler; /* NULL: the flight recorder is off */
     struct security security;
@@ -167,7 +167,7 @@ struct server {
 struct error *server_stop(struct server *server) __attribute__((warn_unused_result));
 /* ---- ports.c ---- */
 
-/* Sets connection_limit and seats. Call it first: with too few descriptors, not even a loop can be made. */
+/* Sets connection_limit and connection_slots. Call it first: with too few descriptors, not even a loop can be made. */
 struct error *ports_limit(struct server *server) __attribute__((warn_unused_result));
 /* Binds all addresses, so that an invalid one ends the start immediately. Does not serve anybody yet. */
 struct error *ports_bind(struct server *server) __attribute__((warn_unused_result));

@@ -256,7 +256,7 @@ struct error *server_stop(struct server *server)
     free_peers(server);
     for (size_t i = 0; i < server->bound_count; i++) free(server->bound[i].address);
     close_control(server);
-    seats_unref(server->seats);
+    connection_slots_unref(server->connection_slots);
     rules_free(server->metrics.rules);
     engine_free(server->engine);
     sampler_free(server->sampler);

@@ -273,7 +273,7 @@ static void report_descriptors(const struct server *server, Cetcdpb__Report *rep
     report->descriptors_limit = descriptors_limit();
     report->descriptors_used = descriptors_used();
     report->connection_limit = server->connection_limit;
-    report->connections = seats_taken(server->seats);
+    report->connections = connection_slots_used(server->connection_slots);
 }
 
 /* Warns if a full listen queue has dropped connections. Two kernel counters must both have risen, because

@@ -3,8 +3,8 @@
 #include "server/accounting/accounting_internal.h"
 
 #include "base/container.h"
+#include "net/connection_slots.h"
 #include "net/inflight.h"
-#include "net/seats.h"
 #include "server/accounting/connections.h"
 #include "server/conditions/conditions.h"
 #include "server/engine/engine.h"
@@ -205,7 +205,7 @@ static struct connection *connection_new(struct accounting *accounting, struct t
     connection->handshake_time = transport_handshake_time(transport);
     connection->names = names_of(accounting, transport);
     connection->path = trust_path_of_peer(transport);
-    connection->identity = transport->seat;
+    connection->identity = transport->slot;
     connection->opened_at = loop_now(connection->loop->loop);
     pthread_mutex_lock(&accounting->users);
     LIST_INSERT_HEAD(&connection->loop->connections, connection, link);
@@ -225,7 +225,7 @@ static bool is_dismissed(struct connection *connection, int64_t now)
 static void list_placeholder(struct loop *event_loop, struct loop_timer *timer)
 {
     struct connection *connection = CONTAINER(timer, struct connection, silence);
-    if (seat_host_count(connection->transport) < MANY_OF_ONE_HOST) return;
+    if (connection_slot_host_count(connection->transport) < MANY_OF_ONE_HOST) return;
     connection->is_listed = true;
     add_note(connection)->ended = loop_now(event_loop);
 }
@@ -246,7 +246,8 @@ static struct connection *calling_connection(struct accounting *accounting, stru
     struct connection *connection = watcher == NULL ? NULL : CONTAINER(watcher, struct connection, watcher);
     if (connection != NULL && !connection->is_placeholder) return connection;
 
-    struct transport *accepted = transport->seat == NULL ? transport : seat_transport(transport->seat);
+    struct transport *accepted =
+        transport->slot == NULL ? transport : connection_slot_transport(transport->slot);
     if (transport_watcher(accepted) != NULL) on_closed(transport_watcher(accepted));
     transport_set_watcher(accepted, NULL);
 

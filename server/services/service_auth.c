@@ -23,7 +23,7 @@
 #include "base/crc32c.h"
 #include "base/text.h"
 #include "base/wire.h"
-#include "net/seats.h"
+#include "net/connection_slots.h"
 #include "password/password.h"
 #include "server/engine/helper_pool.h"
 #include "server/engine/rpc.h"
@@ -177,14 +177,14 @@ static void help(struct auth_call *auth, void (*run)(struct auth_call *auth),
     }
 
     const struct transport *transport = grpc_call_transport(auth->call);
-    const uint64_t *path = seat_path(transport);
+    const uint64_t *path = connection_slot_path(transport);
     auth->run = run;
     auth->helped = helped;
     auth->job = (struct helper_job){
         .run = run_job,
         .done = on_job_done,
         .loop = grpc_call_loop(auth->call),
-        .source = {path[SEAT_HOST], path[SEAT_PROGRAM], crc32c(0, auth->name.data, auth->name.size),
+        .source = {path[SLOT_HOST], path[SLOT_PROGRAM], crc32c(0, auth->name.data, auth->name.size),
                    (uintptr_t)transport},
     };
     helper_pool_run(auth->service->helpers, &auth->job);

@@ -2,7 +2,7 @@
 #include "base/array.h"
 #include "base/text.h"
 #include "grpc/grpc_internal.h"
-#include "net/seats.h"
+#include "net/connection_slots.h"
 
 #include <assert.h>
 
@@ -245,8 +245,8 @@ void request_headers_done(struct grpc_call *call)
     if (!call->content_type_valid && call->connection->router != NULL) {
         http2_exchange_begin(call);
     } else if (request_acceptable(call)) {
-        seat_note_request(call->connection->transport, grpc_call_agent(call),
-                          bytes_from_string(call->method->name));
+        connection_slot_note_request(call->connection->transport, grpc_call_agent(call),
+                                     bytes_from_string(call->method->name));
         call_begin(call);
     }
 }

@@ -4,8 +4,8 @@
 #include "base/container.h"
 #include "base/duration.h"
 #include "base/memory.h"
+#include "net/connection_slots.h"
 #include "net/early_probe.h"
-#include "net/seats.h"
 #include "tls/tls.h"
 
 #include <assert.h>
@@ -140,9 +140,9 @@ static const struct transport_handler sniffer_handler = {
 
 static void count_handshake(struct sniffer *sniffer)
 {
-    const uint64_t *path = seat_path(sniffer->transport);
-    sniffer->program = path[SEAT_PROGRAM];
-    shares_put(&sniffer->port->handshakes, &sniffer->handshake, path, SEAT_PATH_DEPTH);
+    const uint64_t *path = connection_slot_path(sniffer->transport);
+    sniffer->program = path[SLOT_PROGRAM];
+    shares_put(&sniffer->port->handshakes, &sniffer->handshake, path, SLOT_PATH_DEPTH);
 }
 
 static void end_heaviest_handshake(struct port *port)
@@ -150,7 +150,7 @@ static void end_heaviest_handshake(struct port *port)
     struct sniffer *sniffer;
     for (;;) {
         sniffer = CONTAINER(shares_heaviest(&port->handshakes), struct sniffer, handshake);
-        if (sniffer->program == seat_path(sniffer->transport)[SEAT_PROGRAM]) break;
+        if (sniffer->program == connection_slot_path(sniffer->transport)[SLOT_PROGRAM]) break;
         count_handshake(sniffer); /* it was still silent when it was counted */
     }
 

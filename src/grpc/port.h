@@ -7,7 +7,7 @@
  * never agrees to a protocol for which it has no server.
  *
  * At most PORT_HANDSHAKES_MAX connections can be in their TLS handshake at a time. One more closes the
- * oldest of the host and program that have the most (net/seats.h), so that nobody can lock out others.
+ * oldest of the host and program that have the most (net/connection_slots.h), so that nobody can lock out others.
  *
  * A port with an early_router is not open yet. It holds connections without a word until port_open, except for those of
  * net/early_probe.h, whose HTTP requests go to that router.

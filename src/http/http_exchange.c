@@ -2,7 +2,7 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "http/http_internal.h"
-#include "net/seats.h"
+#include "net/connection_slots.h"
 #include "net/transport.h"
 
 #include <assert.h>
@@ -312,7 +312,7 @@ void exchange_route(struct http_exchange *exchange, const struct http_router *ro
     struct bytes agent = BYTES_EMPTY;
     split_target(exchange);
     http_request_header(exchange, "user-agent", &agent);
-    seat_note_request(http_exchange_transport(exchange), agent, exchange->request.path);
+    connection_slot_note_request(http_exchange_transport(exchange), agent, exchange->request.path);
 
     const struct http_route *route = find_route(router, exchange->request.path);
     exchange->request.context = router->context;

@@ -30,7 +30,7 @@ struct listener {
     struct loop *loop;
     struct loop **loops;
     size_t loop_count, next;
-    struct seats *seats;
+    struct connection_slots *slots;
     bool is_for_peers;
     void (*on_accept)(void *context, size_t index, struct transport *transport);
     void *context;
@@ -54,21 +54,21 @@ struct arrival {
     struct listener *listener;
     int descriptor;
     size_t index;
-    struct seat *seat;
+    struct connection_slot *slot;
 };
 
 /* Closes a connection on its loop, and then returns. */
 struct eviction {
     struct loop_task task;
     struct listener *listener;
-    struct seat *seat;
+    struct connection_slot *slot;
     bool is_logged;
 };
 
 static void free_when_done(struct listener *listener)
 {
     if (!listener->poll_closed || listener->travelling > 0 || listener->evictions > 0) return;
-    seats_unref(listener->seats);
+    connection_slots_unref(listener->slots);
     free(listener->address);
     free(listener->unix_path);
     free(listener->loops);
@@ -90,7 +90,7 @@ static void on_arrival(struct loop *loop, struct loop_task *task)
     struct arrival *arrival = (struct arrival *)task;
     struct listener *listener = arrival->listener;
     struct transport *transport = transport_stream_new(loop, arrival->descriptor);
-    seat_occupy(arrival->seat, transport);
+    connection_slot_attach(arrival->slot, transport);
     listener->on_accept(listener->context, arrival->index, transport);
     arrival->task.run = on_arrived;
     loop_post(listener->loop, &arrival->task);
@@ -110,40 +110,40 @@ static void on_eviction(struct loop *loop, struct loop_task *task)
 {
     (void)loop;
     struct eviction *eviction = CONTAINER(task, struct eviction, task);
-    const struct transport *transport = seat_transport(eviction->seat);
+    const struct transport *transport = connection_slot_transport(eviction->slot);
     if (eviction->is_logged && transport != NULL)
         log_warn(eviction->listener->logger,
                  "too many connections; closing some of the host that has the most",
                  LOG_STRING("remote-addr", transport_peer_address(transport)),
                  LOG_STRING("address", transport_local_address(transport)));
-    seat_vacate(eviction->seat);
+    connection_slot_evict(eviction->slot);
 
     task->run = on_evicted;
     loop_post(eviction->listener->loop, task);
 }
 
-static void evict(struct listener *listener, struct seat *seat)
+static void evict(struct listener *listener, struct connection_slot *slot)
 {
     int64_t now = loop_now(listener->loop);
     struct eviction *eviction = mem_alloc(sizeof(*eviction));
     *eviction = (struct eviction){.task.run = on_eviction,
                                   .listener = listener,
-                                  .seat = seat,
+                                  .slot = slot,
                                   .is_logged = now >= listener->warns_at};
     if (eviction->is_logged) listener->warns_at = now + WARNING_INTERVAL;
     listener->evictions++;
-    loop_post(seat_loop(seat), &eviction->task);
+    loop_post(connection_slot_loop(slot), &eviction->task);
 }
 
-static void hand_over(struct listener *listener, const struct seat_request *request)
+static void hand_over(struct listener *listener, const struct connection_slot_request *request)
 {
-    struct seat *evicted;
+    struct connection_slot *evicted;
     struct arrival *arrival = mem_zalloc(1, sizeof(*arrival));
     arrival->task.run = on_arrival;
     arrival->listener = listener;
     arrival->descriptor = request->descriptor;
     arrival->index = listener->next;
-    arrival->seat = seats_take(listener->seats, request, &evicted);
+    arrival->slot = connection_slots_acquire(listener->slots, request, &evicted);
     if (evicted != NULL) evict(listener, evicted);
 
     listener->next = (listener->next + 1) % listener->loop_count;
@@ -201,8 +201,8 @@ static void on_acceptable(uv_poll_t *poll, int status, int events)
             return;
         }
 
-        struct seat_request request = {.is_peer = listener->is_for_peers,
-                                       .loop = listener->loops[listener->next]};
+        struct connection_slot_request request = {.is_peer = listener->is_for_peers,
+                                                  .loop = listener->loops[listener->next]};
         socklen_t size = sizeof(request.address);
         request.descriptor = accept4(listener->descriptor, (struct sockaddr *)&request.address, &size,
                                      SOCK_NONBLOCK | SOCK_CLOEXEC);
@@ -362,7 +362,8 @@ struct error *listener_new(struct loop *loop, const struct listener_config *conf
     listener->logger = config->logger == NULL ? &log_discard : config->logger;
     listener->pause.run = on_pause_over;
     size_t own_limit = config->connection_limit == 0 ? SIZE_MAX : config->connection_limit;
-    listener->seats = config->seats != NULL ? seats_ref(config->seats) : seats_new(own_limit, SIZE_MAX);
+    listener->slots = config->slots != NULL ? connection_slots_ref(config->slots)
+                                            : connection_slots_new(own_limit, SIZE_MAX);
     *out = listener;
     return NULL;
 }

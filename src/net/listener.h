@@ -5,15 +5,15 @@
  * "" stand for all addresses, IPv4 and IPv6. SO_REUSEADDR is set. The path of a unix socket is removed before
  * binding and on close.
  *
- * If the number of connections is limited, a new one replaces one of the heaviest client (seats.h).
+ * If the number of connections is limited, a new one replaces one of the heaviest client (connection_slots.h).
  */
 #ifndef NET_LISTENER_H
 #define NET_LISTENER_H
 
 #include "base/error.h"
 #include "base/log.h"
+#include "net/connection_slots.h"
 #include "net/loop.h"
-#include "net/seats.h"
 #include "net/transport.h"
 
 struct listener;
@@ -22,8 +22,8 @@ struct listener_config {
     const char *address;       /* copied */
     struct loop *const *loops; /* loops that serve the connections; copied */
     size_t loop_count;
-    size_t connection_limit; /* for this listener alone; 0: none */
-    struct seats *seats;     /* in place of that limit, one that it shares with others; may be NULL */
+    size_t connection_limit;        /* for this listener alone; 0: none */
+    struct connection_slots *slots; /* in place of that limit, one that it shares with others; may be NULL */
     bool is_for_peers;
     int backlog;     /* 0: SOMAXCONN */
     bool reuse_port; /* share the port with other processes that also set this */

@@ -91,9 +91,9 @@ struct transport {
     uint64_t bytes_read, bytes_written;
     char *local_address,
         *peer_address; /* as Go prints them: "127.0.0.1:2379", "[::1]:80", "@", a path; NULL: unknown */
-    void (*on_free)(void *context); /* gives its seat back */
+    void (*on_free)(void *context); /* gives its slot back */
     void *on_free_context;
-    struct seat *seat; /* see seats.h; NULL unless a listener has accepted it */
+    struct connection_slot *slot; /* see connection_slots.h; NULL unless a listener has accepted it */
     struct transport_watcher *watcher;
     struct inflight *inflight; /* see inflight.h; may be NULL */
     const size_t *queued;      /* of answers that the handler has not put into the output yet; may be NULL */

@@ -3,7 +3,7 @@
 #include "base/duration.h"
 #include "base/memory.h"
 #include "net/address.h"
-#include "net/seats.h"
+#include "net/connection_slots.h"
 #include "net/transport.h"
 
 #include <assert.h>
@@ -55,7 +55,8 @@ static void on_read(uv_stream_t *handle, ssize_t size, const uv_buf_t *buffer)
     struct loop *loop = stream->transport.loop;
     if (size > 0) {
         (void)loop_now(loop); /* the turn has begun by now */
-        if (stream->transport.bytes_read == 0) seat_note_greeting(&stream->transport, (size_t)size);
+        if (stream->transport.bytes_read == 0)
+            connection_slot_note_greeting(&stream->transport, (size_t)size);
         transport_read_bytes(&stream->transport, bytes_of(buffer->base, (size_t)size));
         loop_end_long_turn(loop);
     } else if (size == UV_EOF) {

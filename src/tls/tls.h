@@ -13,7 +13,7 @@
  *
  * Handshakes: the server allocates state only when the first byte arrives, so a silent connection costs no
  * more than a plain one. Only a few CPU-intensive steps run per turn of the loop, so that a flood of handshakes does not
- * delay open connections. Hosts, and the programs of a host (net/seats.h), take turns at these steps.
+ * delay open connections. Hosts, and the programs of a host (net/connection_slots.h), take turns at these steps.
  * Each handshake must finish within handshake_timeout.
  * Sessions are never resumed or renegotiated, so every connection passes every check.
  *

@@ -15,7 +15,7 @@
 #include "base/fair_queue.h"
 #include "base/list.h"
 #include "base/memory.h"
-#include "net/seats.h"
+#include "net/connection_slots.h"
 #include "tls/certificate.h"
 #include "tls/tls_names.h"
 #include "tls/trust.h"
@@ -501,7 +501,8 @@ static void wait_for_turn(struct secure *secure)
 {
     if (fair_item_waits(&secure->turn)) return;
     struct turns *turns = turns_of(secure->transport.loop);
-    fair_queue_put(&turns->queue, &secure->turn, seat_path(&secure->transport), SEAT_PATH_DEPTH, 1);
+    fair_queue_put(&turns->queue, &secure->turn, connection_slot_path(&secure->transport), SLOT_PATH_DEPTH,
+                   1);
     turns->work.run = take_turns;
     loop_defer_to_next_turn(secure->transport.loop, &turns->work);
 }
@@ -731,7 +732,7 @@ static struct transport *transport_new(struct tls *tls, enum tls_alpn alpn, stru
     secure->tls = tls;
     atomic_fetch_add(&tls->references, 1);
     secure->inner = inner;
-    secure->transport.seat = inner->seat;
+    secure->transport.slot = inner->slot;
     secure->handshake.alpn = alpn;
     secure->work.run = on_work;
     secure->timer.run = on_timeout;

@@ -12,7 +12,7 @@ from harness.raw_http2 import DATA, END_HEADERS, END_STREAM, HEADERS, PREFACE, S
 from harness.waiting import LIMIT, wait_for
 
 OWN, OTHER = "127.0.0.1", "127.0.0.77"
-FEW_DESCRIPTORS, SEATS = ["prlimit", "--nofile=250"], 100
+FEW_DESCRIPTORS, SLOTS = ["prlimit", "--nofile=250"], 100
 ONE_PROCESSOR = {"GOMAXPROCS": "1"}  # so one loop, and one helper thread
 
 
@@ -60,7 +60,7 @@ def test_a_leak_of_connections_costs_only_its_own(sandbox, kind, host):
     bystander = Outsider(member, OWN)
     assert bystander.put("before")
     leaked = connect(member, host, 300, GREETINGS[kind])
-    wait_for("the leak gives way", lambda: closed(leaked) > 300 - SEATS)
+    wait_for("the leak gives way", lambda: closed(leaked) > 300 - SLOTS)
 
     assert bystander.put("after"), "its connection is the oldest, but must stay"
     wait_for("the host is listed", lambda: host in member.ctl("client", "list").stdout)
@@ -71,7 +71,7 @@ def test_a_leak_of_connections_costs_only_its_own(sandbox, kind, host):
 def test_of_connections_that_look_alike_one_in_use_stays(sandbox):
     member = sandbox.member(wrapper=FEW_DESCRIPTORS).start()
     busy = Outsider(member, OWN)
-    for _ in range(SEATS + 20):
+    for _ in range(SLOTS + 20):
         assert busy.call("kv/range", key="YQ==")
         assert Outsider(member, OWN).call("kv/range", key="YQ==")
 

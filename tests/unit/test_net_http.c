@@ -1011,7 +1011,7 @@ static void a_connection_beyond_the_limit_replaces_another(void **state)
     struct listener_config config = {.address = "127.0.0.1:0",
                                      .loops = loops,
                                      .loop_count = 1,
-                                     .seats = seats_new(2, SIZE_MAX),
+                                     .slots = connection_slots_new(2, SIZE_MAX),
                                      .on_accept = on_accept,
                                      .context = &f};
     assert_null(listener_new(f.loop, &config, &f.listener));
@@ -1027,8 +1027,8 @@ static void a_connection_beyond_the_limit_replaces_another(void **state)
                                                                         .context = &answers[i]});
         run_until(&f, &answers[i].done);
     }
-    assert_int_equal(seats_taken(config.seats), 2);
-    seats_unref(config.seats);
+    assert_int_equal(connection_slots_used(config.slots), 2);
+    connection_slots_unref(config.slots);
     http1_client_free(clients[0]);
     assert_int_equal(answers[2].status, 200);
     http1_client_free(clients[1]);
