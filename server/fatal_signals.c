@@ -31,7 +31,7 @@ static void tell(uv_async_t *async)
         state.lacks_memory ? error_new(ERROR_OTHER, "out of memory: an allocation has failed")
         : state.is_own     ? error_new(ERROR_OTHER, "it has crashed: %s", strsignal(number))
                            : error_new(ERROR_OTHER, "a signal has ended it: %s", strsignal(number));
-    vitals_fail(async->data, error);
+    self_monitor_fail(async->data, error);
     LOG_AT(&flight_recorder_unlogged, LOG_FATAL, "the member has failed", LOG_STRING("error", error->text));
     error_free(error);
     state.is_told = true;

@@ -1,5 +1,5 @@
 /* fatal_signals: reports a crash, a failed allocation or a signal such as SIGHUP to the other members and to the run
- * history (vitals_fail). The process then dies by the same signal, so a core dump still shows the fault.
+ * history (self_monitor_fail). The process then dies by the same signal, so a core dump still shows the fault.
  *
  * The control loop sends the report, because a signal handler cannot do that safely. If that loop itself has crashed
  * or hangs, the process dies within a second without a report. */

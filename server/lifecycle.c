@@ -37,8 +37,8 @@ static void serve_clients(struct loop *loop, struct loop_task *task)
     (void)loop;
     check->is_published = true;
     if (check->under_way || check->error != NULL || server->is_stopping) return;
-    server->vitals.is_serving = true;
-    vitals_measure(server);
+    server->self_monitor.is_serving = true;
+    self_monitor_measure(server);
     atomic_store(&server->services.is_open, true);
     ports_serve_clients(server);
     tell_init(server);
@@ -53,7 +53,7 @@ static void on_published(void *context)
 static void begin_stop(struct server *server)
 {
     server->is_stopping = true;
-    vitals_measure(server);
+    self_monitor_measure(server);
     loop_stop(server->control);
 }
 
@@ -123,7 +123,7 @@ static void on_failed(void *context, const struct error *error)
     struct server *server = context;
     if (error_is(error, ERROR_FENCED)) {
         struct error *refusal = marker_fence(&server->member, error->text);
-        vitals_fail(server, refusal); /* before logging, so that the log ends with the reason */
+        self_monitor_fail(server, refusal); /* before logging, so that the log ends with the reason */
         LOG_AT(server->logger, LOG_FATAL,
                "this member's data do not belong to its cluster; stopping permanently",
                LOG_STRING("error", refusal->text));
@@ -142,7 +142,7 @@ static void on_failed(void *context, const struct error *error)
     LOG_AT(server->logger, LOG_FATAL,
            "storage failed; stopping to avoid acknowledging writes that could be lost",
            LOG_STRING("error", error->text));
-    vitals_fail(server, error);
+    self_monitor_fail(server, error);
     _exit(1);
 }
 

@@ -2,7 +2,7 @@
 
 #include "server/conditions/conditions.h"
 #include "server/security.h"
-#include "server/vitals.h"
+#include "server/self_monitor.h"
 
 #include <ctype.h>
 #include <string.h>
@@ -57,7 +57,7 @@ static void tell(const struct options *options, const struct error *error)
     struct security security = {0};
     struct error *words = error_new(ERROR_INVALID, "it refuses its settings: %s", error->text);
     error_free(security_init(&security, options, conditions_open(&log_discard)));
-    vitals_fail_to_start(options, security.dial, words);
+    self_monitor_fail_to_start(options, security.dial, words);
     conditions_close();
     security_deinit(&security);
     error_free(words);

@@ -425,7 +425,7 @@ static struct error *wait_for_member(struct server *server, const struct member_
             log_info(server->logger, "db file is flocked by another process, or taking too long",
                      LOG_STRING("error", error->text), LOG_DURATION("took", now - began),
                      LOG_CODE(LOCKED_OUT));
-            if (!is_told) vitals_tell_wait(server->options, server->security.dial, error);
+            if (!is_told) self_monitor_announce_wait(server->options, server->security.dial, error);
             is_told = true;
             tell_at = now + LOCK_TELL_INTERVAL;
         }
@@ -671,7 +671,7 @@ static struct error *start_engine(struct server *server)
     check_start(server);
     TRY(start_archiver(server));
     parallel_leave_half(); /* only the start may take all processors */
-    vitals_start(server);
+    self_monitor_start(server);
     rules_start(server->metrics.rules, server->engine, server->member.directory.member,
                 server->member.cluster_id, server->member.id);
     loop_join_pool(server->peer.loop, server->pool, true); /* before the node posts to it */
@@ -839,7 +839,7 @@ struct error *server_run(const struct options *options, const struct logger *log
     if (error != NULL) {
         confinement_log_refusals(server->logger);
         confinement_undo_folders();
-        vitals_fail_to_start(options, server->security.dial, error);
+        self_monitor_fail_to_start(options, server->security.dial, error);
         LOG_AT(&flight_recorder_unlogged, LOG_FATAL, *failure, LOG_STRING("error", error->text));
         return error; /* the process ends, and the operating system cleans up */
     }

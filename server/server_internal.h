@@ -25,10 +25,10 @@
 #include "server/peer/corruption_monitor.h"
 #include "server/peer/peer.h"
 #include "server/security.h"
+#include "server/self_monitor.h"
 #include "server/services/call_observer.h"
 #include "server/services/service.h"
 #include "server/tracing/tracer.h"
-#include "server/vitals.h"
 
 enum {
     IO_LOOPS_MAX = 8,
@@ -105,7 +105,7 @@ struct server {
     size_t bound_count;
     size_t connection_limit; /* for all of them together */
     struct connection_slots *connection_slots;
-    struct vitals vitals;
+    struct self_monitor self_monitor;
     struct sampler *sampler; /* NULL: the flight recorder is off */
     struct security security;
     bool is_bootstrapping; /* it has no log yet, and looks for its cluster */

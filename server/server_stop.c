@@ -226,7 +226,8 @@ struct error *server_stop(struct server *server)
     hand_over_leadership(server);
     bool has_followed = metric_gauge_read(is_leader) == 0;
     compactor_stop(server->compactor);
-    vitals_tell_stop(server); /* first, since calls that wait for a hanging disk hold up the drain */
+    self_monitor_announce_stop(
+        server); /* first, since calls that wait for a hanging disk hold up the drain */
     if (server->dismissed_at == 0) serve_until_downloads_end(server);
     drain_clients(server);
     /* A leader that stops at the same time may have chosen this member. */
@@ -239,7 +240,7 @@ struct error *server_stop(struct server *server)
     rules_stop(server->metrics.rules);
     revision_clock_stop(server->clock);
     struct error *error = engine_stop(server->engine);
-    vitals_stop(server);
+    self_monitor_stop(server);
     halt_peers(server);
     engine_leave_loop(server->engine);
     loop_run_once(server->control, 0); /* run the last callback of the compactor */

@@ -70,7 +70,7 @@ static void update_listeners(struct loop *loop, struct loop_task *task)
             listener_refuse(bound->listener, atomic_load(&server->is_withdrawn));
     for (size_t i = 0; i < server->io_count; i++)
         post(server->io[i].loop, &server->io[i].withdrawal, update_connections);
-    vitals_measure(server);
+    self_monitor_measure(server);
 }
 
 void withdrawal_set(void *context, bool withdraws)

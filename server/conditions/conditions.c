@@ -60,7 +60,7 @@ static struct {
     struct occurrences stalls, slow_calls;
     struct client_links client_links;
     struct refusal refusals[REFUSALS_MAX];
-    struct stored_report vitals, links, heard[HEARD_MAX];
+    struct stored_report measurements, links, heard[HEARD_MAX];
     char *listeners;
     char last_words[800];
 } state = {.mutex = PTHREAD_MUTEX_INITIALIZER};
@@ -198,7 +198,7 @@ static void raise_condition(const struct log_record *record)
     uint64_t peer = peer_of(record);
 
     pthread_mutex_lock(&state.mutex);
-    bool is_serving = state.vitals.arena != NULL && state.vitals.report->is_serving;
+    bool is_serving = state.measurements.arena != NULL && state.measurements.report->is_serving;
     if (warning->text[0] == 0 && (record->level >= LOG_ERROR || is_serving)) warning = &unlisted_cause;
     struct condition *condition = condition_of(record, warning, peer);
 
@@ -272,7 +272,7 @@ static void store_report(struct stored_report *stored, const Cetcdpb__Report *re
 void conditions_close(void)
 {
     pthread_mutex_lock(&state.mutex);
-    store_report(&state.vitals, NULL);
+    store_report(&state.measurements, NULL);
     store_report(&state.links, NULL);
     for (size_t i = 0; i < HEARD_MAX; i++) store_report(&state.heard[i], NULL);
     free(state.listeners);
@@ -346,10 +346,10 @@ void conditions_add_http_refusal(const char *why)
     conditions_add_refusal("HTTP", GRPC_UNIMPLEMENTED, why);
 }
 
-void conditions_set_vitals(const Cetcdpb__Report *vitals)
+void conditions_set_measurements(const Cetcdpb__Report *measurements)
 {
     pthread_mutex_lock(&state.mutex);
-    store_report(&state.vitals, vitals);
+    store_report(&state.measurements, measurements);
     pthread_mutex_unlock(&state.mutex);
 }
 
@@ -470,7 +470,7 @@ Cetcdpb__Report *conditions_report(struct arena *arena)
 {
     pthread_mutex_lock(&state.mutex);
     int64_t now = clock_monotonic();
-    Cetcdpb__Report *report = copy_of(&state.vitals, arena), *links = copy_of(&state.links, arena);
+    Cetcdpb__Report *report = copy_of(&state.measurements, arena), *links = copy_of(&state.links, arena);
     report->links = links->links;
     report->n_links = links->n_links;
     report->uptime = (uint64_t)((now - state.opened) / MILLISECOND);
@@ -512,7 +512,7 @@ bool conditions_has_lost_users(void)
 {
     bool is_enabled = false;
     pthread_mutex_lock(&state.mutex);
-    const Cetcdpb__Report *own = state.vitals.report;
+    const Cetcdpb__Report *own = state.measurements.report;
     bool is_unsure = own != NULL && own->fitness != CETCDPB__REPORT__FITNESS__FIT && !own->has_authentication;
     for (size_t i = 0; is_unsure && i < HEARD_MAX; i++)
         is_enabled |= state.heard[i].arena != NULL && state.heard[i].report->has_authentication;

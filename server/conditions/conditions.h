@@ -2,7 +2,7 @@
  * reports of the other members. `etcdctl diagnose` and etcdtop fetch these reports, so they need no access to logs.
  *
  * A condition is a logged warning or error with its recent occurrences; warnings.def exempts some messages. The
- * rest of a report is measured by server/vitals.c and server/peer/peer_conditions.c. All tables have a size limit.
+ * rest of a report is measured by server/self_monitor.c and server/peer/peer_conditions.c. All tables have a size limit.
  * A process has one set of conditions, as it has one log. Any thread.
  */
 #ifndef SERVER_CONDITIONS_CONDITIONS_H
@@ -40,8 +40,8 @@ void conditions_add_client_packets(struct bytes host, const struct tcp_counters 
 void conditions_add_refusal(const char *method, unsigned code, const char *error);
 /* Records that an HTTP request was refused before it became a gRPC call. `why` must be a static string. */
 void conditions_add_http_refusal(const char *why);
-/* Stores a copy of the measurements from server/vitals.c, which form the base of each report. */
-void conditions_set_vitals(const Cetcdpb__Report *vitals);
+/* Stores a copy of the measurements from server/self_monitor.c, which form the base of each report. */
+void conditions_set_measurements(const Cetcdpb__Report *measurements);
 /* Stores a copy of the state of the links to other members. `listeners` lists the peer URLs of the members that
  * accept reports, separated by commas. */
 void conditions_set_links(Cetcdpb__Link **links, size_t count, const char *listeners);

@@ -53,9 +53,9 @@ static void any_warning_raises_a_condition_though_the_log_is_off(void **state)
     assert_false(conditions_report(arena)->conditions[2]->is_effect);
     log_warn(logger, "failed to send traces");
     assert_false(conditions_report(arena)->conditions[3]->is_effect);
-    Cetcdpb__Report vitals = CETCDPB__REPORT__INIT;
-    vitals.is_serving = true;
-    conditions_set_vitals(&vitals);
+    Cetcdpb__Report measurements = CETCDPB__REPORT__INIT;
+    measurements.is_serving = true;
+    conditions_set_measurements(&measurements);
     log_warn(logger, "nobody has listed this, and the start is over");
     assert_false(conditions_report(arena)->conditions[4]->is_effect);
 }

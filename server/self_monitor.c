@@ -1,4 +1,4 @@
-#include "server/vitals.h"
+#include "server/self_monitor.h"
 #include "base/log_code.h"
 #include "server/confinement.h"
 
@@ -51,12 +51,12 @@ static long long read_named_number(const char *path, const char *name)
 /* ---- Disks ---- */
 
 /* Updates *fewest and returns true if this path's volume has the fewest free inodes so far. */
-static bool count_inodes(const char *path, struct vitals_inodes *fewest)
+static bool count_inodes(const char *path, struct self_monitor_inodes *fewest)
 {
     struct statvfs disk;
     if (OPTIONAL_CALL(OPTIONAL_STATFS, statvfs(path, &disk)) != 0 || disk.f_files == 0) return false;
     if (fewest->total != 0 && disk.f_favail >= fewest->available) return false;
-    *fewest = (struct vitals_inodes){disk.f_favail, disk.f_files};
+    *fewest = (struct self_monitor_inodes){disk.f_favail, disk.f_files};
     return true;
 }
 
@@ -99,14 +99,14 @@ static bool may_be_open(const struct stat *file)
 /* Fails if the database file was replaced from outside: two checks in a row find a file at `path` that this
  * process does not have open. One check is not enough, because the member replaces the file itself during a
  * defragmentation or when installing a snapshot. */
-static struct error *check_database(struct vitals *vitals, const char *path)
+static struct error *check_database(struct self_monitor *monitor, const char *path)
 {
     struct stat status;
-    ino_t before = vitals->unopened;
-    vitals->unopened = 0;
-    if (stat(path, &status) != 0 || status.st_ino == vitals->database) return NULL;
-    *(may_be_open(&status) ? &vitals->database : &vitals->unopened) = status.st_ino;
-    return before != 0 && vitals->unopened == before ? error_replaced(path) : NULL;
+    ino_t before = monitor->unopened;
+    monitor->unopened = 0;
+    if (stat(path, &status) != 0 || status.st_ino == monitor->database) return NULL;
+    *(may_be_open(&status) ? &monitor->database : &monitor->unopened) = status.st_ino;
+    return before != 0 && monitor->unopened == before ? error_replaced(path) : NULL;
 }
 
 /* Warns of missing files, and of low space or inodes. The log, the snapshots and the database may be on different
@@ -118,29 +118,30 @@ static void check_disks(struct server *server)
     uint64_t least = INT64_MAX;
     const char *fullest = NULL, *most_crowded = NULL;
     int64_t now = clock_monotonic();
-    bool may_warn = server->vitals.warned_at == 0 || now - server->vitals.warned_at >= WARN_INTERVAL;
+    bool may_warn =
+        server->self_monitor.warned_at == 0 || now - server->self_monitor.warned_at >= WARN_INTERVAL;
     bool is_damaged = fitness_cause(engine_fitness(server->engine)) == NODE_DAMAGED;
 
-    server->vitals.disks_seen = (struct vitals_disks){0};
+    server->self_monitor.disks_seen = (struct self_monitor_disks){0};
     for (size_t i = 0; i < sizeof(paths) / sizeof(paths[0]); i++) {
         if (paths[i] == directory->database && is_damaged) continue; /* it may run on a placeholder */
-        if (count_inodes(paths[i], &server->vitals.disks_seen.inodes)) most_crowded = paths[i];
+        if (count_inodes(paths[i], &server->self_monitor.disks_seen.inodes)) most_crowded = paths[i];
         uint64_t space = UINT64_MAX;
         struct error *error = fs_space(fs_real(), paths[i], &space);
         if (error == NULL && paths[i] == directory->snap)
-            error = check_folder(paths[i], server->vitals.folder);
+            error = check_folder(paths[i], server->self_monitor.folder);
         if (error == NULL && paths[i] == directory->wal) error = housekeeping_check_files(server);
         if (error == NULL && paths[i] == directory->database)
-            error = check_database(&server->vitals, paths[i]);
+            error = check_database(&server->self_monitor, paths[i]);
 
         if (error != NULL && may_warn) {
             log_warn(server->logger, "cannot find the member's files", LOG_STRING("error", error->text),
                      LOG_CODE(FILES_GONE));
-            server->vitals.warned_at = now;
+            server->self_monitor.warned_at = now;
         }
 
         if (error == NULL && paths[i] == directory->database)
-            server->vitals.disks_seen.database_space = space;
+            server->self_monitor.disks_seen.database_space = space;
         bool is_fullest = error == NULL && space < least;
         error_free(error);
         if (!is_fullest) continue;
@@ -149,20 +150,20 @@ static void check_disks(struct server *server)
     }
     metric_set(&server->metrics.disk_space, (int64_t)least);
 
-    const struct vitals_inodes inodes = server->vitals.disks_seen.inodes;
+    const struct self_monitor_inodes inodes = server->self_monitor.disks_seen.inodes;
     if (may_warn && most_crowded != NULL &&
         (inodes.available < INODES_LAST ||
          (inodes.available < INODES_LOW && inodes.available < inodes.total / 20))) {
         log_warn(server->logger,
                  "the disk has few inodes left; the member stops when it cannot create a file",
                  LOG_STRING("path", most_crowded), LOG_UINT("available-inodes", inodes.available));
-        server->vitals.warned_at = now;
+        server->self_monitor.warned_at = now;
     }
 
     if (least >= SPACE_LOW || !may_warn) return;
     log_warn(server->logger, "the disk is nearly full; the member stops when a write fails",
              LOG_STRING("path", fullest), LOG_UINT("available-bytes", least));
-    server->vitals.warned_at = now;
+    server->self_monitor.warned_at = now;
 }
 
 /* The condition lasts until the operator has moved the file away. */
@@ -180,15 +181,16 @@ static void check_files(uv_work_t *work)
     struct server *server = work->data;
     check_disks(server);
     check_divergence(server);
-    restart_check_when_due(&server->vitals.restart_check, server->options, &server->security, server->logger);
+    restart_check_when_due(&server->self_monitor.restart_check, server->options, &server->security,
+                           server->logger);
 }
 
 static void on_files_checked(uv_work_t *work, int status)
 {
-    struct vitals *vitals = &((struct server *)work->data)->vitals;
+    struct self_monitor *monitor = &((struct server *)work->data)->self_monitor;
     (void)status;
-    vitals->disks = vitals->disks_seen;
-    vitals->is_checking_disks = false;
+    monitor->disks = monitor->disks_seen;
+    monitor->is_checking_disks = false;
 }
 
 /* ---- The report ---- */
@@ -241,31 +243,31 @@ static void consider_limit(Cetcdpb__Report *report, unsigned resource, const cha
 }
 
 /* Rereads the cgroup's memory limit and CPU throttling every few seconds, because limits can change at any time. */
-static void read_control_group(struct vitals *vitals, int64_t now)
+static void read_control_group(struct self_monitor *monitor, int64_t now)
 {
-    if (vitals->group_read_at != 0 && now - vitals->group_read_at < GROUP_INTERVAL) return;
+    if (monitor->group_read_at != 0 && now - monitor->group_read_at < GROUP_INTERVAL) return;
     uint64_t group = cgroup_memory(""), host = uv_get_total_memory(), throttled = cgroup_throttled("");
-    uint64_t passed = (uint64_t)((now - vitals->group_read_at) / MICROSECOND);
+    uint64_t passed = (uint64_t)((now - monitor->group_read_at) / MICROSECOND);
     uint64_t more =
-        vitals->group_read_at == 0 || throttled < vitals->throttled ? 0 : throttled - vitals->throttled;
-    vitals->memory_limit = group < host ? group : host;
-    vitals->throttled_percent = more >= passed ? 100 : (uint32_t)(100 * more / passed);
-    vitals->throttled = throttled;
-    vitals->group_read_at = now;
+        monitor->group_read_at == 0 || throttled < monitor->throttled ? 0 : throttled - monitor->throttled;
+    monitor->memory_limit = group < host ? group : host;
+    monitor->throttled_percent = more >= passed ? 100 : (uint32_t)(100 * more / passed);
+    monitor->throttled = throttled;
+    monitor->group_read_at = now;
 }
 
-static void report_memory(struct vitals *vitals, Cetcdpb__Report *report, int64_t now)
+static void report_memory(struct self_monitor *monitor, Cetcdpb__Report *report, int64_t now)
 {
     struct rusage usage = {.ru_majflt = 0};
     (void)OPTIONAL_CALL(OPTIONAL_GETRUSAGE, getrusage(RUSAGE_SELF, &usage));
     report->memory_used = (uint64_t)read_named_number("/proc/self/status", "RssAnon:") * 1024;
-    report->memory_limit = vitals->memory_limit;
+    report->memory_limit = monitor->memory_limit;
     consider_limit(report, RLIMIT_DATA, "VmData:");
     consider_limit(report, RLIMIT_AS, "VmSize:");
-    if (vitals->measured_at != 0 && now - vitals->measured_at >= MEASURE_INTERVAL)
+    if (monitor->measured_at != 0 && now - monitor->measured_at >= MEASURE_INTERVAL)
         report->page_faults =
-            (uint32_t)((usage.ru_majflt - vitals->page_faults) * SECOND / (now - vitals->measured_at));
-    vitals->page_faults = usage.ru_majflt;
+            (uint32_t)((usage.ru_majflt - monitor->page_faults) * SECOND / (now - monitor->measured_at));
+    monitor->page_faults = usage.ru_majflt;
 }
 
 static void report_descriptors(const struct server *server, Cetcdpb__Report *report)
@@ -281,24 +283,24 @@ static void report_descriptors(const struct server *server, Cetcdpb__Report *rep
  * covers all listeners. */
 static void warn_of_drops(struct server *server)
 {
-    const uint64_t before = server->vitals.overflows;
+    const uint64_t before = server->self_monitor.overflows;
     for (size_t i = 0; i < server->bound_count && !server->is_stopping; i++) {
         uint32_t drops = listener_take_drops(server->bound[i].listener);
         if (drops == 0) continue;
-        server->vitals.overflows = tcp_counters_overflows();
-        if (server->vitals.overflows > before && server->vitals.is_serving)
+        server->self_monitor.overflows = tcp_counters_overflows();
+        if (server->self_monitor.overflows > before && server->self_monitor.is_serving)
             log_warn(server->logger,
                      "the kernel has dropped new connections, because the listen queue was full",
                      LOG_STRING("address", server->bound[i].address), LOG_UINT("dropped", drops));
     }
 }
 
-static void warn_of_lost_lines(struct vitals *vitals)
+static void warn_of_lost_lines(struct self_monitor *monitor)
 {
     const struct logging_loss loss = logging_loss();
     char why[128];
-    if (loss.lines == vitals->lost_lines && !loss.is_stalled) return;
-    vitals->lost_lines = loss.lines;
+    if (loss.lines == monitor->lost_lines && !loss.is_stalled) return;
+    monitor->lost_lines = loss.lines;
     snprintf(why, sizeof(why), "%s; %" PRIu64 " so far",
              loss.system == 0 ? "nothing is reading it" : strerror(loss.system), loss.lines);
     log_warn(&conditions_unlogged, "lines of the log are being lost", LOG_STRING("error", why));
@@ -316,9 +318,9 @@ static void report_fitness(struct server *server, Cetcdpb__Report *report, struc
     if (server->node_config.disk != NULL) report->disk = arena_strdup(arena, server->node_config.disk);
 }
 
-void vitals_measure(struct server *server)
+void self_monitor_measure(struct server *server)
 {
-    struct vitals *vitals = &server->vitals;
+    struct self_monitor *monitor = &server->self_monitor;
     struct arena *arena = arena_new();
     int64_t now = clock_monotonic(), space = metric_gauge_read(&server->metrics.disk_space);
 
@@ -331,64 +333,64 @@ void vitals_measure(struct server *server)
     report.advertise_client_urls = arena_printf(arena, "%.4000s", server->options->advertise_client_urls);
     report.advertise_peer_urls = arena_printf(arena, "%.4000s", server->options->initial_advertise_peer_urls);
     report.has_authentication = metric_gauge_read(&server->metrics.node->auth_enabled) != 0;
-    report.is_serving = vitals->is_serving;
+    report.is_serving = monitor->is_serving;
     report.is_stopping = server->is_stopping;
     report.disk_available = space < 0 ? UINT64_MAX : (uint64_t)space;
-    report.database_available = vitals->disks.database_space;
-    report.inodes_available = vitals->disks.inodes.available;
-    report.inodes_total = vitals->disks.inodes.total;
+    report.database_available = monitor->disks.database_space;
+    report.inodes_available = monitor->disks.inodes.available;
+    report.inodes_total = monitor->disks.inodes.total;
     report.log_wait = conditions_milliseconds(metric_gauge_read(&server->metrics.node->log_waits));
     report.stored_index = (uint64_t)metric_gauge_read(&server->metrics.node->stored_index);
 
-    run_history_report(&vitals->runs, &report, arena);
+    run_history_report(&monitor->runs, &report, arena);
     const struct options current = overrides_current(rules_overrides(server->metrics.rules));
     report.configured_quota = options_quota(server->options);
     report_settings(&current, &report, arena);
-    read_control_group(vitals, now);
-    report.throttled_percent = vitals->throttled_percent;
-    report_memory(vitals, &report, now);
+    read_control_group(monitor, now);
+    report.throttled_percent = monitor->throttled_percent;
+    report_memory(monitor, &report, now);
     report_descriptors(server, &report);
     report_fitness(server, &report, arena);
 
     warn_of_drops(server);
-    warn_of_lost_lines(vitals);
-    conditions_set_vitals(&report);
+    warn_of_lost_lines(monitor);
+    conditions_set_measurements(&report);
     arena_free(arena);
-    vitals->measured_at = now;
+    monitor->measured_at = now;
 
-    if (vitals->is_checking_disks || server->is_stopping) return;
-    vitals->disk_work.data = server;
-    vitals->is_checking_disks =
-        uv_queue_work(loop_uv(server->control), &vitals->disk_work, check_files, on_files_checked) == 0;
+    if (monitor->is_checking_disks || server->is_stopping) return;
+    monitor->disk_work.data = server;
+    monitor->is_checking_disks =
+        uv_queue_work(loop_uv(server->control), &monitor->disk_work, check_files, on_files_checked) == 0;
 }
 
 static void on_tick(struct loop *loop, struct loop_timer *timer)
 {
-    struct server *server = CONTAINER(timer, struct server, vitals.tick);
-    struct vitals *vitals = &server->vitals;
+    struct server *server = CONTAINER(timer, struct server, self_monitor.tick);
+    struct self_monitor *monitor = &server->self_monitor;
     int64_t now = clock_monotonic();
-    if (now - vitals->tick_due >= STALL_LEAST) conditions_add_stall(now - vitals->tick_due);
+    if (now - monitor->tick_due >= STALL_LEAST) conditions_add_stall(now - monitor->tick_due);
     confinement_log_refusals(server->logger);
-    if (now - vitals->measured_at >= MEASURE_INTERVAL) vitals_measure(server);
-    vitals->tick_due = clock_next_multiple(TICK);
-    loop_timer_set(loop, timer, vitals->tick_due);
+    if (now - monitor->measured_at >= MEASURE_INTERVAL) self_monitor_measure(server);
+    monitor->tick_due = clock_next_multiple(TICK);
+    loop_timer_set(loop, timer, monitor->tick_due);
 }
 
 /* ---- Start and end ---- */
 
-void vitals_start(struct server *server)
+void self_monitor_start(struct server *server)
 {
-    struct vitals *vitals = &server->vitals;
-    vitals->overflows = tcp_counters_overflows();
-    vitals->folder = inode_of(server->member.directory.snap);
-    run_history_begin(&vitals->runs, server->member.directory.member, server->metrics.started_at / SECOND,
+    struct self_monitor *monitor = &server->self_monitor;
+    monitor->overflows = tcp_counters_overflows();
+    monitor->folder = inode_of(server->member.directory.snap);
+    run_history_begin(&monitor->runs, server->member.directory.member, server->metrics.started_at / SECOND,
                       read_named_number("/proc/vmstat", "oom_kill "));
     /* The first check runs at once, so that it sees the files that the member started with. */
-    restart_check_when_due(&vitals->restart_check, server->options, &server->security, server->logger);
-    vitals_measure(server);
-    vitals->tick.run = on_tick;
-    vitals->tick_due = clock_monotonic() + TICK;
-    loop_timer_set(server->control, &vitals->tick, vitals->tick_due);
+    restart_check_when_due(&monitor->restart_check, server->options, &server->security, server->logger);
+    self_monitor_measure(server);
+    monitor->tick.run = on_tick;
+    monitor->tick_due = clock_monotonic() + TICK;
+    loop_timer_set(server->control, &monitor->tick, monitor->tick_due);
 }
 
 /* Sends a final report to the other members. If this member failed before it contacted any, their URLs are
@@ -412,38 +414,40 @@ static void tell_others(const struct options *options, const struct tls *dial, u
     arena_free(arena);
 }
 
-void vitals_tell_stop(struct server *server)
+void self_monitor_announce_stop(struct server *server)
 {
     tell_others(server->options, server->security.dial, server->member.cluster_id, false);
 }
 
-void vitals_stop(struct server *server)
+void self_monitor_stop(struct server *server)
 {
-    loop_timer_clear(server->control, &server->vitals.tick);
-    while (server->vitals.is_checking_disks) loop_run_once(server->control, 10 * MILLISECOND);
-    run_history_end(&server->vitals.runs, NULL);
+    loop_timer_clear(server->control, &server->self_monitor.tick);
+    while (server->self_monitor.is_checking_disks) loop_run_once(server->control, 10 * MILLISECOND);
+    run_history_end(&server->self_monitor.runs, NULL);
 }
 
-void vitals_fail(struct server *server, const struct error *error)
+void self_monitor_fail(struct server *server, const struct error *error)
 {
     conditions_set_last_words(error->text);
     tell_others(server->options, server->security.dial, server->member.cluster_id, true);
-    run_history_end(&server->vitals.runs, error->text);
+    run_history_end(&server->self_monitor.runs, error->text);
 }
 
-void vitals_fail_to_start(const struct options *options, const struct tls *dial, const struct error *error)
+void self_monitor_fail_to_start(const struct options *options, const struct tls *dial,
+                                const struct error *error)
 {
     Cetcdpb__Report report = CETCDPB__REPORT__INIT;
     report.name = (char *)(uintptr_t)options->name;
-    conditions_set_vitals(&report);
+    conditions_set_measurements(&report);
     conditions_set_last_words(error->text);
     tell_others(options, dial, 0, true);
 }
 
-void vitals_tell_wait(const struct options *options, const struct tls *dial, const struct error *error)
+void self_monitor_announce_wait(const struct options *options, const struct tls *dial,
+                                const struct error *error)
 {
     struct error *words = error_new(ERROR_LOCKED, "it waits for a lock: %s", error->text);
-    vitals_fail_to_start(options, dial, words);
+    self_monitor_fail_to_start(options, dial, words);
     conditions_set_last_words("");
     error_free(words);
 }

@@ -1,8 +1,8 @@
-/* vitals: measures once a second the resources that the member can run out of: processor time, disk space, memory
+/* self_monitor: measures once a second the resources that the member can run out of: processor time, disk space, memory
  * and file descriptors. The results go into its report of problems (server/conditions/conditions.h). It also tells
  * the other members and the run history why the process ends. On the control loop, unless noted. */
-#ifndef SERVER_VITALS_H
-#define SERVER_VITALS_H
+#ifndef SERVER_SELF_MONITOR_H
+#define SERVER_SELF_MONITOR_H
 
 #include "base/error.h"
 #include "net/loop.h"
@@ -13,7 +13,7 @@ struct options;
 struct server;
 struct tls;
 
-struct vitals {
+struct self_monitor {
     struct loop_timer tick; /* fires every 100 ms; a delay shows that the process was stalled */
     int64_t tick_due, measured_at, warned_at;
     long page_faults;
@@ -29,8 +29,8 @@ struct vitals {
     ino_t unopened;                     /* inode found at the last check, if not open here; else 0 */
     uv_work_t disk_work;                /* checks the disks on libuv's pool, because a disk may hang */
     bool is_checking_disks;
-    struct vitals_disks {
-        struct vitals_inodes {
+    struct self_monitor_disks {
+        struct self_monitor_inodes {
             uint64_t available, total;
         } inodes;
         uint64_t database_space;
@@ -39,18 +39,20 @@ struct vitals {
 };
 
 /* Records the start in the run history, and begins to measure. Call it once the data directory may be changed. */
-void vitals_start(struct server *server);
+void self_monitor_start(struct server *server);
 /* Updates the report now. Call it when the member begins to serve clients, or to stop. */
-void vitals_measure(struct server *server);
+void self_monitor_measure(struct server *server);
 /* Tells the other members of an orderly stop. Call it before anything waits for a disk, which may hang. */
-void vitals_tell_stop(struct server *server);
+void self_monitor_announce_stop(struct server *server);
 /* Stops measuring, waits for a disk check in progress, and records an orderly stop in the run history. */
-void vitals_stop(struct server *server);
+void self_monitor_stop(struct server *server);
 /* Reports a fatal error to the other members, and records it in the run history. Any thread. */
-void vitals_fail(struct server *server, const struct error *error);
+void self_monitor_fail(struct server *server, const struct error *error);
 /* Tells the other members why this one cannot start. If `dial` is NULL, only peers without TLS are reached. */
-void vitals_fail_to_start(const struct options *options, const struct tls *dial, const struct error *error);
+void self_monitor_fail_to_start(const struct options *options, const struct tls *dial,
+                                const struct error *error);
 /* Tells the other members that the start is waiting for a file lock, and may still succeed. */
-void vitals_tell_wait(const struct options *options, const struct tls *dial, const struct error *error);
+void self_monitor_announce_wait(const struct options *options, const struct tls *dial,
+                                const struct error *error);
 
 #endif
