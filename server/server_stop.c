@@ -9,7 +9,7 @@
 #include "base/container.h"
 #include "server/rules/rules.h"
 #include "server/sampler.h"
-#include "server/services/contest.h"
+#include "server/services/contender.h"
 #include "server/startup.h"
 
 #include <stdlib.h>
@@ -32,7 +32,7 @@ static void close_io(struct loop *loop, struct loop_task *task)
     gateway_websockets_close(&io->endpoints);
     grpc_server_close(io->grpc, DRAIN_TIME, part_closed, io->server);
     http1_server_close(io->http, SERVER_ANSWER_TIME, part_closed, io->server);
-    contests_leave(loop);
+    contenders_leave(loop);
 }
 
 static void close_peers(struct loop *loop, struct loop_task *task)

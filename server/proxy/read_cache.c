@@ -174,7 +174,7 @@ static void drop_range(struct read_cache *cache, ProtobufCBinaryData from, Proto
 
 /* Drops the cached reads of a lock or an election. Its keys begin with "NAME/", so the range ends at "NAME0":
  * '0' follows '/' in ASCII. */
-static void drop_contest(struct read_cache *cache, ProtobufCBinaryData name)
+static void drop_lock_keys(struct read_cache *cache, ProtobufCBinaryData name)
 {
     struct buf end = {0};
     buf_append_bytes(&end, message_bytes(name));
@@ -197,11 +197,11 @@ static void drop_changed(void *cache, ProtobufCMessage *request)
         /* Invalidate all keys, because only the members know which keys the lease has. */
         drop_range(cache, message_binary(BYTES_EMPTY), message_binary(KEY_OPEN_END));
     } else if (request->descriptor == &v3lockpb__lock_request__descriptor) {
-        drop_contest(cache, ((const V3lockpb__LockRequest *)message)->name);
+        drop_lock_keys(cache, ((const V3lockpb__LockRequest *)message)->name);
     } else if (request->descriptor == &v3lockpb__unlock_request__descriptor) {
         drop_range(cache, ((const V3lockpb__UnlockRequest *)message)->key, message_binary(BYTES_EMPTY));
     } else if (request->descriptor == &v3electionpb__campaign_request__descriptor) {
-        drop_contest(cache, ((const V3electionpb__CampaignRequest *)message)->name);
+        drop_lock_keys(cache, ((const V3electionpb__CampaignRequest *)message)->name);
     } else if (request->descriptor == &v3electionpb__leader_key__descriptor) { /* in Proclaim and Resign */
         drop_range(cache, ((const V3electionpb__LeaderKey *)message)->key, message_binary(BYTES_EMPTY));
     }

@@ -47,7 +47,7 @@ static void name_call(struct node *node, const struct node_identity *identity)
 }
 
 /* Lock and Election must be able to delete their keys, or the next in line would wait for a lease to expire. */
-static bool leaves_contest(const struct attempt *attempt)
+static bool deletes_lock_key(const struct attempt *attempt)
 {
     const struct rate_limit *rate_limit = attempt->origin->ticket;
     if (rate_limit == NULL || rate_limit->is_refusable) return false;
@@ -62,7 +62,7 @@ static bool identify(struct attempt *attempt, const struct node_identity *identi
     bool logs_in = attempt->request != NULL && attempt->request->operation == NODE_AUTH_PASSWORD;
     struct bytes user = logs_in ? node_login_name(attempt->request->raw) : node_user(attempt->node, identity);
     attempt->client = (struct rule_client){caller_cut(user), names->certificate, names->host};
-    if (leaves_contest(attempt)) return false;
+    if (deletes_lock_key(attempt)) return false;
 
     if (!node_is_administrator(attempt->node, user)) {
         attempt->is_nobody = user.size == 0;
