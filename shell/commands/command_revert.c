@@ -1,5 +1,5 @@
 /* revert: restores keys to an earlier state, read from the cluster's history or from a backup. It builds and
- * applies a plan (transfer/plan.h), which transfer/revival.h adapts to Kubernetes. */
+ * applies a plan (transfer/plan.h), which transfer/kube_revert.h adapts to Kubernetes. */
 #include "api/keys.h"
 #include "api/message.h"
 #include "base/arena_text.h"
@@ -12,7 +12,7 @@
 #include "shell/present/value_text.h"
 #include "shell/transfer/dry_run.h"
 #include "shell/transfer/key_reader.h"
-#include "shell/transfer/revival.h"
+#include "shell/transfer/kube_revert.h"
 #include "tools/source/source.h"
 
 #include "rpc.pb-c.h"
@@ -39,7 +39,7 @@ static const struct flag revert_flags[] = {
 
 struct revert {
     struct plan plan;
-    struct revival revival;
+    struct kube_revert kube;
     const struct invocation *line;
     struct bytes key, range_end;
     int64_t revision; /* the revision to restore; 0: the newest one in --from */
@@ -150,16 +150,16 @@ static struct error *read_old_keys(struct revert *revert, struct bulk_client bul
     revert->revision = flag_int(&revert->line->flags, "rev");
     if (flag_changed(&revert->line->flags, "at")) TRY(find_revision(revert, bulk, &asks_cluster));
 
-    bool chooses_revision = revert->revival.space.size > 0 && revert->revision == 0;
-    if (revert->revival.space.size > 0)
-        error = revival_find_revision(&revert->revival, bulk, &revert->revision);
+    bool chooses_revision = revert->kube.space.size > 0 && revert->revision == 0;
+    if (revert->kube.space.size > 0)
+        error = kube_revert_find_revision(&revert->kube, bulk, &revert->revision);
     if (error == NULL)
         error = keys_read_range(bulk, revert->key, revert->range_end, revert->revision, SIZE_MAX,
                                 shell->arena, &revert->old);
-    if (error == NULL) revival_read_past(&revert->revival, bulk, &revert->old);
+    if (error == NULL) kube_revert_read_past(&revert->kube, bulk, &revert->old);
     if (error == NULL && chooses_revision)
         revert->missed_revision =
-            revival_find_missed(&revert->revival, bulk, revert->revision, &revert->missed);
+            kube_revert_find_missed(&revert->kube, bulk, revert->revision, &revert->missed);
     if (error == NULL) return asks_cluster ? check_history(revert, bulk) : NULL;
     if (asks_cluster) error = offer_stored(revert, bulk, error);
 
@@ -263,7 +263,7 @@ static struct error *make_plan(struct revert *revert)
 
     TRY(plan_check_leases(plan));
     filter_lease_changes(revert, overwrites);
-    revival_plan(&revert->revival, &now);
+    kube_revert_plan(&revert->kube, &now);
     return NULL;
 }
 
@@ -274,9 +274,9 @@ static struct error *plan_namespace(struct revert *revert)
     struct records now;
     TRY(plan_read(shell, revert->key, revert->range_end, &now));
     shell_print(shell, "The namespace as it was at revision %lld:\n", (long long)revert->revision);
-    revival_plan(&revert->revival, &now);
-    revert->changed = revert->revival.kept;
-    if (!revert->revival.is_unsafe || flag_bool(flags, "force") || flag_bool(flags, "dry-run")) return NULL;
+    kube_revert_plan(&revert->kube, &now);
+    revert->changed = revert->kube.kept;
+    if (!revert->kube.is_unsafe || flag_bool(flags, "force") || flag_bool(flags, "dry-run")) return NULL;
     return error_new(ERROR_OTHER,
                      "nothing was changed. Do what the warnings say; if one remains after that, add --force");
 }
@@ -313,7 +313,7 @@ static int confirm_and_apply(struct revert *revert)
     if (flag_bool(&revert->line->flags, "yes")) shell->streams.confirm = NULL;
     int status = plan_confirm_and_apply(&revert->plan, "Restore these keys?");
     shell->streams = streams;
-    struct error *error = revival_look_again(&revert->revival);
+    struct error *error = kube_revert_verify(&revert->kube);
     return error != NULL ? shell_fail_error(shell, SHELL_FAILED, error) : status;
 }
 
@@ -352,11 +352,11 @@ static int run_revert(struct shell *shell, const struct invocation *line)
     revert.key = space.size > 0 ? kubernetes_prefix(line, shell->arena) : line->words.items[0];
     if (space.size > 0 || flag_bool(&line->flags, "prefix"))
         revert.range_end = key_prefix_end(revert.key, shell->arena);
-    revert.revival = (struct revival){.plan = &revert.plan,
-                                      .prefix = revert.key,
-                                      .space = space,
-                                      .overwrites = flag_bool(&line->flags, "overwrite"),
-                                      .settle = flag_int(&line->flags, "settle")};
+    revert.kube = (struct kube_revert){.plan = &revert.plan,
+                                       .prefix = revert.key,
+                                       .space = space,
+                                       .overwrites = flag_bool(&line->flags, "overwrite"),
+                                       .settle = flag_int(&line->flags, "settle")};
     revert.plan.conflicts = PLAN_SKIP;
     revert.plan.extent = PLAN_ATOMIC_IF_IT_FITS;
     const char *from = flag_string(&line->flags, "from");

@@ -1,6 +1,6 @@
 /* Finds the revision before a deletion began. Kubernetes first marks an object as terminating, then deletes what
  * depends on it, and removes its key last. */
-#include "shell/transfer/revival.h"
+#include "shell/transfer/kube_revert.h"
 
 #include "api/keys.h"
 #include "api/message.h"
@@ -12,27 +12,27 @@
 #include "shell/transfer/key_reader.h"
 
 /* Reads a key at *revision; 0 means the newest, and is replaced by its number. A missing key is OBJECT_NONE. */
-static struct error *read_item(const struct revival *revival, struct bulk_client source, struct bytes key,
-                               int64_t *revision, struct revival_item *item)
+static struct error *read_item(const struct kube_revert *kube, struct bulk_client source, struct bytes key,
+                               int64_t *revision, struct kube_revert_item *item)
 {
     Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
     Etcdserverpb__RangeResponse *response = NULL;
     request.key = message_binary(key);
     request.revision = *revision;
-    TRY(bulk_error(bulk_range(source, &request, revival->plan->shell->arena, &response)));
+    TRY(bulk_error(bulk_range(source, &request, kube->plan->shell->arena, &response)));
     if (*revision == 0) *revision = response->header->revision;
     const struct record record =
         response->n_kvs > 0 ? record_of(response->kvs[0]) : (struct record){.key = key};
-    *item = revival_item_of(revival, &record);
+    *item = kube_revert_item_of(kube, &record);
     return NULL;
 }
 
-struct error *revival_rewind(const struct revival *revival, struct bulk_client source,
-                             struct revival_item *item, int64_t *revision)
+struct error *kube_revert_rewind(const struct kube_revert *kube, struct bulk_client source,
+                                 struct kube_revert_item *item, int64_t *revision)
 {
     while (item->object.is_terminating && item->record.version > 1) {
         *revision = item->record.mod_revision - 1;
-        TRY(read_item(revival, source, item->record.key, revision, item));
+        TRY(read_item(kube, source, item->record.key, revision, item));
     }
     return NULL;
 }
@@ -40,16 +40,16 @@ struct error *revival_rewind(const struct revival *revival, struct bulk_client s
 /* An archive can be read at revisions that no watch reaches. Searches backwards from `absent` for the last revision
  * with the key, and returns 0 if it finds none. The steps grow slowly, so that millions of revisions take some
  * thousand reads. After a step too far, it goes on by halves. */
-static int64_t search(const struct revival *revival, struct bulk_client source, struct bytes key,
+static int64_t search(const struct kube_revert *kube, struct bulk_client source, struct bytes key,
                       int64_t absent)
 {
     enum { DISTANCE_PER_STEP = 2000 };
     int64_t low = 0, found = 0;
     for (const int64_t start = absent; absent - low > 1;) {
         int64_t step = 1 + (start - absent) / DISTANCE_PER_STEP;
-        struct revival_item item;
+        struct kube_revert_item item;
         int64_t revision = absent - min_int64(step, (absent - low) / 2);
-        bool is_read = call_succeeds(read_item(revival, source, key, &revision, &item));
+        bool is_read = call_succeeds(read_item(kube, source, key, &revision, &item));
         if (is_read && item.object.kind == OBJECT_NONE) {
             absent = revision;
         } else {
@@ -61,36 +61,36 @@ static int64_t search(const struct revival *revival, struct bulk_client source, 
 }
 
 /* Sets *revision to the last one at which the deleted Namespace had its key; 0 if there is none. */
-static struct error *find_last(const struct revival *revival, struct bulk_client source, struct bytes key,
+static struct error *find_last(const struct kube_revert *kube, struct bulk_client source, struct bytes key,
                                int64_t *revision)
 {
-    struct revival_item live, newest;
+    struct kube_revert_item live, newest;
     int64_t deleted = 0;
-    TRY(read_item(revival, plan_client(revival->plan->shell), key, &(int64_t){0}, &live));
-    TRY(read_item(revival, source, key, revision, &newest));
+    TRY(read_item(kube, plan_client(kube->plan->shell), key, &(int64_t){0}, &live));
+    TRY(read_item(kube, source, key, revision, &newest));
     bool exists = newest.object.kind != OBJECT_NONE;
     bool lives_on =
         newest.record.create_revision == live.record.create_revision && !live.object.is_terminating;
     if (exists && !lives_on) return NULL;
 
     TRY(keys_last_deletion(source, key, BYTES_EMPTY, 1, &deleted));
-    if (deleted == 0 && source.client != revival->plan->shell->client)
-        *revision = search(revival, source, key, exists ? newest.record.create_revision : *revision);
+    if (deleted == 0 && source.client != kube->plan->shell->client)
+        *revision = search(kube, source, key, exists ? newest.record.create_revision : *revision);
     else
         *revision = max_int64(deleted - 1, 0);
     return NULL;
 }
 
-struct error *revival_find_revision(const struct revival *revival, struct bulk_client source,
-                                    int64_t *revision)
+struct error *kube_revert_find_revision(const struct kube_revert *kube, struct bulk_client source,
+                                        int64_t *revision)
 {
-    struct arena *arena = revival->plan->shell->arena;
+    struct arena *arena = kube->plan->shell->arena;
     struct bytes key =
-        bytes_from_string(arena_printf(arena, "%snamespaces/%s", arena_string(arena, revival->prefix),
-                                       arena_string(arena, revival->space)));
+        bytes_from_string(arena_printf(arena, "%snamespaces/%s", arena_string(arena, kube->prefix),
+                                       arena_string(arena, kube->space)));
     const char *shown = value_line_text(key, arena);
     bool is_given = *revision != 0;
-    if (!is_given) TRY(find_last(revival, source, key, revision));
+    if (!is_given) TRY(find_last(kube, source, key, revision));
     if (*revision == 0)
         return error_new(
             ERROR_NOT_FOUND,
@@ -99,8 +99,8 @@ struct error *revival_find_revision(const struct revival *revival, struct bulk_c
             "deletion. If only objects in it were deleted, or an archive has gaps, give --at or --rev",
             shown);
 
-    struct revival_item item;
-    TRY(read_item(revival, source, key, revision, &item));
+    struct kube_revert_item item;
+    TRY(read_item(kube, source, key, revision, &item));
     if (item.object.kind != OBJECT_NAMESPACE)
         return error_new(ERROR_NOT_FOUND, "there was no Namespace %s at revision %lld", shown,
                          (long long)*revision);
@@ -109,7 +109,7 @@ struct error *revival_find_revision(const struct revival *revival, struct bulk_c
                          "%s is encrypted or damaged, which hides when its deletion began: give "
                          "--encryption-config, --at or --rev",
                          shown);
-    return revival_rewind(revival, source, &item, revision);
+    return kube_revert_rewind(kube, source, &item, revision);
 }
 
 /* ---- Deletions just before the namespace's ---- */
@@ -119,7 +119,7 @@ enum { MISSED_REVISIONS = 10000 };
 #define MISSED_TIME (10 * MINUTE)
 
 struct deletions {
-    const struct revival *revival;
+    const struct kube_revert *kube;
     int64_t until;
     struct record *items; /* only their keys, and the revisions of their deletion */
     size_t count;
@@ -128,22 +128,22 @@ struct deletions {
 static bool note_deletion(void *context, const Mvccpb__Event *event)
 {
     struct deletions *found = context;
-    struct arena *arena = found->revival->plan->shell->arena;
+    struct arena *arena = found->kube->plan->shell->arena;
     struct record record = record_of(event->kv);
     if (record.mod_revision > found->until) return false;
-    if (bytes_find(record.key, found->revival->space) == NULL ||
-        revival_at(&found->revival->past, record.key) != NULL)
+    if (bytes_find(record.key, found->kube->space) == NULL ||
+        kube_revert_at(&found->kube->past, record.key) != NULL)
         return true;
     ARRAY_ADD_IN(arena, found->items, found->count, *record_copy(&record, arena));
     return true;
 }
 
-int64_t revival_find_missed(const struct revival *revival, struct bulk_client source, int64_t revision,
-                            struct words *keys)
+int64_t kube_revert_find_missed(const struct kube_revert *kube, struct bulk_client source, int64_t revision,
+                                struct words *keys)
 {
-    struct arena *arena = revival->plan->shell->arena;
-    struct deletions found = {revival, .until = revision};
-    const struct client_watch_options watch = {revival->prefix, key_prefix_end(revival->prefix, arena),
+    struct arena *arena = kube->plan->shell->arena;
+    struct deletions found = {kube, .until = revision};
+    const struct client_watch_options watch = {kube->prefix, key_prefix_end(kube->prefix, arena),
                                                .start_revision = max_int64(revision - MISSED_REVISIONS, 1)};
     error_free(keys_visit_deletions(source, watch, note_deletion, &found));
 
@@ -152,10 +152,10 @@ int64_t revival_find_missed(const struct revival *revival, struct bulk_client so
         const struct record *deletion = &found.items[--found.count];
         int64_t before = deletion->mod_revision - 1;
         struct time_period made[2];
-        struct revival_item item;
-        if (before < all_created || !call_succeeds(read_item(revival, source, deletion->key, &before, &item)))
+        struct kube_revert_item item;
+        if (before < all_created || !call_succeeds(read_item(kube, source, deletion->key, &before, &item)))
             break;
-        if (!bytes_equal(item.object.space, revival->space) || item.record.lease != 0 ||
+        if (!bytes_equal(item.object.space, kube->space) || item.record.lease != 0 ||
             item.object.owners.count > 0)
             continue;
 

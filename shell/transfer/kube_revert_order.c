@@ -7,7 +7,7 @@
  * But nothing can be created in a missing namespace. So its objects return in stages, owners first, with a pause in
  * which the watches catch up, and the Namespace comes last. Objects without that shield return by families, each in
  * one transaction if it fits. Small families go first, as they hold what workloads use: claims, Secrets, ConfigMaps. */
-#include "shell/transfer/revival.h"
+#include "shell/transfer/kube_revert.h"
 
 #include "base/number.h"
 
@@ -25,7 +25,7 @@ enum {
 /* The place of a change in the order. */
 struct turn {
     struct plan_change change;
-    const struct revival_item *item; /* NULL unless an object returns */
+    const struct kube_revert_item *item; /* NULL unless an object returns */
     int64_t stage;
     int64_t depth;       /* greater than that of its owners, or UNPLACED */
     struct turn *family; /* a union-find forest of owners and dependents in the same stage */
@@ -33,7 +33,7 @@ struct turn {
 };
 
 struct order {
-    const struct revival *revival;
+    const struct kube_revert *kube;
     struct turn **by_item; /* for each object of the past; NULL unless it returns */
 };
 
@@ -45,8 +45,8 @@ static struct turn *family_of(struct turn *turn)
 
 static struct turn *owner_of(const struct order *order, const struct turn *turn, size_t index)
 {
-    const struct revival_items *past = &order->revival->past;
-    const struct revival_item *owner = revival_find(past, turn->item->object.owners.items[index]);
+    const struct kube_revert_items *past = &order->kube->past;
+    const struct kube_revert_item *owner = kube_revert_find(past, turn->item->object.owners.items[index]);
     return owner == NULL ? NULL : order->by_item[owner - past->items];
 }
 
@@ -54,7 +54,7 @@ static struct turn *owner_of(const struct order *order, const struct turn *turn,
 static bool place(const struct order *order, struct turn *turn)
 {
     const struct object *object = &turn->item->object;
-    bool is_shielded = revival_is_shielded(order->revival, turn->item);
+    bool is_shielded = kube_revert_restores_namespace_of(order->kube, turn->item);
     /* An API server deletes an old IPAddress at once if it has not yet seen its Service. */
     bool waits = is_shielded || object->kind == OBJECT_IP_ADDRESS;
     int64_t stage = object->kind == OBJECT_NAMESPACE ? STAGE_NAMESPACE : 0, depth = 0;
@@ -98,20 +98,20 @@ static int by_turn(const void *left, const void *right)
     return compare_int64(a - b, 0);
 }
 
-void revival_order(const struct revival *revival)
+void kube_revert_order(const struct kube_revert *kube)
 {
-    struct plan *plan = revival->plan;
+    struct plan *plan = kube->plan;
     struct arena *arena = plan->shell->arena;
-    const struct order order = {revival, arena_zalloc(arena, revival->past.count * sizeof(*order.by_item))};
+    const struct order order = {kube, arena_zalloc(arena, kube->past.count * sizeof(*order.by_item))};
     struct turn *turns = arena_alloc(arena, plan->count * sizeof(*turns));
     struct turn **sorted = arena_alloc(arena, plan->count * sizeof(*sorted));
 
     for (size_t i = 0; i < plan->count; i++) {
-        const struct revival_item *item = revival_at(&revival->past, plan->changes[i].key);
+        const struct kube_revert_item *item = kube_revert_at(&kube->past, plan->changes[i].key);
         struct turn *turn = sorted[i] = &turns[i];
         *turn = (struct turn){.change = plan->changes[i], .depth = UNPLACED, .family = turn, .weight = 1};
         if (item == NULL || !item->returns) continue;
-        order.by_item[item - revival->past.items] = turn;
+        order.by_item[item - kube->past.items] = turn;
         turn->item = item;
         turn->stage =
             STAGE_NAMESPACE; /* objects that own each other are never placed, and stay here together */
@@ -133,6 +133,6 @@ void revival_order(const struct revival *revival)
         if (i == 0) continue;
         plan->changes[i - 1].with_next = family_of(sorted[i - 1]) == family_of(sorted[i]);
         if (sorted[i - 1]->stage != sorted[i]->stage)
-            plan->changes[i].pause = revival->settle / PAUSES_PER_SETTLE;
+            plan->changes[i].pause = kube->settle / PAUSES_PER_SETTLE;
     }
 }
