@@ -113,13 +113,13 @@ static struct error *read_options(int argc, char **argv, char **environment, str
     size_t note_count = parsed->note_count;
     struct error *error = options_complete(parsed);
     parsed->note_count = note_count;
-    parsed->options.is_rehearsal = true;
+    parsed->options.is_dry_run = true;
     return error;
 }
 
 /* ---- the start's own validation ---- */
 
-static struct error *rehearse(struct config_check *check)
+static struct error *dry_run(struct config_check *check)
 {
     static struct server server; /* it lasts until the process ends */
     const struct options *options = check->options;
@@ -127,11 +127,11 @@ static struct error *rehearse(struct config_check *check)
     server = (struct server){.options = options, .logger = &log_discard, .memory = check->arena};
     check->server = &server;
 
-    path_call_set_router(path_call_rehearse);
+    path_call_set_router(path_call_dry_run);
     TRY(archiver_prepare(options));
     TRY(startup_open_log(options, &unused));
     TRY(startup_look_at_data(options->data_dir, server.logger, &server.was_initialized));
-    return server_rehearse(&server);
+    return server_dry_run(&server);
 }
 
 /* ---- values with which a member starts, but that were meant in another unit ---- */
@@ -162,7 +162,7 @@ int config_check_run(int argc, char **argv, char **environment)
     struct options_parsed parsed = {0};
     struct config_check check = {.options = &parsed.options, .arena = arena_new()};
     if (config_check_expect(&check, "options", read_options(argc, argv, environment, check.arena, &parsed)) &&
-        config_check_expect(&check, "the start would fail", rehearse(&check))) {
+        config_check_expect(&check, "the start would fail", dry_run(&check))) {
         config_check_certificates(&check);
         check_units(&check);
         config_check_ports(&check);

@@ -1,7 +1,7 @@
 /* config_check: `etcd --check-config` tells whether a member would start and work with a configuration. It locks, serves,
  * writes and sends nothing, so it can run beside that member.
  *
- * It rehearses the start itself. Its own checks are for mistakes with which a member starts. */
+ * It makes a dry run of the start itself. Its own checks are for mistakes with which a member starts. */
 #ifndef SERVER_CONFIG_CHECK_H
 #define SERVER_CONFIG_CHECK_H
 
@@ -18,7 +18,7 @@ struct config_check {
     const struct options *options;
     struct arena *arena;
     size_t errors;
-    const struct server *server; /* after server_rehearse */
+    const struct server *server; /* after server_dry_run */
 };
 
 /* Prints and frees the error, which may be NULL. Returns whether it is. */

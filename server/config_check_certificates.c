@@ -43,7 +43,7 @@ static void check_url(struct config_check *check, const struct security *securit
 
     if (files == &check->options->peer_tls)
         config_check_expect(check, "members with these --peer-* settings would refuse this one's certificate",
-                            tls_rehearse(security->dial, security->peer, host));
+                            tls_test_handshake(security->dial, security->peer, host));
 }
 
 static void check_expiry(void *check, const char *path, struct validity validity)

@@ -31,8 +31,8 @@ static struct error *check_writable(const char *folder, struct arena *arena)
 {
     char *path = arena_strdup(arena, folder);
     if (*path == '\0') return NULL;
-    while (path_call_rehearse(&(struct path_call){.operation = PATH_MKDIR,
-                                                  .path = arena_printf(arena, "%s/.probe", path)}) != 0) {
+    while (path_call_dry_run(&(struct path_call){.operation = PATH_MKDIR,
+                                                 .path = arena_printf(arena, "%s/.probe", path)}) != 0) {
         if (errno != ENOENT || strcmp(path, ".") == 0)
             return permission_explain(error_system(errno, "write in %s", path), path, PERMISSION_WRITE);
         path = arena_strdup(arena, dirname(path));

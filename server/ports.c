@@ -100,7 +100,7 @@ static struct error *bind_address(struct server *server, struct bound *bound)
         .context = bound,
         .logger = server->logger,
     };
-    if (!server->options->is_rehearsal) return listener_new(server->control, &config, &bound->listener);
+    if (!server->options->is_dry_run) return listener_new(server->control, &config, &bound->listener);
 
     struct error *error = listener_try(config.address);
     if (error == NULL || error->system != EADDRINUSE) return error;

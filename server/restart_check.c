@@ -50,7 +50,7 @@ static struct error *shake_hands(const struct security *security, const char *te
     struct cluster_url url;
     TRY(cluster_url_parse(bytes_from_string(text), &url));
     char *host = mem_printf("%.*s", (int)url.host.size, (const char *)url.host.data);
-    struct error *error = tls_rehearse(security->dial, security->peer, host);
+    struct error *error = tls_test_handshake(security->dial, security->peer, host);
     free(host);
     return error;
 }

@@ -64,7 +64,7 @@ static struct error *make_certificate(struct side *side)
 {
     const struct options *options = side->options;
     struct cluster_urls hosts = {0};
-    if (options->is_rehearsal && options->self_signed_cert_validity > 0) { /* see make_tls */
+    if (options->is_dry_run && options->self_signed_cert_validity > 0) { /* see make_tls */
         side->made = (struct self_signed){mem_strdup("generated"), mem_strdup("generated")};
         return NULL;
     }
@@ -223,10 +223,10 @@ static struct tls_config config_of(const struct side *side, enum tls_role role)
     return config;
 }
 
-/* A rehearsal generates no certificate. So it tries the other settings as a client, which needs none. */
+/* A dry run generates no certificate. So it tries the other settings as a client, which needs none. */
 static struct error *make_tls(const struct side *side, struct tls_config config, struct tls **tls)
 {
-    if (side->options->is_rehearsal && config.certificate_file == side->made.certificate_file) {
+    if (side->options->is_dry_run && config.certificate_file == side->made.certificate_file) {
         config.role = TLS_CLIENT;
         config.certificate_file = config.key_file = NULL;
     }

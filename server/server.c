@@ -592,7 +592,7 @@ static struct error *open_member(struct server *server)
         .on_purgeable = housekeeping_purge_soon,
         .purge_context = server,
     };
-    if (options->is_rehearsal) return found.initial_cluster == NULL ? NULL : member_check_new(&member);
+    if (options->is_dry_run) return found.initial_cluster == NULL ? NULL : member_check_new(&member);
     TRY(load_or_repair(server, &member));
     return start_check_refuse_split(&server->member, options);
 }
@@ -787,9 +787,9 @@ static struct error *prepare(struct server *server, struct thread_plan *threads)
     return open_audit_log(server);
 }
 
-struct error *server_rehearse(struct server *server)
+struct error *server_dry_run(struct server *server)
 {
-    assert(server->options->is_rehearsal);
+    assert(server->options->is_dry_run);
     TRY(prepare(server, &(struct thread_plan){0}));
     return startup_has_log(server->options) ? NULL : open_member(server);
 }

@@ -144,7 +144,7 @@ struct server {
     struct loop_task published, removed, told_removed;
     int64_t dismissed_at; /* control loop: when a removed member leaves its peers; 0: it is not removed */
     struct engine_task give_up;
-    const char *running_at;  /* in a rehearsal, a peer address that is in use; or NULL */
+    const char *running_at;  /* in a dry run, a peer address that is in use; or NULL */
     struct loop_timer early; /* see ports_answer_early */
     bool accepts_clients;
     atomic_bool is_withdrawn;
@@ -213,6 +213,6 @@ void housekeeping_stop(struct server *server);
 
 /* Runs the start up to the point where it would open the data directory. Set `options`, `logger` and `memory`. The
  * server cannot be stopped or freed afterwards. */
-struct error *server_rehearse(struct server *server) __attribute__((warn_unused_result));
+struct error *server_dry_run(struct server *server) __attribute__((warn_unused_result));
 
 #endif

@@ -55,7 +55,7 @@ struct options_tls {
 };
 
 struct options {
-    bool is_rehearsal; /* --check-config: the start must not write, listen or send */
+    bool is_dry_run; /* --check-config: the start must not write, listen or send */
     const char *auth_token;
     const char *name;
     const char *data_dir;

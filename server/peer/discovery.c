@@ -365,7 +365,7 @@ struct error *discovery_find(const struct options *options, cluster_sha1 *sha1, 
     if (has_url && joins)
         return error_new(ERROR_INVALID, "discovery URL should not be set when joining existing initial "
                                         "cluster: use the --initial-cluster that `member add` prints");
-    if (options->is_rehearsal) { /* asking a service would register this member */
+    if (options->is_dry_run) { /* asking a service would register this member */
         found->initial_cluster = NULL;
         return NULL;
     }

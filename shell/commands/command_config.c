@@ -269,7 +269,7 @@ static int guard_quota(struct shell *shell, const struct broadcast *members,
 }
 
 /* Leaves the settings that would result in the members' responses. */
-static int rehearse(struct shell *shell, struct broadcast *members, const Cetcdpb__SettingSetRequest *request)
+static int dry_run(struct shell *shell, struct broadcast *members, const Cetcdpb__SettingSetRequest *request)
 {
     Cetcdpb__SettingListRequest trial = CETCDPB__SETTING_LIST_REQUEST__INIT;
     trial.supposed = request->changes;
@@ -307,12 +307,12 @@ static void bring(struct shell *shell, struct broadcast *members, size_t from, s
     client_error_free(error);
 }
 
-static bool has_settings(const Cetcdpb__RulesResponse *response, const Cetcdpb__RulesResponse *rehearsed,
+static bool has_settings(const Cetcdpb__RulesResponse *response, const Cetcdpb__RulesResponse *predicted,
                          const Cetcdpb__SettingSetRequest *request)
 {
     for (size_t i = 0; i < request->n_changes; i++) {
         const Cetcdpb__SettingStatus *found = setting_find(response, request->changes[i]->name),
-                                     *wanted = setting_find(rehearsed, request->changes[i]->name);
+                                     *wanted = setting_find(predicted, request->changes[i]->name);
         if (found == NULL || wanted == NULL) continue;
         if (found->source != wanted->source || strcmp(found->value, wanted->value) != 0) return false;
     }
@@ -322,13 +322,13 @@ static bool has_settings(const Cetcdpb__RulesResponse *response, const Cetcdpb__
 /* Brings a change to another member. It is made again only if it is provisional, and so cannot be carried, or if
  * that member has an override that the origin did not get. */
 static void spread(struct shell *shell, struct broadcast *members, size_t origin, size_t to,
-                   const Cetcdpb__SettingSetRequest *request, const Cetcdpb__RulesResponse *rehearsed)
+                   const Cetcdpb__SettingSetRequest *request, const Cetcdpb__RulesResponse *predicted)
 {
     if (!response_at(members, origin)->is_provisional) {
         bring(shell, members, origin, to);
         client_error_free(rule_ask_one(shell, members, to, CLIENT_SETTING_LIST, EMPTY_REQUEST));
         const Cetcdpb__RulesResponse *result = response_at(members, to);
-        if (result->is_provisional || has_settings(result, rehearsed, request)) return;
+        if (result->is_provisional || has_settings(result, predicted, request)) return;
     }
     struct client_error *error = rule_ask_one(shell, members, to, CLIENT_SETTING_SET, &request->base);
     if (error != NULL)
@@ -342,7 +342,7 @@ static int run_change(struct shell *shell, const struct invocation *line)
     struct broadcast members;
     int status = shell_status_of(shell, SHELL_BAD_ARGUMENTS, read_changes(line, shell->arena, &request));
     if (status == SHELL_OK) status = rule_ask_members(shell, line, CLIENT_SETTING_LIST, &members);
-    if (status == SHELL_OK) status = rehearse(shell, &members, &request);
+    if (status == SHELL_OK) status = dry_run(shell, &members, &request);
     if (status != SHELL_OK) return status;
     if (flag_bool(&line->flags, "dry-run")) {
         if (rule_prints_text(shell)) shell_print(shell, "Nothing was changed. The result would be:\n");
@@ -351,18 +351,18 @@ static int run_change(struct shell *shell, const struct invocation *line)
 
     /* A change replaces only the overrides that its member has seen. */
     size_t origin = rule_choose_origin(&members);
-    const Cetcdpb__RulesResponse **rehearsed = arena_alloc(shell->arena, members.count * sizeof(void *));
-    for (size_t i = 0; i < members.count; i++) rehearsed[i] = response_at(&members, i);
+    const Cetcdpb__RulesResponse **predicted = arena_alloc(shell->arena, members.count * sizeof(void *));
+    for (size_t i = 0; i < members.count; i++) predicted[i] = response_at(&members, i);
     for (size_t i = 0; i < members.count; i++) bring(shell, &members, i, origin);
     struct client_error *error = rule_ask_one(shell, &members, origin, CLIENT_SETTING_SET, &request.base);
     if (error != NULL)
         return fail_at(shell, rule_member_name(&members, origin), "did not confirm the change", error);
     for (size_t i = 0; i < members.count; i++)
-        if (i != origin) spread(shell, &members, origin, i, &request, rehearsed[i]);
+        if (i != origin) spread(shell, &members, origin, i, &request, predicted[i]);
 
     rule_wait_until_saved(shell, &members);
     for (size_t i = 0; i < members.count; i++) {
-        /* If the call fails, the rehearsal's settings must not pass for real. */
+        /* If the call fails, the dry run's settings must not pass for real. */
         ((Cetcdpb__RulesResponse *)members.responses[i])->n_settings = 0;
         client_error_free(rule_ask_one(shell, &members, i, CLIENT_SETTING_LIST, EMPTY_REQUEST));
         if (response_at(&members, i)->is_provisional)

@@ -37,7 +37,7 @@ int path_call_make(const struct path_call *call)
     return -1;
 }
 
-/* The files and directories that the rehearsed calls would have created. They last until the process ends. */
+/* The files and directories that the calls of a dry run would have created. They last until the process ends. */
 static struct created {
     char *path;
     bool is_directory;
@@ -71,7 +71,7 @@ static int predict(const char *path, bool is_open)
     return would_exist(parent, true) || access(parent, W_OK | X_OK) == 0 ? 0 : errno;
 }
 
-int path_call_rehearse(const struct path_call *call)
+int path_call_dry_run(const struct path_call *call)
 {
     bool is_open = call->operation == PATH_OPEN;
     if (is_open && (call->flags & O_ACCMODE) == O_RDONLY) return path_call_make(call);

@@ -21,7 +21,7 @@ void path_call_set_router(int (*router)(const struct path_call *call));
 int path_call_make(const struct path_call *call);
 /* A router that fails where the call would, but changes nothing. It remembers what earlier calls would have created, by
  * the spelling of their paths. What is opened for writing is /dev/null. One thread. */
-int path_call_rehearse(const struct path_call *call);
+int path_call_dry_run(const struct path_call *call);
 
 int path_open(const char *path, int flags, mode_t mode);
 int path_mkdir(const char *path, mode_t mode);

@@ -550,7 +550,7 @@ static struct error *shake_hands(SSL *const sides[2], struct tls_handshake hands
     return error_new(ERROR_TLS, "tls: the handshake does not complete");
 }
 
-struct error *tls_rehearse(struct tls *client, struct tls *server, const char *host)
+struct error *tls_test_handshake(struct tls *client, struct tls *server, const char *host)
 {
     struct tls_handshake handshakes[2] = {{.alpn = client->alpn,
                                            .server_name = mem_strdup(

@@ -77,7 +77,7 @@ bool tls_version_parse(const char *text, enum tls_version *version);
 
 /* Makes a handshake between the two in memory, with the files as they are now, and returns why it fails. The client
  * wants to reach `host`. Its address is not checked. Any thread. */
-struct error *tls_rehearse(struct tls *client, struct tls *server, const char *host)
+struct error *tls_test_handshake(struct tls *client, struct tls *server, const char *host)
     __attribute__((warn_unused_result));
 
 /* Reloads the CA file, and with it the own certificate, if they have changed. Any thread. */

@@ -161,7 +161,7 @@ static bool may_get_in(const struct world *world, enum ca ca, enum holder holder
 
 static bool gets_in(const struct world *world, enum ca ca, enum holder holder)
 {
-    return call_succeeds(tls_rehearse(callers[ca][holder], world->member, "member"));
+    return call_succeeds(tls_test_handshake(callers[ca][holder], world->member, "member"));
 }
 
 /* ---- steps ---- */
