@@ -25,11 +25,11 @@ enum {
     EVENTS_BURST = 100,    /* events of one topic */
     SPACE_LOW = 128 << 20, /* free bytes below which the files stop growing: two WAL segments */
     SPACE_LAST = 2 << 20,
-    BACKLOG_SIZE = 256000, /* encoded bytes; beyond half of this, only samples are kept */
-    BACKLOG_STRIDE = 30,   /* a half-full backlog takes one sample in this many */
-    CHECK_ENTRIES = 10,    /* entries between two checks of the free space */
-    SIGN_SAMPLES = 5,      /* samples for which a sign of trouble persists, to smooth flapping */
-    TURN_SAMPLES = 12,     /* samples kept after a change; the diagnosis looks back ten seconds */
+    BACKLOG_SIZE = 256000,   /* encoded bytes; beyond half of this, only samples are kept */
+    BACKLOG_STRIDE = 30,     /* a half-full backlog takes one sample in this many */
+    CHECK_ENTRIES = 10,      /* entries between two checks of the free space */
+    SIGN_SAMPLES = 5,        /* samples for which a sign of trouble persists, to smooth flapping */
+    TRANSITION_SAMPLES = 12, /* samples kept after a change; the diagnosis looks back ten seconds */
 };
 static_assert(SECONDS_SIZE + MINUTES_SIZE + EVENTS_SIZE + 400000 <= FLIGHT_SIZE_MAX,
               "files end in partial blocks");
@@ -66,7 +66,7 @@ struct flight_writer {
     struct token_bucket minutes;
     struct topic_buckets topics;
     uint32_t signs[SIGN_SAMPLES], all_signs;
-    unsigned turning; /* how many more samples are marked CHUNK_TURNING */
+    unsigned transition_samples; /* how many more samples are marked CHUNK_TRANSITION */
     /* The sample with the longest wait since the last write to the minutes tier. */
     struct peak {
         struct arena *arena; /* NULL: there is no such sample */
@@ -153,7 +153,7 @@ static void write_thinned(struct flight_writer *writer, const Cetcdpb__FlightSam
     if (lean.lists != NULL && lean.lists->clients != NULL) {
         lean.lists = (void *)message_copy(&lean.lists->base, arena);
         sample_trim_clients(lean.lists->clients, 3, 1);
-        if (writer->minutes.spent > MINUTES_BURST * (record.kind == CHUNK_TURNING ? 0.75 : 0.25))
+        if (writer->minutes.spent > MINUTES_BURST * (record.kind == CHUNK_TRANSITION ? 0.75 : 0.25))
             lean.lists->clients = NULL;
     }
     write_sample(writer, &writer->streams[MINUTES], &lean, record);
@@ -173,7 +173,7 @@ static void keep_for_week(struct flight_writer *writer, const Cetcdpb__FlightSam
     const struct stream *seconds = &writer->streams[SECONDS], *minutes = &writer->streams[MINUTES];
     double spent = token_bucket_spent(&writer->minutes, record.wall, BYTE_PERIOD);
     bool is_grave = wait >= 1000 || sample->status->leader == 0 || sample->n_others > 0;
-    bool is_detail = record.kind == CHUNK_TURNING && spent < MINUTES_BURST * (is_grave ? 1 : 0.5);
+    bool is_detail = record.kind == CHUNK_TRANSITION && spent < MINUTES_BURST * (is_grave ? 1 : 0.5);
     bool is_new_minute = seconds->sample != NULL && record.wall / MINUTE != seconds->sampled.wall / MINUTE;
     /* Skip the first sample after a start while the byte budget is used up. It is stored in full, and is as
      * large as ten deltas. */
@@ -188,7 +188,7 @@ static void keep_for_week(struct flight_writer *writer, const Cetcdpb__FlightSam
     } else if (record.kind != CHUNK_CALM && wait >= 200 && wait > writer->peak.wait) {
         struct arena *arena = arena_new();
         arena_free(writer->peak.arena);
-        record.kind = CHUNK_TURNING;
+        record.kind = CHUNK_TRANSITION;
         writer->peak = (struct peak){arena, (const void *)message_copy(&sample->base, arena), record, wait};
     }
 }
@@ -197,12 +197,12 @@ static enum chunk_kind classify(struct flight_writer *writer, uint32_t number, u
 {
     writer->signs[number % SIGN_SAMPLES] = signs;
     for (size_t i = 0; i < SIGN_SAMPLES; i++) signs |= writer->signs[i];
-    if (signs != writer->all_signs) writer->turning = TURN_SAMPLES;
+    if (signs != writer->all_signs) writer->transition_samples = TRANSITION_SAMPLES;
     writer->all_signs = signs;
 
-    if (writer->turning == 0) return signs != 0 ? CHUNK_TROUBLED : CHUNK_CALM;
-    writer->turning--;
-    return CHUNK_TURNING;
+    if (writer->transition_samples == 0) return signs != 0 ? CHUNK_TROUBLED : CHUNK_CALM;
+    writer->transition_samples--;
+    return CHUNK_TRANSITION;
 }
 
 static void add_sample(struct flight_writer *writer, const struct flight_entry *entry)
@@ -376,7 +376,7 @@ struct flight_writer *flight_writer_new(struct fs *fs, const char *folder, const
     writer->arena = arena_new();
     writer->head = (void *)message_copy(&head->base, writer->arena);
     writer->head->name = arena_printf(writer->arena, "%.200s", head->name);
-    writer->turning = TURN_SAMPLES;
+    writer->transition_samples = TRANSITION_SAMPLES;
 
     folder = arena_printf(writer->arena, "%s", folder);
     for (size_t i = 0; i < TIERS; i++) {
