@@ -7,7 +7,7 @@
 #include "base/memory.h"
 #include "raft/codec.h"
 #include "wal/wal_files.h"
-#include "wal/wal_ledger.h"
+#include "wal/wal_inventory.h"
 #include "wal/wal_record.h"
 #include "wal/wal_scrub.h"
 #include "wal/wal_spare.h"
@@ -54,7 +54,7 @@ struct wal {
     enum write_mode { MODE_NOT_LOGGED, MODE_UNKNOWN, MODE_CACHED, MODE_DIRECT } logged_mode;
     char *failure; /* text of the first failure; nothing is written after it */
     enum error_kind failure_kind;
-    struct wal_ledger ledger;
+    struct wal_inventory inventory;
     struct wal_position snapshot; /* the newest that was saved, or from which the log was opened */
     uint64_t renewed_from;        /* during a renewal, the sequence number of the segment that it has begun */
 };
@@ -80,9 +80,9 @@ uint64_t wal_sequence(const struct wal *wal)
     return tail_of(wal)->sequence;
 }
 
-struct wal_ledger *wal_ledger_of(struct wal *wal)
+struct wal_inventory *wal_inventory_of(struct wal *wal)
 {
-    return &wal->ledger;
+    return &wal->inventory;
 }
 
 /* --- failures --- */
@@ -342,7 +342,7 @@ static void offer_purge(const struct wal *wal)
 static struct error *cut(struct wal *wal)
 {
     TRY(write_and_sync(wal));
-    wal_ledger_note(&wal->ledger, tail_of(wal));
+    wal_inventory_note(&wal->inventory, tail_of(wal));
     TRY(fs_file_truncate(tail_of(wal)->file, wal->writer.offset));
     wal->is_filled = has_filled_next(wal);
     wal->is_next_missed = false;
@@ -359,7 +359,7 @@ static struct error *cut(struct wal *wal)
     wal_spare_free(wal->next);
     wal->next = NULL;
     if (error != NULL) return error;
-    wal_ledger_note(&wal->ledger, tail_of(wal));
+    wal_inventory_note(&wal->inventory, tail_of(wal));
     log_info(wal->options.logger, "created a new WAL segment", LOG_STRING("path", tail_of(wal)->path));
     offer_purge(wal);
     return NULL;
@@ -370,10 +370,10 @@ static struct error *cut(struct wal *wal)
 /* Called before about `size` bytes are saved. On a full disk a segment cannot grow, but the next one has its space. */
 static struct error *make_room(struct wal *wal, uint64_t size)
 {
-    if (wal->ledger.renewal_index == WAL_RENEWAL_UNKNOWN) {
+    if (wal->inventory.renewal_index == WAL_RENEWAL_UNKNOWN) {
         TRY(cut(wal));
         wal->renewed_from = tail_of(wal)->sequence;
-        wal->ledger.renewal_index = tail_of(wal)->index;
+        wal->inventory.renewal_index = tail_of(wal)->index;
     }
 
     bool fits_here = wal_offset(wal) + size <= wal->allocated;
@@ -448,7 +448,7 @@ struct error *wal_sync(struct wal *wal)
     if (wal_writer_pending(&wal->writer) == 0 && !wal->unsynced) return NULL;
     TRY(note_failure(wal, write_and_sync(wal)));
     assert(tail_of(wal)->digest.size == wal->writer.offset);
-    wal_ledger_note(&wal->ledger, tail_of(wal));
+    wal_inventory_note(&wal->inventory, tail_of(wal));
     return NULL;
 }
 
@@ -459,7 +459,7 @@ static struct wal *wal_new(const struct wal_options *options, const char *direct
     struct wal *wal = mem_zalloc(1, sizeof(*wal));
     wal->options = *options;
     wal->directory = mem_strdup(directory);
-    wal_ledger_init(&wal->ledger, options->fs, wal->directory);
+    wal_inventory_init(&wal->inventory, options->fs, wal->directory);
     return wal;
 }
 
@@ -469,7 +469,7 @@ static void wal_free(struct wal *wal)
     wal_spare_free(wal->next);
     if (wal->build != NULL) error_free(fs_remove_tree(wal->options.fs, wal->build));
     wal_writer_deinit(&wal->writer);
-    wal_ledger_deinit(&wal->ledger);
+    wal_inventory_deinit(&wal->inventory);
     buf_deinit(&wal->metadata);
     free(wal->directory);
     free(wal->build);
@@ -614,7 +614,7 @@ struct error *wal_publish(struct wal *wal)
     TRY(check_usable(wal));
     assert(wal->build != NULL);
     struct error *error = note_failure(wal, publish(wal));
-    if (error == NULL) wal_ledger_note(&wal->ledger, tail_of(wal));
+    if (error == NULL) wal_inventory_note(&wal->inventory, tail_of(wal));
     return error == NULL ? NULL : error_wrap(error, "wal: create %s", wal->directory);
 }
 
@@ -668,7 +668,7 @@ static struct error *open_at(struct wal *wal, uint64_t index, uint64_t term, str
     struct wal_tail tail = {0};
     TRY(wal_read_segments(&wal->segments, index, term, content, &tail));
     wal->is_unchanged = true;
-    wal->snapshot = wal->ledger.snapshot = (struct wal_position){index, term};
+    wal->snapshot = wal->inventory.snapshot = (struct wal_position){index, term};
     wal->writer.offset = tail.offset;
     wal->chain = tail.chain;
     wal->last_index = tail.last_index;
@@ -699,7 +699,8 @@ static struct error *resume(struct wal *wal)
     TRY(clear_after_tail(wal));
     if (!wal->options.no_sync) TRY(fs_settle_directory(wal->options.fs, wal->directory));
     TRY(start_writing(wal, wal_offset(wal)));
-    for (size_t i = 0; i < wal->segments.count; i++) wal_ledger_note(&wal->ledger, &wal->segments.items[i]);
+    for (size_t i = 0; i < wal->segments.count; i++)
+        wal_inventory_note(&wal->inventory, &wal->segments.items[i]);
     if (wal_offset(wal) > 0) return NULL;
     /* The newest segment is empty, so write its first records. */
     append_head(wal);
@@ -732,7 +733,7 @@ struct error *wal_recover(const struct wal_options *options, const char *directo
 /* A restart needs nothing before the cut any more. But etcd reads all segments, so the damaged one must go. */
 static void retire_damaged(const struct wal *wal)
 {
-    uint64_t damaged = wal->ledger.damaged;
+    uint64_t damaged = wal->inventory.damaged;
     struct error *error = NULL;
     if (damaged != WAL_NO_SEGMENT)
         error = wal_segments_retire(wal->options.fs, wal->directory, wal->renewed_from, damaged);
@@ -756,14 +757,14 @@ struct error *wal_release(struct wal *wal, uint64_t index)
     if (keep_from > 0) keep_from--;
 
     /* Until a renewal is over, the locks keep wal_purge away from the damaged segment. */
-    uint64_t renewal_index = wal->ledger.renewal_index;
+    uint64_t renewal_index = wal->inventory.renewal_index;
     bool is_renewed = renewal_index != 0 && index >= renewal_index;
     if (index < renewal_index) keep_from = 0;
     while (is_renewed && wal->segments.items[keep_from].sequence < wal->renewed_from) keep_from++;
-    wal_ledger_release(&wal->ledger, wal->segments.items[keep_from].sequence, wal->snapshot);
+    wal_inventory_release(&wal->inventory, wal->segments.items[keep_from].sequence, wal->snapshot);
     if (is_renewed) {
         retire_damaged(wal);
-        wal->ledger.renewal_index = 0;
+        wal->inventory.renewal_index = 0;
     }
 
     if (keep_from == 0) return NULL;

@@ -2,7 +2,7 @@
 
 #include "base/memory.h"
 #include "wal/snap.h"
-#include "wal/wal_ledger.h"
+#include "wal/wal_inventory.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -11,7 +11,7 @@
 enum { STEP_MAX = 4 << 20 }; /* bytes */
 
 struct wal_scrub {
-    struct wal_ledger *ledger;
+    struct wal_inventory *inventory;
     const char *snap_directory;
     /* As it was when its reading began; following its growth might never end. */
     struct wal_segment segment;
@@ -22,7 +22,7 @@ struct wal_scrub {
 
 struct wal_scrub *wal_scrub_new(struct wal *wal, const char *snap_directory)
 {
-    const struct wal_scrub scrub = {.ledger = wal_ledger_of(wal), .snap_directory = snap_directory};
+    const struct wal_scrub scrub = {.inventory = wal_inventory_of(wal), .snap_directory = snap_directory};
     return mem_dup(&scrub, sizeof(scrub));
 }
 
@@ -33,7 +33,7 @@ void wal_scrub_free(struct wal_scrub *scrub)
 
 uint64_t wal_scrub_renewal_index(const struct wal_scrub *scrub)
 {
-    return scrub->ledger->renewal_index;
+    return scrub->inventory->renewal_index;
 }
 
 static uint64_t least(uint64_t a, uint64_t b)
@@ -67,16 +67,16 @@ static struct error *read_device(struct fs *fs, const char *path, uint64_t offse
 }
 
 /* Begins a renewal if the error means damage. If the whole folder is gone, nothing can be renewed there. */
-static struct error *judge(struct wal_ledger *ledger, const char *folder, uint64_t sequence,
+static struct error *judge(struct wal_inventory *inventory, const char *folder, uint64_t sequence,
                            struct error *error)
 {
     if (error == NULL) return NULL;
     bool is_damage = error->kind == ERROR_CORRUPT || error->system == EIO || error->system == EBADMSG;
-    if (error->kind == ERROR_NOT_FOUND) error_free(fs_exists(ledger->fs, folder, &is_damage));
+    if (error->kind == ERROR_NOT_FOUND) error_free(fs_exists(inventory->fs, folder, &is_damage));
     if (!is_damage) return error;
 
-    ledger->damaged = sequence;
-    ledger->renewal_index = WAL_RENEWAL_UNKNOWN;
+    inventory->damaged = sequence;
+    inventory->renewal_index = WAL_RENEWAL_UNKNOWN;
     error->kind = ERROR_CORRUPT;
     return error;
 }
@@ -84,12 +84,12 @@ static struct error *judge(struct wal_ledger *ledger, const char *folder, uint64
 static struct error *check_segment(struct wal_scrub *scrub, uint64_t bytes, struct buf *memory,
                                    struct bytes *content)
 {
-    struct wal_ledger *ledger = scrub->ledger;
+    struct wal_inventory *inventory = scrub->inventory;
     const struct wal_digest synced = scrub->segment.digest;
     uint64_t sequence = scrub->segment.sequence, left = synced.size - scrub->read.size,
              size = least(bytes, left);
-    char *path = wal_segment_path(ledger->directory, sequence, scrub->segment.index);
-    struct error *error = read_device(ledger->fs, path, scrub->read.size, size, memory, content);
+    char *path = wal_segment_path(inventory->directory, sequence, scrub->segment.index);
+    struct error *error = read_device(inventory->fs, path, scrub->read.size, size, memory, content);
     if (error == NULL) wal_digest_add(&scrub->read, *content);
     bool differs = content->size < size || (size == left && scrub->read.crc != synced.crc);
     if (error == NULL && differs)
@@ -98,28 +98,28 @@ static struct error *check_segment(struct wal_scrub *scrub, uint64_t bytes, stru
     free(path);
 
     /* Ask after reading: a segment that is still needed now cannot have been purged meanwhile. */
-    bool is_needed = wal_ledger_segment(ledger, sequence).sequence == sequence;
+    bool is_needed = wal_inventory_segment(inventory, sequence).sequence == sequence;
     if (error != NULL || !is_needed) scrub->read = synced;
-    if (is_needed) return judge(ledger, ledger->directory, sequence, error);
+    if (is_needed) return judge(inventory, inventory->directory, sequence, error);
     error_free(error);
     return NULL;
 }
 
 static struct error *check_snapshot(const struct wal_scrub *scrub, struct buf *memory, struct bytes *content)
 {
-    struct wal_position needed = wal_ledger_snapshot(scrub->ledger);
+    struct wal_position needed = wal_inventory_snapshot(scrub->inventory);
     if (needed.index == 0) return NULL;
 
     struct raft_snapshot snapshot = {0};
     char *path = snap_path(scrub->snap_directory, needed.term, needed.index);
-    struct error *error = read_device(scrub->ledger->fs, path, 0, SNAP_FILE_MAX, memory, content);
+    struct error *error = read_device(scrub->inventory->fs, path, 0, SNAP_FILE_MAX, memory, content);
     if (error == NULL && (!call_succeeds(snap_decode(&snapshot, *content)) || snapshot.index != needed.index))
         error = error_new(ERROR_CORRUPT, "%s no longer holds the snapshot that was written to it", path);
     raft_snapshot_deinit(&snapshot);
     free(path);
 
-    if (wal_ledger_snapshot(scrub->ledger).index == needed.index)
-        return judge(scrub->ledger, scrub->snap_directory, WAL_NO_SEGMENT, error);
+    if (wal_inventory_snapshot(scrub->inventory).index == needed.index)
+        return judge(scrub->inventory, scrub->snap_directory, WAL_NO_SEGMENT, error);
     error_free(error);
     return NULL;
 }
@@ -127,8 +127,8 @@ static struct error *check_snapshot(const struct wal_scrub *scrub, struct buf *m
 /* Returns false at the end of a pass. */
 static bool begin_segment(struct wal_scrub *scrub)
 {
-    if (scrub->next_sequence == 0) scrub->last_sequence = scrub->ledger->newest;
-    struct wal_segment next = wal_ledger_segment(scrub->ledger, scrub->next_sequence);
+    if (scrub->next_sequence == 0) scrub->last_sequence = scrub->inventory->newest;
+    struct wal_segment next = wal_inventory_segment(scrub->inventory, scrub->next_sequence);
     scrub->next_sequence = 0;
     if (next.sequence > scrub->last_sequence) return false;
 

@@ -36,7 +36,7 @@ def lease_may_have_expired():
             raise
 
 
-class Ledger:
+class Observations:
     """All that the clients know. An effect is what one revision does: the type, key and value of each event."""
 
     def __init__(self):
@@ -104,8 +104,8 @@ class Ledger:
 class Connection:
     """Sends one request after another until the member is gone."""
 
-    def __init__(self, member, ledger, name, seed):
-        self.client, self.ledger, self.name, self.random = Client(member), ledger, name, random.Random(seed)
+    def __init__(self, member, observed, name, seed):
+        self.client, self.observed, self.name, self.random = Client(member), observed, name, random.Random(seed)
         self.numbers = itertools.count()
         self.leases = []
         self.possible = []  # the effects that the current request may have
@@ -114,7 +114,7 @@ class Connection:
         return PUT, key, b"%s/%d/%s" % (self.name, next(self.numbers), b"." * self.random.choice((0, 10, 100, 1000)))
 
     def acknowledge(self, answer, effect):
-        self.ledger.acknowledged.append((answer.header.revision, effect))
+        self.observed.acknowledged.append((answer.header.revision, effect))
 
     def put(self):
         change = self.change(self.random.choice(KEYS))
@@ -148,24 +148,24 @@ class Connection:
 
     def grant(self):
         ttl, lease = self.random.choice((SHORT_TTL, LONG_TTL)), self.random.getrandbits(62) | 1
-        self.ledger.maybe_granted.add(lease)
+        self.observed.maybe_granted.add(lease)
         self.client.grant(ttl, lease)
-        self.ledger.granted[lease] = ttl
+        self.observed.granted[lease] = ttl
         self.leases.append(lease)
 
     def revoke(self):
         if self.leases:
             lease = self.leases.pop(self.random.randrange(len(self.leases)))
-            self.ledger.maybe_revoked.add(lease)
+            self.observed.maybe_revoked.add(lease)
             with lease_may_have_expired():
                 self.client.revoke(lease)
-                self.ledger.revoked.add(lease)
+                self.observed.revoked.add(lease)
 
     def read(self):
-        before = self.ledger.seen_revision
+        before = self.observed.seen_revision
         answer = self.client.get(self.random.choice(KEYS), serializable=self.random.random() < 0.3)
         assert answer.header.revision >= before
-        self.ledger.saw(answer)
+        self.observed.saw(answer)
 
     def run(self):
         actions = [self.put] * 10 + [self.delete] * 3 + [self.txn] * 4 + [self.read] * 2
@@ -175,28 +175,28 @@ class Connection:
                 self.possible = []
                 self.random.choice(actions)()
         assert raised.value.code() in (grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.CANCELLED)
-        self.ledger.unknown.extend(self.possible)
+        self.observed.unknown.extend(self.possible)
 
 
-def collect(stream, ledger):
+def collect(stream, observed):
     with contextlib.suppress(grpc.RpcError):
         for answer in stream:
-            ledger.watched.extend(answer.events)
-            ledger.saw(answer)
+            observed.watched.extend(answer.events)
+            observed.saw(answer)
 
 
-def kill_under_load(member, ledger, generator, number, compacting):
-    history = ledger.history
+def kill_under_load(member, observed, generator, number, compacting):
+    history = observed.history
     create = rpc.WatchCreateRequest(key=b"\0", range_end=b"\0", start_revision=history.revision + 1)
     with Client(member) as watcher, ThreadPoolExecutor(CONNECTIONS + 1) as pool:
         stream = watcher.watch([rpc.WatchRequest(create_request=create)])
         assert next(stream).created
-        work = [pool.submit(collect, stream, ledger)]
+        work = [pool.submit(collect, stream, observed)]
         for one in range(CONNECTIONS):
-            work.append(pool.submit(Connection(member, ledger, b"%d/%d" % (number, one), generator.random()).run))
+            work.append(pool.submit(Connection(member, observed, b"%d/%d" % (number, one), generator.random()).run))
         try:
             writes = generator.randrange(10, scale(120, in_soak=800))
-            wait_for("enough writes", lambda: len(ledger.acknowledged) >= writes or any(one.done() for one in work), pause=0.005)
+            wait_for("enough writes", lambda: len(observed.acknowledged) >= writes or any(one.done() for one in work), pause=0.005)
             if compacting and history.revision > max(history.compacted, 1):
                 revision = generator.randint(max(history.compacted + 1, history.revision - 300, 2), history.revision)
                 member.client.compact(revision, physical=generator.random() < 0.5)
@@ -212,7 +212,7 @@ def kill_under_load(member, ledger, generator, number, compacting):
 @pytest.mark.quick
 def test_kills_lose_no_acknowledged_write_and_leave_one_history(sandbox):
     generator, kills = random.Random(first_seed()), scale(15, in_soak=2000)
-    member, ledger = sandbox.member(), Ledger()
+    member, observed = sandbox.member(), Observations()
     for number in range(kills):
         flags = [f"--snapshot-count={generator.choice((20, 100, 100, 10000))}",
                  f"--backend-batch-limit={generator.choice((1, 100, 10000))}",
@@ -222,6 +222,6 @@ def test_kills_lose_no_acknowledged_write_and_leave_one_history(sandbox):
             time.sleep(generator.uniform(0, 0.2))
             member.kill()
             continue
-        ledger.check(member.start(*flags).client)
-        kill_under_load(member, ledger, generator, number, compacting=number % 15 >= 10 and generator.random() < 0.7)
-    ledger.check(member.start().client)
+        observed.check(member.start(*flags).client)
+        kill_under_load(member, observed, generator, number, compacting=number % 15 >= 10 and generator.random() < 0.7)
+    observed.check(member.start().client)

@@ -1,7 +1,7 @@
-/* wal_ledger: what the writer of a log shares with its scrub (wal_scrub.h): the files that a restart needs, and
+/* wal_inventory: what the writer of a log shares with its scrub (wal_scrub.h): the files that a restart needs, and
  * what they must hold. Any thread may use it, and its lock is never held during I/O. Private to wal. */
-#ifndef WAL_WAL_LEDGER_H
-#define WAL_WAL_LEDGER_H
+#ifndef WAL_WAL_INVENTORY_H
+#define WAL_WAL_INVENTORY_H
 
 #include "wal/wal_files.h"
 
@@ -13,7 +13,7 @@ struct wal_position {
     uint64_t index, term;
 };
 
-struct wal_ledger {
+struct wal_inventory {
     struct fs *fs;
     const char *directory;
     pthread_mutex_t lock;           /* guards the next two */
@@ -24,15 +24,15 @@ struct wal_ledger {
     uint64_t damaged; /* a sequence number, or WAL_NO_SEGMENT for the .snap file; set before renewal_index */
 };
 
-struct wal_ledger *wal_ledger_of(struct wal *wal);
-void wal_ledger_init(struct wal_ledger *ledger, struct fs *fs, const char *directory);
-void wal_ledger_deinit(struct wal_ledger *ledger);
+struct wal_inventory *wal_inventory_of(struct wal *wal);
+void wal_inventory_init(struct wal_inventory *inventory, struct fs *fs, const char *directory);
+void wal_inventory_deinit(struct wal_inventory *inventory);
 /* Adds or updates the newest segment. It must have its name, and be synced as far as its digest goes. */
-void wal_ledger_note(struct wal_ledger *ledger, const struct wal_segment *segment);
+void wal_inventory_note(struct wal_inventory *inventory, const struct wal_segment *segment);
 /* Forgets the segments before `sequence`, and the former snapshot. Call it before their files can be removed. */
-void wal_ledger_release(struct wal_ledger *ledger, uint64_t sequence, struct wal_position snapshot);
+void wal_inventory_release(struct wal_inventory *inventory, uint64_t sequence, struct wal_position snapshot);
 /* Returns the first segment from `sequence` on. If there is none, its number is WAL_NO_SEGMENT. */
-struct wal_segment wal_ledger_segment(struct wal_ledger *ledger, uint64_t sequence);
-struct wal_position wal_ledger_snapshot(struct wal_ledger *ledger);
+struct wal_segment wal_inventory_segment(struct wal_inventory *inventory, uint64_t sequence);
+struct wal_position wal_inventory_snapshot(struct wal_inventory *inventory);
 
 #endif
