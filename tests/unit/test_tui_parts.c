@@ -15,7 +15,7 @@
 #include "tui/data/raft_vars.h"
 #include "tui/data/recording.h"
 #include "tui/data/stream.h"
-#include "tui/screen/leader_timeline.h"
+#include "tui/screen/leader_chart.h"
 #include "tui/screen/screen.h"
 
 #include <fcntl.h>
@@ -589,17 +589,17 @@ static void the_progress_of_members_is_read_from_the_leader(void **state)
 static void terms_and_leaders_are_drawn_over_time(void **state)
 {
     (void)state;
-    struct leader_timeline line = {.count = 0};
+    struct leader_chart line = {.count = 0};
     struct canvas canvas = {.width = 0};
     struct buf row = {0};
-    leader_timeline_note(&line, 0, 4, "m1");
-    leader_timeline_note(&line, 10, 4, "m1");
-    leader_timeline_note(&line, 20, 5, "");
-    leader_timeline_note(&line, 30, 5, "m3");
-    leader_timeline_note(&line, 40, 5, "m3");
+    leader_chart_note(&line, 0, 4, "m1");
+    leader_chart_note(&line, 10, 4, "m1");
+    leader_chart_note(&line, 20, 5, "");
+    leader_chart_note(&line, 30, 5, "m3");
+    leader_chart_note(&line, 40, 5, "m3");
     assert_int_equal(line.count, 3);
     canvas_resize(&canvas, 44, 3, glyphs_get(true));
-    leader_timeline_draw(&line, &canvas, 0, 0, 44);
+    leader_chart_draw(&line, &canvas, 0, 0, 44);
     static const char *const rows[] = {"4                  5", "+------------------+---------+---------- now",
                                        "m1                 X         m3"};
     for (int y = 0; y < 3; y++) {
@@ -607,9 +607,9 @@ static void terms_and_leaders_are_drawn_over_time(void **state)
         canvas_row_text(&canvas, y, &row);
         assert_string_equal(buf_string(&row), rows[y]);
     }
-    for (int64_t i = 0; i < 1000; i++) leader_timeline_note(&line, 50 + i, (uint64_t)i + 6, "m2");
-    assert_int_equal(line.count, LEADER_TIMELINE_MAX);
-    for (int width = 0; width < 60; width++) leader_timeline_draw(&line, &canvas, 0, 0, width);
+    for (int64_t i = 0; i < 1000; i++) leader_chart_note(&line, 50 + i, (uint64_t)i + 6, "m2");
+    assert_int_equal(line.count, LEADER_CHART_MAX);
+    for (int width = 0; width < 60; width++) leader_chart_draw(&line, &canvas, 0, 0, width);
     buf_deinit(&row);
     canvas_deinit(&canvas);
 }

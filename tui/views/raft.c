@@ -4,7 +4,7 @@
 #include "tui/data/raft_vars.h"
 #include "tui/screen/chart.h"
 #include "tui/screen/entry_box.h"
-#include "tui/screen/leader_timeline.h"
+#include "tui/screen/leader_chart.h"
 #include "tui/views/member_rows.h"
 #include "tui/views/panels.h"
 
@@ -15,7 +15,7 @@ enum {
     BAR_WIDTH = 14,
     SPAN_LEAST = 20, /* minimum number of entries in a bar */
     ENTRY_WIDTH = 12,
-    TERMS_HEIGHT = LEADER_TIMELINE_ROWS + PANEL_FRAME,
+    TERMS_HEIGHT = LEADER_CHART_ROWS + PANEL_FRAME,
     LOG_END_HEIGHT = 2 + PANEL_FRAME,
 };
 
@@ -45,7 +45,7 @@ struct raft_view {
     struct list list;
     struct raft_vars vars; /* from the leader */
     uint64_t vars_of;      /* serial of that member */
-    struct leader_timeline terms;
+    struct leader_chart terms;
     const struct model *noted; /* that the terms belong to; in the past, another is shown */
     bool wanted;
     uint64_t next_id;
@@ -236,7 +236,7 @@ static void draw_terms(const struct raft_view *raft, struct canvas *canvas, stru
 {
     struct panel inside = panel_inside(panel);
     panel_draw(canvas, panel, STYLE_TITLE, "terms and their leaders, since etcdtop started");
-    leader_timeline_draw(&raft->terms, canvas, inside.x, inside.y, inside.width);
+    leader_chart_draw(&raft->terms, canvas, inside.x, inside.y, inside.width);
 }
 
 static void draw_log_end(const struct raft_view *raft, struct canvas *canvas, struct panel panel)
@@ -327,8 +327,8 @@ static void note(struct view *view, const struct model *model)
     bool has_none = model->leader == 0 && (model->members_up > 0 || model->leaderless_since != 0);
     bool is_known = leader != NULL || has_none; /* at the start, the leader may not be listed yet */
     if (model->term > 0 && is_known)
-        leader_timeline_note(&raft->terms, model->wall, model->term,
-                             leader == NULL ? "" : model_member_label(leader).text);
+        leader_chart_note(&raft->terms, model->wall, model->term,
+                          leader == NULL ? "" : model_member_label(leader).text);
     uint64_t serial = leader == NULL ? 0 : leader->serial;
     if (serial != raft->vars_of) raft->vars = (struct raft_vars){.is_known = false};
     raft->vars_of = serial;

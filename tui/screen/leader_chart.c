@@ -1,15 +1,15 @@
-#include "tui/screen/leader_timeline.h"
+#include "tui/screen/leader_chart.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 
-void leader_timeline_note(struct leader_timeline *line, int64_t wall, uint64_t term, const char *leader)
+void leader_chart_note(struct leader_chart *line, int64_t wall, uint64_t term, const char *leader)
 {
     line->until = wall;
     if (line->count > 0 && line->spans[line->count - 1].term == term &&
         strcmp(line->spans[line->count - 1].leader, leader) == 0)
         return;
-    if (line->count == LEADER_TIMELINE_MAX)
+    if (line->count == LEADER_CHART_MAX)
         memmove(&line->spans[0], &line->spans[1], --line->count * sizeof(line->spans[0]));
     line->spans[line->count].since = wall;
     line->spans[line->count].term = term;
@@ -17,13 +17,13 @@ void leader_timeline_note(struct leader_timeline *line, int64_t wall, uint64_t t
     line->count++;
 }
 
-static int column_of(const struct leader_timeline *line, size_t span, int width)
+static int column_of(const struct leader_chart *line, size_t span, int width)
 {
     int64_t whole = line->until - line->spans[0].since, part = line->spans[span].since - line->spans[0].since;
     return whole <= 0 ? 0 : (int)((double)part / (double)whole * (width - 1));
 }
 
-void leader_timeline_draw(const struct leader_timeline *line, struct canvas *canvas, int x, int y, int width)
+void leader_chart_draw(const struct leader_chart *line, struct canvas *canvas, int x, int y, int width)
 {
     if (line->count == 0 || width < 8) return;
     int end = width - (int)strlen(" now");

@@ -1,30 +1,30 @@
-/* leader_timeline: who led in which term, over time, as a line:
+/* leader_chart: who led in which term, over time, as a line:
  *
  *     4      5  6        7
  *     ┴──────┴──┴────────┴──────────────── now
  *     m1     m3 m1       m2
  */
-#ifndef TUI_SCREEN_LEADER_TIMELINE_H
-#define TUI_SCREEN_LEADER_TIMELINE_H
+#ifndef TUI_SCREEN_LEADER_CHART_H
+#define TUI_SCREEN_LEADER_CHART_H
 
 #include "tui/screen/canvas.h"
 
-enum { LEADER_TIMELINE_MAX = 256, LEADER_TIMELINE_ROWS = 3 };
+enum { LEADER_CHART_MAX = 256, LEADER_CHART_ROWS = 3 };
 
 /* Zero-initialised is empty. */
-struct leader_timeline {
+struct leader_chart {
     struct {
         int64_t since; /* when the span began, in nanoseconds since 1970 */
         uint64_t term;
         char leader[32]; /* "": no leader */
-    } spans[LEADER_TIMELINE_MAX];
+    } spans[LEADER_CHART_MAX];
     size_t count;
     int64_t until;
 };
 
 /* Records the present state. A new span begins when term or leader have changed. If the line is full, the
  * oldest span is dropped. */
-void leader_timeline_note(struct leader_timeline *line, int64_t wall, uint64_t term, const char *leader);
-void leader_timeline_draw(const struct leader_timeline *line, struct canvas *canvas, int x, int y, int width);
+void leader_chart_note(struct leader_chart *line, int64_t wall, uint64_t term, const char *leader);
+void leader_chart_draw(const struct leader_chart *line, struct canvas *canvas, int x, int y, int width);
 
 #endif
