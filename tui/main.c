@@ -6,7 +6,7 @@
 #include "shell/etcdctl.h"
 #include "tui/dashboard.h"
 #include "tui/lab/program/lab.h"
-#include "tui/replay.h"
+#include "tui/playback_mode.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -24,8 +24,8 @@ static int run(struct options *options)
         return EXIT_USAGE;
     }
     struct error *error = options->once             ? dashboard_once(options, &status)
-                          : options->path_count > 0 ? replay_paths(options, &status)
-                          : options->replay != NULL ? replay_run(options, &status)
+                          : options->path_count > 0 ? playback_mode_run_paths(options, &status)
+                          : options->replay != NULL ? playback_mode_run(options, &status)
                                                     : dashboard_run(options, &status);
     if (error == NULL) return status;
     escape_printf(stderr, "etcdtop: %s\n", error->text);

@@ -1,5 +1,5 @@
 /* flight_recorder: saves a sample of the member's metrics each second, and its important log events, in the data
- * directory. Tools replay them after an incident (src/tools/playback).
+ * directory. Tools play them back after an incident (src/tools/playback).
  *
  *     server/sampler.h ───────┐
  *     the log (log_events.h) ─┴─▶ queue ─▶ the recorder's thread ─▶ flight/writer.h ─▶ member/flight/

@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { FILE_FULL = 190000, FILE_MAX = 1 << 20, FILES_REPLAYED = 3, DIGITS = 8 };
+enum { FILE_FULL = 190000, FILE_MAX = 1 << 20, FILES_VISITED = 3, DIGITS = 8 };
 
 struct path {
     char text[PATH_MAX];
@@ -74,17 +74,17 @@ static struct error *adopt_file(struct tier *tier, uint32_t number)
     return fs_file_close(opened);
 }
 
-/* Passes a file's records to `replay`, and sets *intact to its size without a torn last write. */
-static struct error *replay_file(const struct tier *tier, uint32_t number, tier_record_fn *replay,
-                                 void *context, size_t *intact)
+/* Passes a file's records to `visit`, and sets *intact to its size without a torn last write. */
+static struct error *visit_file(const struct tier *tier, uint32_t number, tier_record_fn *visit,
+                                void *context, size_t *intact)
 {
     struct buf content = {0};
     struct error *error = fs_read_file(tier->fs, path_of(tier, number).text, FILE_MAX, &content);
     struct chunk_scan scan = {.name = tier->name, .file = buf_bytes(&content), .error = error};
     for (struct chunk chunk; chunk_next(&scan, &chunk);) {
         struct chunk_reader reader = chunk_reader_of(chunk.data);
-        for (struct chunk_record record; replay != NULL && chunk_read(&reader, &record);)
-            replay(context, &record);
+        for (struct chunk_record record; visit != NULL && chunk_read(&reader, &record);)
+            visit(context, &record);
     }
 
     *intact = scan.intact;
@@ -93,21 +93,21 @@ static struct error *replay_file(const struct tier *tier, uint32_t number, tier_
 }
 
 /* Reopens the newest file for appending, so that a crash loop does not rotate the older files away. */
-static struct error *resume(struct tier *tier, tier_record_fn *replay, void *context)
+static struct error *resume(struct tier *tier, tier_record_fn *visit, void *context)
 {
-    size_t intact, replayed = replay == NULL ? 1 : FILES_REPLAYED;
-    for (size_t i = tier->count > replayed ? tier->count - replayed : 0; i + 1 < tier->count; i++)
-        error_free(replay_file(tier, tier->files[i].number, replay, context, &intact));
+    size_t intact, visited = visit == NULL ? 1 : FILES_VISITED;
+    for (size_t i = tier->count > visited ? tier->count - visited : 0; i + 1 < tier->count; i++)
+        error_free(visit_file(tier, tier->files[i].number, visit, context, &intact));
 
     struct tier_file *file = &tier->files[tier->count - 1];
-    TRY(replay_file(tier, file->number, replay, context, &intact));
+    TRY(visit_file(tier, file->number, visit, context, &intact));
     TRY(fs_open(tier->fs, path_of(tier, file->number).text, FS_WRITE, &tier->newest));
     if (intact < file->size) TRY(fs_file_truncate(tier->newest, intact));
     file->size = intact;
     return NULL;
 }
 
-struct error *tier_open(struct tier *tier, tier_record_fn *replay, void *context)
+struct error *tier_open(struct tier *tier, tier_record_fn *visit, void *context)
 {
     char **names;
     size_t count;
@@ -121,7 +121,7 @@ struct error *tier_open(struct tier *tier, tier_record_fn *replay, void *context
     if (error != NULL) return error;
 
     /* A damaged file is left untouched, so that readers can report it. */
-    if (tier->count > 0 && !call_succeeds(resume(tier, replay, context))) tier_close(tier);
+    if (tier->count > 0 && !call_succeeds(resume(tier, visit, context))) tier_close(tier);
     return tier->newest == NULL ? begin_file(tier) : NULL;
 }
 

@@ -28,8 +28,8 @@ struct tier {
 
 typedef void tier_record_fn(void *context, const struct chunk_record *record);
 
-/* Finds the files of earlier runs. The records of the newest few are passed to `replay`, which may be NULL. */
-struct error *tier_open(struct tier *tier, tier_record_fn *replay, void *context)
+/* Finds the files of earlier runs. The records of the newest few are passed to `visit`, which may be NULL. */
+struct error *tier_open(struct tier *tier, tier_record_fn *visit, void *context)
     __attribute__((warn_unused_result));
 void tier_close(struct tier *tier);
 /* Whether the tier's oldest or newest file was deleted from outside. If so, reopen the tier. */

@@ -284,7 +284,7 @@ static void write_backlog(struct flight_writer *writer)
 
 /* ---- The folder ---- */
 
-static void replay(void *context, const struct chunk_record *record)
+static void charge_earlier_record(void *context, const struct chunk_record *record)
 {
     struct flight_writer *writer = context;
     if (record->kind == CHUNK_EVENT) take_token(writer, record);
@@ -304,7 +304,7 @@ static struct error *open_folder(struct flight_writer *writer)
     memset(&writer->topics, 0, sizeof(writer->topics));
     for (size_t i = 0; i < TIERS; i++) {
         end_chunk(&writer->streams[i]);
-        TRY(tier_open(&writer->streams[i].tier, i == SECONDS ? NULL : replay, writer));
+        TRY(tier_open(&writer->streams[i].tier, i == SECONDS ? NULL : charge_earlier_record, writer));
     }
     writer->is_open = true;
     return NULL;

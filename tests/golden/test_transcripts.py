@@ -13,7 +13,7 @@ The classes are there because one worker runs a whole class.
 import pytest
 from harness.member import STAYS_AT_35
 from harness.programs import ETCD35, OURS
-from replay import HERE, Player, read_table, read_transcript
+from transcript_player import HERE, Player, read_table, read_transcript
 
 QUICK = ("kv", "txn", "alarm")
 ALWAYS_WITH_REAL_CLIENT = ("txn", "auth", "alarm")  # the soak has all pairs for all transcripts

@@ -415,7 +415,7 @@ void app_run_asks_secret(struct app *app, struct run *run, const char *prompt)
     if (!begin_question(app, run)) return;
     app_start_prompt(app, USE_SECRET, prompt, BYTES_EMPTY);
     app->prompt.is_hidden = true;
-    app_replay_held_input(app);
+    app_process_held_input(app);
 }
 
 static void give_value(struct view *view, struct app *app, const char *const *answers)

@@ -33,7 +33,7 @@ static void add_key(struct app *app, const struct binding *binding, int *room)
     add_button(app, binding, app_label(app, binding), room);
 }
 
-/* The text at the left of the bottom line: the replay position, the pause, or the user and context; or "". */
+/* The text at the left of the bottom line: the playback position, the pause, or the user and context; or "". */
 static const char *state_text(const struct app *app)
 {
     return app->place[0] != 0 ? app->place : app->is_paused ? "paused: z resumes" : app->badge;

@@ -355,7 +355,7 @@ static void hold(struct app *app, const struct input *input)
         (struct input){input->key, .pasted = input->key == INPUT_PASTE ? mem_strdup(input->pasted) : NULL};
 }
 
-void app_replay_held_input(struct app *app)
+void app_process_held_input(struct app *app)
 {
     struct held_input *held = &app->held;
     while (held->next < held->count && app->mode == MODE_PROMPT) {

@@ -151,7 +151,7 @@ struct view *app_current(const struct app *app);
  * prompt of that password, and dropped if anything else comes instead. */
 bool app_awaits_secret(const struct app *app);
 /* Passes the held input to the open prompt, up to the key that closes it. */
-void app_replay_held_input(struct app *app);
+void app_process_held_input(struct app *app);
 void app_drop_held_input(struct app *app);
 
 /* Lays out the visible view for the size of the last frame. */

@@ -37,7 +37,7 @@ struct completeness fetch_status_of(const struct model *model, const struct mode
         return completeness_of_prefix(&model->access, BYTES_EMPTY);
     if (is_denied) return completeness_refused("only a user with the root role may see %s", what);
 
-    if (!fetch->asked && model->is_replayed)
+    if (!fetch->asked && model->is_playback)
         return completeness_stopped(NULL, "the recording lacks %s", what);
     if (!fetch->asked && !is_alone) return completeness_reading(0, "%s", what);
 

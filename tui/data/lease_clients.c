@@ -10,7 +10,7 @@ void lease_clients_deinit(struct lease_clients *clients)
 /* NULL if it is worth asking. */
 static const char *why_not_ask(const struct model *model)
 {
-    if (model->is_replayed || model->member_count == 0) return "not known: only running members tell";
+    if (model->is_playback || model->member_count == 0) return "not known: only running members tell";
     if (model->access.kind == ACCESS_BY_ROLES) return "not known: only root may see clients";
     for (size_t i = 0; i < model->member_count; i++)
         if (model->members[i]->is_up && !model_member_is_original(model->members[i])) return NULL;

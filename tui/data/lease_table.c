@@ -236,7 +236,7 @@ struct completeness lease_table_search_completeness(const struct lease_table *ta
 {
     struct completeness list = lease_table_completeness(table, model);
     if (list.state != COMPLETENESS_COMPLETE || table->count == 0) return list;
-    if (model->is_replayed) return completeness_stopped(NULL, "the recording lacks the keys");
+    if (model->is_playback) return completeness_stopped(NULL, "the recording lacks the keys");
 
     size_t searched = 0, failed = 0;
     int64_t oldest = model->now;

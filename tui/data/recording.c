@@ -336,7 +336,7 @@ static bool read_file(struct recording *recording, struct bytes text)
 static struct model *fresh_model(const struct recording *recording)
 {
     struct model *model = model_new(recording->interval);
-    model->is_replayed = true;
+    model->is_playback = true;
     access_reset(&model->access, ACCESS_UNDETERMINED, NULL);
     for (size_t i = 0; i < recording->endpoint_count; i++) model_add_endpoint(model, recording->endpoints[i]);
     return model;
@@ -410,7 +410,7 @@ void recording_go(struct recording *recording, size_t refresh)
     assert(refresh < recording->refresh_count);
     size_t end = recording->refreshes[refresh] + 1;
     if (end < recording->at) {
-        /* To go back, replay from the start. Reset the model in place, because the views keep a pointer to it. */
+        /* To go back, play from the start. Reset the model in place, because the views keep a pointer to it. */
         struct model *fresh = fresh_model(recording), old = *recording->model;
         *recording->model = *fresh;
         *fresh = old;

@@ -1,4 +1,4 @@
-/* recording: saves what etcdtop receives from a cluster to a file, so that it can be replayed without the cluster.
+/* recording: saves what etcdtop receives from a cluster to a file, so that it can be played back without the cluster.
  *
  * Each answer that the collector received (tools/triage/collect/answer.h) is written with its time, and so is each refresh.
  * Applied in the same order to an empty model, they rebuild the same model. So every view that draws from the
@@ -38,9 +38,9 @@ void recording_free(struct recording *recording);
 size_t recording_refreshes(const struct recording *recording);
 /* The time of the refresh in nanoseconds since 1970. */
 int64_t recording_wall(const struct recording *recording, size_t refresh);
-/* The replayed model. The pointer stays valid; recording_go changes its content. */
+/* The model that is played back. The pointer stays valid; recording_go changes its content. */
 struct model *recording_model(struct recording *recording) __attribute__((returns_nonnull));
-/* Sets the model to its state at that refresh. Going back takes as long as replaying everything before it. */
+/* Sets the model to its state at that refresh. Going back takes as long as playing everything before it. */
 void recording_go(struct recording *recording, size_t refresh);
 
 #endif

@@ -65,13 +65,13 @@ struct completeness client_list_merge(struct client_list *own)
 {
     const struct model *model = own->list.model;
     void *responses[MODEL_MEMBERS_MAX] = {0};
-    size_t count = model->is_replayed ? 0 : member_poll_responses(&own->poll, responses);
+    size_t count = model->is_playback ? 0 : member_poll_responses(&own->poll, responses);
     own->sum = summary_of_clients((void *)responses, count, own->list.arena);
     if (own->list.scope.size > 0) return client_list_completeness(own, "the clients");
 
     /* Before the first response, and in a recording, show the few busiest clients that the model has. */
     if (count == 0 && model->clients.now != NULL) own->sum = model->clients.now;
-    if (!model->is_replayed) return client_list_completeness(own, "the clients");
+    if (!model->is_playback) return client_list_completeness(own, "the clients");
     return completeness_stopped(NULL, model->clients.now != NULL ? "a recording has only the busiest clients"
                                                                  : "the recording lacks the clients");
 }

@@ -109,7 +109,7 @@ static void follow_model(struct leases *leases, const struct model *model)
 {
     int64_t selected = (int64_t)strtoull(buf_string(&leases->list.selected), NULL, 16);
     if (leases->list.is_awaited) leases->sought = selected;
-    if (leases->sought != selected || model->is_replayed) leases->sought = 0;
+    if (leases->sought != selected || model->is_playback) leases->sought = 0;
     lease_table_follow(&leases->table, model, leases->sought);
 
     bool is_refused = fetch_status_of_leases(model).state == COMPLETENESS_REFUSED;

@@ -264,7 +264,7 @@ static void arrange(struct overview *overview, const struct model *model, struct
                     most(links.height, rest.height >= 3 * CHART_HEIGHT ? FACTS_HEIGHT : 0));
     int lists =
         least(most(rest.height / 5, beside > 0 ? 0 : (int)model->event_count + PANEL_FRAME), LIST_MOST);
-    int changes = model->is_replayed ? 0
+    int changes = model->is_playback ? 0
                                      : least(overview->latest.is_busy ? LIST_LEAST : CHANGES_HEIGHT,
                                              rest.height - findings - LIST_LEAST);
     if (changes < LIST_LEAST) changes = 0;

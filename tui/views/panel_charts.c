@@ -92,7 +92,7 @@ static void draw(struct canvas *canvas, struct panel panel, const struct model *
     struct chart_mark marks[MARKS_MAX];
     chart.times = &model->wall_history;
     chart.interval = (double)model->interval / 1e9;
-    chart.is_past = model->is_replayed;
+    chart.is_past = model->is_playback;
     chart.marks = marks;
     chart.mark_count = list_marks(model, canvas->glyphs, marks);
     if (fills != NULL)

@@ -199,7 +199,7 @@ static void write_cell(const struct list *list, const void *item, size_t column,
 static struct completeness fill(struct list *list, const struct model *model)
 {
     const struct model_member *leader = model_member_by_id(model, model->leader);
-    if (model->is_replayed) raft_of(&list->view)->vars = (struct raft_vars){.is_known = false};
+    if (model->is_playback) raft_of(&list->view)->vars = (struct raft_vars){.is_known = false};
     list_remark(list, "term %s  leader %s  committed %s  %s entries/s",
                 model->term == 0 ? "?" : units_grouped((int64_t)model->term).text,
                 leader == NULL ? "?" : model_member_label(leader).text,
@@ -284,7 +284,7 @@ static void draw_elections(const struct model *model, struct canvas *canvas, str
 /* In the past, the terms and the end of the log are known only for the moment at which they were noted. */
 static bool is_noted(const struct raft_view *raft)
 {
-    return !raft->list.model->is_replayed || raft->list.model == raft->noted;
+    return !raft->list.model->is_playback || raft->list.model == raft->noted;
 }
 
 static int measure_figure(const struct list *list, int width)

@@ -30,7 +30,7 @@ static struct completeness fill(struct list *list, const struct model *model)
 {
     struct client_list *own = client_list_of(&list->view);
     void *responses[MODEL_MEMBERS_MAX] = {0};
-    size_t count = model->is_replayed ? 0 : member_poll_responses(&own->poll, responses);
+    size_t count = model->is_playback ? 0 : member_poll_responses(&own->poll, responses);
     const Cetcdpb__SlowLogResponse *log = summary_of_slow_logs((void *)responses, count, list->arena);
     for (size_t i = 0; i < log->n_requests; i++) {
         const Cetcdpb__SlowRequest *slow = log->requests[i];

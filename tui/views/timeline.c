@@ -261,7 +261,7 @@ static void read_again(struct view *base, struct app *app)
 /* Reads the timeline again, unless the user is coming back from looking at an episode in the past. */
 static void enter(struct view *base, struct app *app)
 {
-    bool keeps = ((struct timeline_view *)base)->since != 0 && app_model(app)->is_replayed;
+    bool keeps = ((struct timeline_view *)base)->since != 0 && app_model(app)->is_playback;
     (keeps ? tick : read_again)(base, app);
 }
 

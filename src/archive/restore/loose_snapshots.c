@@ -170,7 +170,7 @@ static const char *reason_of(const struct inventory_loose *loose, enum standing 
                         revision_of(loose));
 }
 
-/* Whether an archive has plainly overtaken the snapshot. That spares a comparison, which replays the archive. */
+/* Whether an archive has plainly overtaken the snapshot. That spares a comparison, which reads the archive. */
 static bool is_overtaken(const struct restore_plan *plan, const struct inventory_loose *loose)
 {
     return !plan->is_loose && revision_of(loose) < plan->at.position.revision &&

@@ -160,7 +160,7 @@ static bool is_rival(const struct inventory *inventory, const struct copy *chose
                                                  : relation_of(inventory, chosen, other) != CONTINUES;
     if (was_left_behind(chosen, other)) return false;
 
-    /* Compare with the next copy first, because comparing with a series needs a replay. If the next copy
+    /* Compare with the next copy first, because comparing with a series means reading it. If the next copy
      * continues `other`, it is enough that the next copy gets checked. */
     const struct copy next = next_after(inventory, other);
     enum relation to_next = next.path == NULL ? UNKNOWN : relation_of(inventory, &next, other);

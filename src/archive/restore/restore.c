@@ -1,7 +1,7 @@
 #include "archive/restore/restore.h"
 
 #include "archive/format/rows.h"
-#include "archive/format/series_replay.h"
+#include "archive/format/series_reader.h"
 #include "archive/restore/restore_plan.h"
 #include "archive/restore/time_evidence.h"
 #include "base/error_combine.h"
@@ -29,7 +29,7 @@ struct restoring {
     struct archive_restored *restored;
     struct restore_plan plan;
     struct backend *backend;
-    struct series_replay replay;
+    struct series_reader reader;
     uint64_t made_leases;
     bool has_shrunk;
     bool has_checksum;   /* the replay has yet to reach a hash of the cluster */
@@ -187,9 +187,9 @@ static struct error *apply_entry(struct restoring *restoring, const struct chang
 {
     assert(restoring->restored->entries < restoring->plan.entries);
     struct backend *backend = restoring->backend;
-    bool has_new_keys = entry->position.revision > restoring->replay.at.position.revision;
+    bool has_new_keys = entry->position.revision > restoring->reader.at.position.revision;
     struct bytes rest = entry->operations;
-    const struct changes_position at = restoring->replay.at.position,
+    const struct changes_position at = restoring->reader.at.position,
                                   seen = restoring->plan.at.checksum.position;
     if (restoring->has_checksum && changes_compare(entry->position, seen) > 0)
         TRY(pass_checksum(restoring, at, changes_fills_in(entry) && changes_compare(at, seen) < 0));
@@ -216,7 +216,7 @@ static struct error *apply_entry(struct restoring *restoring, const struct chang
         return NULL;
     TRY(backend_commit_active(backend));
     backend_forget_pages(backend);
-    return archive_report_progress(&restoring->restore->progress, ARCHIVE_REPLAYING, restoring->replay.bytes,
+    return archive_report_progress(&restoring->restore->progress, ARCHIVE_REPLAYING, restoring->reader.bytes,
                                    restoring->plan.bytes);
 }
 
@@ -235,11 +235,11 @@ static struct error *replay_changes(struct restoring *restoring)
     const struct restore_plan *plan = &restoring->plan;
     if (plan->entries == 0) return NULL;
     TRY(archive_report_progress(&restoring->restore->progress, ARCHIVE_REPLAYING, 0, plan->bytes));
-    restoring->replay =
-        (struct series_replay){restoring->restore->place.fs, plan->series, take_entry, .context = restoring};
-    struct error *error = series_replay_run(&restoring->replay, plan->base);
+    restoring->reader =
+        (struct series_reader){restoring->restore->place.fs, plan->series, take_entry, .context = restoring};
+    struct error *error = series_reader_run(&restoring->reader, plan->base);
     bool is_complete = restoring->restored->entries == plan->entries &&
-                       restoring->replay.at.position.revision == plan->at.position.revision;
+                       restoring->reader.at.position.revision == plan->at.position.revision;
     if (restoring->error == NULL && !is_complete)
         return error != NULL ? error
                              : error_new(ERROR_UNAVAILABLE, "%s has changed in the meantime: try again",

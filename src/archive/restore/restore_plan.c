@@ -1,6 +1,6 @@
 #include "archive/restore/restore_plan.h"
 
-#include "archive/format/series_replay.h"
+#include "archive/format/series_reader.h"
 #include "archive/restore/loose_snapshots.h"
 #include "archive/restore/other_histories.h"
 #include "archive/restore/time_evidence.h"
@@ -67,7 +67,7 @@ static bool is_newest(struct archive_target target)
 /* ---- a position or a revision in one series ---- */
 
 struct search {
-    struct series_replay replay;
+    struct series_reader reader;
     struct archive_target target; /* a revision or a point, never a time */
     uint64_t entries, made_by;
     int64_t made_at;
@@ -84,9 +84,9 @@ static bool is_included(struct archive_target target, struct changes_position be
 static bool try_entry(void *context, const struct changes_entry *entry)
 {
     struct search *search = context;
-    bool is_wanted = is_included(search->target, search->replay.at.position, entry->position);
+    bool is_wanted = is_included(search->target, search->reader.at.position, entry->position);
     search->entries += is_wanted;
-    if (is_wanted && entry->position.revision > search->replay.at.position.revision) {
+    if (is_wanted && entry->position.revision > search->reader.at.position.revision) {
         search->made_by = entry->position.index;
         search->made_at = entry->time;
     }
@@ -95,14 +95,14 @@ static bool try_entry(void *context, const struct changes_entry *entry)
 
 static bool is_reached(const struct search *search)
 {
-    const struct changes_position at = search->replay.at.position, point = search->target.point.position;
+    const struct changes_position at = search->reader.at.position, point = search->target.point.position;
     if (!has_point(search->target))
         return search->target.revision != 0 && at.revision >= search->target.revision;
 
     /* A lower index may do: another member's archive may lack the last entries, such as an election. The
      * point's hash shows later whether they mattered. */
     return changes_compare(at, point) >= 0 ||
-           (at.revision == point.revision && (search->replay.is_stopped || search->target.point.has_check));
+           (at.revision == point.revision && (search->reader.is_stopped || search->target.point.has_check));
 }
 
 static struct error *limit_by_damage(struct error *error, const struct changes_mark *at)
@@ -119,8 +119,8 @@ static struct error *try_base(const struct inventory *inventory, const struct ar
     assert(series->bases <= base && base < series->bases + series->base_count);
     assert(target.time == 0);
     struct search search = {{inventory->fs, series, try_entry, .context = &search}, .target = target};
-    struct error *error = series_replay_run(&search.replay, base);
-    const struct changes_mark *at = &search.replay.at;
+    struct error *error = series_reader_run(&search.reader, base);
+    const struct changes_mark *at = &search.reader.at;
     if (error != NULL && !is_reached(&search)) {
         error = limit_by_damage(error, at);
         if (!target.stops_at_damage || !is_newest(target)) {
@@ -137,15 +137,15 @@ static struct error *try_base(const struct inventory *inventory, const struct ar
     plan->at = *at;
     if (target.revision != 0) plan->at.time = search.made_at != 0 ? search.made_at : base->time;
     if (has_point(target) && !changes_is_partial(at->position)) plan->at.position = target.point.position;
-    plan->bytes = search.replay.bytes;
+    plan->bytes = search.reader.bytes;
     plan->entries = search.entries;
     plan->made_by = series->is_from_api ? 0 : search.made_by;
 
-    if (search.replay.foreign_file != NULL)
+    if (search.reader.foreign_file != NULL)
         DOUBT(inventory, plan, DAMAGE,
               "%s was skipped because it has a different history: two copies of a host have continued this "
               "series",
-              search.replay.foreign_file);
+              search.reader.foreign_file);
     if (changes_is_partial(at->position))
         DOUBT(
             inventory, plan, REST,

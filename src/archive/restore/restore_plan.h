@@ -1,6 +1,6 @@
 /* restore_plan: decides how to restore a time, a revision or a point: from which snapshot, and how far to replay.
  *
- * Each series of the archive is replayed without writing anything, and yields a candidate. Of two candidates, the one
+ * Each series of the archive is read without writing anything, and yields a candidate. Of two candidates, the one
  * whose series is linked as the other's successor wins; without a link, the wall clocks decide. Evidence for the loser
  * becomes a note for the operator, or an error. Which revision a time stands for is up to api/time_resolver.h.
  */
@@ -33,7 +33,7 @@ void restore_plan_note(struct archive_notes *notes, struct arena *arena, unsigne
 
 /* The time of the oldest state that the series has. */
 int64_t restore_plan_start_time(const struct archive_series *series);
-/* Replays the series to find the digest of this revision. Returns 0 if it is unknown. */
+/* Reads the series to find the digest of this revision. Returns 0 if it is unknown. */
 uint32_t restore_plan_digest_at(const struct inventory *inventory, const struct archive_series *series,
                                 int64_t revision);
 

@@ -1,6 +1,6 @@
 #include "archive/restore/time_evidence.h"
 
-#include "archive/format/series_replay.h"
+#include "archive/format/series_reader.h"
 #include "base/number.h"
 
 #include <stdlib.h>
@@ -14,10 +14,10 @@ struct wanted {
 };
 
 struct scan {
-    struct series_replay replay;
+    struct series_reader reader;
     struct time_record record;
     struct series_evidence evidence;
-    struct wanted *wanted, *wanted_end; /* by revision; the replay has passed those before `wanted` */
+    struct wanted *wanted, *wanted_end; /* by revision; the reader has passed those before `wanted` */
 
     struct time_reading base; /* waits for the next reading; revision 0: there is none */
     /* The previous mark, and the first break since; 0: there is none. */
@@ -64,7 +64,7 @@ static void note_wanted(struct scan *scan, const struct changes_entry *entry)
 static bool take_entry(void *context, const struct changes_entry *entry)
 {
     struct scan *scan = context;
-    const struct changes_position before = scan->replay.at.position;
+    const struct changes_position before = scan->reader.at.position;
     bool is_change = changes_affects_restore(entry);
     if (changes_compare(entry->position, before) > 0)
         add_reading(scan, entry->position,
@@ -81,16 +81,16 @@ static void take_mark(void *context, const struct changes_mark *mark)
 {
     struct scan *scan = context;
     if (scan->mark_file != NULL && changes_repeats(&scan->mark, mark)) {
-        scan->mark_file = scan->replay.file;
+        scan->mark_file = scan->reader.file;
         return;
     }
 
-    bool has_own_time = mark->time != scan->replay.at.time;
+    bool has_own_time = mark->time != scan->reader.at.time;
     add_reading(scan, mark->position, (struct time_period){mark->time, mark->time}, false);
 
     int64_t elapsed = mark->steady - scan->mark.steady, shown = mark->time - scan->mark.time;
     bool has_run_on =
-        scan->replay.file == scan->mark_file && mark->steady > scan->mark.steady && elapsed < TIME_BREAK;
+        scan->reader.file == scan->mark_file && mark->steady > scan->mark.steady && elapsed < TIME_BREAK;
     if (has_run_on && scan->is_mark_live && scan->break_at != 0) {
         struct time_reading *after = &scan->record.readings[scan->break_at];
         after->link = TIME_AFTER_STEP;
@@ -104,28 +104,28 @@ static void take_mark(void *context, const struct changes_mark *mark)
     scan->is_mark_live = !changes_is_partial(mark->position) &&
                          (proves_live || (may_stay_live && llabs(scan->lag) <= TIME_PRECISION));
     scan->mark = *mark;
-    scan->mark_file = scan->replay.file;
+    scan->mark_file = scan->reader.file;
     scan->break_at = 0;
 }
 
 static void read_series(struct scan *scan, struct fs *fs, const struct archive_series *series)
 {
-    struct series_replay *replay = &scan->replay;
-    *replay = (struct series_replay){fs, series, take_entry, take_mark, .context = scan};
-    for (size_t i = 0; i < series->base_count; i = series_replay_next_base(replay, i)) {
+    struct series_reader *reader = &scan->reader;
+    *reader = (struct series_reader){fs, series, take_entry, take_mark, .context = scan};
+    for (size_t i = 0; i < series->base_count; i = series_reader_next_base(reader, i)) {
         const struct series_file *base = &series->bases[i];
         scan->base = (struct time_reading){base->position.revision,
                                            base->position.index,
                                            {base->time, base->time},
                                            .link = i == 0 ? TIME_FOLLOWS : TIME_AFTER_LOSS};
         scan->mark_file = NULL;
-        struct error *error = series_replay_run(replay, base);
+        struct error *error = series_reader_run(reader, base);
         add_base(scan, INT64_MAX);
 
-        bool matters = error != NULL && replay->at.time < scan->record.focus;
+        bool matters = error != NULL && reader->at.time < scan->record.focus;
         error_free(matters ? scan->evidence.damage : error);
         if (matters) scan->evidence.damage = error;
-        if (matters) scan->evidence.readable = replay->at;
+        if (matters) scan->evidence.readable = reader->at;
     }
     scan->evidence.resolver = time_resolver_new(&scan->record, series);
 }

@@ -1,7 +1,7 @@
 #include "archive/restore/verify.h"
 
 #include "archive/format/rows.h"
-#include "archive/format/series_replay.h"
+#include "archive/format/series_reader.h"
 #include "archive/restore/inventory.h"
 #include "archive/restore/time_evidence.h"
 #include "base/array.h"
@@ -19,10 +19,10 @@ struct verification {
     const struct archive_progress *progress;
     struct archive_report *report;
     uint64_t done, total; /* bytes */
-    /* These describe the series that is being replayed. */
-    struct series_replay replay;
+    /* These describe the series that is being read. */
+    struct series_reader reader;
     uint32_t *digests; /* the digest of each base */
-    size_t next_base;  /* the first base that the replay has not passed */
+    size_t next_base;  /* the first base that the reader has not passed */
     const char *flaw;
     struct archive_revisions *partial;
     size_t partial_count;
@@ -156,37 +156,37 @@ static void add_partial(struct verification *verification, int64_t revision)
 static bool check_entry(void *context, const struct changes_entry *entry)
 {
     struct verification *verification = context;
-    const struct series_replay *replay = &verification->replay;
-    const struct archive_series *series = replay->series;
+    const struct series_reader *reader = &verification->reader;
+    const struct archive_series *series = reader->series;
     for (size_t *i = &verification->next_base;
-         *i < series->base_count && series->bases[*i].position.revision <= replay->at.position.revision; ++*i)
-        if (changes_digests_differ(verification->digests[*i], replay->at.digest))
+         *i < series->base_count && series->bases[*i].position.revision <= reader->at.position.revision; ++*i)
+        if (changes_digests_differ(verification->digests[*i], reader->at.digest))
             verification->flaw = "the changes do not match the base snapshot";
     if (!has_valid_rows(entry)) verification->flaw = "a key is malformed";
     /* An entry of the same revision may still complete the state before it. */
-    if (changes_is_partial(replay->at.position) && entry->position.revision > replay->at.position.revision)
-        add_partial(verification, replay->at.position.revision);
+    if (changes_is_partial(reader->at.position) && entry->position.revision > reader->at.position.revision)
+        add_partial(verification, reader->at.position.revision);
     verification->report->entries++;
     return verification->flaw == NULL;
 }
 
-/* Replays from bases[first] as far as possible, and reports that span. Returns the index of the first base
+/* Reads from bases[first] as far as possible, and reports that span. Returns the index of the first base
  * after it. */
 static size_t find_span(struct verification *verification, const struct archive_series *series, size_t first)
 {
-    const struct changes_mark *at = &verification->replay.at;
+    const struct changes_mark *at = &verification->reader.at;
     const struct series_file *base = &series->bases[first];
-    verification->replay =
-        (struct series_replay){verification->inventory.fs, series, check_entry, .context = verification};
+    verification->reader =
+        (struct series_reader){verification->inventory.fs, series, check_entry, .context = verification};
     verification->next_base = first + 1;
     verification->flaw = NULL;
     verification->partial = NULL;
     verification->partial_count = 0;
-    check(verification, series_replay_run(&verification->replay, base));
-    if (verification->replay.foreign_file != NULL)
+    check(verification, series_reader_run(&verification->reader, base));
+    if (verification->reader.foreign_file != NULL)
         check(verification,
               error_new(ERROR_CORRUPT, "%s has a different history from the other files in its directory",
-                        verification->replay.foreign_file));
+                        verification->reader.foreign_file));
     if (verification->flaw != NULL)
         check(verification, error_new(ERROR_CORRUPT, "%s: %s near revision %" PRId64, series->path,
                                       verification->flaw, at->position.revision));
@@ -204,7 +204,7 @@ static size_t find_span(struct verification *verification, const struct archive_
     };
     ARRAY_ADD_IN(verification->inventory.arena, verification->report->spans, verification->report->span_count,
                  span);
-    return series_replay_next_base(&verification->replay, first);
+    return series_reader_next_base(&verification->reader, first);
 }
 
 static struct error *check_series(struct verification *verification, struct archive_series *series)

@@ -1,7 +1,7 @@
 #include "archive/write/live_keys.h"
 
 #include "archive/format/rows.h"
-#include "archive/format/series_replay.h"
+#include "archive/format/series_reader.h"
 #include "base/crc32c.h"
 #include "base/list.h"
 #include "mvcc/revision.h"
@@ -84,10 +84,10 @@ struct error *live_keys_of_series(struct fs *fs, const struct archive_series *se
     if (base == NULL) return error_new(ERROR_NOT_FOUND, "%s has no base snapshot", series->path);
 
     struct tally tally = {revision, .arena = arena_new()};
-    struct series_replay replay = {fs, series, take_entry, .context = &tally};
+    struct series_reader reader = {fs, series, take_entry, .context = &tally};
     struct error *error =
         base->path == NULL ? NULL : buckets_read_file(fs, base->path, take_database, &tally);
-    if (error == NULL) error = series_replay_run(&replay, base);
+    if (error == NULL) error = series_reader_run(&reader, base);
     *hash = end_tally(&tally);
     return error;
 }

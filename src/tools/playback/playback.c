@@ -33,7 +33,7 @@ enum presence {
     SAMPLED, /* the member took a sample in the last second */
 };
 
-/* A cursor in one member's recording. look_up moves it to the tick, which is the time being replayed. */
+/* A cursor in one member's recording. look_up moves it to the tick, which is the time being played. */
 struct player {
     struct track *track;
     enum presence presence;
@@ -63,7 +63,7 @@ static int64_t tick_of(int64_t wall)
 static struct model *new_model(int64_t interval, const struct model_intent *intent)
 {
     struct model *model = model_new(interval);
-    model->is_replayed = true;
+    model->is_playback = true;
     if (intent != NULL) model->intent = *intent;
     return model;
 }
@@ -288,9 +288,9 @@ static bool advance(struct playback *playback, int64_t tick)
     return ahead != NULL;
 }
 
-/* ---- Replaying a span ---- */
+/* ---- Playing back a span ---- */
 
-/* Returns the next tick to replay for this member, or INT64_MAX if there is none. Steps end at multiples of their
+/* Returns the next tick to play for this member, or INT64_MAX if there is none. Steps end at multiples of their
  * length, so that all members' ticks coincide. */
 static int64_t next_tick_of(const struct track *track, int64_t tick, int64_t calm_step)
 {
@@ -375,7 +375,7 @@ void playback_run(struct recorder_data *recorders, struct span span, const struc
     free(playback.players);
 }
 
-/* ---- Replaying one moment ---- */
+/* ---- Playing back one moment ---- */
 
 bool playback_has_seconds(struct recorder_data *recorders, int64_t wall)
 {

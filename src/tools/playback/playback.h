@@ -1,4 +1,4 @@
-/* playback: replays the samples of flight recorders (recorder_data.h) into triage's model, as the answers that a collector
+/* playback: feeds the samples of flight recorders (recorder_data.h) into triage's model, as the answers that a collector
  * would have got then. So the judge and every view work on the past as they do on the present.
  *
  * A member without a sample counts as down or as hanging only if its own recorder or the others' links show that.
@@ -15,7 +15,7 @@
  * only during the call. Identify members by id, since serials may change between calls. Returns false to stop. */
 typedef bool playback_fn(void *context, const struct model *model, int64_t step);
 
-/* Replays a span: second by second around a problem, and in longer steps while there is none or it stays the same.
+/* Plays back a span: second by second around a problem, and in longer steps while there is none or it stays the same.
  * Times for which no member has a sample are skipped. `intent` may be NULL. */
 void playback_run(struct recorder_data *recorders, struct span span, const struct model_intent *intent,
                   playback_fn *take, void *context);

@@ -8,7 +8,7 @@
 
 struct examination;
 
-/* Replays the last minutes, and adds the findings that recur to a refreshed model. Returns false if it has stopped
+/* Plays back the last minutes, and adds the findings that recur to a refreshed model. Returns false if it has stopped
  * early, at the monotonic `deadline`. */
 bool recall_findings(struct recorder_data *recorders, struct model *model, int64_t deadline);
 /* Fetches the recorders and does the same, after examine_look. It takes a second at most, and notes in the model if that

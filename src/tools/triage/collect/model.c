@@ -275,7 +275,7 @@ void model_follow_endpoints(struct model *model)
     model->program = old->program;
     model->intent = old->intent;
     model->login = old->login;
-    model->is_replayed = old->is_replayed;
+    model->is_playback = old->is_playback;
     model->now = old->now;
     model->wall = model->renewed = old->wall;
     model->generation = old->generation;

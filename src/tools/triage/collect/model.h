@@ -259,7 +259,7 @@ struct model {
     int64_t begun;       /* wall; the first refresh at which a member answered; 0: none has */
     uint64_t generation; /* number of refreshes so far */
     bool is_glance;      /* the model gets only a few refreshes, so rules cannot wait for more samples */
-    bool is_replayed;    /* from a recording, so nothing else can be asked */
+    bool is_playback;    /* from a recording, so nothing else can be asked */
     /* What the user has declared to be intended: names of members, separated by commas. Borrowed; NULL: none. */
     struct model_intent {
         const char *far, *standby;

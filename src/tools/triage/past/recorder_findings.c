@@ -1,4 +1,4 @@
-/* recorder_findings: turns the replayed diagnoses of flight recorders into timed facts. A finding or client symptom
+/* recorder_findings: turns the diagnoses of a playback into timed facts. A finding or client symptom
  * that appears in consecutive models becomes one fact with a span. */
 #include "tools/triage/past/history_internal.h"
 

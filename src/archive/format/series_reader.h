@@ -1,14 +1,14 @@
-/* series_replay: reads the entries of a series in order, each once, across files that may overlap or be torn.
+/* series_reader: reads the entries of a series in order, each once, across files that may overlap or be torn.
  *
  * Two copies of a host may have continued one series differently. Where files overlap they are compared, and one
  * that has other keys is left out.
  */
-#ifndef ARCHIVE_FORMAT_SERIES_REPLAY_H
-#define ARCHIVE_FORMAT_SERIES_REPLAY_H
+#ifndef ARCHIVE_FORMAT_SERIES_READER_H
+#define ARCHIVE_FORMAT_SERIES_READER_H
 
 #include "archive/format/series.h"
 
-struct series_replay {
+struct series_reader {
     struct fs *fs;
     const struct archive_series *series;
     /* Called for each entry; returns false to stop before it. If the entry's revision is not above that of
@@ -26,11 +26,11 @@ struct series_replay {
     const char *foreign_file;       /* a file of another history, or NULL */
 };
 
-/* Replays the entries after `base`. Returns ERROR_CORRUPT if a damaged or missing file keeps it from reaching
- * the end of the series. replay->at then says how far it got. */
-struct error *series_replay_run(struct series_replay *replay, const struct series_file *base)
+/* Reads the entries after `base`. Returns ERROR_CORRUPT if a damaged or missing file keeps it from reaching
+ * the end of the series. reader->at then says how far it got. */
+struct error *series_reader_run(struct series_reader *reader, const struct series_file *base)
     __attribute__((warn_unused_result));
 /* Returns the index of the first base after bases[first] that the last run did not reach, or base_count. */
-size_t series_replay_next_base(const struct series_replay *replay, size_t first);
+size_t series_reader_next_base(const struct series_reader *reader, size_t first);
 
 #endif

@@ -1,4 +1,4 @@
-#include "tui/replay.h"
+#include "tui/playback_mode.h"
 
 #include "base/container.h"
 #include "base/number.h"
@@ -11,8 +11,8 @@
 
 #include <stdio.h>
 
-struct replay {
-    struct frontend frontend; /* must be first: callbacks cast its address to struct replay */
+struct playback_mode {
+    struct frontend frontend; /* must be first: callbacks cast its address to struct playback_mode */
     struct recording *recording;
     struct loop_timer play_timer;
     size_t at; /* index of the present refresh */
@@ -23,70 +23,69 @@ static const char not_here[] = "this is a recording: queries and actions are not
 
 static void draw(void *context)
 {
-    struct replay *replay = context;
+    struct playback_mode *mode = context;
     struct key_request request;
-    frontend_draw(&replay->frontend, &replay->frontend.canvas);
+    frontend_draw(&mode->frontend, &mode->frontend.canvas);
     /* There is no cluster to ask, so fail the views' requests at once, and draw again to show that. */
     bool refused = false;
-    while (app_next_request(replay->frontend.app, &request)) {
+    while (app_next_request(mode->frontend.app, &request)) {
         const struct key_answer answer = {.id = request.id, .kind = request.kind, .error = not_here};
-        app_answer(replay->frontend.app, &answer);
+        app_answer(mode->frontend.app, &answer);
         refused = true;
     }
-    if (refused) frontend_draw(&replay->frontend, &replay->frontend.canvas);
-    terminal_show(&replay->frontend.terminal, &replay->frontend.canvas);
+    if (refused) frontend_draw(&mode->frontend, &mode->frontend.canvas);
+    terminal_show(&mode->frontend.terminal, &mode->frontend.canvas);
 }
 
-static void show(struct replay *replay)
+static void show(struct playback_mode *mode)
 {
     char place[96];
-    size_t count = recording_refreshes(replay->recording);
+    size_t count = recording_refreshes(mode->recording);
     snprintf(place, sizeof(place), "%s %zu/%zu %s",
-             units_clock(recording_wall(replay->recording, replay->at)).text, replay->at + 1, count,
-             replay->is_paused ? "z play , . step" : "z pause");
-    app_set_place(replay->frontend.app, place, replay->is_paused);
-    app_tick(replay->frontend.app);
+             units_clock(recording_wall(mode->recording, mode->at)).text, mode->at + 1, count,
+             mode->is_paused ? "z play , . step" : "z pause");
+    app_set_place(mode->frontend.app, place, mode->is_paused);
+    app_tick(mode->frontend.app);
 }
 
 /* ---- Playing ---- */
 
 /* Schedules the next refresh after its recorded delay, but after two intervals at most. */
-static void play_on(struct replay *replay)
+static void play_on(struct playback_mode *mode)
 {
-    loop_timer_clear(replay->frontend.loop, &replay->play_timer);
-    if (replay->is_paused || replay->at + 1 >= recording_refreshes(replay->recording)) return;
-    int64_t gap =
-        recording_wall(replay->recording, replay->at + 1) - recording_wall(replay->recording, replay->at);
-    int64_t most = 2 * replay->frontend.options->interval;
+    loop_timer_clear(mode->frontend.loop, &mode->play_timer);
+    if (mode->is_paused || mode->at + 1 >= recording_refreshes(mode->recording)) return;
+    int64_t gap = recording_wall(mode->recording, mode->at + 1) - recording_wall(mode->recording, mode->at);
+    int64_t most = 2 * mode->frontend.options->interval;
     if (gap < 0 || gap > most) gap = most;
-    loop_timer_set(replay->frontend.loop, &replay->play_timer, clock_monotonic() + gap);
+    loop_timer_set(mode->frontend.loop, &mode->play_timer, clock_monotonic() + gap);
 }
 
-static void go(struct replay *replay, long refreshes)
+static void go(struct playback_mode *mode, long refreshes)
 {
-    int64_t last = (int64_t)recording_refreshes(replay->recording) - 1;
-    replay->at = (size_t)clamp_int64((int64_t)replay->at + refreshes, 0, last);
-    recording_go(replay->recording, replay->at);
-    show(replay);
-    play_on(replay);
+    int64_t last = (int64_t)recording_refreshes(mode->recording) - 1;
+    mode->at = (size_t)clamp_int64((int64_t)mode->at + refreshes, 0, last);
+    recording_go(mode->recording, mode->at);
+    show(mode);
+    play_on(mode);
 }
 
 static void on_play_timer(struct loop *loop, struct loop_timer *timer)
 {
-    struct replay *replay = CONTAINER(timer, struct replay, play_timer);
+    struct playback_mode *mode = CONTAINER(timer, struct playback_mode, play_timer);
     (void)loop;
-    go(replay, 1);
-    draw(replay);
+    go(mode, 1);
+    draw(mode);
 }
 
 /* ---- Callbacks of the app ---- */
 
 static void edge_command(void *context, struct run *run, size_t columns)
 {
-    struct replay *replay = context;
+    struct playback_mode *mode = context;
     (void)columns;
-    app_run_prints(replay->frontend.app, run, bytes_from_string(not_here));
-    app_run_ends(replay->frontend.app, run, (struct app_outcome){.status = SHELL_OK});
+    app_run_prints(mode->frontend.app, run, bytes_from_string(not_here));
+    app_run_ends(mode->frontend.app, run, (struct app_outcome){.status = SHELL_OK});
 }
 
 static void edge_follow(void *context, struct feed *feed)
@@ -105,31 +104,31 @@ static bool edge_save(void *context, struct stream *stream, const char *path)
 
 static void edge_set_interval(void *context, int64_t interval)
 {
-    struct replay *replay = context;
-    replay->frontend.options->interval = interval;
+    struct playback_mode *mode = context;
+    mode->frontend.options->interval = interval;
 }
 
 static void edge_pause(void *context, bool paused)
 {
-    struct replay *replay = context;
-    replay->is_paused = paused;
+    struct playback_mode *mode = context;
+    mode->is_paused = paused;
     /* Resuming at the end of the recording restarts it from the beginning. */
-    if (!paused && replay->at + 1 == recording_refreshes(replay->recording))
-        go(replay, -(long)recording_refreshes(replay->recording));
-    show(replay);
-    play_on(replay);
+    if (!paused && mode->at + 1 == recording_refreshes(mode->recording))
+        go(mode, -(long)recording_refreshes(mode->recording));
+    show(mode);
+    play_on(mode);
 }
 
 static void edge_step(void *context, long refreshes)
 {
-    struct replay *replay = context;
-    replay->is_paused = true;
-    go(replay, refreshes);
+    struct playback_mode *mode = context;
+    mode->is_paused = true;
+    go(mode, refreshes);
 }
 
-struct error *replay_run(struct options *options, int *status)
+struct error *playback_mode_run(struct options *options, int *status)
 {
-    struct replay replay = {.play_timer.run = on_play_timer, .is_paused = true};
+    struct playback_mode mode = {.play_timer.run = on_play_timer, .is_paused = true};
     const struct app_edges edges = {.command = edge_command,
                                     .follow = edge_follow,
                                     .save = edge_save,
@@ -137,22 +136,22 @@ struct error *replay_run(struct options *options, int *status)
                                     .pause = edge_pause,
                                     .step = edge_step};
 
-    TRY(recording_open(options->replay, &replay.recording));
-    const struct model *model = recording_model(replay.recording);
+    TRY(recording_open(options->replay, &mode.recording));
+    const struct model *model = recording_model(mode.recording);
     struct loop *loop = loop_new();
-    struct error *error = frontend_open(&replay.frontend, options, loop, model, &edges, draw, NULL);
+    struct error *error = frontend_open(&mode.frontend, options, loop, model, &edges, draw, NULL);
     if (error == NULL) {
         /* Skip ahead to the first refresh in which a member is up. */
-        do go(&replay, 1);
-        while (model->members_up == 0 && replay.at + 1 < recording_refreshes(replay.recording));
-        draw(&replay);
-        *status = frontend_run(&replay.frontend);
-        loop_timer_clear(loop, &replay.play_timer);
-        frontend_close(&replay.frontend);
+        do go(&mode, 1);
+        while (model->members_up == 0 && mode.at + 1 < recording_refreshes(mode.recording));
+        draw(&mode);
+        *status = frontend_run(&mode.frontend);
+        loop_timer_clear(loop, &mode.play_timer);
+        frontend_close(&mode.frontend);
     }
 
     loop_free(loop);
-    recording_free(replay.recording);
+    recording_free(mode.recording);
     return error;
 }
 
@@ -160,23 +159,23 @@ struct error *replay_run(struct options *options, int *status)
 
 static struct error *show_history(struct options *options, const struct app_history *history, int *status)
 {
-    struct replay replay = {.recording = NULL};
+    struct playback_mode mode = {.recording = NULL};
     const struct app_edges edges = {.follow = edge_follow, .save = edge_save, .has_no_present = true};
     struct loop *loop = loop_new();
     struct model *empty = model_new(SECOND);
-    empty->is_replayed = true;
+    empty->is_playback = true;
     empty->intent = options->intent;
     empty->wall = recorder_data_span(history->recorders).end;
 
-    struct error *error = frontend_open(&replay.frontend, options, loop, empty, &edges, draw, NULL);
+    struct error *error = frontend_open(&mode.frontend, options, loop, empty, &edges, draw, NULL);
     if (error == NULL) {
-        replay.frontend.rewind = rewind_of_files(replay.frontend.app, history);
+        mode.frontend.rewind = rewind_of_files(mode.frontend.app, history);
         if (history->timeline->incident_count > 0 || empty->wall == 0)
-            app_open(replay.frontend.app, &view_timeline);
-        draw(&replay);
-        *status = frontend_run(&replay.frontend);
-        rewind_free(replay.frontend.rewind);
-        frontend_close(&replay.frontend);
+            app_open(mode.frontend.app, &view_timeline);
+        draw(&mode);
+        *status = frontend_run(&mode.frontend);
+        rewind_free(mode.frontend.rewind);
+        frontend_close(&mode.frontend);
     }
     loop_free(loop);
     model_free(empty);
@@ -194,7 +193,7 @@ static bool show_progress(void *context, uint64_t done, uint64_t total)
     return true;
 }
 
-struct error *replay_paths(struct options *options, int *status)
+struct error *playback_mode_run_paths(struct options *options, int *status)
 {
     int64_t due = clock_monotonic() + SECOND / 2;
     struct incident *incident = incident_new((struct span){0, INT64_MAX}, show_progress, &due);
